@@ -101,6 +101,12 @@ add_executable(rutile_gaps_bench split/gaps_bench.cc)
 target_link_libraries(rutile_gaps_bench PRIVATE rutile_client_grpc rutile_proto CLI11::CLI11
                       rutile_options rutile_warnings)
 
+# The latency and the cost of change feeds, for bench/feeds.
+add_executable(rutile_feed_bench feed/feed_bench.cc)
+target_link_libraries(rutile_feed_bench PRIVATE rutile_client_grpc rutile_load CLI11::CLI11 fmt::fmt
+                      rutile_options rutile_warnings)
+rutile_allocator(rutile_feed_bench)
+
 # The scheduler's replica moves in a large cluster.
 add_executable(rutile_plan_bench plan/plan_bench.cc
                ${PROJECT_SOURCE_DIR}/src/schedule/testing/planned_world.cc)

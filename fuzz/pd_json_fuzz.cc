@@ -28,7 +28,9 @@ void Check(std::string_view body) {
   for (const auto& patch :
        {rpc::ParseLabelRule(body, kNowMs), rpc::ParseLabelRulePatch(body, kNowMs)}) {
     CheckError(patch.status());
-    if (patch.ok()) rules.pauses.insert(patch.value().sets.begin(), patch.value().sets.end());
+    if (!patch.ok()) continue;
+    rules.pauses = patch.value().sets;
+    rules.isolations = patch.value().isolations;
   }
   const auto group = rpc::ParseRuleGroup(body);
   CheckError(group.status());
@@ -52,7 +54,8 @@ void Check(std::string_view body) {
   RUTILE_CHECK(schedule::DecodeSchedulingRules(stored) == rules, "storing changed the rules");
   const auto shown =
       rpc::ParseLabelRulePatch(R"({"sets":)" + rpc::PdLabelRules(rules, kNowMs) + "}", kNowMs);
-  RUTILE_CHECK(shown.value().sets == rules.pauses, "showing changed the rules");
+  RUTILE_CHECK(shown.value().sets == rules.pauses && shown.value().isolations == rules.isolations,
+               "showing changed the rules");
 }
 
 }  // namespace

@@ -45,6 +45,7 @@ rutile_test(sim_picture
 
 rutile_library(sim
   SOURCES
+    checkers/feed_protocol_checker.cc
     checkers/gc_notice_checker.cc
     checkers/health_checker.cc
     checkers/history.cc
@@ -53,7 +54,9 @@ rutile_library(sim
     checkers/monitor.cc
     checkers/oracle.cc
     checkers/snapshot_isolation.cc
+    checkers/watch_checker.cc
     cluster/client_network.cc
+    cluster/client_streams.cc
     cluster/cluster.cc
     cluster/cluster_damage.cc
     cluster/cluster_nodes.cc
@@ -90,7 +93,10 @@ rutile_library(sim
     scenario/scenario_words.cc
     simulation.cc
     workloads/coprocessor_read.cc
+    workloads/feed_consumer.cc
+    workloads/feed_workload.cc
     workloads/gc_workload.cc
+    workloads/pipelined_commit.cc
     workloads/register_workload.cc
     workloads/sql_workload.cc
     workloads/table_import.cc
@@ -98,8 +104,8 @@ rutile_library(sim
     workloads/timestamp_workload.cc
     workloads/transaction_records.cc
     workloads/transaction_workload.cc
-  DEPS base codec env raft raft_testing wal engine mvcc cop store kv placement client node proto
-       rpc_services sim_oracle sim_picture recovery)
+  DEPS base codec env raft raft_testing wal engine mvcc cop store kv feed placement client node proto
+       rpc_services transport sim_oracle sim_picture recovery)
 
 rutile_test(sim
   SOURCES
@@ -107,6 +113,7 @@ rutile_test(sim
     checkers/linearizability_test.cc
     checkers/merge_checker_test.cc
     checkers/snapshot_isolation_test.cc
+    checkers/watch_checker_test.cc
     faults/bit_rot_test.cc
     run_file_test.cc
     simulation_test.cc
@@ -123,7 +130,7 @@ rutile_test(sim
     system_tests/scheduler_pause_test.cc
     system_tests/space_test.cc
     workloads/transaction_records_test.cc
-  DEPS base codec engine mvcc sim)
+  DEPS base client codec engine mvcc sim)
 
 rutile_test(majority_loss
   SOURCES system_tests/majority_loss_test.cc

@@ -112,6 +112,30 @@ NamedOption IngestSstsOption() {
       }};
 }
 
+NamedOption FeedClientsOption() {
+  return {"feed-clients", "number of change feed consumers; 0 also disables large transactions", 0,
+          [](const Options& o) { return static_cast<std::int64_t>(o.feeds.clients); },
+          [](Options* o, std::int64_t value) {
+            o->feeds.clients = static_cast<std::size_t>(value);
+            o->cluster.has_feed_executor = value > 0;
+            o->transactions.large_keys = value > 0 ? 30 : 0;
+          }};
+}
+
+std::vector<NamedOption> FeedOptions() {
+  return {
+      FeedClientsOption(),
+      RUTILE_SIM_NUMBER("raw-history", "raw writes have timestamps and a history", 0,
+                        cluster.keeps_raw_history),
+      RUTILE_SIM_NUMBER("feed-memory-bytes", "a node's memory for change feeds", 256 << 20,
+                        cluster.feed_memory_bytes),
+      RUTILE_SIM_TIME("feed-gc-ttl-us", "TTL of a consumer's GC barrier; 0 means none", 600'000'000,
+                      feeds.gc_ttl),
+      RUTILE_SIM_TIME("feed-fault-us", "maximum time between the faults of a consumer",
+                      1'000'000'000, feeds.fault_interval),
+  };
+}
+
 std::vector<NamedOption> TransactionOptions() {
   return {
       SqlClientsOption(),
@@ -243,6 +267,7 @@ const std::vector<NamedOption>& NamedOptions() {
   static const auto* const options = [] {
     auto* const all = new std::vector<NamedOption>(GeneralOptions());
     for (const NamedOption& option : TransactionOptions()) all->push_back(option);
+    for (const NamedOption& option : FeedOptions()) all->push_back(option);
     return all;
   }();
   return *options;

@@ -210,6 +210,14 @@ void DrawResourceExhaustion(std::uint64_t seed, SimulationOptions* options) {
   options->faults.descriptor_faults = OneOf<std::size_t>(random, {0, 0, 1, 4});
 }
 
+// Draws options that matter only if the run is given change feed consumers.
+void DrawFeeds(std::uint64_t seed, SimulationOptions* options) {
+  SeededRandom random(seed ^ 0xFEED5u);
+  options->cluster.feed_memory_bytes = OneOf<std::size_t>(random, {32 << 10, 256 << 20});
+  options->feeds.gc_ttl = OneOf(random, {Duration(), Seconds(5), Seconds(600)});
+  options->feeds.fault_interval = OneOf(random, {Seconds(2), Seconds(10), Seconds(30)});
+}
+
 }  // namespace
 
 SimulationOptions DrawOptions(std::uint64_t seed, std::function<void(const std::string&)> log) {
@@ -243,6 +251,7 @@ SimulationOptions DrawOptions(std::uint64_t seed, std::function<void(const std::
   DrawLogMemory(seed, &options);
   DrawResourceExhaustion(seed, &options);
   DrawSplits(seed, &options.splits);
+  DrawFeeds(seed, &options);
   // Bad blocks need an expendable node: a single replica would lose the data that it cannot read.
   SeededRandom blocks(seed ^ 0xB10C4u);
   if (!options.faults.expendable.empty())

@@ -16,6 +16,7 @@
 #include "sim/faults/fault_script.h"
 #include "sim/faults/splits.h"
 #include "sim/faults/turnover.h"
+#include "sim/workloads/feed_workload.h"
 #include "sim/workloads/gc_workload.h"
 #include "sim/workloads/transaction_workload.h"
 #include "sim/workloads/workload.h"
@@ -34,6 +35,7 @@ struct SimulationOptions {
   // The number of clients in SqlWorkload. No seed draws any, so a run has them only on request.
   // They need `transactions.keys_are_rows`.
   std::size_t sql_clients = 0;
+  FeedWorkload::Options feeds = {};  // No seed draws any consumers.
   GcWorkload::Options gc = {};
   Compactions::Options compactions = {};
   Splits::Options splits = {};

@@ -97,6 +97,10 @@ Simulation::Simulation(std::uint64_t seed, SimulationOptions options)
     sql_ = std::make_unique<SqlWorkload>(world_, cluster_, options_.sql_clients,
                                          options_.transactions);
   }
+  if (options_.feeds.clients > 0) {
+    feeds_ = std::make_unique<FeedWorkload>(world_, cluster_, options_.feeds,
+                                            options_.cluster.keeps_raw_history);
+  }
   std::set<std::size_t> expendable(options_.faults.expendable.begin(),
                                    options_.faults.expendable.end());
   expendable.insert(options_.dead.begin(), options_.dead.end());
@@ -123,7 +127,7 @@ void Simulation::ReportViolation(const std::string& what) {
 bool Simulation::HasFailed() const {
   return has_violations() || !cluster_.violations().empty() || !monitor_.problems().empty() ||
          !transactions_.problems().empty() || !health_.problems().empty() ||
-         (sql_ && !sql_->problems().empty());
+         (sql_ && !sql_->problems().empty()) || (feeds_ && !feeds_->problems().empty());
 }
 
 SimulationOutcome Simulation::Run() {
@@ -170,6 +174,7 @@ void Simulation::RunFaultPhase() {
   timestamps_.Start();
   transactions_.Start();
   if (sql_) sql_->Start();
+  if (feeds_) feeds_->Start();
   gc_.Start();
   compactions_.Start();
   splits_.Start();
@@ -183,6 +188,7 @@ void Simulation::RunRecoveryPhase() {
   registers_.RelaxTimeouts();
   transactions_.RelaxTimeouts();
   if (sql_) sql_->RelaxTimeouts();
+  if (feeds_) feeds_->Relax();
   // Stop GC, because on the slowest disks a commit may take longer than the GC life time.
   gc_.Stop();
   splits_.Stop();
@@ -219,6 +225,7 @@ void Simulation::RunRecoveryPhase() {
   outcome_.service = world_.Now() - healed;
   AwaitNormalLatency();
   outcome_.settled = world_.Now() - healed;
+  if (feeds_) AwaitFeeds("do not advance while clients write");
   registers_.Stop();
   timestamps_.Stop();
   transactions_.Stop();
@@ -226,6 +233,10 @@ void Simulation::RunRecoveryPhase() {
   AwaitReconfiguration();
   AwaitAgreement();
   outcome_.recovery = world_.Now() - healed;
+  if (feeds_ && !HasFailed()) {
+    feeds_->Finish();
+    AwaitFeeds("do not catch up");
+  }
   AwaitHealth();
 }
 
@@ -308,6 +319,13 @@ void Simulation::AwaitAgreement() {
     }
     world_.RunFor(Milliseconds(50));
   }
+}
+
+void Simulation::AwaitFeeds(const char* failure) {
+  const auto is_over = [this] { return HasFailed() || !feeds_->is_behind(); };
+  if (world_.RunUntil(is_over, options_.availability_limit)) return;
+  ReportViolation(
+      fmt::format("change feeds {} after all faults ended: {}", failure, feeds_->DescribeBehind()));
 }
 
 void Simulation::AwaitHealth() {
@@ -393,6 +411,14 @@ void Simulation::CheckTransactions() {
   }
 }
 
+void Simulation::CheckFeeds() {
+  outcome_.feeds = feeds_->counts();
+  if (HasFailed()) return;
+  const auto stored = records_.Read({});
+  if (!stored.ok()) return ReportViolation("transactions: " + stored.status().ToString());
+  for (const std::string& what : feeds_->Check(stored.value(), registers_)) ReportViolation(what);
+}
+
 void Simulation::Finish() {
   for (const auto& observer : observers_) observer->OnEnd(*this);
   const auto add = [&](const std::vector<std::string>& found) {
@@ -405,8 +431,10 @@ void Simulation::Finish() {
   add(timestamps_.Check());
   add(transactions_.problems());
   if (sql_) add(sql_->problems());
+  if (feeds_) add(feeds_->problems());
   CheckAcknowledgedWrites();
   CheckTransactions();
+  if (feeds_) CheckFeeds();
   outcome_.trace_hash = world_.trace_hash();
   outcome_.state_hash = StateHash(cluster_);
   outcome_.events = world_.events();

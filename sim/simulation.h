@@ -17,6 +17,7 @@
 #include "sim/faults/splits.h"
 #include "sim/faults/turnover.h"
 #include "sim/options.h"
+#include "sim/workloads/feed_workload.h"
 #include "sim/workloads/gc_workload.h"
 #include "sim/workloads/sql_workload.h"
 #include "sim/workloads/transaction_records.h"
@@ -62,6 +63,7 @@ struct SimulationOutcome {
   std::uint64_t timestamps = 0;  // TSO requests that got a response.
   TransactionWorkload::Counts transactions = {};
   SqlWorkload::Counts sql = {};
+  FeedWorkload::Counts feeds = {};
   std::uint64_t safe_points = 0;     // How often the GC safe point was advanced.
   std::uint64_t states = 0;          // Distinct replica states that were compared.
   std::uint64_t boots = 0;           // Process starts, on all nodes.
@@ -128,6 +130,7 @@ class Simulation {
   void AwaitNormalLatency();
   void AwaitReconfiguration();
   void AwaitAgreement();
+  void AwaitFeeds(const char* failure);
   void AwaitHealth();
   bool IsGcDone();
   // Returns which operations, of clients or in the background, are not finished, or null.
@@ -143,6 +146,7 @@ class Simulation {
   std::vector<HeldReplica> HeldReplicas();
   void CheckAcknowledgedWrites();
   void CheckTransactions();
+  void CheckFeeds();
   void Finish();
 
   const std::uint64_t seed_;
@@ -155,7 +159,8 @@ class Simulation {
   RegisterWorkload registers_;
   TimestampWorkload timestamps_;
   TransactionWorkload transactions_;
-  std::unique_ptr<SqlWorkload> sql_;  // Null unless the options ask for SQL clients.
+  std::unique_ptr<SqlWorkload> sql_;     // Null unless the options ask for SQL clients.
+  std::unique_ptr<FeedWorkload> feeds_;  // Null unless the options ask for consumers.
   TransactionRecords records_;
   GcWorkload gc_;
   Compactions compactions_;

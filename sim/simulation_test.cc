@@ -57,6 +57,21 @@ TEST(Simulation, QueriesAndImportsRunDuringFaultsAndAreDeterministic) {
   EXPECT_EQ(Simulate(5, options).trace_hash, outcome.trace_hash);
 }
 
+TEST(Simulation, ChangeFeedsRunDuringFaultsAndAreDeterministic) {
+  SimulationOptions options = DrawOptions(5);
+  options.faulty_time = Seconds(20);
+  ASSERT_TRUE(SetOption("feed-clients", 3, &options).ok());
+  ASSERT_TRUE(SetOption("raw-history", 1, &options).ok());
+  ASSERT_TRUE(SetOption("feed-fault-us", 2'000'000, &options).ok());
+  const SimulationOutcome outcome = Simulate(5, options);
+  EXPECT_TRUE(outcome.violations.empty()) << Lines(outcome.violations);
+  EXPECT_GT(outcome.feeds.changes, 50u);
+  EXPECT_GT(outcome.feeds.resolved, 20u);
+  EXPECT_GT(outcome.feeds.resumes, 0u);
+  EXPECT_GT(outcome.feeds.reads, 3u);
+  EXPECT_EQ(Simulate(5, options).trace_hash, outcome.trace_hash);
+}
+
 TEST(Simulation, WritesTheTraceThatItReplays) {
   SimulationOptions options = DrawOptions(3);
   options.faulty_time = Seconds(4);

@@ -36,12 +36,13 @@ START_ATTEMPTS = 3
 # The binary prints these defaults for the machine that it runs on, so the page gives the rule instead.
 MACHINE_DEFAULTS = {
     'block-cache-bytes': '1/4 of the memory',
+    'feed-memory-bytes': '256 MiB or 1/16 of the memory, whichever is less',
     'log-memory-bytes': '256 MiB or 1/4 of the memory, whichever is less, but at least 4 times `max-entry-bytes`',
     'processors': 'the number of CPUs',
     'query-memory-bytes': '1/4 of the memory',
 }
 # The maximum of these settings also depends on the machine.
-MEMORY_SETTINGS = ('block-cache-bytes', 'log-memory-bytes', 'query-memory-bytes')
+MEMORY_SETTINGS = ('block-cache-bytes', 'feed-memory-bytes', 'log-memory-bytes', 'query-memory-bytes')
 MEMORY_MAXIMUM = '3/4 of the memory'
 
 # One node does not show all values of these labels, so the page describes them instead of listing them.

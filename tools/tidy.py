@@ -13,7 +13,7 @@ import class_size
 # Room -> the rooms that it may include. Adding an arrow is an architectural decision: do it in its
 # own commit, and say why. The DEPS in src/*/CMakeLists.txt must stay within these.
 BELOW_NODE = {'base', 'codec', 'codec_crc32c', 'env', 'crypto', 'pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn',
-              'store', 'kv', 'placement', 'schedule'}
+              'store', 'kv', 'feed', 'placement', 'schedule'}
 LAYERS = {
     'base': set(),
     'codec': {'base'},
@@ -29,6 +29,7 @@ LAYERS = {
     'cop': {'base', 'codec', 'env', 'crypto', 'engine', 'mvcc', 'proto'},
     'store': {'base', 'codec', 'codec_crc32c', 'env', 'raft', 'wal', 'engine'},
     'kv': {'base', 'codec', 'env', 'pairs', 'engine', 'mvcc', 'txn', 'store'},
+    'feed': {'base', 'codec', 'env', 'engine', 'mvcc', 'txn', 'store', 'kv'},
     'placement': {'base', 'codec', 'env', 'raft', 'engine', 'store'},
     'schedule': {'base', 'codec', 'env', 'engine', 'store', 'kv', 'placement'},
     'transport': {'base'},
@@ -42,7 +43,8 @@ LAYERS = {
     'monitoring': {'base', 'codec', 'codec_crc32c', 'env', 'proto'},
     'node': BELOW_NODE,
     'rpc_http': {'base', 'env', 'transport_h2'},
-    'rpc_services': {'base', 'codec', 'env', 'mvcc', 'txn', 'cop', 'store', 'kv', 'placement', 'proto', 'transport'},
+    'rpc_services': {'base', 'codec', 'env', 'mvcc', 'txn', 'cop', 'store', 'kv', 'feed', 'placement', 'proto',
+                     'transport'},
     'rpc': BELOW_NODE | {'access', 'client', 'cop', 'node', 'proto', 'rpc_http', 'rpc_services', 'transport',
                          'transport_h2', 'monitoring'},
     'br': BELOW_NODE | {'external', 'node', 'proto', 'rpc_services', 'transport'},
@@ -53,7 +55,7 @@ LAYERS = {
                          'transport', 'transport_h2', 'bench', 'sim', 'recovery', 'server', 'monitoring', 'br',
                          'external', 'copy'},
     'sim': BELOW_NODE | {'client', 'cop', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle',
-                         'sim_picture', 'recovery'},
+                         'sim_picture', 'recovery', 'transport'},
     'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services', 'testing',
                            'transport_h2'},
     'testing': set(),

@@ -9,7 +9,7 @@ project(client LANGUAGES CXX)
 
 find_package(rutile REQUIRED COMPONENTS client)
 
-foreach(program bank visits)
+foreach(program bank mirror visits)
   add_executable(${program} ${program}.cc)
   target_compile_options(${program} PRIVATE -Wall -Wextra)
   target_link_libraries(${program} PRIVATE rutile::client)

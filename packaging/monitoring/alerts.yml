@@ -175,6 +175,13 @@ groups:
         annotations:
           summary: GC rounds keep failing
           runbook: docs/operations/alerts.md#rutilegarbagestays
+      - alert: RutileFeedLags
+        expr: tikv_cdc_min_resolved_ts_lag / 1000 > 60
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A change feed on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
+          runbook: docs/operations/alerts.md#rutilefeedlags
       - alert: RutileCertificateExpires
         expr: (rutile_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
         for: 1h

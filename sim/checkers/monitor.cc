@@ -12,6 +12,7 @@
 #include "codec/crc64.h"
 #include "codec/keys.h"
 #include "engine/kv_engine.h"
+#include "kv/changes/raw_history.h"
 #include "kv/consistency/shared_data.h"
 #include "kv/gc/safe_point.h"
 #include "store/apply/apply_queue.h"
@@ -85,6 +86,16 @@ std::optional<std::uint64_t> HashOf(const engine::Snapshot& snapshot, const stor
     if (!iterator->status().ok()) return std::nullopt;
     hash = hash * 31 + 1;
   }
+  if (is_placement) return hash;
+  // The history metadata is left out, because an ingestion writes it ahead of the applied index.
+  const auto history = snapshot.NewIterator(
+      ColumnFamily::kWrite, kv::RawHistoryBounds({region.start_key, region.end_key}));
+  for (history->Seek(""); history->Valid(); history->Next()) {
+    hash = codec::Crc64(history->key(), hash) * 31;
+    hash = codec::Crc64(history->value(), hash) * 31;
+    ++*pairs;
+  }
+  if (!history->status().ok()) return std::nullopt;
   return hash;
 }
 
@@ -324,7 +335,9 @@ void Monitor::CheckOrphanedData(std::size_t node, const engine::Snapshot& snapsh
        {ColumnFamily::kDefault, ColumnFamily::kLock, ColumnFamily::kWrite}) {
     const auto iterator = snapshot.NewIterator(family, {});
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
-      const std::string_view key = codec::UserKey(iterator->key());
+      const Result<kv::RawHistoryKeyParts> history = kv::SplitRawHistoryKey(iterator->key());
+      const std::string_view key =
+          history.ok() ? std::string_view(history.value().key) : codec::UserKey(iterator->key());
       const auto after = std::ranges::upper_bound(regions, key, {}, &store::Region::start_key);
       if (after != regions.begin() && std::prev(after)->Contains(key)) continue;
       return ReportProblem(

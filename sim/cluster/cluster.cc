@@ -9,6 +9,7 @@
 #include "engine/memory/memory_engine.h"
 #include "node/bootstrap/identity.h"
 #include "recovery/service.h"
+#include "rpc/services/cdc/change_data_service.h"
 #include "rpc/services/methods.h"
 #include "rpc/services/pd/placement_service.h"
 #include "rpc/services/tikv/import_service.h"
@@ -56,6 +57,9 @@ struct Cluster::Services {
     store.Register(&methods);
     imports.Register(&methods);
     placement.Register(&methods);
+    rpc::RegisterChangeDataService(
+        {.feeds = node.feeds(), .store = node.store(), .config = {.cluster = node.cluster().id}},
+        &methods);
     recovery::RegisterRecoveryCalls(node, &methods);
   }
   rpc::RawService raw;
@@ -92,6 +96,15 @@ node::Node* Cluster::node(std::size_t node) { return processes_[node].node.get()
 
 const rpc::Methods& Cluster::services(std::size_t node) const {
   return processes_[node].services->methods;
+}
+
+void Cluster::Adopt(std::size_t node, std::shared_ptr<void> object) {
+  processes_[node].adopted.push_back(std::move(object));
+}
+
+void Cluster::Release(std::size_t node, const void* object) {
+  std::erase_if(processes_[node].adopted,
+                [object](const auto& one) { return one.get() == object; });
 }
 
 std::size_t Cluster::NodeAt(std::string_view address) const {
@@ -179,12 +192,14 @@ Status Cluster::Open(std::size_t index) {
           {.cluster = SpecFor(index),
            .identity = std::move(identity),
            .replica = options_.replica,
+           .raw = {.keeps_history = options_.keeps_raw_history},
            .txn = {.scheduler = {.memory_locks = options_.memory_locks}},
            .imports = options_.imports,
            .gc = options_.gc,
            .split = options_.split,
            .balance = options_.balance,
-           .wal = options_.wal},
+           .wal = options_.wal,
+           .feed_memory_bytes = options_.feed_memory_bytes},
           {.clock = machine.clock(),
            .random = machine.random(),
            .files = files,
@@ -199,7 +214,8 @@ Status Cluster::Open(std::size_t index) {
              return core_observer_ ? core_observer_(index, region, peer) : nullptr;
            },
            .probe_files = options_.probes_disks ? &files : nullptr,
-           .imports = imports}));
+           .imports = imports,
+           .feeds = options_.has_feed_executor ? &machine.NewExecutor("feeds") : nullptr}));
   process.recovered = std::move(node);
   // Recovery consumed simulated time, and the node runs only after that time has passed. An earlier
   // task would find replicas that were created in its future.
@@ -243,6 +259,7 @@ void Cluster::OnFailure(std::size_t node, const Status& status) {
 
 void Cluster::ClearProcess(std::size_t node) {
   Process& process = processes_[node];
+  process.adopted.clear();
   process.services = nullptr;
   process.node = nullptr;
   process.recovered = nullptr;

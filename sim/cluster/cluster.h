@@ -45,6 +45,10 @@ class Cluster {
     kv::Imports::Options imports = {};
     // Whether imports have their own executors, as in production. Only SSTs need them.
     bool has_import_executors = false;
+    // Whether change feeds have their own executor, as in production.
+    bool has_feed_executor = false;
+    std::size_t feed_memory_bytes = std::size_t{256} << 20;
+    bool keeps_raw_history = false;  // The setting `raw-history`, on all nodes from the start.
     kv::GcWorker::Options gc = {};
     schedule::RegionSplitter::Options split = {};
     // The balancer is disabled by default; a MembershipChanger moves replicas instead.
@@ -117,6 +121,10 @@ class Cluster {
   Executor& requests(std::size_t node) { return *processes_[node].requests; }
   // Returns the node's RPC methods, to be called on that executor. The node must be up.
   const rpc::Methods& services(std::size_t node) const;
+  // Makes the node's process own `object` until Release(), or until the process ends. It is then
+  // destroyed before the node's services. The node must be up.
+  void Adopt(std::size_t node, std::shared_ptr<void> object);
+  void Release(std::size_t node, const void* object);
   // Map between nodes and their client addresses. NodeAt() requires a known address.
   const std::string& address(std::size_t node) const { return nodes_[node].address; }
   std::size_t NodeAt(std::string_view address) const;
@@ -149,6 +157,7 @@ class Cluster {
     std::unique_ptr<node::Node> node = {};
     // This is a shared_ptr only because Services is an incomplete type outside cluster.cc.
     std::shared_ptr<Services> services = {};
+    std::vector<std::shared_ptr<void>> adopted = {};
     Executor* requests = nullptr;
     bool may_fail = false;  // See ExpectFailure().
     // The following fields survive restarts.

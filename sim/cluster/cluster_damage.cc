@@ -1,5 +1,6 @@
 // The methods of Cluster that damage SSTs on the simulated disks.
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -37,7 +38,7 @@ void Cluster::DamageRecord(std::size_t node, std::size_t choice) {
   const std::size_t first = random.Below(bad + 1);
   const std::size_t last = is_level0 ? keys.size() - 1 : bad + random.Below(keys.size() - bad);
   DamageSst(node, {.family = family,
-                   .first = is_level0 ? codec::DataKey("") : keys[first],
+                   .first = is_level0 ? std::min(keys.front(), codec::DataKey("")) : keys[first],
                    .last = keys[last],
                    .bad_key = random.OneIn(4) ? std::string() : keys[bad],
                    .is_level0 = is_level0,

@@ -11,6 +11,7 @@
 #include <variant>
 
 #include "base/diagnostics/probe.h"
+#include "sim/workloads/pipelined_commit.h"
 #include "sim/workloads/table_rows.h"
 #include "sim/workloads/transaction_records.h"
 
@@ -31,6 +32,7 @@ constexpr std::size_t kLongValueBytes = 300;  // Too long to be inlined in the w
 const std::string kAccountPrefix = std::string(kTransactionPrefix) + "account-";
 const std::string kListPrefix = std::string(kTransactionPrefix) + "list-";
 const std::string kKeyPrefix = std::string(kTransactionPrefix) + "key-";
+const std::string kLargePrefix = std::string(kTransactionPrefix) + "large-";
 
 // An account's value is its balance followed by a suffix that makes the value unique.
 std::int64_t BalanceOf(const Pairs& pairs, const std::string& key) {
@@ -132,22 +134,29 @@ void TransactionWorkload::RestartClient(Client& client) {
     world_.After(Duration(0), [this, &client] { OnClientCrash(client); });
   };
   client.is_relaxed = is_relaxed_;
-  const Duration timeout = is_relaxed_ ? kRelaxedTxnTimeout : options_.timeout;
-  const client::Connect connect = network_.Connector([](StoreId) {});
-  client.txn_client = std::make_unique<client::TxnClient>(
-      client::TxnClientOptions{.endpoints = network_.Endpoints(client.index),
-                               .timeout = 5 * timeout,
-                               .attempt_timeout = timeout,
-                               .lock_ttl = is_relaxed_ ? kRelaxedLockTtl : options_.lock_ttl,
-                               .batch_keys = options_.batch_keys,
-                               .async_keys = options_.async_keys,
-                               .commit_window = options_.commit_window,
-                               .readers_pass = options_.readers_pass,
-                               .follower_reads = options_.follower_reads},
-      [connect, incarnation = client.incarnation](const std::string& address) {
-        return std::make_unique<CrashingChannel>(connect(address), incarnation);
-      },
-      network_.clock(), client.random, network_.executor());
+  client.txn_client =
+      std::make_unique<client::TxnClient>(ClientOptions(client), Connector(client),
+                                          network_.clock(), client.random, network_.executor());
+}
+
+client::TxnClientOptions TransactionWorkload::ClientOptions(const Client& client) const {
+  const Duration timeout = client.is_relaxed ? kRelaxedTxnTimeout : options_.timeout;
+  return {.endpoints = network_.Endpoints(client.index),
+          .timeout = 5 * timeout,
+          .attempt_timeout = timeout,
+          .lock_ttl = client.is_relaxed ? kRelaxedLockTtl : options_.lock_ttl,
+          .batch_keys = options_.batch_keys,
+          .async_keys = options_.async_keys,
+          .commit_window = options_.commit_window,
+          .readers_pass = options_.readers_pass,
+          .follower_reads = options_.follower_reads};
+}
+
+client::Connect TransactionWorkload::Connector(const Client& client) {
+  return [connect = network_.Connector([](StoreId) {}),
+          incarnation = client.incarnation](const std::string& address) {
+    return std::make_unique<CrashingChannel>(connect(address), incarnation);
+  };
 }
 
 void TransactionWorkload::OnClientCrash(Client& client) {
@@ -240,6 +249,7 @@ void TransactionWorkload::MaybeScheduleCrash(Client& client, std::uint64_t calls
 }
 
 void TransactionWorkload::Run(Client& client, const Transaction& transaction) {
+  if (options_.large_keys > 0 && random_.OneIn(16)) return WriteMany(client, transaction);
   const std::uint64_t what = random_.Below(12);
   if (what < 3) return Transfer(client, transaction);
   if (what < 5) return Sum(client, transaction, /*by_scan=*/what == 4);
@@ -412,6 +422,33 @@ void TransactionWorkload::WriteOneOfTwo(Client& client, const Transaction& trans
            Commit(client, transaction);
          });
        });
+}
+
+// Writes enough keys to span several regions, requests and change feed messages.
+void TransactionWorkload::WriteMany(Client& client, const Transaction& transaction) {
+  for (std::size_t i = random_.Below(options_.large_keys); i < options_.large_keys; ++i) {
+    Put(client, transaction, kLargePrefix + std::to_string(i), NewValue("many"));
+  }
+  random_.OneIn(2) ? Commit(client, transaction) : CommitPipelined(client, transaction->start());
+}
+
+void TransactionWorkload::CommitPipelined(Client& client, client::Timestamp start) {
+  PipelinedTransaction pipelined{.start = start, .heartbeats = random_.Below(4)};
+  for (const auto& [key, write] : client.record.writes) pipelined.puts.emplace(key, write.value);
+  client.is_committing = true;
+  client.record.committing = world_.Now();
+  client.record.may_skip_second_phase = false;
+  MaybeScheduleCrash(client, 2 * client.record.writes.size() + 4);
+  RunPipelinedCommit(
+      std::make_shared<client::TxnCore>(ClientOptions(client), Connector(client), network_.clock(),
+                                        client.random, network_.executor()),
+      network_, std::move(pipelined),
+      [this, &client, incarnation = client.incarnation](TxnOutcome outcome,
+                                                        client::Timestamp commit) {
+        if (incarnation->is_dead) return;
+        client.record.commit = commit.value();
+        Finish(client, outcome);
+      });
 }
 
 void TransactionWorkload::Sum(Client& client, const Transaction& transaction, bool by_scan) {

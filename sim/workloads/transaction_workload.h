@@ -44,6 +44,8 @@ class TransactionWorkload {
     bool readers_pass = true;  // Readers push min_commit_ts instead of waiting for locks.
     bool follower_reads = false;
     std::size_t lists = 2;
+    // If positive, some transactions write up to this many keys. Half of those are pipelined.
+    std::size_t large_keys = 0;
     // The percentages of transactions that use each protocol.
     std::uint64_t pessimistic_percent = 0;
     std::uint64_t async_percent = 0;
@@ -87,6 +89,8 @@ class TransactionWorkload {
   using Pairs = client::Transaction::Pairs;
 
   void RestartClient(Client& client);
+  client::TxnClientOptions ClientOptions(const Client& client) const;
+  client::Connect Connector(const Client& client);
   void OnClientCrash(Client& client);
   void ScheduleNextTransaction(Client& client);
   void Begin(Client& client);
@@ -96,6 +100,7 @@ class TransactionWorkload {
   void Transfer(Client& client, const Transaction& transaction);
   void Append(Client& client, const Transaction& transaction);
   void WriteOneOfTwo(Client& client, const Transaction& transaction);
+  void WriteMany(Client& client, const Transaction& transaction);
   void Sum(Client& client, const Transaction& transaction, bool by_scan);
   void CheckSum(const TransactionRecord& record, const Pairs& pairs);
   void ReadAndWrite(Client& client, const Transaction& transaction);
@@ -105,6 +110,7 @@ class TransactionWorkload {
   void Put(Client& client, const Transaction& transaction, const std::string& key,
            std::string value);
   void Commit(Client& client, const Transaction& transaction);
+  void CommitPipelined(Client& client, client::Timestamp start);
   void OnError(Client& client, const client::TxnError& error);
   void Finish(Client& client, TransactionRecord::TxnOutcome outcome);
   // Reads `keys`, records the result and calls `then`. Fails the transaction if the read fails.

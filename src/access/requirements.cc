@@ -21,6 +21,7 @@ using RequirementTable = std::map<std::string, Requirement, std::less<>>;
 
 // Every transactional client reads this etcd key, so any user may.
 constexpr std::string_view kSafePointKey = "/tidb/store/gcworker/saved_safe_point";
+constexpr std::string_view kChangeData = "/cdcpb.ChangeData/";
 
 constexpr Requirement kAnyUser{.kind = Kind::kUser, .right = Right::kRead, .always_audited = false};
 constexpr Requirement kReadAll{.right = Right::kRead, .always_audited = false};
@@ -73,7 +74,7 @@ RequirementTable BuildRequirementTable() {
             "GetStore", "GetAllStores", "GetRegion", "GetPrevRegion", "GetRegionByID",
             "QueryRegion", "ScanRegions", "BatchScanRegions", "GetOperator", "GetGCSafePoint",
             "GetGCState", "GetExternalTimestamp"});
-  AddCalls(&table, "/pdpb.PD/", kReadAll, {"LoadGlobalConfig"});
+  AddCalls(&table, "/pdpb.PD/", kReadAll, {"LoadGlobalConfig", "WatchGlobalConfig"});
   AddCalls(&table, "/pdpb.PD/", kWriteAll, {"StoreGlobalConfig"});
   AddCalls(&table, "/resource_manager.ResourceManager/", kAnyUser,
            {"GetResourceGroup", "ListResourceGroups", "AcquireTokenBuckets"});
@@ -92,9 +93,10 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/etcdserverpb.", kWriteAll,
            {"KV/Put", "KV/DeleteRange", "KV/Txn", "Lease/LeaseGrant", "Lease/LeaseRevoke",
             "Lease/LeaseKeepAlive"});
-  // This call is unsupported and always rejected. TiCDC would retry an access denial forever, so
-  // every user may get as far as the rejection.
-  AddCalls(&table, "/", kAnyUser, {"cdcpb.ChangeData/EventFeedV2"});
+  // The handler presents the decoded range of each registration as the request.
+  AddCalls(&table, kChangeData,
+           {.kind = Kind::kKeys, .right = Right::kRead, .always_audited = false},
+           {"EventFeed", "EventFeedV2"});
   AddCalls(&table, "/grpc.health.v1.Health/", {.kind = Kind::kNothing, .always_audited = false},
            {"Check"});
   AddCalls(&table, "/rutile.", kReadAll,
@@ -199,6 +201,8 @@ Requirement RequirementFor(std::string_view method, const Message* request) {
   // BR retries a failed stream forever, so every user may open it. Its handler then checks the
   // request, which requires the admin right, and reports a denial in a response.
   if (request == nullptr && method == "/backup.Backup/backup") return kAnyUser;
+  // The same holds for TiCDC.
+  if (request == nullptr && method.starts_with(kChangeData)) return kAnyUser;
   const auto found = table.find(method);
   return found == table.end() ? Requirement() : found->second;
 }

@@ -97,6 +97,20 @@ TEST(Requirements, DiagnosticsRequireAdminAndStatisticsAreForNodes) {
   }
 }
 
+TEST(Requirements, AnyUserMayOpenAChangeFeedButARangeNeedsTheRightToRead) {
+  const User reader{.grants = {{Right::kRead, KeyRange::WithPrefix("a")}}};
+  for (const std::string call : {"EventFeed", "EventFeedV2"}) {
+    const std::string method = "/cdcpb.ChangeData/" + call;
+    EXPECT_EQ(Requirement::Kind::kUser, RequirementFor(method, nullptr).kind);
+    kvrpcpb::KeyRange range;
+    range.set_start_key("a");
+    range.set_end_key("b");
+    EXPECT_EQ(std::nullopt, FindMissingRight(reader, RequirementFor(method, &range), &range));
+    range.set_end_key("c");
+    EXPECT_NE(std::nullopt, FindMissingRight(reader, RequirementFor(method, &range), &range));
+  }
+}
+
 TEST(Requirements, AMemberQueryIsForNodesAndIsNotAudited) {
   JoinRequest request;
   EXPECT_TRUE(RequirementFor("/rutile.Node/Join", &request).always_audited);

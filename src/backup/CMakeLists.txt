@@ -5,9 +5,14 @@ rutile_library(backup
   SOURCES
     cluster.cc
     create.cc
-    log_backup.cc
+    log/change_stream.cc
+    log/commit_export.cc
+    log/feed_copier.cc
+    log/log_backup.cc
+    log/segment_writer.cc
     progress_records.cc
     ranges.cc
+    repository/bulk_changes.cc
     repository/catalog.cc
     repository/cipher.cc
     repository/file_check.cc
@@ -18,6 +23,7 @@ rutile_library(backup
     repository/repository.cc
     repository/verify.cc
     restore.cc
+    restore_plan.cc
     rules.cc
     snapshot.cc
     sst_target.cc
@@ -29,11 +35,13 @@ rutile_library(backup
 # These tests need no cluster. End-to-end backups are tested in tests/cluster/test_backup.py.
 rutile_test(backup
   SOURCES
+    log/feed_copier_test.cc
     ranges_test.cc
+    repository/bulk_changes_test.cc
     repository/catalog_test.cc
     repository/cipher_test.cc
     repository/layers_test.cc
     repository/location_lock_test.cc
     repository/prune_test.cc
     rules_test.cc
-  DEPS backup base crypto env proto)
+  DEPS backup base client crypto env pairs proto)

@@ -1,8 +1,10 @@
 #include "backup/cluster.h"
 
 #include <fmt/core.h>
+#include <strings.h>
 
 #include <algorithm>
+#include <array>
 #include <future>
 #include <thread>
 
@@ -10,6 +12,7 @@
 #include "codec/memcomparable.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
+#include "proto/rutile/operator.pb.h"
 
 namespace rutile::backup {
 namespace {
@@ -58,7 +61,10 @@ std::vector<Result<Response>> CallNodes(client::Connections& connections,
 }  // namespace
 
 Cluster::Cluster(std::unique_ptr<client::Client> client, const client::ClientOptions& options)
-    : client_(std::move(client)), options_(options.txn), connections_(client_->connect()) {
+    : client_(std::move(client)),
+      client_options_(options),
+      options_(options.txn),
+      connections_(client_->connect()) {
   options_.endpoints = options.endpoints;
   options_.attempt_timeout = options_.timeout / 2;
   options_.batch_keys = SIZE_MAX;  // Restore sizes its own batches.
@@ -103,6 +109,7 @@ Status Cluster::Reconnect(const client::ClientOptions& options) {
   CloseCore();
   connections_.emplace(client->connect());
   client_ = std::move(client);
+  client_options_ = options;
   OpenCore();
   return {};
 }
@@ -304,6 +311,32 @@ std::shared_ptr<client::TxnClient> Cluster::NewTxnClient(std::uint32_t keyspace)
             client::AwaitClosed(*client);
             delete client;
           }};
+}
+
+Result<std::shared_ptr<client::Watch>> Cluster::StartWatch(client::WatchOptions options) const {
+  // `client_` was opened before the API version was known.
+  client::ClientOptions client_options = client_options_;
+  client_options.raw.api = api();
+  client_options.txn.api = api();
+  RUTILE_ASSIGN_OR_RETURN(std::shared_ptr<client::Client> client,
+                          client::Client::Open(std::move(client_options)));
+  return std::shared_ptr<client::Watch>(client->StartWatch(std::move(options)).release(),
+                                        [client](client::Watch* watch) { delete watch; });
+}
+
+Result<bool> Cluster::HasRawHistory() {
+  const auto response = CallPlacementLeader<GetSettingsResponse>("/rutile.Operator/GetSettings",
+                                                                 GetSettingsRequest());
+  if (response.status().code() == Code::kUnimplemented) return false;
+  RUTILE_RETURN_IF_ERROR(response.status());
+  // A value has the spelling that the operator gave it.
+  static constexpr std::array kOff = {"", "0", "false", "off", "no", "disable", "f", "n", "-"};
+  for (const NodeSetting& setting : response.value().settings()) {
+    if (setting.name() != "raw-history") continue;
+    return std::ranges::none_of(
+        kOff, [&](const char* off) { return ::strcasecmp(setting.value().c_str(), off) == 0; });
+  }
+  return false;
 }
 
 }  // namespace rutile::backup

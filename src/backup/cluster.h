@@ -47,6 +47,7 @@ class Cluster {
 
   std::uint64_t id() const { return id_; }
   codec::ApiVersion api() const { return options_.api; }
+  Duration timeout() const { return options_.timeout; }
   // Encodes a client's key in the format of region boundaries.
   std::string ToRegionKey(bool is_raw, const std::string& key) const;
   // Returns the first client key whose region key is at or after `boundary`.
@@ -99,6 +100,10 @@ class Cluster {
   // Returns a client that closes when its last reference is dropped. It must not outlive this
   // object.
   std::shared_ptr<client::TxnClient> NewTxnClient(std::uint32_t keyspace);
+  // Starts a watch on connections of its own, which Reconnect() does not replace.
+  Result<std::shared_ptr<client::Watch>> StartWatch(client::WatchOptions options) const;
+  // Returns whether the cluster setting `raw-history` is on.
+  Result<bool> HasRawHistory();
 
  private:
   Cluster(std::unique_ptr<client::Client> client, const client::ClientOptions& options);
@@ -107,6 +112,7 @@ class Cluster {
   void CloseCore();
 
   std::unique_ptr<client::Client> client_;
+  client::ClientOptions client_options_;  // The options that `client_` was opened with.
   // `options_` and `id_` are constant after Open().
   client::TxnClientOptions options_;
   std::uint64_t id_ = 0;

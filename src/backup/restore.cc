@@ -1,14 +1,13 @@
 #include "backup/restore.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <atomic>
+#include <utility>
 
 #include "backup/ranges.h"
-#include "backup/repository/catalog.h"
 #include "backup/repository/file_check.h"
 #include "backup/repository/layers.h"
+#include "backup/restore_plan.h"
 #include "backup/sst_target.h"
 #include "backup/target.h"
 #include "proto/pdpb.pb.h"
@@ -16,12 +15,9 @@
 namespace rutile::backup {
 namespace {
 
-// The backup to restore, the log segments to replay after it, and the timestamp at which to stop.
-struct RestorePlan {
-  BackupManifest backup = {};
-  std::vector<BackupManifest> segments = {};
-  std::uint64_t at = 0;
-};
+// A restore merges this much of the log backup in memory, and gives each job a part of this size.
+constexpr std::uint64_t kLogRoundBytes = std::uint64_t{32} << 20;
+constexpr std::uint64_t kLogJobBytes = std::uint64_t{512} << 10;
 
 // Returns the time by which the cluster expires raw keys. The TSO has it, unless PD's reset-ts has
 // put the TSO ahead. The time of the stores' latest heartbeat reveals that.
@@ -39,78 +35,6 @@ Result<std::uint64_t> ExpiryClockSeconds(Cluster& cluster) {
   const auto heartbeat_ms = static_cast<std::uint64_t>(heartbeat_ns / 1'000'000);
   const bool is_ahead = heartbeat_ms > 0 && tso_ms > heartbeat_ms + kMaxHeartbeatAgeMs;
   return (is_ahead ? heartbeat_ms : tso_ms) / 1000;
-}
-
-// Returns the timestamp to restore, given that backup `id` and the log backup cover everything up
-// to `log_end` without a gap.
-Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog& catalog,
-                                      std::uint64_t id, std::uint64_t log_end,
-                                      const RestoreOptions& options) {
-  const bool has_gap = catalog.LogEnd() > log_end;
-  const std::string closest = fmt::format("; the closest is --at {}", log_end);
-  const std::string gap = "the log backup in " + location + " has a gap after " +
-                          FormatTimestamp(log_end) + ", so the commits from then to " +
-                          FormatTimestamp(catalog.LogEnd()) + " cannot be restored";
-  if (!options.at) {
-    if (has_gap) {
-      options.work.on_note("warning: " + gap);
-    } else if (log_end > id) {
-      options.work.on_note("the log backup continues to " + FormatTimestamp(log_end) +
-                           "; give --at latest to restore up to there");
-    }
-    return id;
-  }
-  if (*options.at == RestorePoint::End()) {
-    if (has_gap) return Status(Code::kOutOfRange, gap + closest);
-    if (!catalog.checkpoint_damage.ok()) {
-      options.work.on_note("warning: the end of the log backup cannot be confirmed: " +
-                           std::string(catalog.checkpoint_damage.message()));
-    }
-    return log_end;
-  }
-  if (*options.at == RestorePoint::Before(options.at->latest) && options.at->latest > log_end &&
-      has_gap) {
-    return Status(Code::kOutOfRange, gap + closest);
-  }
-  if (options.at->earliest <= log_end) return std::min(options.at->latest, log_end);
-  return Status(Code::kOutOfRange, location + " has nothing between " + FormatTimestamp(log_end) +
-                                       " and " + FormatTimestamp(options.at->latest) + closest);
-}
-
-Result<RestorePlan> PlanRestore(Repository& repository, const RestoreOptions& options) {
-  const std::string& location = repository.storage().location();
-  RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
-  const std::vector<std::uint64_t>& ids = catalog.backups;
-  if (ids.empty()) return Status(Code::kNotFound, location + " has no finished backup");
-  const auto after = std::ranges::upper_bound(ids, options.at ? options.at->latest : ids.back());
-  if (after == ids.begin()) {
-    return Status(Code::kOutOfRange,
-                  "the oldest backup in " + location + " was taken at " + FormatTimestamp(ids[0]));
-  }
-  const std::uint64_t id = *std::prev(after);
-  RestorePlan plan;
-  RUTILE_ASSIGN_OR_RETURN(plan.backup, repository.LoadBackup(id));
-  const std::vector<Segment> chain = ContiguousSegmentsFrom(id, catalog.segments);
-  const std::uint64_t log_end = chain.empty() ? id : chain.back().until;
-  RUTILE_ASSIGN_OR_RETURN(plan.at, ChooseTimestamp(location, catalog, id, log_end, options));
-  for (std::size_t i = 0; i < chain.size() && std::max(id, chain[i].since) < plan.at; ++i) {
-    RUTILE_ASSIGN_OR_RETURN(BackupManifest segment, repository.LoadSegment(chain[i]));
-    if (segment.cluster_id() != plan.backup.cluster_id()) {
-      return Status(Code::kFailedPrecondition,
-                    fmt::format("the log backup in {} belongs to another cluster than backup {}; "
-                                "--at {} restores the backup alone",
-                                location, id, id));
-    }
-    // Add the keyspaces that were created after the backup.
-    for (const BackupKeyspace& keyspace : segment.keyspaces()) {
-      const auto& known = plan.backup.keyspaces();
-      if (std::ranges::find(known, keyspace.id(), &BackupKeyspace::id) != known.end()) continue;
-      *plan.backup.add_keyspaces() = keyspace;
-    }
-    if (!segment.spans().empty()) plan.segments.push_back(std::move(segment));
-    if (chain[i].until >= plan.at) break;
-  }
-  return plan;
 }
 
 bool AppliesTo(const RewriteRule& rule, const BackupSpan& span) {
@@ -138,8 +62,8 @@ std::size_t MaxBurstBytes(const WorkOptions& work) {
 }
 
 // Executes a RestorePlan. It checks that all files exist and that the target is empty, pre-splits
-// regions, and then writes the spans in rounds: the backup's transactional keys, each log segment,
-// and the backup's raw keys. Worker threads restore the spans of one round concurrently.
+// regions, and then writes the spans in rounds: the backup's transactional keys, their log, the
+// backup's raw keys, and their log. Worker threads restore the keys of one round concurrently.
 class Restorer {
  public:
   Restorer(Cluster& cluster, Repository& repository, const RestoreOptions& options,
@@ -169,9 +93,9 @@ class Restorer {
     PreSplitRegions();
     WorkRunner work(options_.work, total);
     for (const Round& round : PlanRounds()) {
-      const Status status = work.Run(round.spans.size(), [&](std::size_t i) {
-        return RestoreSpan(*round.spans[i], round.is_log_segment, work);
-      });
+      const auto restore_span = [&](std::size_t i) { return RestoreSpan(*round.spans[i], work); };
+      const Status status =
+          round.is_log ? ReplayLog(round, work) : work.Run(round.spans.size(), restore_span);
       if (status.ok()) continue;
       return Status(status.code(), std::string(status.message()) +
                                        "; some keys may be restored: " + AdviceAfter(status));
@@ -191,16 +115,18 @@ class Restorer {
     }
     return RestoreResult{.backup = plan_.backup.timestamp(),
                          .at = plan_.at,
+                         .raw_at = plan_.raw_at,
                          .pairs = pairs_,
                          .bytes = bytes_,
                          .expired = expired_};
   }
 
  private:
-  // Spans that may be restored concurrently.
+  // Spans that are restored together.
   struct Round {
     std::vector<const BackupSpan*> spans = {};
-    bool is_log_segment = false;
+    bool is_raw = false;
+    bool is_log = false;
   };
 
   // Returns whether all raw or all transactional keys are selected. A key that matches no rule must
@@ -211,29 +137,45 @@ class Restorer {
     });
   }
 
+  bool IsSelected(const BackupSpan& span, bool is_raw) const {
+    if (span.range().is_raw() != is_raw || span.pairs() == 0) return false;
+    const auto applies = [&](const RewriteRule& rule) { return AppliesTo(rule, span); };
+    return RestoresAllKeys(is_raw) || std::ranges::any_of(rules_, applies);
+  }
+
   // Transactional keys come first: a region that splits checks for them to choose a boundary that
   // transactional clients can decode.
   std::vector<Round> PlanRounds() const {
     std::vector<Round> rounds;
-    const auto add = [&](const BackupManifest& manifest, bool is_raw) {
-      Round round{.is_log_segment = manifest.since() != 0};
-      for (const BackupSpan& span : manifest.spans()) {
-        if (span.range().is_raw() != is_raw || span.pairs() == 0) continue;
-        const auto applies = [&](const RewriteRule& rule) { return AppliesTo(rule, span); };
-        if (RestoresAllKeys(is_raw) || std::ranges::any_of(rules_, applies))
-          round.spans.push_back(&span);
+    for (const bool is_raw : {false, true}) {
+      Round round{.is_raw = is_raw};
+      for (const BackupSpan& span : plan_.backup.spans()) {
+        if (IsSelected(span, is_raw)) round.spans.push_back(&span);
       }
       // Shuffle the spans. Adjacent ones share a region, so one leader would get all the work.
-      SeededRandom random(manifest.timestamp());
+      SeededRandom random(plan_.backup.timestamp());
       for (std::size_t i = round.spans.size(); i > 1; --i) {
         std::swap(round.spans[i - 1], round.spans[random.Below(i)]);
       }
       rounds.push_back(std::move(round));
-    };
-    add(plan_.backup, /*is_raw=*/false);
-    for (const BackupManifest& segment : plan_.segments) add(segment, /*is_raw=*/false);
-    add(plan_.backup, /*is_raw=*/true);
+      if (!is_raw || plan_.raw_at == plan_.at) PlanLogRounds(is_raw, &rounds);
+    }
     return rounds;
+  }
+
+  void PlanLogRounds(bool is_raw, std::vector<Round>* rounds) const {
+    std::uint64_t bytes = kLogRoundBytes;
+    for (const BackupManifest& segment : plan_.segments) {
+      for (const BackupSpan& span : segment.spans()) {
+        if (!IsSelected(span, is_raw)) continue;
+        if (bytes >= kLogRoundBytes) {
+          rounds->push_back({.is_raw = is_raw, .is_log = true});
+          bytes = 0;
+        }
+        rounds->back().spans.push_back(&span);
+        bytes += span.bytes();
+      }
+    }
   }
 
   Status CheckTargetIsEmpty() {
@@ -272,41 +214,96 @@ class Restorer {
     target_.SplitAt(keys);
   }
 
-  // Keeps only each key's last commit up to the restore timestamp, and only if it is later than the
-  // backup. The input has each key's newest commit first.
-  void KeepLastCommits(std::vector<pairs::Pair>* commits) const {
-    std::erase_if(*commits, [&](const pairs::Pair& commit) {
-      return commit.time > plan_.at || commit.time <= plan_.backup.timestamp();
-    });
-    commits->erase(std::ranges::unique(*commits, {}, &pairs::Pair::key).begin(), commits->end());
+  const RangeDeletions& DeletionsOf(bool is_raw) const {
+    return is_raw ? plan_.raw_deletions : plan_.deletions;
   }
 
-  Status RestoreSpan(const BackupSpan& span, bool is_log_segment, WorkRunner& work) {
-    RUTILE_ASSIGN_OR_RETURN(LoadedPairs loaded,
-                            is_log_segment ? LoadCommits(repository_, span)
-                                           : LoadPairs(repository_, span, plan_.backup.seed()));
-    if (is_log_segment) KeepLastCommits(&loaded.pairs);
-    std::size_t matched = 0;
-    std::uint64_t counted = 0;
-    for (const RewriteRule& rule : rules_) {
-      if (!AppliesTo(rule, span)) continue;
-      const auto first =
-          std::ranges::lower_bound(loaded.pairs, rule.keys.lower, {}, &pairs::Pair::key);
-      const auto end = std::partition_point(
-          first, loaded.pairs.end(),
-          [&](const pairs::Pair& pair) { return rule.keys.Contains(pair.key); });
-      matched += static_cast<std::size_t>(end - first);
-      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t written,
-                              Write(rule, {first, end}, is_log_segment, work));
-      counted += written;
+  Status RestoreSpan(const BackupSpan& span, WorkRunner& work) {
+    RUTILE_ASSIGN_OR_RETURN(LoadedPairs loaded, LoadPairs(repository_, span, plan_.backup.seed()));
+    const bool is_raw = span.range().is_raw();
+    std::erase_if(loaded.pairs, [&](const pairs::Pair& pair) {
+      return DeletionsOf(is_raw).Removes(pair.key, plan_.backup.timestamp());
+    });
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t written,
+                            WriteSelected(is_raw, loaded.pairs, /*is_log=*/false, work));
+    return work.ReportProgress(span.bytes() - std::min(written, span.bytes()), 0);
+  }
+
+  // Merges the spans of a round and writes only the last commit of each key, so the time that a
+  // restore takes depends on the volume of the log backup, not on the number of its segments.
+  Status ReplayLog(const Round& round, WorkRunner& work) {
+    std::vector<LoadedPairs> loaded(round.spans.size());
+    RUTILE_RETURN_IF_ERROR(work.Run(loaded.size(), [&](std::size_t i) {
+      RUTILE_ASSIGN_OR_RETURN(loaded[i], LoadCommits(repository_, *round.spans[i]));
+      return Status();
+    }));
+    const std::vector<pairs::Pair> commits = LastCommits(round.is_raw, &loaded);
+    std::vector<std::span<const pairs::Pair>> jobs;
+    std::uint64_t job_bytes = 0;
+    for (std::size_t first = 0, i = 0; i < commits.size(); ++i) {
+      job_bytes += commits[i].record.size();
+      if (job_bytes < kLogJobBytes && i + 1 < commits.size()) continue;
+      jobs.push_back(std::span(commits).subspan(first, i + 1 - first));
+      first = i + 1;
+      job_bytes = 0;
     }
-    if (RestoresAllKeys(span.range().is_raw())) unmapped_ += loaded.pairs.size() - matched;
-    return work.ReportProgress(span.bytes() - std::min(counted, span.bytes()), 0);
+    std::atomic<std::uint64_t> written = 0;
+    RUTILE_RETURN_IF_ERROR(work.Run(jobs.size(), [&](std::size_t i) {
+      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t bytes,
+                              WriteSelected(round.is_raw, jobs[i], /*is_log=*/true, work));
+      written += bytes;
+      return Status();
+    }));
+    std::uint64_t total = 0;
+    for (const BackupSpan* span : round.spans) total += span->bytes();
+    return work.ReportProgress(total - std::min(written.load(), total), 0);
+  }
+
+  // Returns each key's last commit after the backup and up to the restore timestamp, in key order.
+  // Raw puts get the form that they have in a backup. The result points into `loaded`.
+  std::vector<pairs::Pair> LastCommits(bool is_raw, std::vector<LoadedPairs>* loaded) const {
+    std::vector<pairs::Pair> commits;
+    for (LoadedPairs& span : *loaded) {
+      for (const pairs::Pair& commit : std::exchange(span.pairs, {})) {
+        if (commit.time > plan_.at || commit.time <= plan_.backup.timestamp()) continue;
+        if (!DeletionsOf(is_raw).Removes(commit.key, commit.time)) commits.push_back(commit);
+      }
+    }
+    SortCommits(&commits);
+    commits.erase(std::ranges::unique(commits, {}, &pairs::Pair::key).begin(), commits.end());
+    if (!is_raw) return commits;
+    for (pairs::Pair& commit : commits) {
+      // Only a deletion does not decode, because LoadCommits() has checked the puts.
+      const RawCommit put = DecodeRawCommit(commit.value).value_or(RawCommit());
+      commit.value = put.value;
+      commit.time = put.expires_at;
+    }
+    return commits;
+  }
+
+  // Writes those of the sorted `pairs` that a rule selects. Returns the bytes written.
+  Result<std::uint64_t> WriteSelected(bool is_raw, std::span<const pairs::Pair> pairs, bool is_log,
+                                      WorkRunner& work) {
+    std::size_t matched = 0;
+    std::uint64_t all = 0;
+    for (const RewriteRule& rule : rules_) {
+      if (rule.is_raw != is_raw) continue;
+      const auto first = std::ranges::lower_bound(pairs, rule.keys.lower, {}, &pairs::Pair::key);
+      const auto end = std::partition_point(first, pairs.end(), [&](const pairs::Pair& pair) {
+        return rule.keys.Contains(pair.key);
+      });
+      if (first == end) continue;
+      matched += static_cast<std::size_t>(end - first);
+      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t written, Write(rule, {first, end}, is_log, work));
+      all += written;
+    }
+    if (RestoresAllKeys(is_raw)) unmapped_ += pairs.size() - matched;
+    return all;
   }
 
   // Writes `pairs` under their rewritten keys, skipping expired ones. Returns the bytes written.
   Result<std::uint64_t> Write(const RewriteRule& rule, std::span<const pairs::Pair> pairs,
-                              bool is_log_segment, WorkRunner& work) {
+                              bool is_log, WorkRunner& work) {
     std::uint64_t now = 0;
     if (rule.is_raw) {
       RUTILE_ASSIGN_OR_RETURN(now, ExpiryClockSeconds(cluster_));
@@ -317,6 +314,8 @@ class Restorer {
       const bool expires = rule.is_raw && pair.time != 0;
       if (expires && pair.time <= now) {
         ++expired_;
+        // The put has replaced a value that an earlier round may have written.
+        if (is_log) rows.push_back({.key = rule.Rewrite(pair.key), .is_deleted = true});
         continue;
       }
       // A node counts a TTL from the start of the current second.
@@ -327,10 +326,21 @@ class Restorer {
                       .ttl_seconds = ttl,
                       .is_deleted = pair.is_deleted});
     }
+    if (!rule.is_raw || !is_log) return WriteRows(rule.is_raw, is_log, rows, work);
+    // Raw puts and deletions are different calls.
+    const auto puts = std::ranges::stable_partition(rows, &Row::is_deleted).begin();
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t deleted,
+                            WriteRows(rule.is_raw, is_log, {rows.begin(), puts}, work));
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t put,
+                            WriteRows(rule.is_raw, is_log, {puts, rows.end()}, work));
+    return deleted + put;
+  }
+
+  Result<std::uint64_t> WriteRows(bool is_raw, bool is_log, std::span<const Row> rows,
+                                  WorkRunner& work) {
     std::uint64_t all = 0;
     for (std::span<const Row> rest = rows; !rest.empty();) {
-      RUTILE_ASSIGN_OR_RETURN(const std::size_t count,
-                              WriteSome(rule.is_raw, is_log_segment, rest));
+      RUTILE_ASSIGN_OR_RETURN(const std::size_t count, WriteSome(is_raw, is_log, rest));
       std::uint64_t bytes = 0;
       for (const Row& row : rest.first(count)) bytes += row.key.size() + row.value.size();
       rest = rest.subspan(count);
@@ -344,12 +354,13 @@ class Restorer {
 
   // Writes some rows from the start of `rows`, and returns their number. The SSTs of a log segment
   // would overlap all the data before it, and so fill level 0.
-  Result<std::size_t> WriteSome(bool is_raw, bool is_log_segment, std::span<const Row> rows) {
-    if (!is_log_segment) {
+  Result<std::size_t> WriteSome(bool is_raw, bool is_log, std::span<const Row> rows) {
+    if (!is_log) {
       RUTILE_ASSIGN_OR_RETURN(const std::size_t ingested, ssts_.Ingest(is_raw, rows));
       if (ingested > 0) return ingested;
     }
-    return is_raw ? target_.PutRaw(rows) : target_.Commit(rows);
+    if (!is_raw) return target_.Commit(rows);
+    return rows.front().is_deleted ? target_.DeleteRaw(rows) : target_.PutRaw(rows);
   }
 
   Cluster& cluster_;
@@ -367,7 +378,7 @@ class Restorer {
 
 Result<RestoreResult> Restore(Cluster& cluster, Repository& repository,
                               const RestoreOptions& options) {
-  RUTILE_ASSIGN_OR_RETURN(RestorePlan plan, PlanRestore(repository, options));
+  RUTILE_ASSIGN_OR_RETURN(RestorePlan plan, PlanRestore(repository, cluster.api(), options));
   return Restorer(cluster, repository, options, std::move(plan)).Run();
 }
 

@@ -37,8 +37,9 @@ struct RestoreOptions {
 };
 
 struct RestoreResult {
-  std::uint64_t backup = 0;  // The timestamp of the backup, to which raw keys are restored.
+  std::uint64_t backup = 0;  // The timestamp of the backup.
   std::uint64_t at = 0;      // The timestamp to which transactional keys are restored.
+  std::uint64_t raw_at = 0;  // The same for raw keys. Without their history, it equals `backup`.
   std::uint64_t pairs = 0;   // The pairs written, including commits from the log backup.
   std::uint64_t bytes = 0;
   std::uint64_t expired = 0;  // The raw pairs that were skipped because their TTL had expired.

@@ -85,6 +85,9 @@ Status TakeRawSnapshots(Cluster& cluster, BackupManifest* manifest) {
   const auto pinned =
       cluster.BroadcastCut(nodes, MakeStepRequest(CutRequest::PIN, *manifest), kStepTimeout);
   manifest->set_timestamp(now);
+  // A write that had passed the hold may be in the snapshot with a timestamp above `now`.
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t after_pin, cluster.GetTimestamp());
+  manifest->set_raw_upper_ts(after_pin);
   std::vector<std::string> idle;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     if (!pinned[i].ok()) last_error = pinned[i].status();

@@ -10,6 +10,10 @@
 // snapshot of the regions that it leads (kv::RawSnapshots). The timestamp is taken while raw writes
 // are paused, so both show the same point in time.
 //
+// With raw history, the snapshot has every raw write up to `timestamp` and none above
+// `raw_upper_ts`. Replaying the writes above the first therefore gives the exact state at any time
+// from the second on, because a write that is replayed again changes nothing.
+//
 // The protocol calls the set of raw snapshots a "cut", and a pinned region with the address of its
 // node a CutPart.
 namespace rutile::backup {
@@ -17,8 +21,9 @@ namespace rutile::backup {
 // The cluster keeps a backup's snapshot for this long after its last renewal.
 inline constexpr Duration kSnapshotTtl = Seconds(600);
 
-// Takes a snapshot of the manifest's scope, and stores it in the fields `timestamp`, `cut` and
-// `parts`. Returns kUnavailable if some raw keys had no leader for all of `leader_timeout`.
+// Takes a snapshot of the manifest's scope, and stores it in the fields `timestamp`,
+// `raw_upper_ts`, `cut` and `parts`. Returns kUnavailable if some raw keys had no leader for all of
+// `leader_timeout`.
 Status TakeBackupSnapshot(Cluster& cluster, Duration leader_timeout, BackupManifest* manifest);
 // These two functions keep the transactional and the raw part of the snapshot for another
 // kSnapshotTtl. After an error, that part must be considered lost.

@@ -95,6 +95,10 @@ Status SstTarget::StageAndIngest(const client::Route& route, bool is_raw,
   if (!is_raw) {
     RUTILE_RETURN_IF_ERROR(CheckNoBackupRuns());
     RUTILE_ASSIGN_OR_RETURN(commit, cluster_.GetTimestamp());
+  } else {
+    // An ingestion would leave a gap in a log backup that includes raw keys.
+    RUTILE_ASSIGN_OR_RETURN(const bool has_history, cluster_.HasRawHistory());
+    if (has_history) RUTILE_RETURN_IF_ERROR(CheckNoBackupRuns());
   }
   IngestStagedRequest ingest;
   ingest.set_id("restore-" + std::to_string(next_id_++));

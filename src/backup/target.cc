@@ -153,6 +153,23 @@ Result<std::size_t> RestoreTarget::PutRaw(std::span<const Row> rows) {
   return count;
 }
 
+Result<std::size_t> RestoreTarget::DeleteRaw(std::span<const Row> rows) {
+  std::size_t count = 0;
+  const auto fill = [&](const client::Route& route, kvrpcpb::RawBatchDeleteRequest* request) {
+    request->clear_keys();
+    count = CountBatchRows(
+        rows, route.end_key.empty() ? "" : cluster_.KeyAtBoundary(true, route.end_key));
+    for (const Row& row : rows.first(count)) request->add_keys(row.key);
+  };
+  RUTILE_ASSIGN_OR_RETURN(const auto reply, cluster_.SendToRegion<kvrpcpb::RawBatchDeleteResponse>(
+                                                {.method = "/tikvpb.Tikv/RawBatchDelete",
+                                                 .key = cluster_.ToRegionKey(true, rows[0].key),
+                                                 .effect = client::RequestSpec::Effect::kWrite},
+                                                kvrpcpb::RawBatchDeleteRequest(), fill));
+  if (!reply.error().empty()) return Status(Code::kFailedPrecondition, reply.error());
+  return count;
+}
+
 Result<std::size_t> RestoreTarget::Commit(std::span<const Row> rows) {
   constexpr int kCommitAttempts = 5;
   const std::size_t prefix_bytes =

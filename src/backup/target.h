@@ -21,7 +21,7 @@ struct Row {
   // For raw keys only: the expiry in Unix seconds, and the time until then. Zero means no expiry.
   std::uint64_t expires_at = 0;
   std::uint64_t ttl_seconds = 0;
-  bool is_deleted = false;  // For transactional keys only.
+  bool is_deleted = false;
 };
 
 // Writes restored pairs into a cluster through the ordinary client APIs, so access control, locks
@@ -37,9 +37,11 @@ class RestoreTarget {
   Result<std::optional<std::string>> FirstKeyIn(const BackupRange& range);
   // Splits regions at `keys` and scatters them, on a best-effort basis.
   void SplitAt(const std::vector<std::string>& keys);
-  // These two functions write one batch from the start of `rows`, as raw pairs or in one
-  // transaction, and return the number of rows written. REQUIRES: `rows` is sorted and not empty.
+  // These functions write one batch from the start of `rows`, as raw puts, as raw deletions or in
+  // one transaction, and return the number of rows written. REQUIRES: `rows` is sorted and not
+  // empty.
   Result<std::size_t> PutRaw(std::span<const Row> rows);
+  Result<std::size_t> DeleteRaw(std::span<const Row> rows);
   Result<std::size_t> Commit(std::span<const Row> rows);
 
  private:

@@ -40,4 +40,4 @@ rutile_test(base
 
 rutile_install(base IN base
   RAFT bytes.h check.h ids.h log_slice.h random.h rare.h small_vector.h status.h strong_id.h time.h
-  CLIENT check.h ids.h random.h status.h strong_id.h task.h time.h)
+  CLIENT check.h ids.h key_range.h random.h status.h strong_id.h task.h time.h)

@@ -20,6 +20,18 @@ rutile_library(client
     txn/txn_reads.cc
     txn_client.cc
     txn_error.cc
+    watch/change_buffer.cc
+    watch/feed_connection.cc
+    watch/feed_messages.cc
+    watch/gc_barrier.cc
+    watch/lock_sweeper.cc
+    watch/new_watch.cc
+    watch/range_feed.cc
+    watch/region_locator.cc
+    watch/snapshot_reader.cc
+    watch/span_table.cc
+    watch/txn_matcher.cc
+    watch/watch_keys.cc
     write_buffer.cc
   DEPS base codec env proto transport)
 
@@ -29,7 +41,8 @@ rutile_library(client_grpc
   DEPS base client env transport_h2)
 # The public API is described in docs/client.md. Applications cannot use the core library on its own.
 rutile_install(client IN client NAME client_core
-  CLIENT await.h channel.h client.h raw_client.h tls_files.h txn_client.h txn_error.h write_buffer.h)
+  CLIENT await.h channel.h client.h raw_client.h tls_files.h txn_client.h txn_error.h watch.h
+    write_buffer.h)
 rutile_install(client_grpc IN client NAME client)
 
 rutile_test(client
@@ -43,8 +56,9 @@ rutile_test(client
     txn/held_locks_test.cc
     txn/txn_commit_test.cc
     txn_client_test.cc
+    watch/watch_test.cc
     write_buffer_test.cc
-  DEPS base client codec env proto)
+  DEPS base client codec env proto transport)
 
 rutile_test(client_grpc
   SOURCES await_test.cc client_test.cc

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/routing/placement_client.h"
+#include "client/watch/new_watch.h"
 #include "env/posix/event_loop.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_executor.h"
@@ -19,6 +20,8 @@ struct Client::Impl {
   Impl(const ClientOptions& options, std::shared_ptr<const transport::TlsContext> tls_context)
       : tls(std::move(tls_context)),
         token(options.token),
+        txn_options(options.txn),
+        raw_options(options.raw),
         raw(options.raw, NewConnect(), clock, executor),
         txn(options.txn, NewConnect(), clock, random, executor),
         placement(std::make_shared<PlacementClient>(
@@ -27,15 +30,26 @@ struct Client::Impl {
             NewConnect(), clock, executor)) {}
 
   Connect NewConnect() {
-    return [this](const std::string& address) {
-      // Other gRPC servers treat more frequent pings as an attack.
-      return transport::NewH2Channel(
-          address, loop, {.keepalive_interval = Seconds(10), .tls = tls, .token = token});
-    };
+    return [this](const std::string& address) { return NewChannel(address); };
+  }
+  std::unique_ptr<transport::Channel> NewChannel(const std::string& address) {
+    // Other gRPC servers treat more frequent pings as an attack.
+    return transport::NewH2Channel(address, loop,
+                                   {.keepalive_interval = Seconds(10), .tls = tls, .token = token});
   }
 
   const std::shared_ptr<const transport::TlsContext> tls;
   const std::string token;
+  const TxnClientOptions txn_options;
+  const RawClientOptions raw_options;
+  // Each watch holds a reference until its last request has finished.
+  struct WatchGuard {
+    ~WatchGuard() {
+      if (on_released) on_released();
+    }
+    std::function<void()> on_released = {};
+  };
+  std::shared_ptr<WatchGuard> watches = std::make_shared<WatchGuard>();
   const posix::BootClock clock = {};
   SeededRandom random{posix::RandomSeed()};
   posix::ThreadExecutor executor{"client"};
@@ -71,6 +85,10 @@ Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Client::~Client() {
   struct Closed {};
   Await<Closed>([this](const auto& done) {
+    impl_->watches->on_released = [done] { done({}); };
+    impl_->watches = nullptr;
+  });
+  Await<Closed>([this](const auto& done) {
     impl_->placement->SetOnDestroyed([done] { done({}); });
     impl_->placement = nullptr;
   });
@@ -80,6 +98,34 @@ Client::~Client() {
 
 RawClient& Client::raw() { return impl_->raw; }
 TxnClient& Client::txn() { return impl_->txn; }
+
+std::unique_ptr<Watch> Client::StartWatch(WatchOptions options) {
+  TxnClientOptions cluster = impl_->txn_options;
+  if (options.is_raw) {
+    const RawClientOptions& raw = impl_->raw_options;
+    cluster = {.endpoints = raw.endpoints,
+               .timeout = raw.timeout,
+               .attempt_timeout = raw.attempt_timeout,
+               .backoff_min = raw.backoff_min,
+               .backoff_max = raw.backoff_max,
+               .api = raw.api,
+               .keyspace = raw.keyspace};
+  }
+  // Each stream has its own connection, which closes when the stream ends.
+  const auto open_stream = [impl = impl_.get()](const std::string& address,
+                                                const std::string& method,
+                                                const transport::Message& received,
+                                                std::unique_ptr<transport::StreamHandler> handler) {
+    return impl->NewChannel(address)->OpenStream(method, received, std::move(handler));
+  };
+  return NewWatch(std::move(options), {.cluster = std::move(cluster),
+                                       .connect = impl_->NewConnect(),
+                                       .open_stream = open_stream,
+                                       .clock = impl_->clock,
+                                       .random = impl_->random,
+                                       .executor = impl_->executor,
+                                       .on_closed = [guard = impl_->watches] {}});
+}
 
 void Client::CallPlacement(PlacementCall call, std::function<void(Result<std::string>)> done) {
   impl_->placement->Submit(

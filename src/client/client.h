@@ -13,6 +13,7 @@
 #include "client/raw_client.h"
 #include "client/tls_files.h"
 #include "client/txn_client.h"
+#include "client/watch.h"
 
 namespace rutile::client {
 
@@ -62,6 +63,9 @@ class Client {
 
   RawClient& raw();
   TxnClient& txn();
+  // Starts a watch in the keyspace of the raw or the transactional client. It must be destroyed
+  // before this client.
+  std::unique_ptr<Watch> StartWatch(WatchOptions options);
   // Sends `call` to the placement leader and passes the serialized response to `done`.
   void CallPlacement(PlacementCall call, std::function<void(Result<std::string>)> done);
   // Returns a channel factory for RPCs that RawClient and TxnClient do not cover. The channels and

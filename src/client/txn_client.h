@@ -34,6 +34,9 @@ struct TransactionOptions {
   // Enables one-phase commit (1PC): if all keys fit into one request, the store calculates
   // commit_ts and commits them in that request.
   bool try_one_phase = true;
+  // The txn_source that stores record with the writes. A value from 1 to 255 marks them as
+  // replicated from another cluster, so that change feeds with `filter_loop` leave them out.
+  std::uint64_t source = 0;
 };
 
 // A lock of a live transaction that blocks an operation.

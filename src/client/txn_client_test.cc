@@ -106,6 +106,29 @@ TEST_F(TxnClientTest, AScanCrossesRegionsAndMergesItsOwnWrites) {
   EXPECT_EQ("", scan("d", "c", 3));
 }
 
+TEST_F(TxnClientTest, AScanIsClippedToItsRegion) {
+  stores_.data = {{"a", "1"}, {"n", "2"}};
+  auto transaction = Begin();
+  // With a limit of one pair, each scan sends only one request.
+  const auto end_key = [&](auto scan, const char* from, const char* to) {
+    Scanned(*transaction, scan, from, to, 1);
+    return Last<kvrpcpb::ScanRequest>("KvScan").end_key();
+  };
+  EXPECT_EQ("m", end_key(&Transaction::Scan, "", "z"));
+  EXPECT_EQ("m", end_key(&Transaction::Scan, "", ""));
+  EXPECT_EQ("c", end_key(&Transaction::Scan, "", "c"));
+  EXPECT_EQ("", end_key(&Transaction::Scan, "n", ""));
+  EXPECT_EQ("m", end_key(&Transaction::ReverseScan, "b", "z"));
+  EXPECT_EQ("n", end_key(&Transaction::ReverseScan, "n", "z"));
+  EXPECT_EQ("", end_key(&Transaction::ReverseScan, "", "c"));
+}
+
+TEST_F(TxnClientTest, APrewriteCarriesTheTxnSource) {
+  options_.source = 1;
+  EXPECT_EQ("committed", Commit(*BeginWriting({"a"})));
+  EXPECT_EQ(1U, Last<kvrpcpb::PrewriteRequest>("KvPrewrite").context().txn_source());
+}
+
 TEST_F(TxnClientTest, TheKeyspacePrefixIsAddedAndStripped) {
   Connect({.api = codec::ApiVersion::kV2, .keyspace = 0x616263});
   stores_.data = {{"xabba", "other"}, {"xabca", "old"}, {"xabcb", "old"}, {"xabda", "other"}};

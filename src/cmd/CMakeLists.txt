@@ -14,6 +14,7 @@ add_executable(rutile
   backup/backup_text.cc
   backup/client_files.cc
   backup/copy_command.cc
+  backup/copy_follow.cc
   backup/log_backup_loop.cc
   client_session.cc
   cluster/cluster_health.cc
@@ -60,6 +61,8 @@ add_executable(rutile
   kv/shell_history.cc
   kv/ttl.cc
   kv/txn_shell.cc
+  kv/watch_command.cc
+  kv/watch_printer.cc
   main.cc
   options.cc
   output.cc
@@ -78,6 +81,7 @@ add_executable(rutile
   sim/sim_run.cc
   sim/sim_scenarios.cc
   sim/sim_totals.cc
+  stop_signals.cc
   text.cc
   wal/wal_command.cc
   wal/wal_dump.cc
@@ -96,8 +100,11 @@ rutile_test(cmd
   SOURCES
     doctor/rules.cc
     doctor/rules_test.cc
+    kv/pair_json.cc
     kv/pair_lines.cc
     kv/pair_lines_test.cc
+    kv/watch_printer.cc
+    kv/watch_printer_test.cc
     text.cc
-  DEPS base env proto
+  DEPS base cop env proto
   LIBS nlohmann_json::nlohmann_json)

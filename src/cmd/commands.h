@@ -38,6 +38,7 @@ void AddTidbSql(CLI::App& app, int* exit_code);
 void AddKeyCommands(CLI::App& app, int* exit_code);
 void AddKeyspace(CLI::App& app, int* exit_code);
 void AddTxn(CLI::App& app, int* exit_code);
+void AddWatch(CLI::App& app, int* exit_code);
 void AddGc(CLI::App& app, int* exit_code);
 void AddStatus(CLI::App& app, int* exit_code);
 void AddNode(CLI::App& app, int* exit_code);

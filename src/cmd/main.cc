@@ -21,6 +21,7 @@ void AddCommands(CLI::App& app, int* exit_code) {
   AddServe(app, exit_code);
   AddPlayground(app, exit_code);
   AddKeyCommands(app, exit_code);
+  AddWatch(app, exit_code);
   AddKeyspace(app, exit_code);
   AddTxn(app, exit_code);
   AddGc(app, exit_code);

@@ -5,6 +5,7 @@ rutile_library(codec
     integers.cc
     keys.cc
     memcomparable.cc
+    raw_history_keys.cc
   DEPS base)
 rutile_install(codec IN client CLIENT api_version.h)
 

@@ -11,6 +11,7 @@ constexpr char kRegion = 'R';
 constexpr char kNode = 'S';
 constexpr char kApplied = 'a';
 constexpr char kDescriptor = 'd';
+constexpr char kHistory = 'h';
 constexpr char kSafePoint = 's';
 constexpr char kTombstone = 't';
 
@@ -45,6 +46,7 @@ std::string DataEndKey(std::string_view user_key) {
 
 std::string RegionKey(RegionId region) { return KeyOfRegion(region, kDescriptor); }
 std::string AppliedKey(RegionId region) { return KeyOfRegion(region, kApplied); }
+std::string HistoryMetadataKey(RegionId region) { return KeyOfRegion(region, kHistory); }
 std::string SafePointKey(RegionId region) { return KeyOfRegion(region, kSafePoint); }
 std::string TombstoneKey(RegionId region) { return KeyOfRegion(region, kTombstone); }
 std::string RegionKeysBegin() { return std::string(1, kRegion); }

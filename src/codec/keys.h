@@ -12,17 +12,20 @@ namespace rutile::codec {
 // Builds and parses the keys of the storage engine. See docs/formats/keys.md.
 //
 //   Column families default, lock and write:  'z' + user key
+//   Column family write:                      'h' + ...  the history of raw keys
 //   Column family meta:
 //     'L' u8(family) start     a key range that was lost with a damaged SST
 //     'P' ...                  placement's state
 //     'R' u64be(region) 'a'    the region's applied position
 //     'R' u64be(region) 'd'    the region's descriptor
+//     'R' u64be(region) 'h'    the region's history metadata, for change feeds
 //     'R' u64be(region) 's'    the region's GC safe point
 //     'R' u64be(region) 't'    the region's tombstone: its last peer destroyed on this store
 //     'S' 'f'                  stores that `rutile recover` has fenced
 //     'S' 'i'                  reserved, never written
 
 inline constexpr char kDataPrefix = 'z';
+inline constexpr char kRawHistoryPrefix = 'h';
 
 // Returns the engine key for a user key. The mapping preserves order.
 std::string DataKey(std::string_view user_key);
@@ -35,9 +38,11 @@ inline std::string_view UserKey(std::string_view data_key) {
   return data_key.substr(1);
 }
 
-// These return the keys of a region's descriptor, applied position, safe point and tombstone.
+// These return the keys of a region's descriptor, applied position, history metadata, safe point
+// and tombstone.
 std::string RegionKey(RegionId region);
 std::string AppliedKey(RegionId region);
+std::string HistoryMetadataKey(RegionId region);
 std::string SafePointKey(RegionId region);
 std::string TombstoneKey(RegionId region);
 // These return the bounds [begin, end) of those keys for all regions.

@@ -46,6 +46,7 @@ class ClusterSide : public Side {
 
   backup::Cluster& cluster() const { return *cluster_; }
   bool is_raw() const { return is_raw_; }
+  std::uint32_t keyspace() const { return keyspace_; }
   // Identifies the cluster and the keyspace.
   std::string Name() const;
 
@@ -74,7 +75,6 @@ class ClusterSide : public Side {
   // Encodes a user key in the format of region boundaries.
   std::string RegionKeyOf(const std::string& key) const;
   const client::KeyCodec& key_codec() const { return key_codec_; }
-  std::uint32_t keyspace() const { return keyspace_; }
 
  private:
   Result<Page> Scan(const KeyRange& range, std::uint32_t limit, bool keys_only);

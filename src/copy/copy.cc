@@ -3,18 +3,16 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "copy/expiry.h"
-#include "copy/raw_side.h"
 #include "copy/safe_point.h"
 #include "copy/segments.h"
+#include "copy/session.h"
 #include "copy/state.h"
 #include "copy/txn_side.h"
-#include "crypto/digest.h"
 #include "env/posix/posix_clock.h"
 
 namespace rutile::copy {
@@ -27,16 +25,27 @@ constexpr std::size_t kMaxWantedSegments = 512;
 
 std::uint64_t UnixNow() { return posix::PosixClock().WallMillis() / 1000; }
 
-// One run of a copy, from connecting to the final state. Not thread-safe.
+// One run of a copy, from the earlier state to the final one. Not thread-safe.
 class Run {
  public:
-  explicit Run(const Options& options) : options_(options) {}
+  Run(const Options& options, const Session& session)
+      : options_(options),
+        source_(session.source.get()),
+        destination_(session.destination.get()),
+        file_(session.file.get()),
+        state_{.identity = session.identity},
+        report_{.state_path = session.state_path} {}
 
-  Result<Report> Execute() {
-    RUTILE_RETURN_IF_ERROR(Connect());
-    std::optional<State> earlier;
-    if (!options_.only_verifies) {
-      RUTILE_ASSIGN_OR_RETURN(earlier, LoadState());
+  Result<Report> Execute(std::optional<State> earlier) {
+    if (earlier && earlier->follow) {
+      if (!options_.overwrites) {
+        return Status(Code::kFailedPrecondition,
+                      report_.state_path +
+                          " belongs to a copy with --follow; nothing was written. Pass --follow to "
+                          "resume it, or --overwrite to copy once and discard anything that others "
+                          "have written to the destination");
+      }
+      earlier.reset();
     }
     RUTILE_ASSIGN_OR_RETURN(report_.is_resumed, Resume(earlier));
     Status status = report_.is_resumed ? Status() : Begin(earlier);
@@ -51,43 +60,45 @@ class Run {
     return report_;
   }
 
- private:
-  Result<std::unique_ptr<ClusterSide>> OpenSide(const SideOptions& side) const {
-    const auto named = [&](auto opened) -> Result<std::unique_ptr<ClusterSide>> {
-      if (!opened.ok()) return opened.status().WithContext(side.flag);
-      return std::unique_ptr<ClusterSide>(std::move(opened).value());
-    };
-    return options_.is_raw ? named(RawSide::Open(side, options_.preserves_ttls))
-                           : named(TxnSide::Open(side));
-  }
-
-  Status Connect() {
-    RUTILE_ASSIGN_OR_RETURN(source_, OpenSide(options_.source));
-    RUTILE_ASSIGN_OR_RETURN(destination_, OpenSide(options_.destination));
-    if (source_->Name() == destination_->Name()) {
-      return Status(Code::kInvalidArgument,
-                    "--from and --to both name " + source_->Name() +
-                        "; give the addresses of another cluster, or another keyspace");
+  Result<State> ExecuteToFollow(const std::optional<State>& earlier, const InitialCopy& plan) {
+    plan_ = &plan;
+    state_.timestamp = plan.timestamp;
+    state_.follow = FollowState{.position = {.checkpoint = plan.timestamp}};
+    if (!options_.is_raw) static_cast<TxnSide&>(*source_).ReadAt(plan.timestamp);
+    if (plan.resumes) {
+      state_.segments = earlier->segments;
+    } else {
+      RUTILE_RETURN_IF_ERROR(DivideRange());
+      if (!plan.owns_destination) RUTILE_RETURN_IF_ERROR(CheckDestination(earlier));
     }
-    state_.identity =
-        fmt::format("{} keys in [{}, {}) from {} to {}", options_.is_raw ? "raw" : "transactional",
-                    crypto::ToHex(options_.range.lower), crypto::ToHex(options_.range.upper),
-                    source_->Name(), destination_->Name());
-    return {};
+    RUTILE_RETURN_IF_ERROR(Save());
+    Passes passes(*source_, *destination_, state_.segments);
+    RUTILE_RETURN_IF_ERROR(Transfer(passes));
+    // Raw keys differ wherever they have been written since, until the feed has been replayed.
+    if (!options_.is_raw) {
+      RUTILE_RETURN_IF_ERROR(passes.Verify(WorkFor("comparing"), [this] { return Tick(); }));
+    }
+    state_.segments.clear();
+    const Totals totals = passes.totals();
+    if (totals.mismatches.empty()) {
+      options_.on_note(fmt::format("copied the range: read {} pairs, wrote {}, deleted {} keys",
+                                   totals.pairs, totals.written_pairs, totals.deleted_keys));
+      return state_;
+    }
+    // The next run must notice the mismatch, as after a plain copy.
+    state_.follow.reset();
+    state_.destination = Checksum();
+    RUTILE_RETURN_IF_ERROR(Save());
+    return Status(
+        Code::kFailedPrecondition,
+        fmt::format("after the initial copy, the sides differ in the range that starts at "
+                    "{}. Something else has written to the destination, or the source "
+                    "has imported keys or deleted a range meanwhile; to copy the "
+                    "differences, run the command again with --overwrite",
+                    client::DisplayKey(totals.mismatches.front().range.lower)));
   }
 
-  Result<std::optional<State>> LoadState() {
-    std::string& path = report_.state_path = options_.state_path;
-    if (path.empty())
-      path = "rutile-copy-" + crypto::Sha256(state_.identity).substr(0, 12) + ".state";
-    RUTILE_ASSIGN_OR_RETURN(file_, StateFile::Open(path));
-    RUTILE_ASSIGN_OR_RETURN(std::optional<State> earlier, file_->Load());
-    if (!earlier || earlier->identity == state_.identity) return earlier;
-    return Status(Code::kFailedPrecondition,
-                  fmt::format("{} belongs to the copy of {}, not of {}; choose another --state",
-                              path, earlier->identity, state_.identity));
-  }
-
+ private:
   // Protects the source's transactional keys at `timestamp`, and reads them there from now on.
   Status HoldSnapshot(std::uint64_t timestamp) {
     safe_point_.emplace(source_->cluster(), timestamp, options_.safe_point_ttl);
@@ -124,6 +135,13 @@ class Run {
       RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, source_->cluster().GetTimestamp());
       RUTILE_RETURN_IF_ERROR(HoldSnapshot(now));
     }
+    RUTILE_RETURN_IF_ERROR(DivideRange());
+    if (options_.only_verifies) return {};
+    RUTILE_RETURN_IF_ERROR(CheckDestination(earlier));
+    return Save();
+  }
+
+  Status DivideRange() {
     RUTILE_ASSIGN_OR_RETURN(std::vector<KeyRange> regions,
                             source_->DivideAtRegions(options_.range));
     const Result<std::vector<KeyRange>> ranges =
@@ -133,12 +151,12 @@ class Run {
     for (const KeyRange& range : ranges.value()) {
       state_.segments.push_back({.range = range, .next = range.lower});
     }
-    if (options_.only_verifies) return {};
-    if (!options_.overwrites) {
-      RUTILE_RETURN_IF_ERROR(earlier ? CheckDestinationIsUnchanged(*earlier)
-                                     : CheckDestinationIsEmpty());
-    }
-    return file_->Save(state_);
+    return {};
+  }
+
+  Status CheckDestination(const std::optional<State>& earlier) {
+    if (options_.overwrites) return {};
+    return earlier ? CheckDestinationIsUnchanged(*earlier) : CheckDestinationIsEmpty();
   }
 
   Status CheckDestinationIsEmpty() {
@@ -168,7 +186,7 @@ class Run {
       RUTILE_ASSIGN_OR_RETURN(parts[i], destination_->ComputeChecksum(state_.segments[i].range));
       return runner.ReportProgress(1, 0);
     };
-    RUTILE_RETURN_IF_ERROR(runner.Run(parts.size(), compute, [this] { return RenewIfDue(); }));
+    RUTILE_RETURN_IF_ERROR(runner.Run(parts.size(), compute, [this] { return Tick(); }));
     Checksum now;
     for (const std::optional<Checksum>& part : parts) {
       if (!part) return warn();
@@ -191,7 +209,7 @@ class Run {
   Status RunPasses() {
     Passes passes(*source_, *destination_, state_.segments);
     if (file_ != nullptr) RUTILE_RETURN_IF_ERROR(Transfer(passes));
-    RUTILE_RETURN_IF_ERROR(passes.Verify(WorkFor("comparing"), [this] { return RenewIfDue(); }));
+    RUTILE_RETURN_IF_ERROR(passes.Verify(WorkFor("comparing"), [this] { return Tick(); }));
     // This proves that GC has not affected any read.
     if (safe_point_) RUTILE_RETURN_IF_ERROR(safe_point_->Renew());
     report_.totals = passes.totals();
@@ -206,7 +224,7 @@ class Run {
     // A snapshot does not change, so a mismatch is another writer's. The next run must notice it.
     if (!options_.is_raw && !report_.totals.mismatches.empty()) state_.destination = Checksum();
     state_.first_expiry = FirstExpiry();
-    return file_->Save(state_);
+    return Save();
   }
 
   // Returns a Unix time before which no key of the destination expires, or zero if none ever does.
@@ -235,17 +253,22 @@ class Run {
     const auto save = [&] {
       saved_at = clock.Now();
       state_.segments = passes.segments();
-      return file_->Save(state_);
+      return Save();
     };
     const Status transferred = passes.Transfer(WorkFor("copying"), [&]() -> Status {
-      RUTILE_RETURN_IF_ERROR(RenewIfDue());
+      RUTILE_RETURN_IF_ERROR(Tick());
       return clock.Now() - saved_at < kSaveInterval ? Status() : save();
     });
     const Status saved = save();
     return transferred.ok() ? saved : transferred;
   }
 
-  Status RenewIfDue() { return safe_point_ ? safe_point_->RenewIfDue() : Status(); }
+  Status Save() { return plan_ != nullptr ? plan_->save(state_) : file_->Save(state_); }
+
+  Status Tick() {
+    if (plan_ != nullptr) return plan_->on_tick();
+    return safe_point_ ? safe_point_->RenewIfDue() : Status();
+  }
 
   backup::WorkOptions WorkFor(std::string_view phase) const {
     return {.threads = options_.jobs,
@@ -257,16 +280,26 @@ class Run {
 
   const Options& options_;
   const std::uint64_t started_at_ = UnixNow();
-  std::unique_ptr<ClusterSide> source_;
-  std::unique_ptr<ClusterSide> destination_;
-  std::unique_ptr<StateFile> file_;      // It is null if the run only verifies.
-  std::optional<SafePoint> safe_point_;  // It is set only for transactional keys.
+  ClusterSide* const source_;
+  ClusterSide* const destination_;
+  StateFile* const file_;                // It is null if the run only verifies.
+  const InitialCopy* plan_ = nullptr;    // It is null in a plain copy.
+  std::optional<SafePoint> safe_point_;  // Only a plain copy of transactional keys has one.
   State state_;
   Report report_;
 };
 
 }  // namespace
 
-Result<Report> Copy(const Options& options) { return Run(options).Execute(); }
+Result<Report> Copy(const Options& options) {
+  RUTILE_ASSIGN_OR_RETURN(const Session session, Session::Open(options));
+  RUTILE_ASSIGN_OR_RETURN(std::optional<State> earlier, session.LoadState());
+  return Run(options, session).Execute(std::move(earlier));
+}
+
+Result<State> CopyToFollow(const Options& options, const Session& session,
+                           const std::optional<State>& earlier, const InitialCopy& plan) {
+  return Run(options, session).ExecuteToFollow(earlier, plan);
+}
 
 }  // namespace rutile::copy

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -12,6 +13,7 @@
 #include "base/time.h"
 #include "copy/cluster_side.h"
 #include "copy/passes.h"
+#include "copy/state.h"
 
 // Copies keys between two clusters that speak TiKV's protocol. See docs/operations/copy.md.
 namespace rutile::copy {
@@ -49,5 +51,21 @@ struct Report {
 // Makes the destination's range equal to the source's, or continues an interrupted run. A run that
 // ends with differences still succeeds, and reports them in `totals.mismatches`.
 Result<Report> Copy(const Options& options);
+
+struct Session;
+
+// The copy with which following begins. The caller protects `timestamp` from GC.
+struct InitialCopy {
+  // Transactional keys are read at this timestamp. Raw keys are read as they are.
+  std::uint64_t timestamp = 0;
+  bool resumes = false;           // Continues the segments of the earlier state.
+  bool owns_destination = false;  // Skips the checks for keys that others have written.
+  std::function<Status(const State&)> save = {};
+  std::function<Status()> on_tick = {};  // An error interrupts the copy.
+};
+
+// Runs the initial copy, and returns the state from which to follow, which it has not saved.
+Result<State> CopyToFollow(const Options& options, const Session& session,
+                           const std::optional<State>& earlier, const InitialCopy& plan);
 
 }  // namespace rutile::copy

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "backup/cluster.h"
 #include "base/status.h"
@@ -15,7 +16,9 @@ namespace rutile::copy {
 class SafePoint {
  public:
   SafePoint(backup::Cluster& cluster, std::uint64_t timestamp, Duration ttl)
-      : cluster_(cluster), timestamp_(timestamp), ttl_(ttl) {}
+      : SafePoint(cluster, "copy-" + std::to_string(timestamp), timestamp, ttl) {}
+  SafePoint(backup::Cluster& cluster, std::string service, std::uint64_t timestamp, Duration ttl)
+      : cluster_(cluster), service_(std::move(service)), timestamp_(timestamp), ttl_(ttl) {}
 
   // Sets or extends the safe point. Returns kOutOfRange if GC has passed the timestamp, in which
   // case earlier reads may have been wrong.
@@ -25,10 +28,11 @@ class SafePoint {
   // Ignores errors, because the safe point expires by itself.
   void Remove();
 
-  std::string service() const { return "copy-" + std::to_string(timestamp_); }
+  const std::string& service() const { return service_; }
 
  private:
   backup::Cluster& cluster_;
+  const std::string service_;
   const std::uint64_t timestamp_;
   const Duration ttl_;
   const posix::BootClock clock_;

@@ -13,6 +13,8 @@ namespace rutile::copy {
 namespace {
 
 constexpr std::string_view kStateHeader = "rutile copy state 1";
+// Version 2 adds the lines of a FollowState, and is written only if there is one.
+constexpr std::string_view kFollowStateHeader = "rutile copy state 2";
 constexpr std::string_view kDone = "done";
 
 // The prefix keeps an empty key from being an empty word.
@@ -38,11 +40,42 @@ std::optional<Segment> ReadSegment(std::istream& in) {
   return Segment{.range = {*lower, *upper}, .next = next};
 }
 
+std::string EncodeFollowState(const FollowState& follow) {
+  return fmt::format("checkpoint {}\npending {}\nconsistent {}\nstopped {:d}\nlag {} {}\n",
+                     follow.position.checkpoint, follow.position.pending,
+                     follow.position.consistent_from, follow.is_stopped, follow.lag_ms,
+                     follow.updated_at_ms);
+}
+
+// Reads the rest of the line that starts with `word`. Returns false if it is another kind of line.
+bool ReadFollowLine(const std::string& word, std::istream& in, FollowState* follow) {
+  if (word == "checkpoint") {
+    in >> follow->position.checkpoint;
+  } else if (word == "pending") {
+    in >> follow->position.pending;
+  } else if (word == "consistent") {
+    in >> follow->position.consistent_from;
+  } else if (word == "stopped") {
+    in >> follow->is_stopped;
+  } else if (word == "lag") {
+    in >> follow->lag_ms >> follow->updated_at_ms;
+  } else {
+    return false;
+  }
+  return true;
+}
+
+std::string DirectoryOfState(const std::filesystem::path& path) {
+  return path.has_parent_path() ? path.parent_path().string() : ".";
+}
+
 }  // namespace
 
 std::string EncodeState(const State& state) {
-  std::string text = fmt::format("{}\n{}\ntimestamp {}\nexpiry {}\n", kStateHeader, state.identity,
+  std::string text = fmt::format("{}\n{}\ntimestamp {}\nexpiry {}\n",
+                                 state.follow ? kFollowStateHeader : kStateHeader, state.identity,
                                  state.timestamp, state.first_expiry);
+  if (state.follow) text += EncodeFollowState(*state.follow);
   if (const std::optional<Checksum>& sum = state.destination) {
     text += fmt::format("destination {} {} {}\n", sum->crc64_xor, sum->pairs, sum->bytes);
   }
@@ -61,7 +94,9 @@ std::optional<State> DecodeState(std::string_view text) {
   std::istringstream in(body);
   State state;
   std::string word;
-  if (!std::getline(in, word) || word != kStateHeader) return std::nullopt;
+  std::getline(in, word);
+  if (word == kFollowStateHeader) state.follow.emplace();
+  if (!state.follow && word != kStateHeader) return std::nullopt;
   std::getline(in, state.identity);
   while (in >> word) {
     if (word == "timestamp") {
@@ -71,7 +106,7 @@ std::optional<State> DecodeState(std::string_view text) {
     } else if (word == "destination") {
       Checksum& sum = state.destination.emplace();
       in >> sum.crc64_xor >> sum.pairs >> sum.bytes;
-    } else {
+    } else if (!state.follow || !ReadFollowLine(word, in, &*state.follow)) {
       std::optional<Segment> segment = word == "segment" ? ReadSegment(in) : std::nullopt;
       if (!segment) return std::nullopt;
       state.segments.push_back(*std::move(segment));
@@ -81,13 +116,20 @@ std::optional<State> DecodeState(std::string_view text) {
   return state;
 }
 
+Result<State> ReadState(const std::string& path) {
+  const std::filesystem::path parts(path);
+  posix::PosixFileSystem files(DirectoryOfState(parts));
+  RUTILE_ASSIGN_OR_RETURN(const std::string text, files.ReadAll(parts.filename()));
+  if (std::optional<State> state = DecodeState(text)) return *std::move(state);
+  return Status(Code::kFailedPrecondition, path + " is damaged or is not the state of a copy");
+}
+
 StateFile::StateFile(std::string path, const std::string& directory, std::string name)
     : path_(std::move(path)), name_(std::move(name)), files_(directory) {}
 
 Result<std::unique_ptr<StateFile>> StateFile::Open(const std::string& path) {
   const std::filesystem::path parts(path);
-  std::unique_ptr<StateFile> file(new StateFile(
-      path, parts.has_parent_path() ? parts.parent_path().string() : ".", parts.filename()));
+  std::unique_ptr<StateFile> file(new StateFile(path, DirectoryOfState(parts), parts.filename()));
   Result<std::unique_ptr<DirectoryLock>> lock = file->files_.Lock(file->name_ + ".lock");
   if (lock.status().code() == Code::kAlreadyExists) {
     return lock.status().WithContext("another `rutile copy` is using " + path);

@@ -35,6 +35,29 @@ TEST(CopyState, HasGoldenBytes) {
   EXPECT_EQ(DecodeState(golden), ExampleState());
 }
 
+TEST(CopyState, HasGoldenBytesWhenItFollows) {
+  const State state{
+      .identity = "raw keys in [, ) from cluster 1 to cluster 2",
+      .timestamp = 7,
+      .follow = FollowState{.position = {.checkpoint = 8, .pending = 9, .consistent_from = 10},
+                            .is_stopped = true,
+                            .lag_ms = 11,
+                            .updated_at_ms = 12}};
+  const std::string golden =
+      "rutile copy state 2\n"
+      "raw keys in [, ) from cluster 1 to cluster 2\n"
+      "timestamp 7\n"
+      "expiry 0\n"
+      "checkpoint 8\n"
+      "pending 9\n"
+      "consistent 10\n"
+      "stopped 1\n"
+      "lag 11 12\n"
+      "end 02f3a1454a2767d9\n";
+  EXPECT_EQ(EncodeState(state), golden);
+  EXPECT_EQ(DecodeState(golden), state);
+}
+
 TEST(CopyState, RejectsEveryTruncationAndChangedByte) {
   const std::string text = EncodeState(ExampleState());
   for (std::size_t i = 0; i < text.size(); ++i) {

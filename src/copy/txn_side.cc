@@ -17,11 +17,14 @@ namespace {
 constexpr std::int64_t kChecksumRequestType = 105;
 constexpr int kMaxCommitAttempts = 4;
 constexpr Duration kLockRetryDelay = Milliseconds(50);
+// TiCDC marks its writes with the source id of its upstream cluster, which is 1 by default.
+constexpr std::uint64_t kReplicatedSource = 1;
 
 client::TxnResult<client::Timestamp> CommitChanges(client::TxnClient& writer,
-                                                   const Changes& changes) {
+                                                   const Changes& changes, std::uint64_t source) {
   using Begun = client::TxnResult<std::shared_ptr<client::Transaction>>;
-  Begun begun = client::Await<Begun>([&](const auto& done) { writer.Begin(done); });
+  Begun begun =
+      client::Await<Begun>([&](const auto& done) { writer.Begin({.source = source}, done); });
   if (auto* error = std::get_if<client::TxnError>(&begun)) return std::move(*error);
   client::Transaction& txn = *std::get<0>(begun);
   for (const Pair& pair : changes.puts) txn.Put(pair.key, pair.value);
@@ -135,7 +138,8 @@ Result<Checksum> TxnSide::ChecksumRegion(const KeyRange& range, RegionPart* part
 Status TxnSide::Write(Changes changes) {
   // The changes are blind writes, so even a commit with an unknown outcome can be repeated.
   for (int attempts = 1;; ++attempts) {
-    const client::TxnResult<client::Timestamp> result = CommitChanges(*writer_, changes);
+    const client::TxnResult<client::Timestamp> result =
+        CommitChanges(*writer_, changes, is_replica_ ? kReplicatedSource : 0);
     const auto* error = std::get_if<client::TxnError>(&result);
     if (error == nullptr) return {};
     using client::TxnCode;
@@ -144,7 +148,8 @@ Status TxnSide::Write(Changes changes) {
                               error->code == TxnCode::kWriteConflict ||
                               error->code == TxnCode::kRolledBack;
     if (!is_transient || attempts == kMaxCommitAttempts) {
-      return Status(Code::kFailedPrecondition, ToString(*error));
+      const bool may_retry = is_replica_ && (is_transient || error->code == TxnCode::kLocked);
+      return Status(may_retry ? Code::kUnavailable : Code::kFailedPrecondition, ToString(*error));
     }
   }
 }

@@ -12,7 +12,7 @@
 namespace rutile::copy {
 
 // The transactional keys of a cluster. Reads resolve the locks that they encounter, and each
-// Write() is one transaction. Thread-safe, except for ReadAt().
+// Write() is one transaction. Thread-safe, except for ReadAt() and WriteAsReplica().
 class TxnSide final : public ClusterSide {
  public:
   static Result<std::unique_ptr<TxnSide>> Open(const SideOptions& options);
@@ -20,6 +20,9 @@ class TxnSide final : public ClusterSide {
   // Makes all later reads use `timestamp`, which the caller must protect from GC. Until then, each
   // read takes a new timestamp.
   void ReadAt(std::uint64_t timestamp) { timestamp_ = timestamp; }
+  // Marks all later writes as replicated in their txn_source. A write then also fails with
+  // kUnavailable if it met a conflict or its outcome is unknown, so that the caller tries again.
+  void WriteAsReplica() { is_replica_ = true; }
 
   Status Write(Changes changes) override;
   // The coprocessor can leave out the keyspace prefix.
@@ -41,6 +44,7 @@ class TxnSide final : public ClusterSide {
   const Duration timeout_;
   const std::shared_ptr<client::TxnClient> writer_;
   std::uint64_t timestamp_ = 0;
+  bool is_replica_ = false;
 };
 
 }  // namespace rutile::copy

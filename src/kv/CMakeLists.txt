@@ -12,12 +12,20 @@ rutile_library(kv
     bulk/restoring_regions.cc
     bulk/txn_export.cc
     bulk/txn_value_filter.cc
+    changes/bulk_changes.cc
+    changes/change_tap.cc
+    changes/history_metadata.cc
+    changes/raw_history.cc
+    changes/raw_history_starter.cc
+    changes/region_history.cc
+    changes/timestamped_writes.cc
     consistency/check_message.cc
     consistency/check_pass.cc
     consistency/consistency_checker.cc
     consistency/shared_data.cc
     gc/compaction_filter.cc
     gc/gc_worker.cc
+    gc/history_gc.cc
     gc/region_gc.cc
     gc/safe_point.cc
     ingest/hold_message.cc
@@ -61,6 +69,10 @@ rutile_test(kv
     bulk/imports_test.cc
     bulk/raw_snapshots_test.cc
     bulk/txn_export_test.cc
+    changes/history_formats_test.cc
+    changes/region_history_test.cc
+    changes/replicated_history_test.cc
+    changes/timestamped_writes_test.cc
     consistency/check_pass_test.cc
     consistency/consistency_checker_test.cc
     full_disk_test.cc

@@ -4,12 +4,13 @@
 #include <utility>
 
 #include "codec/keys.h"
+#include "kv/changes/raw_history.h"
 #include "kv/ingest/ingest_command.h"
 #include "kv/raw/raw_value.h"
 
 namespace rutile::kv {
 
-Result<store::WriteOutcome> KvStateMachine::Apply(LogId /*id*/, std::string_view bytes,
+Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view bytes,
                                                   store::ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(store::Command command, store::DecodeCommand(bytes));
   // The region may have split or merged between proposal and apply. Every replica applies entries
@@ -20,6 +21,8 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId /*id*/, std::string_view
   }
   RUTILE_ASSIGN_OR_RETURN(std::optional<store::RegionError> error, FlashbackErrorFor(command));
   if (error) return store::WriteOutcome(*std::move(error));
+  RUTILE_RETURN_IF_ERROR(tap_.OnCommand(id.index, command, batch));
+  RUTILE_RETURN_IF_ERROR(history_.OnCommand(command, batch));
   store::CommandResult result;
   for (store::Mutation& mutation : command.mutations) {
     switch (mutation.kind) {
@@ -47,7 +50,13 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId /*id*/, std::string_view
         break;
       }
       case store::Mutation::Kind::kFlashbackWrite: break;
-      case store::Mutation::Kind::kIngest: return ApplyIngest(mutation.value, batch);
+      case store::Mutation::Kind::kIngest:
+        return ApplyIngest(mutation.value, mvcc::Timestamp(command.timestamp), batch);
+      case store::Mutation::Kind::kDeleteRawHistory: {
+        RUTILE_ASSIGN_OR_RETURN(const mvcc::Timestamp at, DecodeCommandTimestamp(mutation.value));
+        batch.changes().Delete(engine::ColumnFamily::kWrite, RawHistoryKey(mutation.key, at));
+        break;
+      }
     }
   }
   return store::WriteOutcome(std::move(result));
@@ -74,12 +83,14 @@ Result<store::CommandResult> KvStateMachine::ApplyCompareAndSwap(const store::Co
 }
 
 Result<store::WriteOutcome> KvStateMachine::ApplyIngest(std::string_view value,
-                                                        store::ApplyBatch& batch) const {
+                                                        mvcc::Timestamp timestamp,
+                                                        store::ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(IngestCommand command, DecodeIngestCommand(value));
   RUTILE_ASSIGN_OR_RETURN(const store::Region region, LoadRegion(batch));
   if (command.epoch != region.epoch) {
     return store::WriteOutcome(store::RegionError(store::EpochNotMatch{{region}}));
   }
+  history_.OnIngest(command, timestamp, region, batch);
   batch.Defer(IngestStep(std::move(command), /*is_sole_replica=*/region.peers.size() == 1));
   return store::WriteOutcome(store::CommandResult());
 }
@@ -97,12 +108,12 @@ Result<RegionMetadata> KvStateMachine::LoadMetadata(store::ApplyBatch& batch) co
   return DecodeRegionMetadata(*stored);
 }
 
-Status KvStateMachine::RaiseSafePoint(const store::Mutation& mutation,
-                                      store::ApplyBatch& batch) const {
+Status KvStateMachine::RaiseSafePoint(const store::Mutation& mutation, store::ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(const mvcc::Timestamp raised, DecodeCommandTimestamp(mutation.value));
   RUTILE_ASSIGN_OR_RETURN(RegionMetadata metadata, LoadMetadata(batch));
   if (metadata.safe_point >= raised) return {};
   metadata.safe_point = raised;
+  history_.OnSafePoint(raised, batch);
   batch.RecordMetadataChange();
   batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(id_),
                       EncodeRegionMetadata(metadata));
@@ -145,6 +156,8 @@ std::vector<store::DataRange> KvStateMachine::Ranges(const store::Region& region
   }
   const std::string safe_point = codec::SafePointKey(region.id);
   ranges.push_back({engine::ColumnFamily::kMeta, safe_point, safe_point + '\0'});
+  // These come last, because consistency checks name a range by its index across releases.
+  RegionHistory::AppendRanges(region, &ranges);
   return ranges;
 }
 
@@ -159,6 +172,7 @@ Result<std::optional<store::RegionError>> KvStateMachine::Split(
     batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(child.id),
                         EncodeRegionMetadata(metadata));
   }
+  history_.Split(children, batch);
   return std::optional<store::RegionError>();
 }
 
@@ -170,6 +184,7 @@ std::optional<store::RegionError> KvStateMachine::CheckMergeAllowed() const {
 Status KvStateMachine::CommitMerge(const store::Region& source, store::ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(const RegionMetadata source_metadata,
                           KvStateMachine(source).LoadMetadata(batch));
+  RUTILE_RETURN_IF_ERROR(history_.CommitMerge(source, batch));
   RUTILE_RETURN_IF_ERROR(
       RaiseSafePoint({.value = EncodeCommandTimestamp(source_metadata.safe_point)}, batch));
   batch.changes().Delete(engine::ColumnFamily::kMeta, codec::SafePointKey(source.id));
@@ -182,6 +197,7 @@ Status KvStateMachine::Load(engine::KvEngine& engine) {
   if (stored) {
     RUTILE_ASSIGN_OR_RETURN(const store::Region region, store::DecodeRegion(*stored));
     version_ = region.epoch.version;
+    tap_.OnLoaded(region);
   }
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> metadata,
                           engine.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(id_)));
@@ -190,7 +206,7 @@ Status KvStateMachine::Load(engine::KvEngine& engine) {
     RUTILE_ASSIGN_OR_RETURN(const RegionMetadata decoded, DecodeRegionMetadata(*metadata));
     flashback_ = decoded.flashback;
   }
-  return {};
+  return history_.Load(engine);
 }
 
 }  // namespace rutile::kv

@@ -5,6 +5,8 @@
 #include <string_view>
 #include <vector>
 
+#include "kv/changes/change_tap.h"
+#include "kv/changes/region_history.h"
 #include "kv/region_metadata.h"
 #include "store/apply/state_machine.h"
 #include "store/region/region.h"
@@ -13,19 +15,24 @@ namespace rutile::kv {
 
 // The state machine of a data region. It decodes each committed store::Command and adds its
 // mutations to the apply batch. It also maintains the region's metadata (safe point and flashback
-// state) through commands, splits and merges.
+// state) and its history (see RegionHistory) through commands, splits and merges.
 //
 // Not thread-safe: only the replica's apply executor calls it.
 class KvStateMachine final : public store::StateMachine {
  public:
-  explicit KvStateMachine(const store::Region& region)
-      : id_(region.id), version_(region.epoch.version) {}
+  // Change feeds learn of the commands through `taps`, which may be null.
+  explicit KvStateMachine(const store::Region& region, std::shared_ptr<ChangeTaps> taps = nullptr)
+      : id_(region.id),
+        version_(region.epoch.version),
+        history_(region.id),
+        tap_(std::move(taps), region.id) {}
 
   Result<store::WriteOutcome> Apply(LogId id, std::string_view command,
                                     store::ApplyBatch& batch) override;
   std::vector<store::DataRange> Ranges(const store::Region& region) const override;
   std::optional<store::RegionError> CheckMergeAllowed() const override;
   Status CommitMerge(const store::Region& source, store::ApplyBatch& batch) override;
+  void OnSnapshotInstalled() override { tap_.OnSnapshotInstalled(); }
   Status Load(engine::KvEngine& engine) override;
   Result<std::optional<store::RegionError>> Split(const std::vector<store::Region>& children,
                                                   store::ApplyBatch& batch) override;
@@ -34,11 +41,12 @@ class KvStateMachine final : public store::StateMachine {
   Result<store::CommandResult> ApplyCompareAndSwap(const store::Command& command,
                                                    const store::Mutation& mutation,
                                                    store::ApplyBatch& batch) const;
-  Result<store::WriteOutcome> ApplyIngest(std::string_view value, store::ApplyBatch& batch) const;
+  Result<store::WriteOutcome> ApplyIngest(std::string_view value, mvcc::Timestamp timestamp,
+                                          store::ApplyBatch& batch);
 
   Result<store::Region> LoadRegion(store::ApplyBatch& batch) const;
   Result<RegionMetadata> LoadMetadata(store::ApplyBatch& batch) const;
-  Status RaiseSafePoint(const store::Mutation& mutation, store::ApplyBatch& batch) const;
+  Status RaiseSafePoint(const store::Mutation& mutation, store::ApplyBatch& batch);
   Status SetFlashback(const store::Mutation& mutation, store::ApplyBatch& batch);
   // Returns the error that rejects `command` in the current flashback state, if any.
   Result<std::optional<store::RegionError>> FlashbackErrorFor(const store::Command& command) const;
@@ -46,6 +54,8 @@ class KvStateMachine final : public store::StateMachine {
   const RegionId id_;
   std::uint64_t version_;     // The version in the region's epoch.
   FlashbackState flashback_;  // As of the last applied entry.
+  RegionHistory history_;
+  ChangeTap tap_;
 };
 
 }  // namespace rutile::kv

@@ -8,6 +8,7 @@
 
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
+#include "codec/raw_history_keys.h"
 #include "mvcc/keys.h"
 
 namespace rutile::kv {
@@ -23,11 +24,16 @@ constexpr std::size_t kPrecisionBytes = 8;
 
 std::uint64_t BytesBetween(const engine::KvEngine& engine, const std::string& lower,
                            const std::string& upper) {
+  if (lower >= upper) return 0;
   std::uint64_t bytes = 0;
   for (const engine::ColumnFamily family : kSizedColumnFamilies) {
     bytes += engine.ApproximateBytes(family, {.lower = lower, .upper = upper});
   }
-  return bytes;
+  // Raw history counts like the old versions of a transactional key.
+  const std::string_view end = upper == codec::DataEndKey("") ? "" : codec::UserKey(upper);
+  return bytes + engine.ApproximateBytes(engine::ColumnFamily::kWrite,
+                                         {.lower = codec::RawHistoryStartKey(codec::UserKey(lower)),
+                                          .upper = codec::RawHistoryEndKey(end)});
 }
 
 // Returns the key halfway between two keys, treating them as base-256 fractions.
@@ -95,7 +101,7 @@ bool NeedsEncodedSplitKeys(const engine::Snapshot& snapshot) {
   return std::ranges::any_of(std::array{engine::ColumnFamily::kWrite, engine::ColumnFamily::kLock},
                              [&](engine::ColumnFamily family) {
                                const auto iterator = snapshot.NewIterator(family, {});
-                               iterator->Seek("");
+                               iterator->Seek(codec::DataKey(""));  // This skips raw history.
                                return iterator->Valid() || !iterator->status().ok();
                              });
 }

@@ -18,6 +18,7 @@ constexpr char kGeneration = 'g';
 constexpr char kHolders = 'h';
 constexpr char kClosed = 'c';
 constexpr char kUpgrader = 'u';
+constexpr char kSource = 's';
 
 Status MalformedRecord(std::string_view what) {
   return Status(Code::kCorruption, std::string(what) + " record is malformed");
@@ -76,17 +77,29 @@ void PutShortValue(std::string* out, const std::optional<std::string>& value) {
   codec::PutBytes(out, *value);
 }
 
-// Returns the position behind the kind and the start_ts of a write record, where its optional
-// fields begin. The result exceeds the record's size if it is truncated or not a put.
+void PutSource(std::string* out, std::uint64_t source) {
+  if (source == 0) return;
+  out->push_back(kSource);
+  codec::PutVarint(out, source);
+}
+
+// Returns the position behind the varint that continues at `at`. The result exceeds the size of
+// `bytes` if the varint is truncated.
+inline std::size_t EndOfVarint(std::string_view bytes, std::size_t at) {
+  while (at < bytes.size() && (bytes[at] & 0x80) != 0) ++at;
+  return at + 1;
+}
+
+// Returns the position behind the kind, the start_ts and the source of a write record. The result
+// exceeds the record's size if it is truncated or not a put.
 inline std::size_t EndOfPutHeader(std::string_view write) {
   if (!write.starts_with(static_cast<char>(Write::Kind::kPut))) return write.size() + 1;
   // The varint of a timestamp from the TSO has eight continuation bytes.
   constexpr std::uint64_t kContinuationBits = 0x8080'8080'8080'8080;
   const bool is_long =
       write.size() > 8 && (~codec::DecodeFixed64(&write[1]) & kContinuationBits) == 0;
-  std::size_t at = is_long ? 9 : 1;
-  while (at < write.size() && (write[at] & 0x80) != 0) ++at;
-  return at + 1;
+  const std::size_t at = EndOfVarint(write, is_long ? 9 : 1);
+  return at < write.size() && write[at] == kSource ? EndOfVarint(write, at + 1) : at;
 }
 
 }  // namespace
@@ -108,6 +121,7 @@ std::string EncodeLock(const Lock& lock) {
     out.push_back(kGeneration);
     codec::PutVarint(&out, lock.generation);
   }
+  PutSource(&out, lock.source);
   PutHolders(&out, lock);
   return out;
 }
@@ -131,6 +145,8 @@ Result<Lock> DecodeLock(std::string_view bytes) {
       lock.for_update_ts = Timestamp(reader.Varint());
     } else if (field == kGeneration) {
       lock.generation = reader.Varint();
+    } else if (field == kSource) {
+      lock.source = reader.Varint();
     } else if (field == kHolders) {
       RUTILE_RETURN_IF_ERROR(ReadHolders(&reader, &lock));
     } else if (field == kClosed) {
@@ -158,6 +174,8 @@ Result<Lock> DecodeLock(std::string_view bytes) {
 std::string EncodeWrite(const Write& write) {
   std::string out(1, static_cast<char>(write.kind));
   codec::PutVarint(&out, write.start_ts.value());
+  // The fast paths need the source directly behind start_ts, and the value at the end.
+  PutSource(&out, write.source);
   if (write.has_overlapped_rollback) out.push_back(kOverlappedRollback);
   PutShortValue(&out, write.short_value);
   return out;
@@ -189,6 +207,8 @@ Result<Write> DecodeWrite(std::string_view bytes) {
       write.short_value = reader.Bytes();
     } else if (field == kOverlappedRollback) {
       write.has_overlapped_rollback = true;
+    } else if (field == kSource) {
+      write.source = reader.Varint();
     } else {
       return UnknownField("write", field);
     }

@@ -193,5 +193,44 @@ TEST(ShortValues, AreFoundAfterAStartTimestampOfAnyLength) {
   }
 }
 
+TEST(MvccRecords, ASourceHasGoldenBytes) {
+  Lock lock = FullLock();
+  lock.source = kSourceImport | 1;
+  const std::string lock_bytes = "P\x02pk\xac\x02\xb8\x17\x02\xad\x02v\x01vs\x81\x80\x04";
+  EXPECT_EQ(EncodeLock(lock), lock_bytes);
+  EXPECT_EQ(DecodeLock(lock_bytes).value(), lock);
+  Write write = FullWrite();
+  write.source = kSourceImport | 1;
+  const std::string write_bytes = "P\xac\x02s\x81\x80\x04rv\0"s;
+  EXPECT_EQ(EncodeWrite(write), write_bytes);
+  EXPECT_EQ(DecodeWrite(write_bytes).value(), write);
+  EXPECT_EQ(ShortValueOf(write_bytes), std::nullopt);
+}
+
+TEST(ShortValues, AreFoundAfterASourceOfAnyLength) {
+  // The first two sources have the same bytes as tags.
+  const std::uint64_t sources[] = {'v', 's', 0x80, kSourceImport, UINT64_MAX};
+  for (const std::uint64_t source : sources) {
+    for (const Timestamp start_ts : {Timestamp(5), Timestamp(std::uint64_t{1} << 58)}) {
+      Write write{.start_ts = start_ts, .short_value = "value", .source = source};
+      EXPECT_EQ(ShortValueOf(EncodeWrite(write)), "value") << source;
+      EXPECT_FALSE(IsPutOfLongValue(EncodeWrite(write))) << source;
+      write.short_value.reset();
+      EXPECT_TRUE(IsPutOfLongValue(EncodeWrite(write))) << source;
+      EXPECT_EQ(ShortValueOf(EncodeWrite(write)), std::nullopt) << source;
+      write.kind = Write::Kind::kDelete;
+      EXPECT_FALSE(IsPutOfLongValue(EncodeWrite(write))) << source;
+    }
+  }
+}
+
+TEST(ShortValues, AreNotFoundAfterATruncatedSource) {
+  for (const std::string_view bytes : {"P\x05s", "P\x05s\x80"}) {
+    EXPECT_FALSE(IsPutOfLongValue(bytes));
+    EXPECT_EQ(ShortValueOf(bytes), std::nullopt);
+    EXPECT_EQ(DecodeWrite(bytes).status().code(), Code::kCorruption);
+  }
+}
+
 }  // namespace
 }  // namespace rutile::mvcc

@@ -22,6 +22,13 @@ constexpr std::uint64_t PhysicalMillis(Timestamp timestamp) {
 // Values up to this size are inlined in lock and write records, which saves a read.
 inline constexpr std::size_t kShortValueMaxBytes = 255;
 
+// The bits of a transaction's source (kvrpcpb.Context.txn_source), which change feeds filter by.
+// TiCDC sets the first group in its own writes, TiDB the second when DDL rewrites a column, and
+// physical imports the last bit.
+inline constexpr std::uint64_t kSourceReplication = 0xFF;
+inline constexpr std::uint64_t kSourceLossyDdl = 0xFF00;
+inline constexpr std::uint64_t kSourceImport = 0x10000;
+
 // A record in the lock CF: an unfinished transaction's intent to change or lock a key.
 struct Lock {
   enum class Kind : char {
@@ -56,6 +63,7 @@ struct Lock {
   std::uint64_t generation = 0;
   // Only for kPut. If it is unset, the value is in the default CF.
   std::optional<std::string> short_value = {};
+  std::uint64_t source = 0;  // The commit copies it to the write record.
 
   // The remaining fields are only for kShared, which uses no others. `holders` has each holder's
   // own lock (kPessimistic or kLock), sorted by start_ts.
@@ -99,6 +107,7 @@ struct Write {
   bool has_overlapped_rollback = false;
   // Only for kPut. If it is unset, the value is in the default CF.
   std::optional<std::string> short_value = {};
+  std::uint64_t source = 0;  // Only for kPut and kDelete. See kSourceReplication.
 
   friend bool operator==(const Write&, const Write&) = default;
 };

@@ -13,6 +13,7 @@ rutile_library(node
     bootstrap/run_history.cc
     bootstrap/run_registry.cc
     cluster_json.cc
+    feeds_json.cc
     health/health.cc
     health/health_json.cc
     health/health_monitor.cc
@@ -20,7 +21,7 @@ rutile_library(node
     health/region_survey.cc
     node.cc
     status_json.cc
-  DEPS base codec codec_crc32c env raft wal engine store kv placement schedule
+  DEPS base codec codec_crc32c env raft wal engine store kv feed placement schedule
   LIBS nlohmann_json::nlohmann_json)
 
 rutile_test(node
@@ -32,7 +33,8 @@ rutile_test(node
     bootstrap/identity_test.cc
     bootstrap/known_nodes_test.cc
     bootstrap/run_registry_test.cc
+    feeds_json_test.cc
     health/health_report_test.cc
     health/health_test.cc
     health/region_survey_test.cc
-  DEPS base codec env node placement store)
+  DEPS base codec env feed node placement store)

@@ -4,7 +4,9 @@
 
 #include "kv/kv_state_machine.h"
 #include "node/bootstrap/engine_reset.h"
+#include "node/change_capture.h"
 #include "node/cluster_json.h"
+#include "node/feeds_json.h"
 #include "node/health/health_json.h"
 #include "node/health/health_monitor.h"
 #include "node/status_json.h"
@@ -41,6 +43,15 @@ Executor& ControlExecutor(const Node::Environment& environment) {
   return executors.control != nullptr ? *executors.control : *executors.background;
 }
 
+// Passes the last of `count` consecutive fresh timestamps to `done`.
+void GetTimestamps(placement::Placement& placement, std::uint32_t count, kv::TimestampDone done) {
+  placement.timestamp_relay().GetBatch(
+      count, [done = std::move(done)](Result<placement::Timestamp> timestamp) mutable {
+        if (!timestamp.ok()) return done(timestamp.status());
+        done(mvcc::Timestamp(timestamp.value().Compose()));
+      });
+}
+
 // A full disk is reported from the DiskGuard, also when the engine is blocked by it.
 std::vector<Problem> DiskStallProblems(const store::DiskMonitor& disk, const std::string& node) {
   const std::string activity = disk.stall().activity;
@@ -59,7 +70,10 @@ Node::Node(Options options, const Environment& environment)
       cluster_clock_(environment.clock),
       background_(*environment.executors.background),
       started_(environment.clock.Now()),
-      process_status_(environment.process_status) {}
+      process_status_(environment.process_status),
+      changes_(std::make_unique<ChangeCapture>()) {
+  changes_->taps = std::make_shared<kv::ChangeTaps>(options_.feed_memory_bytes);
+}
 
 Node::~Node() {
   if (engine_ != nullptr) engine_->SetCompactionFilter(nullptr);
@@ -161,8 +175,6 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
                           .data_watcher = node->gc_filter_.get(),
                           .probe_files = environment.probe_files},
                          std::move(opened), initial, node->MakeStoreObserver(environment)));
-  node->raw_ =
-      std::make_unique<kv::RawKv>(*node->store_, node->cluster_clock_, own.raw, own.identity.api);
 
   const placement::Member* member = own.cluster.Find(own.identity.store);
   node->placement_ = std::make_unique<placement::Placement>(
@@ -193,11 +205,17 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
 }
 
 std::unique_ptr<store::StateMachine> Node::NewStateMachine(const store::Region& region) {
-  if (region.id != store::kPlacementRegion) return std::make_unique<kv::KvStateMachine>(region);
-  return std::make_unique<SharedStateMachine>(placement_state_);
+  if (region.id == store::kPlacementRegion) {
+    return std::make_unique<SharedStateMachine>(placement_state_);
+  }
+  return std::make_unique<kv::KvStateMachine>(region, changes_->taps);
 }
 
 void Node::OpenServices(const Environment& environment) {
+  OpenTimestampedWrites(environment);
+  kv::TimestampedWrites* const writes = changes_->timestamped_writes.get();
+  raw_ = std::make_unique<kv::RawKv>(*store_, cluster_clock_, options_.raw, options_.identity.api,
+                                     writes);
   Executor* const reads = environment.executors.reads;
   raw_snapshots_ = std::make_unique<kv::RawSnapshots>(
       kv::RawSnapshots::Options{.is_encoded = options_.identity.api == codec::ApiVersion::kV2},
@@ -205,16 +223,61 @@ void Node::OpenServices(const Environment& environment) {
                              .engine = *engine_,
                              .writes = raw_->hold(),
                              .executor = reads != nullptr ? *reads : background_,
-                             .clock = cluster_clock_});
-  txn_ = std::make_unique<kv::TxnKv>(
-      *store_, environment.requests, options_.txn, [this](kv::TimestampDone done) {
-        placement_->timestamp_relay().Get(
-            [done = std::move(done)](Result<placement::Timestamp> timestamp) mutable {
-              if (!timestamp.ok()) return done(timestamp.status());
-              done(mvcc::Timestamp(timestamp.value().Compose()));
-            });
-      });
+                             .clock = cluster_clock_,
+                             .timestamped_writes = writes});
+  txn_ = std::make_unique<kv::TxnKv>(*store_, environment.requests, options_.txn, Timestamps(),
+                                     writes);
+  OpenFeeds(environment);
 }
+
+void Node::OpenTimestampedWrites(const Environment& environment) {
+  const auto timestamps = [this](std::uint32_t count, kv::TimestampDone done) {
+    GetTimestamps(*placement_, count, std::move(done));
+  };
+  const auto is_supported = [state = placement_state_] {
+    return state->View()->cluster_version >= placement::cluster_version::kChangeFeeds;
+  };
+  changes_->timestamped_writes = std::make_shared<kv::TimestampedWrites>(
+      kv::TimestampedWrites::Options(),
+      kv::TimestampedWrites::Deps{.store = *store_,
+                                  .executor = environment.requests,
+                                  .timestamps = timestamps,
+                                  .is_supported = is_supported});
+  changes_->raw_history_starter =
+      std::make_shared<kv::RawHistoryStarter>(*store_, *changes_->timestamped_writes, background_);
+  store_->Watch(changes_->raw_history_starter);
+}
+
+kv::TimestampSource Node::Timestamps() {
+  return [this](kv::TimestampDone done) { GetTimestamps(*placement_, 1, std::move(done)); };
+}
+
+void Node::OpenFeeds(const Environment& environment) {
+  Executor* executor = environment.feeds;
+  if (executor == nullptr) executor = environment.executors.reads;
+  const auto safe_point = [state = placement_state_] {
+    return mvcc::Timestamp(placement::EffectiveGcSafePoint(*state->View()));
+  };
+  const auto is_supported = [this] { return changes_->timestamped_writes->is_supported(); };
+  changes_->feeds = std::make_unique<feed::Feeds>(
+      feed::Options{.memory_bytes = options_.feed_memory_bytes},
+      feed::Feeds::Deps{.store = *store_,
+                        .engine = *engine_,
+                        .taps = *changes_->taps,
+                        .concurrency = txn_->concurrency(),
+                        .statuses = txn_->statuses(),
+                        .timestamped_writes = *changes_->timestamped_writes,
+                        .executor = executor != nullptr ? *executor : background_,
+                        .logger = environment.logger,
+                        .timestamps = Timestamps(),
+                        .safe_point = safe_point,
+                        .is_supported = is_supported,
+                        .keeps_raw_history = [this] { return raw_->keeps_history(); },
+                        .now_seconds = [this] { return cluster_clock_.WallMillis() / 1000; },
+                        .are_raw_keys_encoded = options_.identity.api == codec::ApiVersion::kV2});
+}
+
+feed::Feeds& Node::feeds() { return *changes_->feeds; }
 
 Status Node::OpenImports(const Environment& environment, std::uint64_t process) {
   std::vector<Executor*> executors = environment.imports;
@@ -223,14 +286,16 @@ Status Node::OpenImports(const Environment& environment, std::uint64_t process) 
     return state->View()->cluster_version >= placement::cluster_version::kIngestion;
   };
   imports_ = std::make_shared<kv::Imports>(
-      options_.imports, kv::Imports::Deps{.store = *store_,
-                                          .engine = *engine_,
-                                          .files = environment.files,
-                                          .raw_writes = raw_->hold(),
-                                          .executors = std::move(executors),
-                                          .all_nodes_ingest_ssts = all_nodes_ingest_ssts,
-                                          .random = process,
-                                          .ttl_clock = &cluster_clock_});
+      options_.imports,
+      kv::Imports::Deps{.store = *store_,
+                        .engine = *engine_,
+                        .files = environment.files,
+                        .raw_writes = raw_->hold(),
+                        .executors = std::move(executors),
+                        .all_nodes_ingest_ssts = all_nodes_ingest_ssts,
+                        .random = process,
+                        .ttl_clock = &cluster_clock_,
+                        .timestamped_writes = changes_->timestamped_writes.get()});
   return imports_->Open();
 }
 
@@ -289,6 +354,7 @@ void Node::Start() {
   store_->Start();
   health_->Start();
   gc_->Start();
+  changes_->raw_history_starter->SetEnabled(options_.raw.keeps_history);
   consistency_checker_->Start();
   scheduler_->Start();
   problems_.AddSource(
@@ -297,6 +363,7 @@ void Node::Start() {
 
 void Node::Reconfigure(const Options& options) {
   raw_->SetLimits(options.raw);
+  changes_->raw_history_starter->SetEnabled(options.raw.keeps_history);
   txn_->SetLimits(options.txn);
   scheduler_->Reconfigure(options.split.region_bytes, options.balance);
   background_.Post([this, delay = options.gc.safe_point_delay] { gc_->SetSafePointDelay(delay); });
@@ -346,7 +413,8 @@ void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScop
                          .hot = scheduler_->load().HotRegions(),
                          .scope = scope,
                          .process = process_status_(),
-                         .health_json = std::move(health)}));
+                         .health_json = std::move(health),
+                         .feeds_json = FeedsJson(feeds().GetStatistics())}));
       });
 }
 

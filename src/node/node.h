@@ -29,11 +29,16 @@
 #include "wal/log_streams.h"
 #include "wal/wal.h"
 
+namespace rutile::feed {
+class Feeds;
+}  // namespace rutile::feed
+
 namespace rutile::node {
 
 // The TiKV version that stores report. Clients enable features based on it.
 inline constexpr const char* kReportedVersion = "8.5.0";
 
+struct ChangeCapture;
 class HealthMonitor;
 
 // One node: a store with its regions and a replica of placement, assembled from options and an
@@ -60,6 +65,7 @@ class Node {
     std::string zone = {};
     bool is_encrypted = false;
     wal::Options wal = {};
+    std::size_t feed_memory_bytes = std::size_t{256} << 20;  // See feed::Options.
   };
   // The dependencies of a node. Everything that is referenced must outlive the node.
   struct Environment {
@@ -88,6 +94,7 @@ class Node {
     FileSystem* probe_files = nullptr;  // See store::StoreDeps.
     // The executors of kv::Imports. If there are none, it uses `requests`.
     std::vector<Executor*> imports = {};
+    Executor* feeds = nullptr;  // Runs the change feeds. It defaults to the store's read executor.
   };
 
   // Recovers the node from its data directory. The WAL gets one stream for each log executor.
@@ -98,8 +105,8 @@ class Node {
   Node& operator=(const Node&) = delete;
 
   void Start();
-  // Applies the options that can change at run time: the key, value and scan limits, the region
-  // size, the balancer's delays, and the GC safe point delay.
+  // Applies the options that can change at run time: the key, value and scan limits, raw history,
+  // the region size, the balancer's delays, and the GC safe point delay.
   void Reconfigure(const Options& options);
   // Transfers the leadership of a region that this node leads to peer `to`, together with the
   // region's in-memory pessimistic locks; see store::Store::TransferLeadership.
@@ -126,6 +133,7 @@ class Node {
   kv::RawSnapshots& raw_snapshots() { return *raw_snapshots_; }
   kv::Imports& imports() { return *imports_; }
   kv::TxnKv& txn() { return *txn_; }
+  feed::Feeds& feeds();
   const kv::GcWorker& gc() const { return *gc_; }
   const kv::GcCompactionFilter& gc_filter() const { return *gc_filter_; }
   const kv::ConsistencyChecker& consistency_checker() const { return *consistency_checker_; }
@@ -158,6 +166,10 @@ class Node {
   std::unique_ptr<store::StateMachine> NewStateMachine(const store::Region& region);
   // Creates the request handlers that depend on the store and on placement.
   void OpenServices(const Environment& environment);
+  void OpenTimestampedWrites(const Environment& environment);
+  void OpenFeeds(const Environment& environment);
+  // Returns a source of timestamps from placement's TSO.
+  kv::TimestampSource Timestamps();
   // `process` is a random number that identifies this process.
   Status OpenImports(const Environment& environment, std::uint64_t process);
   // Creates the scheduler, the GC worker, the consistency checker and the health monitor.
@@ -177,6 +189,7 @@ class Node {
   // node gets that replica later.
   const std::shared_ptr<placement::StateMachine> placement_state_ =
       std::make_shared<placement::StateMachine>();
+  const std::unique_ptr<ChangeCapture> changes_;
   std::unique_ptr<store::Store> store_;
   std::unique_ptr<kv::RawKv> raw_;
   std::unique_ptr<kv::RawSnapshots> raw_snapshots_;

@@ -198,6 +198,7 @@ std::string StatusJson(const StatusInput& input) {
                      {"records_removed", gc.records},       {"records_looked_at", gc.scanned},
                      {"records_filtered", input.filtered},  {"regions_done", gc.regions},
                      {"regions_spared", gc.skipped},        {"regions_given_up", gc.failures}};
+  json["feeds"] = ParseJson<Json>(input.feeds_json);
   json["warnings"] = input.process.warnings;
   json["unsupported_calls"] = Json::array();
   for (const ProcessStatus::UnsupportedCall& call : input.process.unsupported_calls) {

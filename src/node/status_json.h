@@ -51,6 +51,7 @@ struct StatusInput {
   StatusScope scope = {};
   ProcessStatus process = {};
   std::string health_json = "{}";  // See HealthJson().
+  std::string feeds_json = "{}";   // See FeedsJson().
 };
 
 // Returns the name of a peer's role in the status.

@@ -134,7 +134,8 @@ LeaderRelay::Deps Placement::LeaderRelayDeps(store::Store& store) {
 TimestampRelay::Deps Placement::TimestampRelayDeps(store::Store& store) {
   return {.self = self(),
           .leader = [this] { return LeaderStore(); },
-          .grant = [this](TimestampDone done) { tso_.GetTimestamps(1, std::move(done)); },
+          .grant = [this](std::uint32_t count,
+                          TimestampDone done) { tso_.GetTimestamps(count, std::move(done)); },
           .send =
               [&store](StoreId to, std::string payload) {
                 store.SendDatagram(

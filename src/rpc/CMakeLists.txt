@@ -32,6 +32,11 @@ rutile_test(http
 rutile_library(rpc_services
   SOURCES
     services/call_metrics.cc
+    services/cdc/change_data_service.cc
+    services/cdc/event_encoder.cc
+    services/cdc/feed_stream.cc
+    services/cdc/registration_table.cc
+    services/cdc/request_conversion.cc
     services/convert.cc
     services/error_metrics.cc
     services/etcd/etcd_convert.cc
@@ -50,7 +55,6 @@ rutile_library(rpc_services
     services/pd/resource_groups.cc
     services/pd/safe_point_calls.cc
     services/pd/tso_stream.cc
-    services/rejected_calls.cc
     services/request_validation.cc
     services/slow_requests.cc
     services/tikv/batch_responses.cc
@@ -69,7 +73,7 @@ rutile_library(rpc_services
     services/txn/txn_safe_point.cc
     services/txn/txn_service.cc
     services/unsupported_calls.cc
-  DEPS base codec env mvcc txn cop store kv placement proto transport)
+  DEPS base codec env mvcc txn cop store kv feed placement proto transport)
 
 # The static files of the web console, with its chart library from Debian's libjs-dygraphs.
 find_file(RUTILE_DYGRAPHS dygraph.min.js PATHS /usr/share/javascript/dygraphs REQUIRED)
@@ -136,10 +140,11 @@ rutile_library(rpc
     server/server_connection.cc
     server/waiting_server.cc
     status/backup_metrics.cc
+    status/feed_metrics.cc
     status/gc_reporter.cc
     status/http_status.cc
     status/node_metrics.cc
-  DEPS base codec env crypto pairs raft wal engine store kv placement schedule client access node proto rpc_http transport transport_h2
+  DEPS base codec env crypto pairs raft wal engine store kv feed placement schedule client access node proto rpc_http transport transport_h2
        rpc_services monitoring
   LIBS Nghttp2::nghttp2 nlohmann_json::nlohmann_json)
 
@@ -152,6 +157,7 @@ rutile_test(rpc
     pd_api/pd_routes_test.cc
     server/connection_limit_test.cc
     services/call_metrics_test.cc
+    services/cdc/conversion_test.cc
     services/etcd/etcd_service_test.cc
     services/etcd/etcd_watch_test.cc
     services/pd/keyspace_calls_test.cc

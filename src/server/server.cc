@@ -65,7 +65,8 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options) {
           .cluster_version = options.cluster_version,
           .zone = options.zone,
           .is_encrypted = !options.encryption_key_file.empty(),
-          .wal = options.log};
+          .wal = options.log,
+          .feed_memory_bytes = options.feed_memory_bytes};
 }
 
 Duration ElectionTimeoutOf(const ServerOptions& options) {
@@ -300,7 +301,8 @@ Status Server::Impl::OpenNode(const Process& process, std::size_t max_engine_fil
       .on_removed = membership_->RemovalCallback(),
       .process_status = [this] { return DescribeProcess(); },
       .probe_files = &directory_.files(),
-      .imports = threads_.imports()};
+      .imports = threads_.imports(),
+      .feeds = &threads_.feeds()};
   RUTILE_ASSIGN_OR_RETURN(node_, node::Node::Open(std::move(node_options), std::move(environment)));
   return {};
 }
@@ -450,6 +452,7 @@ void Server::Impl::Reconfigure(const ServerOptions& next) {
 
 void Server::Impl::Watch() {
   settings_->Update(*node_->placement().View()->settings);
+  client_port_->CheckFeedAccess();
   security_->ReloadCertificates(options_.advertise);
   directory_.CheckEncryption(name(), node_->placement(), node_->problems());
   directory_.CheckDeletedFiles(clock_.Now(), node_->problems());

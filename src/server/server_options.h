@@ -41,6 +41,7 @@ struct ServerOptions {
   std::size_t replicas = 0;
   std::uint64_t block_cache_bytes = std::uint64_t{64} << 20;
   std::uint64_t query_memory_bytes = std::uint64_t{1} << 30;
+  std::uint64_t feed_memory_bytes = std::uint64_t{256} << 20;
   // The largest memtable that the memory allows; see SizeEngine().
   std::uint64_t max_write_buffer_bytes = UINT64_MAX;
   wal::Options log = {};

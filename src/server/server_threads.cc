@@ -72,6 +72,7 @@ store::Store::Executors ServerThreads::StartForStore(std::size_t log_streams) {
 void ServerThreads::Shutdown() {
   operations_.Shutdown();
   diagnostics_.Shutdown();
+  feeds_.Shutdown();
   for (const auto& executor : br_) executor->Shutdown();
   for (const auto& executor : imports_) executor->Shutdown();
   for (const auto& executor : log_) executor->Shutdown();

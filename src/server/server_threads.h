@@ -41,6 +41,8 @@ class ServerThreads {
   std::vector<Executor*> imports() const;
   // These threads read and write the files of BR's backups.
   std::vector<Executor*> br() const;
+  // Runs the change feeds.
+  Executor& feeds() { return feeds_; }
   // Applies changed settings, certificates and keys.
   posix::ThreadExecutor& operations() { return operations_; }
   // Collects statistics and diagnostics for other nodes and for TiDB.
@@ -67,6 +69,7 @@ class ServerThreads {
   const Threads queries_;
   const Threads imports_;
   const Threads br_;
+  posix::ThreadExecutor feeds_{"feeds"};
   posix::ThreadExecutor operations_{"operator"};
   posix::ThreadExecutor diagnostics_;
 };

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,6 +27,9 @@ class Caller {
                                       const google::protobuf::MessageLite* request) const = 0;
   // Returns whether the caller may read `key`. It is for calls whose keys are not in the request.
   virtual bool MayRead(std::string_view key) const = 0;
+  // Returns a number that changes whenever the permissions may have changed. A long-lived stream
+  // repeats its checks then.
+  virtual std::uint64_t policy_version() const { return 0; }
 };
 
 }  // namespace rutile::transport

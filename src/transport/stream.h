@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "base/time.h"
 #include "transport/caller.h"
 
 namespace rutile::transport {
@@ -28,8 +29,15 @@ class StreamSender {
   // client. On a client, OK half-closes the stream, and any other status cancels it immediately.
   // Only the first call has an effect.
   virtual void Finish(Status status) = 0;
+  // On a server, acts like Finish(), but resets the stream and discards its output if the client
+  // has not read everything after `grace`.
+  virtual void FinishWithin(const Status& status, Duration /*grace*/) { Finish(status); }
+  // Returns whether output is known to be unwritten. StreamHandler::OnDrained() follows if so.
+  virtual bool has_queued_output() const { return false; }
+  // On a server, returns the request header `features`, or an empty string.
+  virtual std::string_view features() const { return {}; }
   // On a server, schedules another call of PartialMessageHandler::ProcessPending(), so that reading
-  // can resume.
+  // can resume. On a client, resumes reading after StreamHandler::wants_input() has paused it.
   virtual void RequestResume() {}
   // On a server, returns the identity of the client. It is null if permissions are not checked.
   virtual std::shared_ptr<const Caller> caller() const { return nullptr; }
@@ -66,6 +74,9 @@ class StreamHandler {
   // `message` has the type that was registered for the stream, and is valid only during the call.
   // The next message is read after this returns, and not while the send queue is long.
   virtual void OnMessage(const Message& message) = 0;
+  // On a client, this is checked after each message. If it is false, reading pauses until
+  // StreamSender::RequestResume(). Messages that are still unread when the stream ends may be lost.
+  virtual bool wants_input() const { return true; }
   // Reports that all queued output has been written. This is the time to send what has accumulated.
   virtual void OnDrained() {}
   // On a server, reports that the client has finished sending, or that no more of its input can be

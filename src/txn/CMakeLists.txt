@@ -25,6 +25,7 @@ rutile_test(txn
   SOURCES
     actions/actions_random_test.cc
     actions/actions_test.cc
+    actions/source_test.cc
     concurrency_manager_test.cc
     deadlock_detector_test.cc
     latches_test.cc

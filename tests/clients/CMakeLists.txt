@@ -4,7 +4,7 @@ function(rutile_client_test name)
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 RESOURCE_LOCK clients PROCESSORS 2)
 endfunction()
 
-foreach(suite wire raw txn etcd kill)
+foreach(suite wire raw txn feed etcd kill)
   rutile_client_test(clients_${suite} ${suite})
   rutile_client_test(features_clients_${suite} --features all ${suite})
 endforeach()

@@ -26,7 +26,7 @@ binary = os.environ.get('RUTILE', 'build/release/src/cmd/rutile')
 
 # The features of the test that is running. Nodes and commands get their flags from here.
 enabled = features.Features()
-KEY_COMMANDS = ('put', 'get', 'delete', 'delete-range', 'scan', 'batch-put', 'cas', 'txn')
+KEY_COMMANDS = ('put', 'get', 'delete', 'delete-range', 'scan', 'batch-put', 'cas', 'txn', 'watch')
 
 _port_reservations = []
 

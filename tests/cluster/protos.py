@@ -1,10 +1,11 @@
-"""The services and messages of proto/, so that tests can build requests by field name and list all methods."""
+"""The services and messages of proto/, so that tests can encode and decode by field name and list all methods."""
 import functools
 import pathlib
 import re
+import types
 from typing import NamedTuple
 
-from wire import message
+from wire import fields, message, packed
 
 PROTO = pathlib.Path(__file__).resolve().parents[2] / 'proto'
 _STATEMENT = re.compile(r'''
@@ -47,6 +48,7 @@ def _schema():
     return methods, messages
 
 
+@functools.cache
 def resolve(scope, name):
     """The full name of the message that `name` means inside `scope`, or None if it is no message."""
     parts = scope.split('.')
@@ -75,3 +77,19 @@ def encode(type_name, values):
                 value = encode(resolve(type_name, field.type), value)
             parts.append(message((field.number, value)) * count)
     return b''.join(parts)
+
+
+def decode(type_name, encoded):
+    """Returns an object with an attribute for each field. An absent message is None, and text is bytes."""
+    found, decoded = fields(encoded), types.SimpleNamespace()
+    for name, field in fields_of(type_name).items():
+        values = found.get(field.number, [])
+        if nested := resolve(type_name, field.type):
+            values, default = [decode(nested, value) for value in values], None
+        elif field.type in ('bytes', 'string', 'map'):
+            default = b''
+        else:
+            values = [one for value in values for one in (packed(value) if isinstance(value, bytes) else [value])]
+            default = 0
+        setattr(decoded, name, values if field.is_repeated else values[-1] if values else default)
+    return decoded

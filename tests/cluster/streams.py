@@ -28,7 +28,9 @@ def framed(request, compress=False):
 
 
 class Connection:
-    def __init__(self, address):
+    def __init__(self, address, kept_bytes=_KEPT_BYTES):
+        """`kept_bytes` limits the unread responses that are kept for each call. The rest is only counted."""
+        self._kept_bytes = kept_bytes
         self._socket = connect(address, PATIENCE_SECONDS)
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._reader = self._socket.makefile('rb', buffering=1 << 20)
@@ -53,13 +55,18 @@ class Connection:
         self._socket.sendall(_frame(_WINDOW, 0, 0, struct.pack('>I', _MAX_WINDOW - _FIRST_WINDOW)))
         return self
 
-    def begin(self, method, body, end=True):
+    def begin(self, method, body, end=True, more_headers=()):
         """Sends the framed messages of a new call, and returns its stream."""
         stream = 2 * len(self._replies) + 1
         self._replies[stream], self._windows[stream] = Reply(None, 0, b''), self._first_window
         headers = ((':method', 'POST'), (':scheme', 'http'), (':path', method), ('content-type', 'application/grpc'),
-                   ('grpc-encoding', 'deflate'), *credentials())
+                   ('grpc-encoding', 'deflate'), *credentials(), *more_headers)
         self._socket.sendall(_frame(_HEADERS, _END_HEADERS, stream, b''.join(_literal(*one) for one in headers)))
+        self.send(stream, body, end)
+        return stream
+
+    def send(self, stream, body, end=False):
+        """Sends more framed messages of a call."""
         sent = 0
         while sent < len(body) and self._replies[stream].status is None:
             size = min(len(body) - sent, _FRAME_BYTES, self._windows[0], self._windows[stream])
@@ -72,7 +79,6 @@ class Connection:
             self._windows[stream] -= size
         if end:
             self._socket.sendall(_frame(_DATA, _END_STREAM, stream, b''))
-        return stream
 
     def reply(self, stream, first_bytes=False):
         """Waits for the end of the call, or with `first_bytes` for any response."""
@@ -90,6 +96,18 @@ class Connection:
             yield reply.head[at + 5:at + 5 + size]
             at += 5 + size
 
+    def next_message(self, stream):
+        """Waits for the next message of a call and consumes it. Returns None once the call has ended."""
+        while True:
+            reply = self._replies[stream]
+            end = 5 + int.from_bytes(reply.head[1:5], 'big')
+            if len(reply.head) >= end:
+                self._replies[stream] = reply._replace(head=reply.head[end:])
+                return reply.head[5:end]
+            if reply.status is not None:
+                return None
+            self._receive()
+
     def sync(self):
         """Returns when the server has read all that was sent."""
         pongs = self._pongs
@@ -105,7 +123,7 @@ class Connection:
         payload = self._reader.read(int.from_bytes(head[:3], 'big'))
         reply = self._replies.get(stream)
         if kind == _DATA:
-            kept = reply.head + payload if reply.size < _KEPT_BYTES else reply.head
+            kept = reply.head + payload if len(reply.head) < self._kept_bytes else reply.head
             self._replies[stream] = Reply(None, reply.size + len(payload), kept)
             self._acknowledge(len(payload))
         elif kind == _HEADERS and flags & _END_STREAM:

@@ -53,6 +53,9 @@ class Views(ClusterTest):
         self.assert_ok(run('backup', 'create', self.path('backups'), at=at))
         self.keep_writing(at, f'{MARKUP}hot')
         self.keep_a_lock_waiter(at, f'{MARKUP}locked')
+        watcher = self.enterContext(subprocess.Popen(
+            harness.command('watch', '--txn', f'{MARKUP}hot', '--endpoint', at), stdout=subprocess.DEVNULL))
+        self.addCleanup(watcher.kill)
         window.connect(status_address)
         window.log_in()
         for view, selector, *words in (
@@ -62,6 +65,7 @@ class Views(ClusterTest):
                 ('node?name=n2', '.view', 'placement', 'Storage engine', nodes[2].address),
                 ('slow', 'tbody tr', 'Prewrite', 'replicate'),
                 ('events', 'tbody tr', 'split'),
+                ('feeds', 'tbody tr', '127.0.0.1:'),
                 ('backups', 'tbody tr', self.path('backups')),
                 ('settings?show=changed', 'tbody tr', 'slow-request-ms', 'flag'),
                 ('operations', '.view', '0 replica moves'),

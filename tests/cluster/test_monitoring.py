@@ -52,6 +52,8 @@ TROUBLE = {
     'RutileReplicaPoisoned': {'rutile_poisoned_replicas': '1x150'},
     'RutileReplicaImpaired': {'rutile_impaired_replicas': '1x150'},
     'RutileGarbageStays': {'rutile_gc_rounds_total{outcome="failed"}': '0+0.1x150'},
+    'RutileFeedLags': {'tikv_cdc_min_resolved_ts_lag{instance="a"}': '61000x150',
+                       'tikv_cdc_min_resolved_ts_lag{instance="b"}': '1000x150'},
     'RutileCertificateExpires': {'rutile_certificate_expiry_timestamp_seconds': '100000x150'},
     # promtool's clock starts at zero, so the past is negative.
     'RutileBackupMissing': {'rutile_placement_is_leader': '1x150'},
@@ -95,7 +97,7 @@ class Monitoring(ClusterTest):
     def test_all_that_is_asked_for_is_reported(self):
         _, ports = self.start_cluster()
         series = [line for port in ports for line in fetch(port, '/metrics').splitlines() if not line.startswith('#')]
-        self.assertEqual(len(PANELS), 50)
+        self.assertEqual(len(PANELS), 56)
         for query in QUERIES + [query for _, query in ALERTS]:
             asked = re.findall(r'\b((?:rutile|tikv|pd|grpc_server|process)_\w+)(\{.*?\})?', query)
             self.assertTrue(asked or 'up{' in query, query)

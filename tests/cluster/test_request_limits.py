@@ -29,7 +29,7 @@ FATAL_LOG_PORT = 14172  # A cluster is known by its address.
 
 TIKV, PD, ETCD, META = '/tikvpb.Tikv/', '/pdpb.PD/', '/etcdserverpb.KV/', '/meta_storagepb.MetaStorage/'
 BATCH = TIKV + 'BatchCommands'
-WATCHES = ('/etcdserverpb.Watch/Watch', META + 'Watch')  # These never end by themselves.
+WATCHES = ('/etcdserverpb.Watch/Watch', META + 'Watch', PD + 'WatchGlobalConfig')  # These never end by themselves.
 
 KEY, KEYS, RANGE = {'key': b'k'}, {'keys': b'k'}, {'start_key': b'x', 'end_key': b'y'}
 LOCK = {'mutations': {'key': b'k'}, 'primary_lock': b'k', 'start_version': 10, 'lock_ttl': 1}
@@ -97,6 +97,7 @@ METHODS = {
         GetMinTS'''.split()},
     PD + 'StoreGlobalConfig': {},
     PD + 'LoadGlobalConfig': {},
+    PD + 'WatchGlobalConfig': {'config_path': b'watched', 'revision': 1},
     PD + 'ScatterRegion': {'regions_id': 2},
     PD + 'Tso': {'count': 2**32 - 1},
     PD + 'AllocID': {'count': 2**32 - 1},
@@ -121,7 +122,8 @@ METHODS = {
         AcquireTokenBuckets'''.split()},
     '/grpc.health.v1.Health/Check': {},
     '/backup.Backup/backup': {'end_version': 9, 'storage_backend': {'noop': {}}},
-    '/cdcpb.ChangeData/EventFeedV2': {},
+    **{'/cdcpb.ChangeData/' + name: {'region_id': 2, 'region_epoch': {'version': 1}, 'checkpoint_ts': 9}
+       for name in ('EventFeed', 'EventFeedV2')},
     '/diagnosticspb.Diagnostics/search_log': {},
     '/diagnosticspb.Diagnostics/server_info': {},
     '/rutile.Statistics/GetRegions': {'keys_of': 2},

@@ -1,10 +1,10 @@
 """Calls that Rutile does not support: their callers stop, and operators see them."""
 import json
 
-from harness import ClusterTest, free_port, page, run, wait_until
+import protos
+from harness import ClusterTest, await_ingestion, free_port, page, run, wait_until
+from streams import Connection, framed
 from wire import call, fields, message
-
-CHANGE_FEED = '/cdcpb.ChangeData/EventFeedV2'
 
 
 def dig(encoded, *numbers):
@@ -15,11 +15,6 @@ def dig(encoded, *numbers):
 
 
 class Unsupported(ClusterTest):
-    def test_a_change_feed_gets_a_compatibility_error(self):
-        event = dig(call(self.serving().address, CHANGE_FEED, message((2, 5), (7, 9))), 1)
-        self.assertEqual((dig(event, 1), dig(event, 7)), (5, 9))
-        self.assertIn(b'does not support change feeds', dig(event, 5, 5, 1))
-
     def test_an_unknown_command_in_a_batch_is_refused_with_an_error_that_is_not_retried(self):
         node = self.serving()
         answer = call(node.address, '/tikvpb.Tikv/BatchCommands', message((1, message((77, b''))), (2, 1)))
@@ -31,7 +26,7 @@ class Unsupported(ClusterTest):
     def test_each_method_is_logged_once_and_counted(self):
         port = free_port()
         node = self.serving('data', '--status-listen', f'127.0.0.1:{port}')
-        methods = (CHANGE_FEED, '/debugpb.Debug/Get', '/resource_manager.ResourceManager/AddResourceGroup')
+        methods = ('/debugpb.Debug/Get', '/resource_manager.ResourceManager/AddResourceGroup')
         for method in 3 * methods:
             call(node.address, method, b'')
         metrics = page(port, '/metrics').decode()
@@ -72,3 +67,38 @@ class GlobalConfig(ClusterTest):
         self.assertEqual(load(), [{1: [b'/global/config/source_id'], 5: [b'7']}])
         call(at, '/pdpb.PD/StoreGlobalConfig', message((1, message((1, b'source_id'), (4, 1)))))
         self.assertEqual(dig(load(b'source_id')[0][3][0], 1), 7, 'GLOBAL_CONFIG_NOT_FOUND')
+
+    def test_a_watch_reports_the_changes_below_its_path_until_they_are_compacted(self):
+        node = self.serving()
+        await_ingestion([node])
+        connection = self.enterContext(Connection(node.address))
+
+        def store(path=b'', **item):
+            call(node.address, '/pdpb.PD/StoreGlobalConfig',
+                 protos.encode('pdpb.StoreGlobalConfigRequest', {'changes': item, 'config_path': path}))
+
+        def watch(revision):
+            stream = connection.begin('/pdpb.PD/WatchGlobalConfig', framed(message((2, revision))))
+            connection.sync()
+            return stream
+
+        def response(stream):
+            return protos.decode('pdpb.WatchGlobalConfigResponse', connection.next_message(stream))
+
+        def changes(answer):
+            return [(item.name, item.kind, item.payload) for item in answer.changes]
+        store(name=b'earlier', value=b'1')
+        stream = watch(0)
+        store(b'/elsewhere', name=b'a', value=b'2')
+        store(name=b'a', value=b'3')
+        put = response(stream)
+        self.assertEqual(changes(put), [(b'/global/config/a', 0, b'3')])
+        store(name=b'a', kind=1)
+        deletion = response(stream)
+        self.assertEqual(changes(deletion), [(b'/global/config/a', 1, b'3')])
+        self.assertEqual(changes(response(watch(put.revision))), changes(put) + changes(deletion))
+
+        call(node.address, '/etcdserverpb.KV/Compact', message((1, deletion.revision)))
+        stream = watch(1)
+        self.assertEqual(response(stream).header.error.type, 11, 'DATA_COMPACTED')
+        self.assertNotEqual(connection.reply(stream).status, 0)

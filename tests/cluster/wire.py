@@ -31,6 +31,14 @@ def fields(encoded):
     return found
 
 
+def packed(encoded):
+    """Yields the numbers of a packed repeated field."""
+    at = 0
+    while at < len(encoded):
+        number, at = _take_varint(encoded, at)
+        yield number
+
+
 def connect(address, timeout, protocol='h2'):
     """Opens a connection, by default for HTTP/2, with TLS if the environment names certificates."""
     host, port = address.rsplit(':', 1)
@@ -76,7 +84,12 @@ def stored(key):
     """Returns a raw key as region boundaries have it: with keyspaces, prefixed and in memcomparable form."""
     if os.environ.get('RUTILE_API_VERSION') != 'v2':
         return key.encode()
-    data = b'r\0\0\0' + key.encode()
+    return memcomparable('r\0\0\0' + key)
+
+
+def memcomparable(key):
+    """Returns a key, which is text or bytes, in the form that region boundaries have between transactional keys."""
+    data = key.encode() if isinstance(key, str) else key
     groups = [data[at:at + 8] for at in range(0, len(data) + 1, 8)]
     return b''.join(group.ljust(8, b'\0') + bytes([0xF7 + len(group)]) for group in groups)
 
@@ -88,10 +101,10 @@ def boundaries(address):
     return starts if [b''] + ends == starts + [b''] else []
 
 
-def split_at(address, keys):
+def split_at(address, keys, encode=stored):
     """Splits regions at these keys, which are text. The node's routes may show the new regions only later."""
     for first in range(0, len(keys), 1000):
-        request = message(*[(2, stored(key)) for key in keys[first:first + 1000]])
+        request = message(*[(2, encode(key)) for key in keys[first:first + 1000]])
         wait_until('a split', lambda: fields(call(address, '/pdpb.PD/SplitRegions', request)).get(2) == [100])
 
 

@@ -6,6 +6,7 @@
 2. Where the table of facts of TiKV's and PD's protocols is present (default:
    ../shared/reference/wire/wire.tsv beside the checkout), every message, enum and call of their
    packages must be in it with the same name, number, label and type. When absent, this says so.
+   Fields numbered 1000 whose type is Rutile's own are extensions, and must not be in the table.
 
 Uses protoc and the standard library only.
 """
@@ -21,6 +22,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PUBLISHED = pathlib.Path(__file__).with_name("published.txt")
 # Packages of protocols that the table does not cover.
 NOT_IN_TABLE = {"rutile", "etcdserverpb", "mvccpb", "grpc.health.v1", "tipb"}
+# Rutile extends TiKV's messages with fields of this number, whose types are in its own package.
+EXTENSION_FIELD = "1000"
 
 SCALARS = {
     1: "double", 2: "float", 3: "int64", 4: "uint64", 5: "int32", 6: "fixed64", 7: "fixed32",
@@ -170,6 +173,9 @@ def check_table(facts, reference):
             continue
         if fact[1].split(".")[0] not in packages:
             wrong.append(f"{fact[1]}: a package that the table does not have")
+        elif fact[0] == "message" and fact[2] == EXTENSION_FIELD and fact[5].startswith("rutile."):
+            if any(r[1:3] == fact[1:3] for r in reference):
+                wrong.append(f"{fact[1]}: the table uses the number of Rutile's extension")
         elif fact not in reference:
             near = [r for r in reference if r[:2] == fact[:2] and set(r[2:4]) & set(fact[2:4])]
             wrong.append(f"here {' '.join(fact)}; in the table {near or 'nothing like it'}")

@@ -22,6 +22,13 @@ add_test(NAME sim_seeds_ingestion
          COMMAND rutile sim --seeds-file ${CMAKE_CURRENT_SOURCE_DIR}/seeds-ingestion --seeds 1..20
                  --set sql-clients=1 --set ingest-ssts=1)
 set_tests_properties(sim_seeds_ingestion PROPERTIES PROCESSORS 2)
+add_test(NAME sim_seeds_feeds
+         COMMAND rutile sim --seeds-file ${CMAKE_CURRENT_SOURCE_DIR}/seeds-feeds --seeds 1..20
+                 --set feed-clients=3 --set raw-history=1)
+add_test(NAME sim_seeds_feeds_imports
+         COMMAND rutile sim --seeds-file ${CMAKE_CURRENT_SOURCE_DIR}/seeds-feeds-imports --seeds 21..30
+                 --set feed-clients=2 --set sql-clients=1)
+set_tests_properties(sim_seeds_feeds sim_seeds_feeds_imports PROPERTIES PROCESSORS 2)
 # Checks that the diagrams in the documentation match their scenarios.
 add_test(NAME sim_pictures
          COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/scenarios/pictures --check

@@ -28,7 +28,7 @@ Result<std::optional<BackupManifest>> LoadNewestReadable(const std::vector<Item>
 // its first start). Returns nothing if the segment had a direct predecessor.
 Result<std::optional<std::uint64_t>> PreviousEndOf(Repository& repository, const Catalog& catalog,
                                                    const Segment& segment) {
-  const Result<BackupManifest> manifest = repository.LoadSegment(segment);
+  const Result<BackupManifest> manifest = catalog.LoadSegment(repository, segment);
   if (manifest.ok() && manifest.value().has_previous_end()) {
     return std::optional<std::uint64_t>(manifest.value().previous_end());
   }
@@ -45,12 +45,31 @@ Result<std::optional<std::uint64_t>> PreviousEndOf(Repository& repository, const
   return std::optional(end);
 }
 
+void AppendBulkGaps(const Catalog& catalog, const BulkChanges& known, std::vector<LogGap>* gaps) {
+  const std::vector<std::uint64_t>& ids = catalog.backups;
+  const std::vector<Segment> segments = catalog.AllSegments();
+  for (std::size_t i = 0; i < ids.size(); ++i) {
+    const std::vector<Segment> chain = ContiguousSegmentsFrom(ids[i], segments);
+    if (chain.empty()) continue;
+    const std::uint64_t next = i + 1 < ids.size() ? ids[i + 1] : UINT64_MAX;
+    const std::optional<BackupBulkChange> cause =
+        CoverageOf(known, ids[i], std::min(next, chain.back().until)).first_gap;
+    if (!cause) continue;
+    // A gap that continues beyond the next backup is that backup's too.
+    gaps->push_back({.since = std::max(ids[i], cause->first_ts() - 1),
+                     .until = std::min(next, cause->last_ts()),
+                     .is_lost = false,
+                     .is_before_newest_backup = next != UINT64_MAX,
+                     .cause = cause});
+  }
+}
+
 }  // namespace
 
 Result<Catalog> Catalog::Load(Repository& repository) {
   Catalog catalog;
   // The checkpoint is written after its segment, and prune removes backups before segments.
-  const Result<std::uint64_t> loaded = repository.LoadCheckpoint();
+  const Result<BackupManifest> loaded = repository.LoadCheckpoint();
   if (loaded.ok()) {
     catalog.checkpoint = loaded.value();
   } else if (const Code code = loaded.status().code();
@@ -66,13 +85,54 @@ Result<Catalog> Catalog::Load(Repository& repository) {
 }
 
 std::uint64_t Catalog::LogEnd() const {
-  return std::max(checkpoint, segments.empty() ? 0 : segments.back().until);
+  return std::max(checkpoint.timestamp(), segments.empty() ? 0 : segments.back().until);
+}
+
+std::vector<Segment> Catalog::AllSegments() const {
+  std::vector<Segment> all = segments;
+  if (checkpoint.since() == 0) return all;
+  const std::uint64_t until = checkpoint.timestamp();
+  all.insert(std::ranges::upper_bound(all, until, {}, &Segment::until),
+             {.since = checkpoint.since(), .until = until, .is_open = true});
+  return all;
+}
+
+Result<BackupManifest> Catalog::LoadSegment(Repository& repository, const Segment& segment) const {
+  if (segment.is_open) return checkpoint;
+  return repository.LoadSegment(segment);
+}
+
+Result<BulkChanges> SummarizeGaps(Repository& repository, const Catalog& catalog) {
+  const std::uint64_t summarized = catalog.checkpoint.timestamp();
+  BulkChanges gaps = catalog.checkpoint.gaps();
+  // Earlier releases wrote no cluster id into the checkpoint, and did not copy raw keys.
+  if (summarized != 0 && catalog.checkpoint.cluster_id() == 0) {
+    *gaps.Add() = MissingRawHistory(0, summarized);
+  }
+  for (const Segment& segment : catalog.segments) {
+    if (segment.until <= summarized) continue;
+    const Result<BackupManifest> manifest = repository.LoadSegment(segment);
+    // A segment that was pruned, is damaged or needs a retired key cannot be restored anyway.
+    const Code code = manifest.status().code();
+    if (code == Code::kNotFound || code == Code::kCorruption || code == Code::kFailedPrecondition) {
+      continue;
+    }
+    RUTILE_RETURN_IF_ERROR(manifest.status());
+    for (const BackupBulkChange& change : BulkChangesOf(manifest.value())) {
+      if (change.kind() != BackupBulkChange::DELETE_RANGE) AddGap(change, kMaxLogGaps, &gaps);
+    }
+  }
+  return gaps;
+}
+
+std::string LogGap::Reason() const {
+  if (cause) return DescribeGap(*cause);
+  return is_lost ? "segments are missing from archive/" : "it was not running";
 }
 
 std::string LogGap::ToString() const {
   return "the log backup has a gap from " + FormatTimestamp(since) + " to " +
-         FormatTimestamp(until) +
-         (is_lost ? ": segments are missing from archive/" : ": it was not running");
+         FormatTimestamp(until) + ": " + Reason();
 }
 
 Result<std::vector<LogGap>> FindLogGaps(Repository& repository, const Catalog& catalog) {
@@ -84,7 +144,7 @@ Result<std::vector<LogGap>> FindLogGaps(Repository& repository, const Catalog& c
                   .until = until,
                   .is_before_newest_backup = until <= catalog.backups.back()};
   };
-  std::vector<Segment> segments = catalog.segments;
+  std::vector<Segment> segments = catalog.AllSegments();
   std::ranges::stable_sort(segments, {}, &Segment::since);
   for (const Segment& segment : segments) {
     if (segment.since > covered) {
@@ -97,7 +157,10 @@ Result<std::vector<LogGap>> FindLogGaps(Repository& repository, const Catalog& c
     }
     covered = std::max(covered, segment.until);
   }
-  if (catalog.checkpoint > covered) gaps.push_back(gap_until(catalog.checkpoint));
+  if (catalog.LogEnd() > covered) gaps.push_back(gap_until(catalog.LogEnd()));
+  RUTILE_ASSIGN_OR_RETURN(const BulkChanges known, SummarizeGaps(repository, catalog));
+  AppendBulkGaps(catalog, known, &gaps);
+  std::ranges::stable_sort(gaps, {}, &LogGap::since);
   return gaps;
 }
 

@@ -24,6 +24,11 @@ class BackupCatalog : public ::testing::Test {
     ASSERT_TRUE(repository_.Save(manifest).ok());
   }
   void AddBackup(std::uint64_t id) { AddSegment(0, id); }
+  Status SaveCheckpoint(std::uint64_t timestamp) {
+    BackupManifest checkpoint;
+    checkpoint.set_timestamp(timestamp);
+    return repository_.SaveCheckpoint(checkpoint);
+  }
 
   std::vector<std::string> LogGaps() {
     std::vector<std::string> shown;
@@ -47,7 +52,7 @@ TEST_F(BackupCatalog, FindsSegmentsLostAtTheBeginningMiddleAndEnd) {
   AddBackup(10);
   AddSegment(20, 30);
   AddSegment(40, 50);
-  ASSERT_TRUE(repository_.SaveCheckpoint(60).ok());
+  ASSERT_TRUE(SaveCheckpoint(60).ok());
   EXPECT_THAT(LogGaps(), ElementsAre("10-20 lost", "30-40 lost", "50-60 lost"));
   AddBackup(45);
   EXPECT_THAT(LogGaps(),
@@ -60,7 +65,7 @@ TEST_F(BackupCatalog, OverlapsAndTimesBeforeTheOldestBackupAreNoGaps) {
   AddSegment(5, 20);
   AddSegment(22, 25);
   AddSegment(15, 30);
-  ASSERT_TRUE(repository_.SaveCheckpoint(25).ok());
+  ASSERT_TRUE(SaveCheckpoint(25).ok());
   EXPECT_THAT(LogGaps(), IsEmpty());
 }
 

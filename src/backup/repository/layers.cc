@@ -22,9 +22,11 @@ Status MismatchError(const BackupSpan& span) {
 Result<std::vector<pairs::Pair>> LoadList(Repository& repository, const BackupLayer& layer,
                                           LoadedPairs* loaded) {
   const BackupObject& object = layer.pairs();
-  RUTILE_ASSIGN_OR_RETURN(loaded->lists.emplace_back(),
-                          repository.GetObject(object, layer.bytes()));
-  Result<std::vector<pairs::Pair>> list = pairs::DecodeList(loaded->lists.back());
+  std::string& bytes = loaded->lists.emplace_back(layer.inline_pairs());
+  if (bytes.empty()) {
+    RUTILE_ASSIGN_OR_RETURN(bytes, repository.GetObject(object, layer.bytes()));
+  }
+  Result<std::vector<pairs::Pair>> list = pairs::DecodeList(bytes);
   if (!list.ok()) return list.status().WithContext(object.name());
   return list;
 }
@@ -86,7 +88,34 @@ Result<LoadedPairs> LoadCommits(Repository& repository, const BackupSpan& span) 
   LoadedPairs loaded;
   RUTILE_ASSIGN_OR_RETURN(loaded.pairs, LoadList(repository, span.layers(0), &loaded));
   if (loaded.pairs.size() != span.pairs()) return MismatchError(span);
+  const auto is_malformed = [](const pairs::Pair& commit) {
+    return !commit.is_deleted && !DecodeRawCommit(commit.value);
+  };
+  if (span.range().is_raw() && std::ranges::any_of(loaded.pairs, is_malformed)) {
+    return MismatchError(span);
+  }
   return loaded;
+}
+
+void SortCommits(std::vector<pairs::Pair>* commits) {
+  std::ranges::sort(*commits, [](const pairs::Pair& a, const pairs::Pair& b) {
+    const int order = a.key.compare(b.key);
+    return order != 0 ? order < 0 : a.time > b.time;
+  });
+}
+
+std::string EncodeRawCommit(const RawCommit& commit) {
+  std::string bytes;
+  codec::PutVarint(&bytes, commit.expires_at);
+  bytes += commit.value;
+  return bytes;
+}
+
+std::optional<RawCommit> DecodeRawCommit(std::string_view bytes) {
+  codec::Reader reader(bytes);
+  const std::uint64_t expires_at = reader.Varint();
+  if (!reader.ok()) return std::nullopt;
+  return RawCommit{.value = reader.rest(), .expires_at = expires_at};
 }
 
 Result<std::uint64_t> AddLayer(Repository& repository, const BackupManifest& manifest,

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,8 +25,19 @@ struct LoadedPairs {
 // Returns the live pairs of a backup's span. Returns kCorruption unless they match its indexes and
 // its pair count exactly.
 Result<LoadedPairs> LoadPairs(Repository& repository, const BackupSpan& span, std::uint64_t seed);
-// Returns the commits in a span of a log segment.
+// Returns the commits in a span of a log segment. The values of raw puts are encoded RawCommits.
 Result<LoadedPairs> LoadCommits(Repository& repository, const BackupSpan& span);
+// Sorts commits by key, and those of one key from the newest to the oldest.
+void SortCommits(std::vector<pairs::Pair>* commits);
+
+// A put of a raw key in a log segment, where the time of the pair is taken by the commit timestamp.
+struct RawCommit {
+  std::string_view value = {};
+  std::uint64_t expires_at = 0;  // In Unix seconds. Zero means never.
+};
+std::string EncodeRawCommit(const RawCommit& commit);
+// The result points into `bytes`. Returns nullopt if they are malformed.
+std::optional<RawCommit> DecodeRawCommit(std::string_view bytes);
 
 // Writes a layer for the backup or segment `manifest`, appends it to `span`, and updates the span's
 // counts. It does not subtract the bytes of removed pairs; the caller does. Returns the bytes

@@ -134,7 +134,8 @@ class Pruner {
       RUTILE_RETURN_IF_ERROR(repository_.RemoveSegment(segment));
       ++pruned_.segments;
     }
-    const bool is_checkpoint_obsolete = catalog_.checkpoint <= oldest_backup && kept_ends.empty();
+    const bool is_checkpoint_obsolete =
+        catalog_.checkpoint.timestamp() <= oldest_backup && kept_ends.empty();
     if (is_checkpoint_obsolete && !is_log_writing_ && !listed_[Repository::kCheckpoint].empty()) {
       RUTILE_RETURN_IF_ERROR(repository_.RemoveCheckpoint());
     }

@@ -169,17 +169,13 @@ Status Repository::SaveUnfinished(const BackupManifest& manifest) {
 }
 Status Repository::RemoveUnfinished() { return storage_->Remove(kUnfinishedName); }
 
-Result<std::uint64_t> Repository::LoadCheckpoint() {
-  const Result<BackupManifest> manifest = Load(kCheckpointName);
-  if (manifest.status().code() == Code::kNotFound) return std::uint64_t{0};
-  RUTILE_RETURN_IF_ERROR(manifest.status());
-  return manifest.value().timestamp();
+Result<BackupManifest> Repository::LoadCheckpoint() {
+  Result<BackupManifest> manifest = Load(kCheckpointName);
+  if (manifest.status().code() == Code::kNotFound) return BackupManifest();
+  return manifest;
 }
-Status Repository::SaveCheckpoint(std::uint64_t timestamp) {
-  BackupManifest manifest;
-  manifest.set_format(kFormat);
-  manifest.set_timestamp(timestamp);
-  return SaveAs(kCheckpointName, manifest);
+Status Repository::SaveCheckpoint(const BackupManifest& checkpoint) {
+  return SaveAs(kCheckpointName, checkpoint);
 }
 Status Repository::RemoveCheckpoint() { return storage_->Remove(kCheckpointName); }
 
@@ -223,7 +219,7 @@ Result<BackupManifest> Repository::Parse(const std::string& name, const std::str
         is_parsed = google::protobuf::util::JsonStringToMessage(json, &manifest, options).ok();
       }).WithContext(name));
   if (!is_parsed) return Damaged(name, "is not a valid manifest");
-  if (manifest.format() <= kEncryptedFormat) return manifest;
+  if (manifest.format() <= kFeedFormat) return manifest;
   return Status(Code::kFailedPrecondition,
                 fmt::format("{}/{} has format {}; use the version of rutile that wrote it",
                             storage_->location(), name, manifest.format()));

@@ -19,6 +19,7 @@ namespace rutile::backup {
 struct Segment {
   std::uint64_t since = 0;
   std::uint64_t until = 0;
+  bool is_open = false;  // Its manifest is the checkpoint.
 };
 
 // Reads and writes the files of one backup location, which holds the backups and the log backup of
@@ -31,6 +32,8 @@ class Repository {
   // The format versions of a manifest, without and with encryption.
   static constexpr std::uint32_t kFormat = 1;
   static constexpr std::uint32_t kEncryptedFormat = 2;
+  // The format of a log segment that earlier releases would restore wrongly, and so must reject.
+  static constexpr std::uint32_t kFeedFormat = 3;
   // The directories for the objects of backups and of log segments. The name of an object begins
   // with a timestamp.
   static constexpr const char* kData = "data";
@@ -70,10 +73,11 @@ class Repository {
   Status SaveUnfinished(const BackupManifest& manifest);
   Status RemoveUnfinished();
 
-  // Returns the end of the newest segment that was written, or 0. It is stored apart from the
-  // segments, so that the loss of the newest ones can be detected.
-  Result<std::uint64_t> LoadCheckpoint();
-  Status SaveCheckpoint(std::uint64_t timestamp);
+  // Returns the checkpoint, whose `timestamp` is the end of the log backup, or 0 if there is none.
+  // It reveals the loss of the newest segments. If its `since` is not zero, it is also the manifest
+  // of the open segment; see SegmentWriter.
+  Result<BackupManifest> LoadCheckpoint();
+  Status SaveCheckpoint(const BackupManifest& checkpoint);
   Status RemoveCheckpoint();
 
   // Compresses `bytes`, encrypts them if there is a cipher, and stores them under a name made of

@@ -74,7 +74,7 @@ Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t>
                             const WorkOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
   std::vector<std::uint64_t> ids = catalog.backups;
-  std::vector<Segment> segments = catalog.segments;
+  std::vector<Segment> segments = catalog.AllSegments();
   if (only) {
     std::erase_if(ids, [&](std::uint64_t id) { return id != *only; });
     segments.clear();
@@ -91,7 +91,8 @@ Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t>
     RUTILE_RETURN_IF_ERROR(CollectSpans(repository.LoadBackup(id), &all, &clusters, &report));
   }
   for (const Segment& segment : segments) {
-    RUTILE_RETURN_IF_ERROR(CollectSpans(repository.LoadSegment(segment), &all, &clusters, &report));
+    RUTILE_RETURN_IF_ERROR(
+        CollectSpans(catalog.LoadSegment(repository, segment), &all, &clusters, &report));
   }
   if (clusters.size() > 1) {
     report.damage.push_back(fmt::format("the location mixes the data of clusters {} and {}",

@@ -91,11 +91,7 @@ class TxnRangeScanner final : public RangeScanner {
 
   // The result is valid until the next call, or until the iterator moves.
   Result<WriteView> ParseWrite(std::string_view bytes) {
-    const std::optional<std::string_view> short_value = mvcc::ShortValueOf(bytes);
-    if (short_value || mvcc::IsPutOfLongValue(bytes)) {
-      return WriteView{.start_ts = mvcc::Timestamp(codec::Reader(bytes.substr(1)).Varint()),
-                       .short_value = short_value};
-    }
+    if (const std::optional<WriteView> put = ParseRutilePut(bytes)) return *put;
     Result<mvcc::Write> decoded = mvcc::DecodeWrite(bytes);
     if (!decoded.ok()) return InconsistentData(decoded.status().message());
     decoded_ = std::move(decoded).value();

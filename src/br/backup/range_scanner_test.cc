@@ -121,6 +121,19 @@ TEST_F(RangeScannerTest, WriteRecordsHaveTikvsEncodingAndValuesCountForTheirFile
   EXPECT_EQ(pieces_[0].files(1).total_kvs(), 1U);
 }
 
+TEST_F(RangeScannerTest, WriteRecordsKeepTheirSource) {
+  for (const bool has_rollback : {false, true}) {
+    const std::string key = mvcc::VersionKey("a", Timestamp(10));
+    Store(ColumnFamily::kWrite, key,
+          mvcc::EncodeWrite({.start_ts = Timestamp(9),
+                             .has_overlapped_rollback = has_rollback,
+                             .short_value = "x",
+                             .source = 3}));
+    ASSERT_TRUE(BackUp().ok());
+    EXPECT_EQ(records_["write"][key], has_rollback ? "P\x09v\x01xRS\x03" : "P\x09v\x01xS\x03");
+  }
+}
+
 TEST_F(RangeScannerTest, RandomHistoriesMatchAModelWhereverThePiecesEnd) {
   SeededRandom random(1);
   constexpr std::array kKinds = {Kind::kPut, Kind::kPut, Kind::kDelete, Kind::kLock,

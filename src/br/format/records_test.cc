@@ -47,6 +47,8 @@ TEST(TikvWrite, MatchesGoldenBytes) {
         .start_ts = Timestamp(5),
         .has_overlapped_rollback = true,
         .gc_fence = Timestamp(0x102)}},
+      {"P\x05v\x01xS\x81\x80\x04",
+       {.start_ts = Timestamp(5), .short_value = "x", .source = 0x10001}},
       {"L\x05", {.kind = Kind::kLock, .start_ts = Timestamp(5)}},
       {"R\x05v\x01p", {.kind = Kind::kRollback, .start_ts = Timestamp(5)}},
   };
@@ -78,7 +80,8 @@ TEST(TikvWriteDeathTest, ValueOf256BytesIsNeverTruncated) {
 
 TEST(TikvWrite, SkipsFieldsThatRutileDoesNotStore) {
   const std::string all = "P\x05v\x01xRF\0\0\0\0\0\0\0\0l\0\0\0\0\0\0\0v\x81\x01S\xd2\x01"s;
-  EXPECT_EQ(RutileBytes(ParseTikvWrite(all).value()), "P\x05rv\x01x");
+  EXPECT_EQ(RutileBytes(ParseTikvWrite(all).value()), "P\x05s\xd2\x01rv\x01x");
+  EXPECT_EQ(RutileBytes(ParseTikvWrite("L\x05S\x01").value()), "L\x05");
   EXPECT_EQ(RutileBytes(ParseTikvWrite("R\x05").value()), "R\x05");
   EXPECT_EQ(RutileBytes(ParseTikvWrite("R\x05v\x01p").value()), "R\x05");
   // An unknown tag ends the record, so the R behind it is not a field.
@@ -103,10 +106,17 @@ TEST(TikvWrite, RandomRecordsSurviveBothEncodings) {
     if (write.kind == Kind::kPut && !random.OneIn(4)) {
       write.short_value = RandomRecordBytes(random, mvcc::kShortValueMaxBytes);
     }
+    if ((write.kind == Kind::kPut || write.kind == Kind::kDelete) && random.OneIn(2)) {
+      write.source = random.Next() >> shift;
+    }
     const std::string bytes = TikvBytes(ViewOf(write));
     const WriteView parsed = ParseTikvWrite(bytes).value();
     ASSERT_EQ(ToWrite(parsed), write) << "seed " << seed;
     ASSERT_EQ(RutileBytes(parsed), mvcc::EncodeWrite(write)) << "seed " << seed;
+    const std::string stored = mvcc::EncodeWrite(write);
+    const bool is_plain_put = write.kind == Kind::kPut && !write.has_overlapped_rollback;
+    ASSERT_EQ(ParseRutilePut(stored), is_plain_put ? std::optional(parsed) : std::nullopt)
+        << "seed " << seed;
   }
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "codec/integers.h"
+#include "mvcc/records.h"
 
 namespace rutile::br {
 namespace {
@@ -20,6 +21,7 @@ constexpr std::string_view kProtectedRollback = "p";
 // These repeat the tags of mvcc::EncodeWrite(), which allocates. A test keeps the two equal.
 constexpr char kRutileOverlappedRollback = 'r';
 constexpr char kRutileShortValue = 'v';
+constexpr char kRutileSource = 's';
 
 void ReadTikvWriteFields(codec::Reader* reader, WriteView* write) {
   while (reader->ok() && !reader->Done()) {
@@ -31,7 +33,7 @@ void ReadTikvWriteFields(codec::Reader* reader, WriteView* write) {
         reader->BigEndian64();
         reader->Varint();
         break;
-      case kTikvTxnSource: reader->Varint(); break;
+      case kTikvTxnSource: write->source = reader->Varint(); break;
       default: return;  // TiKV adds new fields at the end, and its older versions ignore them.
     }
   }
@@ -49,8 +51,11 @@ Result<WriteView> ParseTikvWrite(std::string_view bytes) {
   switch (write.kind) {
     case mvcc::Write::Kind::kPut:
     case mvcc::Write::Kind::kDelete:
+      if (reader.ok()) return write;
+      break;
     case mvcc::Write::Kind::kLock:
     case mvcc::Write::Kind::kRollback:
+      write.source = 0;
       if (reader.ok()) return write;
   }
   return Status(Code::kCorruption, "a TiKV write record is truncated or has an unknown type");
@@ -72,11 +77,19 @@ void AppendTikvWrite(std::string* out, const WriteView& write) {
     out->push_back(kTikvGcFence);
     codec::PutBigEndian64(out, write.gc_fence.value());
   }
+  if (write.source != 0) {
+    out->push_back(kTikvTxnSource);
+    codec::PutVarint(out, write.source);
+  }
 }
 
 void AppendRutileWrite(std::string* out, const WriteView& write) {
   out->push_back(static_cast<char>(write.kind));
   codec::PutVarint(out, write.start_ts.value());
+  if (write.source != 0) {
+    out->push_back(kRutileSource);
+    codec::PutVarint(out, write.source);
+  }
   if (write.has_overlapped_rollback) out->push_back(kRutileOverlappedRollback);
   if (write.short_value) {
     out->push_back(kRutileShortValue);
@@ -84,10 +97,23 @@ void AppendRutileWrite(std::string* out, const WriteView& write) {
   }
 }
 
+std::optional<WriteView> ParseRutilePut(std::string_view bytes) {
+  const std::optional<std::string_view> short_value = mvcc::ShortValueOf(bytes);
+  if (!short_value && !mvcc::IsPutOfLongValue(bytes)) return std::nullopt;
+  codec::Reader reader(bytes.substr(1));
+  WriteView write{.start_ts = mvcc::Timestamp(reader.Varint()), .short_value = short_value};
+  if (!reader.Done() && static_cast<char>(reader.Fixed8()) == kRutileSource) {
+    write.source = reader.Varint();
+  }
+  if (!reader.ok()) return std::nullopt;
+  return write;
+}
+
 WriteView ViewOf(const mvcc::Write& write) {
   WriteView view{.kind = write.kind,
                  .start_ts = write.start_ts,
-                 .has_overlapped_rollback = write.has_overlapped_rollback};
+                 .has_overlapped_rollback = write.has_overlapped_rollback,
+                 .source = write.source};
   if (write.short_value) view.short_value = *write.short_value;
   return view;
 }
@@ -95,7 +121,8 @@ WriteView ViewOf(const mvcc::Write& write) {
 mvcc::Write ToWrite(const WriteView& write) {
   mvcc::Write owned{.kind = write.kind,
                     .start_ts = write.start_ts,
-                    .has_overlapped_rollback = write.has_overlapped_rollback};
+                    .has_overlapped_rollback = write.has_overlapped_rollback,
+                    .source = write.source};
   if (write.short_value) owned.short_value.emplace(*write.short_value);
   return owned;
 }

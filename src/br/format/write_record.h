@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -24,19 +25,24 @@ struct WriteView {
   // Rutile's records have no fence. A backup contains only records that were valid at its
   // timestamp, so a restore keeps the record and drops the fence.
   mvcc::Timestamp gc_fence = {};
+  std::uint64_t source = 0;  // Only for kPut and kDelete.
 
   friend bool operator==(const WriteView&, const WriteView&) = default;
 };
 
 // Parses TiKV's encoding, or returns kCorruption. It drops what Rutile does not store: the position
-// of the last change, the transaction's source, the mark of a protected rollback, and everything
-// from the first unknown field on.
+// of the last change, the source of a lock or rollback, the mark of a protected rollback, and
+// everything from the first unknown field on.
 Result<WriteView> ParseTikvWrite(std::string_view bytes);
 // Appends TiKV's encoding. A rollback is marked as protected. REQUIRES: the short value has at most
 // mvcc::kShortValueMaxBytes.
 void AppendTikvWrite(std::string* out, const WriteView& write);
 // Appends Rutile's encoding, as mvcc::EncodeWrite() returns it.
 void AppendRutileWrite(std::string* out, const WriteView& write);
+
+// A fast path that parses Rutile's encoding of a plain put without copying its value. Returns
+// nullopt for any other record, which needs mvcc::DecodeWrite().
+std::optional<WriteView> ParseRutilePut(std::string_view bytes);
 
 // The result points into `write`.
 WriteView ViewOf(const mvcc::Write& write);

@@ -79,11 +79,14 @@ class PairConverter {
 
   Status ConvertWrite(std::string_view key, std::string_view value) {
     RUTILE_ASSIGN_OR_RETURN(WriteView write, ParseTikvWrite(value));
+    const bool is_version =
+        write.kind == mvcc::Write::Kind::kPut || write.kind == mvcc::Write::Kind::kDelete;
+    // Change feeds skip restored versions. The mark does not depend on this node's view of the
+    // cluster version, so all replicas get the same bytes: a download needs that version anyway.
+    if (is_version) write.source |= mvcc::kSourceImport;
     if (const std::uint64_t timestamp = conversion_.rule.new_timestamp(); timestamp != 0) {
       // A lock or a rollback is no version, and must not take the place of one.
-      if (write.kind != mvcc::Write::Kind::kPut && write.kind != mvcc::Write::Kind::kDelete) {
-        return {};
-      }
+      if (!is_version) return {};
       write.start_ts = mvcc::Timestamp(timestamp);
     }
     value_.clear();

@@ -34,6 +34,11 @@ class FileConverterTest : public ::testing::Test {
     AppendTikvWrite(&bytes, ViewOf(write));
     return bytes;
   }
+  // Returns the record that the restore of a put or delete stores.
+  static std::string Restored(mvcc::Write write) {
+    write.source |= mvcc::kSourceImport;
+    return mvcc::EncodeWrite(write);
+  }
   void Rewrite(const std::string& from, const std::string& to) {
     request_.set_request_type(import_sstpb::Keyspace);
     request_.mutable_rewrite_rule()->set_old_key_prefix(from);
@@ -85,7 +90,7 @@ TEST_F(FileConverterTest, WriteRecordsKeepTheirTimestampsUnderAPrefixOfAnyLength
     for (const std::size_t size : {0U, 127U, 128U, 255U}) {
       const mvcc::Write write = Put(5, std::string(size, 'v'));
       file[At("old-table/" + std::to_string(size), 7)] = InTikv(write);
-      expected[At(prefix + std::to_string(size), 7)] = mvcc::EncodeWrite(write);
+      expected[At(prefix + std::to_string(size), 7)] = Restored(write);
     }
     Rewrite("old-table/", prefix);
     ASSERT_TRUE(Convert(FileContent::kWrites, file).ok());
@@ -124,10 +129,18 @@ TEST_F(FileConverterTest, ANewTimestampReplacesThoseOfTheNewestVersionThatPasses
                                              {At("c", 9), InTikv(Put(1, "too old"))}})
                   .ok());
   const mvcc::Write deletion{.kind = Kind::kDelete, .start_ts = mvcc::Timestamp(99)};
-  EXPECT_EQ(writes_, (Records{{At("a", 99), mvcc::EncodeWrite(Put(99, std::nullopt))},
-                              {At("b", 99), mvcc::EncodeWrite(deletion)}}));
+  EXPECT_EQ(writes_, (Records{{At("a", 99), Restored(Put(99, std::nullopt))},
+                              {At("b", 99), Restored(deletion)}}));
   ASSERT_TRUE(Convert(FileContent::kValues, {{At("a", 19), "long"}}).ok());
   EXPECT_EQ(values_, (Records{{At("a", 99), "long"}}));
+}
+
+TEST_F(FileConverterTest, OnlyPutsAndDeletesAreMarkedAsImportedAndTheyKeepTheirSource) {
+  const Records file = {{At("a", 7), "P\x05S\x02"}, {At("b", 7), "D\x05"}, {At("c", 7), "L\x05"}};
+  ASSERT_TRUE(Convert(FileContent::kWrites, file).ok());
+  EXPECT_EQ(writes_, (Records{{At("a", 7), "P\x05s\x82\x80\x04"},
+                              {At("b", 7), "D\x05s\x80\x80\x04"},
+                              {At("c", 7), "L\x05"}}));
 }
 
 TEST_F(FileConverterTest, LoneValuesAreMarkedIfTheyComeFirstOrLookLikeRawValues) {

@@ -3,6 +3,8 @@
 #include <iterator>
 #include <utility>
 
+#include "proto/metapb.pb.h"
+
 namespace rutile::client {
 namespace {
 
@@ -28,6 +30,20 @@ void KeepLeader(const Route& cached, Route* route) {
 }
 
 }  // namespace
+
+Route ToRoute(const metapb::Region& region, std::uint64_t leader) {
+  Route route{.region = RegionId(region.id()),
+              .start_key = region.start_key(),
+              .end_key = region.end_key(),
+              .conf_version = region.region_epoch().conf_ver(),
+              .version = region.region_epoch().version(),
+              .has_leader = leader != 0};
+  for (const metapb::Peer& peer : region.peers()) {
+    if (peer.id() == leader) route.target = route.peers.size();
+    route.peers.push_back({.id = PeerId(peer.id()), .store = StoreId(peer.store_id())});
+  }
+  return route;
+}
 
 std::optional<Route> RegionCache::Find(std::string_view key) const {
   MutexLock lock(mutex_);

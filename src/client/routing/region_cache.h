@@ -12,6 +12,10 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 
+namespace metapb {
+class Region;
+}
+
 namespace rutile::client {
 
 // The client's view of a region, and the peer that requests go to.
@@ -34,6 +38,9 @@ struct Route {
     return key >= start_key && (end_key.empty() || key < end_key);
   }
 };
+
+// `leader` is the ID of the leader peer, or zero if it is unknown.
+Route ToRoute(const metapb::Region& region, std::uint64_t leader);
 
 // Caches routes by key range, and store addresses by store ID. Cached ranges never overlap.
 // Thread-safe.

@@ -14,20 +14,6 @@ namespace {
 // This is the lower bound of that share.
 constexpr Duration kMinAttemptTimeout = Seconds(1);
 
-Route ToRoute(const metapb::Region& region, std::uint64_t leader) {
-  Route route{.region = RegionId(region.id()),
-              .start_key = region.start_key(),
-              .end_key = region.end_key(),
-              .conf_version = region.region_epoch().conf_ver(),
-              .version = region.region_epoch().version(),
-              .has_leader = leader != 0};
-  for (const metapb::Peer& peer : region.peers()) {
-    if (peer.id() == leader) route.target = route.peers.size();
-    route.peers.push_back({.id = PeerId(peer.id()), .store = StoreId(peer.store_id())});
-  }
-  return route;
-}
-
 // Returns whether the error is temporary and leaves the cached route valid.
 bool IsTransient(const errorpb::Error& error) {
   return error.has_server_is_busy() || error.has_disk_full() || error.has_stale_command() ||

@@ -44,6 +44,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
   TwoPhaseCommitter(std::shared_ptr<TxnCore> core, CommitArgs args, TxnDone<Timestamp> done)
       : core_(std::move(core)),
         start_ts_(args.start_ts),
+        source_(args.options.source),
         writes_(std::move(args.writes)),
         held_(std::move(args.held)),
         deadline_(core_->NewDeadline()),
@@ -117,6 +118,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
   }
 
   void FillPrewrite(const Keys& keys, kvrpcpb::PrewriteRequest* request) {
+    request->mutable_context()->set_txn_source(source_);
     request->set_primary_lock(primary_);
     request->set_start_version(start_ts_.value());
     request->set_lock_ttl(heartbeat_->TtlMillis());
@@ -389,6 +391,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
 
   const std::shared_ptr<TxnCore> core_;
   const Timestamp start_ts_;
+  const std::uint64_t source_;
   const Writes writes_;
   const std::shared_ptr<HeldLocks> held_;  // Null for an optimistic transaction.
   const Instant deadline_;                 // The deadline of the prewrite phase.

@@ -165,15 +165,15 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
     const std::string& first = range_.is_reverse ? range_.to : range_.from;
     kvrpcpb::ScanRequest scan;
     scan.set_start_key(first);
-    scan.set_end_key(range_.is_reverse ? range_.from : range_.to);
     scan.set_reverse(range_.is_reverse);
     scan.set_limit(static_cast<std::uint32_t>(limit_));
     TxnCore::Call call = CallOf("KvScan");
     call.is_end_key = range_.is_reverse;
     core_->Send<kvrpcpb::ScanResponse>(
         call, first, std::move(scan),
-        [self = shared_from_this()](const Route&, kvrpcpb::ScanRequest* request) {
+        [self = shared_from_this()](const Route& route, kvrpcpb::ScanRequest* request) {
           self->SetReadContext(request);
+          request->set_end_key(self->EndKeyIn(route));
         },
         [self = shared_from_this()](Result<kvrpcpb::ScanResponse> reply, const Route& route) {
           if (reply.ok()) return self->OnResponse(std::move(reply).value(), route);
@@ -184,6 +184,14 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
   }
 
  private:
+  // Returns where the scan ends in the region of `route`. TiKV rejects a bound outside the region.
+  std::string EndKeyIn(const Route& route) const {
+    if (range_.is_reverse) {
+      return std::max(range_.from, TxnCore::RegionStartKey(route).value_or(std::string()));
+    }
+    const std::optional<std::string> end = TxnCore::RegionEndKey(route);
+    return end && (range_.to.empty() || *end < range_.to) ? *end : range_.to;
+  }
   void OnResponse(kvrpcpb::ScanResponse response, const Route& route) {
     std::vector<EncounteredLock> locks;
     std::optional<TxnError> error;

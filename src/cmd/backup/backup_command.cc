@@ -11,7 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "backup/create.h"
-#include "backup/log_backup.h"
+#include "backup/log/log_backup.h"
 #include "backup/progress_records.h"
 #include "backup/ranges.h"
 #include "backup/repository/prune.h"
@@ -63,6 +63,8 @@ struct BackupFlags {
   bool quick_check = false;
   bool allow_empty = false;
   std::uint32_t every_seconds = 60;
+  std::uint32_t checkpoint_seconds = 3;
+  std::size_t buffer_bytes = backup::LogBackup::Options().buffer_bytes;
   bool once = false;
   bool end = false;
   bool as_json = false;
@@ -165,7 +167,9 @@ Status RunLogBackup(BackupJob& job) {
   RUTILE_RETURN_IF_ERROR(job.Connect());
   job.work.on_progress = [](const backup::Progress&) {};
   backup::LogBackup log_backup(*job.cluster, job.repository,
-                               {.span_bytes = job.flags.create.span_bytes, .work = job.work});
+                               {.span_bytes = job.flags.create.span_bytes,
+                                .buffer_bytes = job.flags.buffer_bytes,
+                                .work = job.work});
   job.Begin(job.flags.end ? "removal of a log backup" : "log backup");
   if (job.flags.end) {
     RUTILE_ASSIGN_OR_RETURN(
@@ -183,6 +187,7 @@ Status RunLogBackup(BackupJob& job) {
   };
   return LogBackupLoop(log_backup, *job.cluster, job.repository, files,
                        {.interval = Seconds(job.flags.every_seconds),
+                        .checkpoint_interval = Seconds(job.flags.checkpoint_seconds),
                         .once = job.flags.once,
                         .on_segment = print,
                         .on_note = job.work.on_note})
@@ -218,12 +223,13 @@ Status RestoreBackup(BackupJob& job) {
                           backup::Restore(*job.cluster, job.repository, options));
   std::string line = fmt::format("restored {} pairs, {}, as of {}", done.pairs,
                                  FormatMebibytes(done.bytes), backup::FormatTimestamp(done.at));
-  if (done.at != done.backup) line += "; raw keys as of " + backup::FormatTimestamp(done.backup);
+  if (done.at != done.raw_at) line += "; raw keys as of " + backup::FormatTimestamp(done.raw_at);
   if (done.expired > 0) line += fmt::format("; {} had expired", done.expired);
   job.result = line;
   job.Print(line, DumpJson(OrderedJson{{"backup", std::to_string(done.backup)},
                                        {"timestamp", std::to_string(done.at)},
                                        {"time", backup::FormatTimestamp(done.at)},
+                                       {"raw_timestamp", std::to_string(done.raw_at)},
                                        {"pairs", done.pairs},
                                        {"bytes", done.bytes},
                                        {"expired", done.expired}}));
@@ -341,6 +347,27 @@ void AddPruneOptions(CLI::App& command, BackupFlags& flags) {
   AddThrottleOptions(command, flags);
 }
 
+void AddLogBackupOptions(CLI::App& command, BackupFlags& flags) {
+  flags.client.AddTo(command);
+  AddThrottleOptions(command, flags);
+  command
+      .add_option("--every-seconds", flags.every_seconds, "Interval between log backup segments")
+      ->check(CLI::Range(1, 3600))
+      ->capture_default_str();
+  command
+      .add_option("--checkpoint-seconds", flags.checkpoint_seconds,
+                  "Interval at which new changes are saved between two segments")
+      ->check(CLI::Range(1, 3600))
+      ->capture_default_str();
+  command
+      .add_option("--buffer-bytes", flags.buffer_bytes,
+                  "Memory for sorting the change feed; a larger transaction is copied by a scan")
+      ->check(CLI::Range(std::size_t{64} << 10, std::size_t{64} << 30))
+      ->capture_default_str();
+  command.add_flag("--once", flags.once, "Write one segment, up to the current time, and exit");
+  command.add_flag("--end", flags.end, "End the log backup and release its GC barrier");
+}
+
 void AddRestoreOptions(CLI::App& command, BackupFlags& flags) {
   backup::RestoreSelection& selection = flags.restore.selection;
   AddScopeOptions(command, flags);
@@ -424,17 +451,9 @@ void AddBackup(CLI::App& app, int* exit_code) {
           VerifyBackups);
   verify->add_option("--backup", flags->id, "Verify only the backup with this id");
   AddThrottleOptions(*verify, *flags);
-  CLI::App* archive = add(
-      "archive", "Run a continuous log backup of transactions for point-in-time recovery (PITR)",
-      RunLogBackup);
-  flags->client.AddTo(*archive);
-  AddThrottleOptions(*archive, *flags);
-  archive
-      ->add_option("--every-seconds", flags->every_seconds, "Interval between log backup segments")
-      ->check(CLI::Range(1, 3600))
-      ->capture_default_str();
-  archive->add_flag("--once", flags->once, "Write one segment, up to the current time, and exit");
-  archive->add_flag("--end", flags->end, "End the log backup and release its GC barrier");
+  CLI::App* archive =
+      add("archive", "Run a continuous log backup for point-in-time recovery (PITR)", RunLogBackup);
+  AddLogBackupOptions(*archive, *flags);
   files(archive);
   AddPruneOptions(
       *add("prune", "Delete old backups and the files that only they need", PruneBackups), *flags);

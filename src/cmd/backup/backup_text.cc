@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cmath>
@@ -45,6 +46,34 @@ OrderedJson BackupJson(const BackupManifest& manifest) {
                       {"bytes", totals.bytes},
                       {"written_bytes", manifest.written_bytes()}};
   if (!manifest.key_id().empty()) json["key_id"] = manifest.key_id();
+  return json;
+}
+
+// Adds to a backup's line and JSON how far the log backup extends it, given that its segments reach
+// `log_end`.
+void AppendLogCoverage(const BackupManifest& manifest, std::uint64_t log_end,
+                       const backup::BulkChanges& gaps, std::string* line, OrderedJson* json) {
+  const backup::LogCoverage coverage = backup::CoverageOf(gaps, manifest.timestamp(), log_end);
+  if (coverage.first_gap) {
+    // A printed time stands for its whole millisecond, all of which must precede the gap.
+    const std::uint64_t millis = coverage.first_gap->first_ts() >> client::kTimestampCountBits;
+    log_end = (millis << client::kTimestampCountBits) - 1;
+    if (log_end <= manifest.timestamp()) return;
+  }
+  *line += "; archived up to " + backup::FormatTimestamp(log_end);
+  (*json)["archived_until"] = backup::FormatTimestamp(log_end);
+  if (std::ranges::none_of(manifest.scope(), &BackupRange::is_raw)) return;
+  (*json)["has_raw_history"] = coverage.has_raw_history;
+  if (!coverage.has_raw_history) *line += " without raw keys";
+}
+
+OrderedJson LogGapsJson(const std::vector<backup::LogGap>& gaps) {
+  OrderedJson json = OrderedJson::array();
+  for (const backup::LogGap& gap : gaps) {
+    json.push_back({{"since", backup::FormatTimestamp(gap.since)},
+                    {"until", backup::FormatTimestamp(gap.until)},
+                    {"reason", gap.Reason()}});
+  }
   return json;
 }
 
@@ -97,12 +126,14 @@ std::string FormatBackupJson(const BackupManifest& manifest) {
 Status PrintBackups(backup::Repository& repository, bool as_json) {
   RUTILE_ASSIGN_OR_RETURN(const backup::Catalog catalog, backup::Catalog::Load(repository));
   const std::vector<std::uint64_t>& ids = catalog.backups;
-  const std::vector<backup::Segment>& segments = catalog.segments;
+  const std::vector<backup::Segment> segments = catalog.AllSegments();
   RUTILE_ASSIGN_OR_RETURN(const std::optional<BackupManifest> unfinished,
                           repository.LoadUnfinished());
   if (ids.empty() && !unfinished && segments.empty()) {
     return Status(Code::kNotFound, repository.storage().location() + " has no backups");
   }
+  RUTILE_ASSIGN_OR_RETURN(const backup::BulkChanges known_gaps,
+                          backup::SummarizeGaps(repository, catalog));
   OrderedJson json = {{"backups", OrderedJson::array()}};
   std::vector<std::string> lines;
   Status damage;
@@ -118,8 +149,8 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
     json["backups"].push_back(BackupJson(manifest));
     if (!manifest.key_id().empty()) lines.back() += "; key " + manifest.key_id();
     if (chain.empty()) continue;
-    lines.back() += "; archived up to " + backup::FormatTimestamp(chain.back().until);
-    json["backups"].back()["archived_until"] = backup::FormatTimestamp(chain.back().until);
+    AppendLogCoverage(manifest, chain.back().until, known_gaps, &lines.back(),
+                      &json["backups"].back());
   }
   if (unfinished) {
     // This line has no time, because every time in the table can be restored.
@@ -131,12 +162,14 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
   if (lines.empty() && !damage.ok()) return damage;
   if (lines.empty())
     lines.emplace_back("this location has a log backup, but no backup to apply it to");
+  const Result<std::vector<backup::LogGap>> gaps = backup::FindLogGaps(repository, catalog);
+  if (gaps.ok() && !gaps.value().empty()) json["gaps"] = LogGapsJson(gaps.value());
   for (const std::string& line : as_json ? std::vector{DumpJson(json, 2)} : lines) PrintLine(line);
   RUTILE_RETURN_IF_ERROR(damage);
-  RUTILE_ASSIGN_OR_RETURN(const auto gaps, backup::FindLogGaps(repository, catalog));
-  for (const backup::LogGap& gap : gaps) {
-    std::fprintf(stderr, "warning: the log backup has a gap after %s\n",
-                 backup::FormatTimestamp(gap.since).c_str());
+  RUTILE_RETURN_IF_ERROR(gaps.status());
+  for (const backup::LogGap& gap : gaps.value()) {
+    std::fprintf(stderr, "warning: the log backup has a gap after %s: %s\n",
+                 backup::FormatTimestamp(gap.since).c_str(), gap.Reason().c_str());
   }
   return {};
 }
@@ -167,6 +200,15 @@ void ProgressLine::ShowPhase(std::string_view phase, const backup::Progress& pro
   }
   is_shown_ = is_terminal_;
   if (!is_terminal_) std::fputc('\n', stderr);
+}
+
+void ProgressLine::ShowText(const std::string& line, Duration elapsed) {
+  const bool is_first = shown_at_ == Duration() || elapsed < shown_at_;
+  if (!is_terminal_ && !is_first && elapsed - shown_at_ < Seconds(10)) return;
+  shown_at_ = elapsed;
+  Clear();
+  std::fprintf(stderr, is_terminal_ ? "%s" : "%s\n", line.c_str());
+  is_shown_ = is_terminal_;
 }
 
 void ProgressLine::PrintNote(const std::string& line) {

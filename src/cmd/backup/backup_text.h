@@ -38,6 +38,8 @@ class ProgressLine {
   void Show(const backup::Progress& progress);
   // Like Show(), but starts the line with the name of a phase and, on a terminal, a bar.
   void ShowPhase(std::string_view phase, const backup::Progress& progress);
+  // Shows `line` as the state of work that has no end, and has been running for `elapsed`.
+  void ShowText(const std::string& line, Duration elapsed);
   // Prints `line` to stderr in place of the progress line.
   void PrintNote(const std::string& line);
   // Erases the progress line. Call it before printing anything else.

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <CLI/CLI.hpp>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -14,6 +15,7 @@
 #include "backup/repository/repository.h"
 #include "cmd/address_url.h"
 #include "cmd/backup/backup_text.h"
+#include "cmd/backup/copy_follow.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
@@ -36,6 +38,9 @@ struct CopyFlags {
   double mib_per_second = 0;
   bool drops_ttls = false;
   bool as_json = false;
+  bool follows = false;
+  std::size_t buffer_bytes = std::size_t{256} << 20;
+  std::optional<std::string> status_path = {};
 };
 
 // Checks the flags of one side, whose names start with `flag`, and that the cluster is reachable.
@@ -146,7 +151,9 @@ Status MismatchError(const std::vector<copy::Mismatch>& mismatches, const copy::
 }
 
 Status RunCopyCommand(const CopyFlags& flags) {
+  if (flags.status_path) return PrintCopyStatus(*flags.status_path, flags.as_json);
   RUTILE_ASSIGN_OR_RETURN(copy::Options options, CopyOptionsOf(flags));
+  if (flags.follows) return RunCopyFollow(options, flags.buffer_bytes, flags.as_json);
   ProgressLine progress;
   options.on_progress = [&progress](std::string_view phase, const backup::Progress& now) {
     progress.ShowPhase(phase, now);
@@ -182,6 +189,31 @@ void AddSideOptions(CLI::App& command, const std::string& flag, const std::strin
   command.add_option(flag + "-tls-key", side.tls.key, "Private key (PEM) of that certificate");
   command.add_option(flag + "-token-file", side.token_file,
                      "File containing an access token for the " + name);
+}
+
+// Adds --follow, --buffer-bytes and --status. It must be called after all other flags but --json.
+void AddFollowOptions(CLI::App& command, CopyFlags& flags) {
+  command
+      .add_flag("--follow", flags.follows,
+                "After the copy, apply the source's changes until SIGINT or SIGTERM")
+      ->excludes("--verify");
+  command
+      .add_option("--buffer-bytes", flags.buffer_bytes,
+                  "Memory for changes that wait, which limits the size of a followed transaction")
+      ->check(CLI::Range(std::size_t{1} << 20, std::size_t{64} << 30))
+      ->needs("--follow")
+      ->capture_default_str();
+  const std::vector<CLI::Option*> others = command.get_options();
+  CLI::Option* status = command.add_option_function<std::string>(
+      "--status",
+      [&flags, others](const std::string& path) {
+        flags.status_path = path;
+        for (CLI::Option* other : others) other->required(false);
+      },
+      "Only print the lag that a copy with --follow has recorded in this state file");
+  for (CLI::Option* other : others) {
+    if (other != command.get_help_ptr()) status->excludes(other);
+  }
 }
 
 }  // namespace
@@ -221,12 +253,13 @@ void AddCopy(CLI::App& app, int* exit_code) {
       ->check(CLI::Range(0.001, 1e6));
   command
       ->add_option("--safe-point-ttl-seconds", flags->safe_point_ttl_seconds,
-                   "How long an interrupted copy of transactional keys holds back the source's GC")
+                   "How long an interrupted or stopped copy holds back the source's GC")
       ->check(CLI::Range(2, 30 * 24 * 3600))
       ->capture_default_str();
   command->add_option("--timeout-ms", flags->timeout_ms, "Timeout for each request")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
+  AddFollowOptions(*command, *flags);
   command->add_flag("--json", flags->as_json, "Print JSON");
   command->callback([flags, exit_code] {
     if (const Status status = RunCopyCommand(*flags); !status.ok()) *exit_code = Fail(status);

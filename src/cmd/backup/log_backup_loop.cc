@@ -20,39 +20,53 @@ Status LogBackupLoop::Run() {
   Duration backoff = kInitialRetryBackoff;
   bool was_waiting = false;
   while (true) {
-    const Result<BackupManifest> segment = Attempt();
-    Duration pause = options_.interval;
+    const Result<std::optional<BackupManifest>> segment = Attempt();
     if (segment.ok()) {
       if (was_waiting) options_.on_note("the log backup has resumed");
-      RUTILE_RETURN_IF_ERROR(options_.on_segment(segment.value()));
+      if (segment.value()) RUTILE_RETURN_IF_ERROR(options_.on_segment(*segment.value()));
       if (options_.once) return {};
       backoff = kInitialRetryBackoff;
+      AwaitNextCheckpoint();
     } else {
       if (!ShouldRetry(segment.status())) return segment.status();
-      pause = std::min(pause, backoff);
+      log_backup_.CloseFeeds();  // An error that they meet during the outage would be stale.
+      const Duration pause = std::min(options_.interval, backoff);
       backoff = std::min(2 * backoff, kMaxRetryBackoff);
       ReportWait(segment.status(), pause);
+      std::this_thread::sleep_for(pause);
     }
     was_waiting = !segment.ok();
-    std::this_thread::sleep_for(pause);
   }
 }
 
-Result<BackupManifest> LogBackupLoop::Attempt() {
+void LogBackupLoop::AwaitNextCheckpoint() const {
+  constexpr Duration kPollInterval = Milliseconds(50);
+  Instant due = next_segment_at_;
+  if (log_backup_.has_feeds()) due = std::min(due, clock_.Now() + options_.checkpoint_interval);
+  while (clock_.Now() < due && !log_backup_.IsBacklogged()) {
+    std::this_thread::sleep_for(kPollInterval);
+  }
+}
+
+Result<std::optional<BackupManifest>> LogBackupLoop::Attempt() {
   ReloadClientFiles();
   waiting_for_ = "the cluster";
   // The short timeout lets the next attempt pick up a certificate that was replaced too late.
   RUTILE_RETURN_IF_ERROR(cluster_.Ping());
   RUTILE_RETURN_IF_ERROR(log_backup_.RenewBarrier());
   waiting_for_ = "its next segment in " + repository_.storage().location();
-  if (!checkpoint_) {
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t start, log_backup_.Begin());
-    SetCheckpoint(start);
+  if (log_backup_.checkpoint() == 0) {
+    RUTILE_RETURN_IF_ERROR(log_backup_.Begin());
+    RecordCheckpoint();
   }
   RUTILE_RETURN_IF_ERROR(CheckLocationIsPresent());
-  RUTILE_ASSIGN_OR_RETURN(BackupManifest segment, log_backup_.AddSegment());
-  last_segment_ = backup::Segment{.since = segment.since(), .until = segment.timestamp()};
-  SetCheckpoint(segment.timestamp());
+  const bool must_seal = !last_segment_ || clock_.Now() >= next_segment_at_;
+  RUTILE_ASSIGN_OR_RETURN(std::optional<BackupManifest> segment, log_backup_.Advance(must_seal));
+  if (segment) {
+    last_segment_ = backup::Segment{.since = segment->since(), .until = segment->timestamp()};
+    next_segment_at_ = clock_.Now() + options_.interval;
+  }
+  RecordCheckpoint();
   return segment;
 }
 
@@ -65,6 +79,7 @@ void LogBackupLoop::ReloadClientFiles() {
         "until the new ones work: " +
         std::string(reloaded.status().message()));
   } else if (reloaded.value()) {
+    log_backup_.CloseFeeds();
     options_.on_note("reconnected with the new certificate or token files");
   }
 }
@@ -85,10 +100,9 @@ Status LogBackupLoop::CheckLocationIsPresent() {
                 "lost, run `rutile backup create` for this location");
 }
 
-void LogBackupLoop::SetCheckpoint(std::uint64_t timestamp) {
-  checkpoint_ = timestamp;
-  const Status recorded =
-      backup::RecordLogCheckpoint(cluster_, repository_.storage().location(), timestamp);
+void LogBackupLoop::RecordCheckpoint() {
+  const Status recorded = backup::RecordLogCheckpoint(cluster_, repository_.storage().location(),
+                                                      log_backup_.checkpoint());
   if (!recorded.ok()) {
     options_.on_note("warning: the cluster's metrics will not show this checkpoint: " +
                      std::string(recorded.message()));
@@ -105,7 +119,9 @@ bool LogBackupLoop::ShouldRetry(const Status& error) const {
 void LogBackupLoop::ReportWait(const Status& error, Duration pause) const {
   std::string line = "warning: the log backup is waiting for " + waiting_for_ + ": " +
                      std::string(error.message()) + " (";
-  if (checkpoint_) line += "complete up to " + backup::FormatTimestamp(*checkpoint_) + ", ";
+  if (const std::uint64_t checkpoint = log_backup_.checkpoint(); checkpoint != 0) {
+    line += "complete up to " + backup::FormatTimestamp(checkpoint) + ", ";
+  }
   options_.on_note(fmt::format("{}next attempt in {} s)", line, ToMilliseconds(pause) / 1000));
 }
 

@@ -7,11 +7,12 @@
 #include <utility>
 
 #include "backup/cluster.h"
-#include "backup/log_backup.h"
+#include "backup/log/log_backup.h"
 #include "backup/repository/repository.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "cmd/backup/client_files.h"
+#include "env/posix/posix_clock.h"
 
 namespace rutile::cmd {
 
@@ -27,7 +28,9 @@ class LogBackupLoop {
  public:
   struct Options {
     Duration interval = Seconds(60);  // The time between two segments.
-    bool once = false;                // If true, the loop makes a single attempt.
+    // The time between two checkpoints within a segment, if the cluster has change feeds.
+    Duration checkpoint_interval = Seconds(3);
+    bool once = false;  // If true, the loop makes a single attempt.
     // An error from this callback ends the loop.
     std::function<Status(const BackupManifest&)> on_segment = {};
     std::function<void(const std::string&)> on_note = {};
@@ -46,10 +49,13 @@ class LogBackupLoop {
   Status Run();
 
  private:
-  Result<BackupManifest> Attempt();
+  // Advances the checkpoint. Returns the segment that it has sealed, if any.
+  Result<std::optional<BackupManifest>> Attempt();
+  // Waits until the next checkpoint is due.
+  void AwaitNextCheckpoint() const;
   void ReloadClientFiles();
   Status CheckLocationIsPresent();
-  void SetCheckpoint(std::uint64_t timestamp);
+  void RecordCheckpoint();
   bool ShouldRetry(const Status& error) const;
   void ReportWait(const Status& error, Duration pause) const;
 
@@ -58,8 +64,8 @@ class LogBackupLoop {
   backup::Repository& repository_;
   ClientFiles& files_;
   const Options options_;
-  // The log backup has all commits up to this timestamp. Unset until LogBackup::Begin() succeeds.
-  std::optional<std::uint64_t> checkpoint_;
+  const posix::PosixClock clock_;
+  Instant next_segment_at_ = {};
   std::optional<backup::Segment> last_segment_;  // The last segment that this process wrote.
   // The resource that the current step of Attempt() needs, for the warning if it fails.
   std::string waiting_for_;

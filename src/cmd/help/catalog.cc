@@ -50,6 +50,8 @@ constexpr CatalogEntry kExamples[] = {
     {"config unset", "gc-life"},
     {"copy", "--from 10.0.0.1:2379 --to 10.0.1.1:20160 --keys txn --rate 50MiB/s"},
     {"copy", "--from 10.0.0.1:2379 --to 10.0.1.1:20160 --keys raw --prefix user: --verify"},
+    {"copy", "--from 10.0.0.1:20160 --to 10.0.1.1:20160 --keys txn --follow --state shop.state"},
+    {"copy", "--status shop.state"},
     {"debug-bundle", "--out incident.tar.gz --profile 10s"},
     {"delete", "user:1"},
     {"delete-range", "user:1000 user:2000"},
@@ -104,12 +106,15 @@ constexpr CatalogEntry kExamples[] = {
     {"wal import", "--data /var/lib/rutile --in region-12.log --i-accept-data-loss"},
     {"wal stats", "--data /var/lib/rutile"},
     {"wal verify", "--data /var/lib/rutile"},
+    {"watch", "user:"},
+    {"watch", "--txn account/ --initial --old --json"},
+    {"watch", "--txn account/ --since 471350206581178370 --until now"},
 };
 
 // In the tables below, each entry has a list of words as its text.
 constexpr CatalogEntry kCommandSections[] = {
     {"Server commands", "serve playground"},
-    {"Data commands", "put get delete delete-range scan batch-put cas txn keyspace"},
+    {"Data commands", "put get delete delete-range scan batch-put cas watch txn keyspace"},
     {"Cluster commands", "status node region config access backup copy gc recover"},
     {"Diagnostic commands", "doctor events debug-bundle wal bench sim"},
 };
@@ -127,7 +132,7 @@ constexpr CatalogEntry kServeFlagSections[] = {
      "log-compress-from-bytes"},
     {"Storage flags",
      "block-cache-bytes memory-locks-bytes disk-reserve-bytes region-bytes merge-after-seconds "
-     "gc-interval-ms gc-life-ms"},
+     "gc-interval-ms gc-life-ms raw-history"},
     {"Request limit flags",
      "max-key-bytes max-value-bytes max-entry-bytes max-scan-limit allow-empty-values"},
 };

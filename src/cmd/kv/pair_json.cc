@@ -5,26 +5,12 @@
 
 #include "base/json.h"
 #include "base/printable.h"
-#include "cop/collation/utf8.h"
 #include "env/posix/text_lines.h"
 
 namespace rutile::cmd {
 namespace {
 
 using OrderedJson = nlohmann::ordered_json;
-
-constexpr char kHexFieldSuffix[] = "_hex";
-
-// Stores a key or value in the field `name` of `object`. A JSON string must be Unicode, so kText
-// bytes that are not UTF-8 are stored as hexadecimal digits in `name`_hex.
-void SetBytesField(OrderedJson& object, const std::string& name, TextFormat format,
-                   std::string_view bytes) {
-  if (format == TextFormat::kText && !cop::IsValidUtf8(bytes)) {
-    object[name + kHexFieldSuffix] = FormatBytes(TextFormat::kHex, bytes);
-  } else {
-    object[name] = FormatBytes(format, bytes);
-  }
-}
 
 // Reverses SetBytesField() and removes the field.
 Result<std::string> TakeBytesField(OrderedJson& object, const std::string& name,

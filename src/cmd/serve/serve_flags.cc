@@ -155,6 +155,7 @@ Status ParseLoggingAndAccessControl(ServeFlags* flags) {
 void SetMemoryDefaults(std::uint64_t memory, server::ServerOptions* server) {
   server->block_cache_bytes = memory / 4;
   server->query_memory_bytes = memory / 4;
+  server->feed_memory_bytes = std::min(server->feed_memory_bytes, memory / 16);
   server->max_write_buffer_bytes = memory / 32;
   server->replica.log_memory_bytes = std::min(server->replica.log_memory_bytes, memory / 4);
 }
@@ -331,6 +332,13 @@ void AddExperimentalOptions(CLI::App* serve, server::ServerOptions& server) {
       ->capture_default_str()
       ->group(kExperimentalGroup);
   serve
+      ->add_option("--feed-memory-bytes", server.feed_memory_bytes,
+                   "Memory limit for changes that wait for their consumers; above it, the slowest "
+                   "consumer is disconnected (default: 256 MiB, at most 1/16 of the memory)")
+      ->check(CLI::NonNegativeNumber)
+      ->capture_default_str()
+      ->group(kExperimentalGroup);
+  serve
       ->add_option("--query-memory-bytes", server.query_memory_bytes,
                    "Memory limit for all coprocessor queries (default: a quarter of the memory)")
       ->check(CLI::NonNegativeNumber)
@@ -410,6 +418,9 @@ void AddSettings(CLI::App* serve, ServeFlags* flags) {
   flags->log_memory = serve->get_option("--log-memory-bytes");
   AddLive(serve, "--allow-empty-values", &server.raw.allow_empty_values,
           "Accept raw writes with an empty value");
+  AddLive(serve, "--raw-history", &server.raw.keeps_history,
+          "Keep the changes of raw keys for the GC life time, so that change feeds can resume and "
+          "log backups include them; each raw write then needs a timestamp");
   AddExperimentalOptions(serve, server);
   AddRangesToHelp(serve);
 }

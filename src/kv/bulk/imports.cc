@@ -4,12 +4,13 @@
 #include <variant>
 
 #include "codec/keys.h"
+#include "kv/changes/timestamped_writes.h"
 
 namespace rutile::kv {
 namespace {
 
 store::Command CommandOfBatch(const ImportBatch& batch) {
-  store::Command command;
+  store::Command command{.is_import = true};
   const std::vector<pairs::Pair> decoded = pairs::DecodeList(batch.list).value();
   for (const pairs::Pair& pair : decoded) {
     ImportRecords records = RecordsOf(batch.kind, pair);
@@ -58,14 +59,15 @@ Imports::Imports(const Options& options, Deps deps)
       deps_(std::move(deps)),
       quota_(std::make_shared<MemoryQuota>(options.max_bytes)),
       sst_quota_(std::make_shared<MemoryQuota>(options.max_sst_bytes)),
-      ingester_(
-          std::make_shared<SstIngester>(SstIngester::Deps{.store = deps_.store,
-                                                          .engine = deps_.engine,
-                                                          .files = deps_.files,
-                                                          .writes = deps_.raw_writes,
-                                                          .executor = executor(),
-                                                          .max_entry_bytes = options.batch_bytes},
-                                        options.ttl, deps_.random)),
+      ingester_(std::make_shared<SstIngester>(
+          SstIngester::Deps{.store = deps_.store,
+                            .engine = deps_.engine,
+                            .files = deps_.files,
+                            .writes = deps_.raw_writes,
+                            .executor = executor(),
+                            .max_entry_bytes = options.batch_bytes,
+                            .timestamped_writes = deps_.timestamped_writes},
+          options.ttl, deps_.random)),
       restoring_(deps_.store.clock()) {}
 
 Status Imports::Open() {
@@ -264,9 +266,9 @@ void Imports::WriteNextBatch(std::unique_ptr<Ingestion> ingestion) {
                            ingestion = std::move(ingestion)](store::WriteOutcome outcome) mutable {
     self->OnWritten(std::move(ingestion), std::move(outcome));
   };
-  auto write = [&store = deps_.store, header, command = std::move(command),
-                done = std::move(done)]() mutable {
-    store.Write(header, std::move(command), std::move(done));
+  auto write = [&store = deps_.store, writes = deps_.timestamped_writes, header,
+                command = std::move(command), done = std::move(done)]() mutable {
+    WriteWithTimestamp(store, writes, header, std::move(command), std::move(done));
   };
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
   is_raw ? deps_.raw_writes.RunOrDefer(std::move(write)) : write();

@@ -64,6 +64,7 @@ class Imports : public std::enable_shared_from_this<Imports> {
     std::function<bool()> all_nodes_ingest_ssts;  // Any thread may call it.
     std::uint64_t random = 0;                     // A number that differs in every process.
     const Clock* ttl_clock = nullptr;  // TTLs count from its wall time. The default is the store's.
+    TimestampedWrites* timestamped_writes = nullptr;  // Null if no write has a timestamp.
   };
   // Variants are numbered from 1 to kMaxVariant. Zero stands for an import without variants.
   using Variant = std::uint8_t;

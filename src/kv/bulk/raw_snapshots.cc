@@ -5,6 +5,7 @@
 
 #include "codec/memcomparable.h"
 #include "kv/bulk/raw_export.h"
+#include "kv/changes/timestamped_writes.h"
 
 namespace rutile::kv {
 
@@ -77,18 +78,40 @@ void RawSnapshots::Pin(std::uint64_t id, PinDone done) {
     const Result<std::shared_ptr<Entry>> entry = FindAndTouch(id);
     if (!entry.ok()) return done(entry.status());
     const std::vector<store::LeaseState> led = entry.value()->regions;
-    const auto pinning = std::make_shared<Pinning>(
-        Pinning{.entry = entry.value(), .done = std::move(done), .remaining = led.size() + 1});
-    for (const store::LeaseState& lease_state : led) {
-      deps_.store.CatchUp(lease_state.region->id, [this, pinning, lease_state](const auto& error) {
-        deps_.executor.Post([this, pinning, lease_state, has_failed = error.has_value()] {
-          if (!has_failed) pinning->caught_up.push_back(lease_state);
-          if (--pinning->remaining == 0) TakeSnapshot(*pinning);
-        });
-      });
-    }
-    if (--pinning->remaining == 0) TakeSnapshot(*pinning);
+    CatchUpWhenDrained(
+        std::make_shared<Pinning>(
+            Pinning{.entry = entry.value(), .done = std::move(done), .remaining = led.size() + 1}),
+        led);
   });
+}
+
+void RawSnapshots::CatchUpWhenDrained(const std::shared_ptr<Pinning>& pinning,
+                                      std::vector<store::LeaseState> regions) {
+  std::map<RegionId, mvcc::Timestamp> writing;
+  // Once the hold has expired, waiting is useless, because TakeSnapshot() fails.
+  if (deps_.timestamped_writes != nullptr && pinning->entry->holds_writes) {
+    writing = deps_.timestamped_writes->Bounds();
+  }
+  std::vector<store::LeaseState> busy;
+  for (store::LeaseState& lease_state : regions) {
+    if (writing.contains(lease_state.region->id)) {
+      busy.push_back(std::move(lease_state));
+      continue;
+    }
+    deps_.store.CatchUp(lease_state.region->id, [this, pinning, lease_state](const auto& error) {
+      deps_.executor.Post([this, pinning, lease_state, has_failed = error.has_value()] {
+        if (!has_failed) pinning->caught_up.push_back(lease_state);
+        if (--pinning->remaining == 0) TakeSnapshot(*pinning);
+      });
+    });
+  }
+  if (!busy.empty()) {
+    deps_.executor.PostAfter(Milliseconds(1), [this, pinning, busy = std::move(busy)]() mutable {
+      CatchUpWhenDrained(pinning, std::move(busy));
+    });
+  } else if (--pinning->remaining == 0) {
+    TakeSnapshot(*pinning);
+  }
 }
 
 void RawSnapshots::TakeSnapshot(Pinning& pinning) {

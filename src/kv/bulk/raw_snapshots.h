@@ -14,6 +14,8 @@
 
 namespace rutile::kv {
 
+class TimestampedWrites;
+
 // Keeps this store's share of cluster-wide snapshots of raw keys, for backups.
 //
 // Raw keys have no MVCC versions, so a snapshot takes two phases. First every store holds back new
@@ -22,6 +24,9 @@ namespace rutile::kv {
 // If a snapshot contains a write W, it also contains every write that was acknowledged before W
 // began. W passed its store before the hold there, so those writes were acknowledged before any
 // store took its engine snapshot.
+//
+// With raw history, Pin() first waits for the writes that had passed the hold. The snapshot then
+// has every write whose timestamp was issued before Pin(), so a log backup can continue from there.
 //
 // Thread-safe. All work runs on the executor, and so does `done`.
 class RawSnapshots {
@@ -39,6 +44,7 @@ class RawSnapshots {
     WriteHold& writes;
     Executor& executor;
     const Clock& clock;  // The clock that decides whether a value has expired.
+    const TimestampedWrites* timestamped_writes = nullptr;  // Null if no write has a timestamp.
   };
   using StatusDone = UniqueFunction<void(Status)>;
   using PinDone = UniqueFunction<void(Result<std::vector<KeyRange>>)>;
@@ -75,6 +81,8 @@ class RawSnapshots {
   void EndHold(Entry& entry);
   void Drop(std::uint64_t id);
   void DropWhenUnused(std::uint64_t id, Duration after);
+  void CatchUpWhenDrained(const std::shared_ptr<Pinning>& pinning,
+                          std::vector<store::LeaseState> regions);
   void TakeSnapshot(Pinning& pinning);
   void ExportTimeSlice(std::unique_ptr<Exporting> exporting);
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "codec/crc64.h"
+#include "codec/keys.h"
 #include "kv/gc/safe_point.h"
 #include "mvcc/keys.h"
 #include "mvcc/records.h"
@@ -22,11 +23,16 @@ std::string PositionAfter(ColumnFamily family, std::string_view key) {
   return std::string(key) + '\0';
 }
 
+bool IsHistoryRange(RegionId region, const store::DataRange& range) {
+  return range.begin.starts_with(codec::kRawHistoryPrefix) ||
+         range.begin == codec::HistoryMetadataKey(region);
+}
+
 }  // namespace
 
 bool SharedRecords::Has(std::string_view key, std::string_view value) {
   const auto parts = mvcc::SplitVersionKey(key);
-  if (safe_point_.IsZero() || !parts) return true;
+  if (safe_point_.IsZero() || !parts || key.starts_with(codec::kRawHistoryPrefix)) return true;
   if (parts->lock_key != lock_key_) classifier_ = mvcc::GcClassifier(safe_point_);
   lock_key_ = parts->lock_key;
   const auto write = mvcc::DecodeWrite(value);
@@ -58,7 +64,8 @@ Result<std::optional<DataHash>> DataHasher::Resume(std::size_t bytes) {
                                                .upper = range().end,
                                                .is_bulk = true});
       iterator_->Seek({});
-      result_.hash = result_.hash * 31 + 1;
+      // Earlier releases lack the ranges of the history, and must get the same hash.
+      if (!IsHistoryRange(region_, range())) result_.hash = result_.hash * 31 + 1;
     }
     for (; iterator_->Valid(); iterator_->Next()) {
       const std::string_view key = iterator_->key(), value = iterator_->value();

@@ -6,10 +6,18 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
+#include "kv/changes/raw_history.h"
 #include "kv/gc/safe_point.h"
 #include "store/apply/command.h"
 
 namespace rutile::kv {
+namespace {
+
+// A history record needs only a point deletion, so a command has this many bytes of them for each
+// record of Options::remove_records.
+constexpr std::size_t kHistoryBytesPerRemoval = 256;
+
+}  // namespace
 
 void RegionGc::Run(store::Store& store, TxnScheduler& scheduler, Executor& executor,
                    Request request, Options options, Done done) {
@@ -30,9 +38,59 @@ void RegionGc::RaiseSafePoint() {
                [self = shared_from_this()](store::WriteOutcome outcome) {
                  if (auto* error = std::get_if<store::RegionError>(&outcome))
                    return self->Finish(std::move(*error));
-                 if (self->request_.safe_point_only) return self->Finish(TxnScheduler::Finished());
-                 self->executor_.Post([self] { self->ScanNextBatch(); });
+                 self->executor_.Post([self] { self->ScanHistory(); });
                });
+}
+
+void RegionGc::ScanHistory() {
+  store_.Read(header_, [self = shared_from_this()](const store::ReadView* view,
+                                                   const store::RegionError* error) {
+    if (view == nullptr) return self->Finish(*error);
+    engine::Bounds within = RawHistoryBounds({view->region.start_key, view->region.end_key});
+    within.lower = std::max(within.lower, self->next_);
+    within.is_bulk = true;
+    Result<HistoryGcBatch> batch = FindObsoleteHistory(
+        view->snapshot,
+        {.within = std::move(within),
+         .safe_point = self->request_.safe_point,
+         .max_scanned = self->options_.scan_records,
+         .max_command_bytes = self->options_.remove_records * kHistoryBytesPerRemoval});
+    if (batch.status().code() == Code::kOutOfRange) {
+      return self->Finish(*store::RetryableErrorForDamage(view->region, batch.status()));
+    }
+    if (!batch.ok()) return self->Finish(batch.status());
+    self->executor_.Post([self, batch = std::move(batch).value()]() mutable {
+      self->RemoveHistory(std::move(batch));
+    });
+  });
+}
+
+// History records are never rewritten, so their removal needs no latches.
+void RegionGc::RemoveHistory(HistoryGcBatch batch) {
+  const std::size_t count = batch.deletions.size();
+  progress_.scanned += batch.scanned;
+  progress_.above += batch.scanned - count;
+  next_ = std::move(batch.next);
+  if (count == 0) return ContinueAfterHistoryBatch();
+  store_.Write(header_, {.mutations = std::move(batch.deletions)},
+               [self = shared_from_this(), count](store::WriteOutcome outcome) {
+                 if (auto* error = std::get_if<store::RegionError>(&outcome)) {
+                   return self->Finish(std::move(*error));
+                 }
+                 self->executor_.Post([self, count] {
+                   self->progress_.removed += count;
+                   self->ContinueAfterHistoryBatch();
+                 });
+               });
+}
+
+void RegionGc::ContinueAfterHistoryBatch() {
+  if (!next_.empty()) {
+    return executor_.PostAfter(options_.pause,
+                               [self = shared_from_this()] { self->ScanHistory(); });
+  }
+  if (request_.safe_point_only) return Finish(TxnScheduler::Finished());
+  ScanNextBatch();
 }
 
 void RegionGc::ScanNextBatch() {

@@ -11,6 +11,7 @@
 #include "base/task.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "kv/gc/history_gc.h"
 #include "kv/txn/txn_scheduler.h"
 #include "mvcc/gc.h"
 #include "mvcc/types.h"
@@ -21,7 +22,8 @@ namespace rutile::kv {
 
 // Runs GC on one region. It first raises the region's safe point, which lets compactions drop
 // obsolete versions (see GcCompactionFilter). Unless only that is requested, it then scans the
-// write CF in batches and removes the obsolete versions through the Raft log.
+// write CF in batches and removes the obsolete versions through the Raft log. In between, it always
+// removes the raw history at or below the safe point, which compactions do not drop.
 //
 // Removals run on the TxnScheduler under the latches of their keys. Otherwise a rollback that has
 // read an old record and adds its rollback flag could write it back. Nothing is rechecked under the
@@ -71,6 +73,9 @@ class RegionGc : public std::enable_shared_from_this<RegionGc> {
         done_(std::move(done)) {}
 
   void RaiseSafePoint();
+  void ScanHistory();
+  void RemoveHistory(HistoryGcBatch batch);
+  void ContinueAfterHistoryBatch();
   void ScanNextBatch();
   void OnFound(mvcc::GcScanResult found);
   void RemoveNextBatch();

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "base/diagnostics/probe.h"
+#include "kv/changes/timestamped_writes.h"
 
 namespace rutile::kv {
 namespace {
@@ -116,11 +117,7 @@ bool SstIngester::TryWriteEntry(Ingestion& ingestion, const std::vector<std::str
     auto* error = std::get_if<store::RegionError>(&outcome);
     error != nullptr ? done(std::move(*error)) : done(Ingested{});
   };
-  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
-  deps_.writes.RunOrDefer([&store = deps_.store, header = ingestion.header,
-                           command = std::move(command), done = std::move(done)]() mutable {
-    store.Write(header, std::move(command), std::move(done));
-  });
+  Write(ingestion.header, std::move(command), std::move(done));
   return true;
 }
 
@@ -165,10 +162,16 @@ void SstIngester::Propose(const IngestionId& id, const Ingestion& ingestion) {
       error != nullptr ? self->Finish(id, std::move(*error)) : self->Finish(id, Ingested{});
     });
   };
+  Write(ingestion.header, std::move(command), std::move(done));
+}
+
+void SstIngester::Write(const store::RequestHeader& header, store::Command command,
+                        store::WriteDone done) {
+  command.is_import = true;
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
-  deps_.writes.RunOrDefer([&store = deps_.store, header = ingestion.header,
+  deps_.writes.RunOrDefer([&store = deps_.store, writes = deps_.timestamped_writes, header,
                            command = std::move(command), done = std::move(done)]() mutable {
-    store.Write(header, std::move(command), std::move(done));
+    WriteWithTimestamp(store, writes, header, std::move(command), std::move(done));
   });
 }
 

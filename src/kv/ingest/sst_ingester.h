@@ -22,6 +22,8 @@
 
 namespace rutile::kv {
 
+class TimestampedWrites;
+
 // The result of a successful ingestion.
 struct Ingested {};
 
@@ -53,6 +55,7 @@ class SstIngester final : public store::StoreWatcher,
     Executor& executor;  // Its tasks may block on the disk.
     // The most bytes of downloaded records that one ordinary entry may carry.
     std::size_t max_entry_bytes = 0;
+    TimestampedWrites* timestamped_writes = nullptr;  // Null if no write has a timestamp.
   };
 
   // `first_token` must be random, so that no two processes use the same tokens.
@@ -102,6 +105,7 @@ class SstIngester final : public store::StoreWatcher,
   void SendToReplicas(HoldMessage::Kind kind, const IngestionId& id, const Ingestion& ingestion);
   void OnReply(StoreId from, const HoldMessage& reply);
   void Propose(const IngestionId& id, const Ingestion& ingestion);
+  void Write(const store::RequestHeader& header, store::Command command, store::WriteDone done);
   void Finish(const IngestionId& id, TxnReply<Ingested> outcome);
 
   // --- The holder.

@@ -6,7 +6,9 @@
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
 #include "kv/bulk/txn_value_filter.h"
+#include "kv/changes/timestamped_writes.h"
 #include "kv/raw/raw_value.h"
+#include "kv/txn/range_removal.h"
 #include "mvcc/types.h"
 
 namespace rutile::kv {
@@ -85,6 +87,8 @@ class RawRangeScanner {
     }
     return result;
   }
+  // Makes the pair that is being visited the last of its range.
+  void EndRange() { remaining_ = 1; }
 
  private:
   template <class Visit>
@@ -302,8 +306,17 @@ void RawKv::Propose(const store::RequestHeader& header, store::Command command,
                     store::WriteDone done) {
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
   hold_.RunOrDefer([this, header, command = std::move(command), done = std::move(done)]() mutable {
-    store_.Write(header, std::move(command), std::move(done));
+    // A range deletion that began without history gets no timestamp, which restarts the history.
+    if (!keeps_history() || command.mutations.front().kind == store::Mutation::Kind::kDeleteRange) {
+      return store_.Write(header, std::move(command), std::move(done));
+    }
+    timestamped_writes_->Write(header, std::move(command), std::move(done));
   });
+}
+
+bool RawKv::keeps_history() const {
+  return limits_.keeps_history && timestamped_writes_ != nullptr &&
+         timestamped_writes_->is_supported();
 }
 
 void RawKv::Write(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
@@ -351,16 +364,120 @@ void RawKv::Delete(const store::RequestHeader& header, std::vector<std::string> 
   Write(header, std::move(mutations), std::move(done));
 }
 
+// Deletes a range key by key, so that the history has a record for each. It alternates between
+// reading a batch of keys and deleting them. Its pending callback keeps it alive.
+class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> {
+ public:
+  // `range` is in stored form.
+  RangeDeletion(RawKv& raw, store::RequestHeader header, KeyRange range, RawDone<Done> done)
+      : raw_(raw), header_(std::move(header)), rest_(std::move(range)), done_(std::move(done)) {
+    header_.from_follower = false;
+  }
+
+  void ReadBatch() {
+    // At time zero no value has expired, so expired ones are deleted too.
+    RawRangeScanner scanner({{rest_.lower, rest_.upper}}, UINT64_MAX,
+                            {.is_encoded = raw_.IsEncoded()});
+    raw_.Read<Batch>(
+        header_,
+        [self = shared_from_this()](RawReply<Batch> reply) { self->OnRead(std::move(reply)); },
+        [this, scanner = std::move(scanner), batch = Batch()](const store::ReadView& view) mutable {
+          return Fill(view, scanner, batch);
+        });
+  }
+
+ private:
+  static constexpr std::size_t kMaxKeys = 1024;
+  // This counts the values too, because apply copies them into the history.
+  static constexpr std::size_t kMaxBytes = std::size_t{1} << 20;
+
+  struct Batch {
+    std::vector<store::Mutation> deletions = {};
+    std::size_t bytes = 0;
+    bool is_full = false;  // The range may have more keys.
+  };
+
+  std::optional<RawReply<Batch>> Fill(const store::ReadView& view, RawRangeScanner& scanner,
+                                      Batch& batch) const {
+    if (auto error = RangeOutside(view.region, rest_)) return *std::move(error);
+    std::optional<RawReply<Done>> result =
+        scanner.ScanSome(view, [&](std::string_view key, std::string_view value) {
+          batch.deletions.push_back({.kind = store::Mutation::Kind::kDelete,
+                                     .family = kFamily,
+                                     .key = raw_.EncodeForStorage(std::string(key))});
+          batch.bytes += key.size() + value.size();
+          batch.is_full = batch.deletions.size() >= max_keys_ || batch.bytes >= kMaxBytes;
+          if (batch.is_full) scanner.EndRange();
+        });
+    if (!result) {
+      if (view.time_slice->is_first()) batch = {};
+      return std::nullopt;
+    }
+    if (auto error = ErrorOf<Batch>(*std::move(result))) return error;
+    return std::move(batch);
+  }
+
+  void OnRead(RawReply<Batch> reply) {
+    if (auto* error = std::get_if<store::RegionError>(&reply)) return Fail(std::move(*error));
+    if (auto* status = std::get_if<Status>(&reply)) return done_(std::move(*status));
+    auto& batch = std::get<Batch>(reply);
+    if (batch.deletions.empty()) return done_(Done{});
+    const std::size_t keys = batch.deletions.size();
+    std::string next = batch.is_full ? batch.deletions.back().key + '\0' : "";
+    raw_.Write(header_, std::move(batch.deletions),
+               [self = shared_from_this(), keys, next = std::move(next)](RawReply<Done> written) {
+                 self->OnWritten(std::move(written), keys, next);
+               });
+  }
+
+  // `next` is where the range continues after the batch of `keys` keys, or empty at its end.
+  void OnWritten(RawReply<Done> reply, std::size_t keys, const std::string& next) {
+    if (auto* error = std::get_if<store::RegionError>(&reply)) {
+      if (keys == 1 || !std::holds_alternative<store::RaftEntryTooLarge>(*error)) {
+        return Fail(std::move(*error));
+      }
+      max_keys_ = keys / 2;
+    } else {
+      if (next.empty() || !rest_.Contains(next)) return done_(Done{});
+      rest_.lower = next;
+      has_deleted_ = true;
+    }
+    // This is an apply thread, which should not scan.
+    raw_.timestamped_writes_->executor().Post([self = shared_from_this()] { self->ReadBatch(); });
+  }
+
+  // Any other region error would promise that the request has had no effect.
+  void Fail(store::RegionError error) {
+    if (!has_deleted_) return done_(std::move(error));
+    done_(
+        store::RegionError(store::Undetermined{.reason = "only a part of the range was deleted (" +
+                                                         ToString(error) + "); delete it again"}));
+  }
+
+  RawKv& raw_;
+  store::RequestHeader header_;
+  KeyRange rest_;
+  RawDone<Done> done_;
+  std::size_t max_keys_ = kMaxKeys;
+  bool has_deleted_ = false;
+};
+
 void RawKv::DeleteRange(const store::RequestHeader& header, std::string start, std::string end,
                         RawDone<Done> done) {
   if (Status status = CheckRange({start, end}, false); !status.ok()) {
     return Reject(header, std::move(status), std::move(done));
   }
+  KeyRange range{.lower = EncodeForStorage(std::move(start)),
+                 .upper = EncodeForStorage(std::move(end))};
+  if (keeps_history()) {
+    return std::make_shared<RangeDeletion>(*this, header, std::move(range), std::move(done))
+        ->ReadBatch();
+  }
   Write(header,
         {{.kind = store::Mutation::Kind::kDeleteRange,
           .family = kFamily,
-          .key = EncodeForStorage(std::move(start)),
-          .value = EncodeForStorage(std::move(end))}},
+          .key = std::move(range.lower),
+          .value = std::move(range.upper)}},
         std::move(done));
 }
 

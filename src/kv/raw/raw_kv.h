@@ -21,12 +21,15 @@
 
 namespace rutile::kv {
 
+class TimestampedWrites;
+
 // The node's limits on raw requests.
 struct RawLimits {
   Live<std::size_t> max_key_bytes = std::size_t{8} << 10;
   Live<std::size_t> max_value_bytes = std::size_t{6} << 20;
   Live<bool> allow_empty_values = true;
   Live<std::uint32_t> max_scan_limit = 100'000;  // Pairs per scan.
+  Live<bool> keeps_history = false;              // See kv/changes/raw_history.h.
 };
 
 // The reply to a raw call: a result, a region error, or a Status whose message is meant for the
@@ -106,10 +109,16 @@ struct Done {};
 // Thread-safe. `done` runs exactly once, possibly before the call returns.
 class RawKv {
  public:
-  // The store and the clock outlive the object.
+  // The store, the clock and `timestamped_writes` outlive the object. Without the last, there is no
+  // history.
   RawKv(store::Store& store, const Clock& clock, const RawLimits& limits,
-        codec::ApiVersion api = codec::ApiVersion::kV1)
-      : store_(store), clock_(clock), limits_(limits), api_(api) {}
+        codec::ApiVersion api = codec::ApiVersion::kV1,
+        TimestampedWrites* timestamped_writes = nullptr)
+      : store_(store),
+        clock_(clock),
+        limits_(limits),
+        api_(api),
+        timestamped_writes_(timestamped_writes) {}
 
   void Get(const store::RequestHeader& header, std::string key,
            RawDone<std::optional<std::string>> done);
@@ -119,7 +128,8 @@ class RawKv {
   void Put(const store::RequestHeader& header, std::vector<RawPair> pairs, RawDone<Done> done);
   void Delete(const store::RequestHeader& header, std::vector<std::string> keys,
               RawDone<Done> done);
-  // Deletes [start, end), which must lie in the region.
+  // Deletes [start, end), which must lie in the region. With history it deletes key by key, which
+  // is not atomic, and fails with Undetermined if it has deleted only a part.
   void DeleteRange(const store::RequestHeader& header, std::string start, std::string end,
                    RawDone<Done> done);
   // Scans the ranges in order, each clipped to the region and limited to `options.limit` pairs. A
@@ -136,10 +146,14 @@ class RawKv {
   // Returns kInvalidArgument if the limits do not allow writing this pair.
   Status CheckValue(std::string_view key, std::string_view value) const;
   void SetLimits(const RawLimits& limits) { limits_ = limits; }
+  // Returns whether writes get timestamps: the setting is on, and the cluster version allows it.
+  bool keeps_history() const;
   // Returns the hold through which all raw writes pass.
   WriteHold& hold() { return hold_; }
 
  private:
+  class RangeDeletion;
+
   Status CheckKey(std::string_view key) const;
   std::uint64_t NowSeconds() const { return clock_.WallMillis() / 1000; }
   // Returns the expiry, in Unix seconds, of a value written now, or zero for a TTL of zero.
@@ -164,6 +178,7 @@ class RawKv {
   const Clock& clock_;
   RawLimits limits_;
   const codec::ApiVersion api_;
+  TimestampedWrites* const timestamped_writes_;
   WriteHold hold_;
 };
 

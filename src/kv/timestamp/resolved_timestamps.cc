@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
+#include "kv/timestamp/lock_bound.h"
 #include "kv/txn/range_removal.h"
 #include "kv/txn/txn_read_admission.h"
 #include "kv/txn/txn_scheduler.h"
@@ -28,22 +29,6 @@ bool RefreshIfDue(Instant* refreshed_at, Instant now) {
   if (*refreshed_at != Instant() && now - *refreshed_at < kMinAdvanceInterval) return false;
   *refreshed_at = now;
   return true;
-}
-
-// Returns the highest timestamp at which the lock's transaction certainly has no visible commit.
-Timestamp BoundOf(const Lock& lock, const txn::StatusCache& statuses) {
-  switch (lock.kind) {
-    case Lock::Kind::kPut:
-    case Lock::Kind::kDelete: break;
-    // These locks either write no value, or are not prewritten yet and so will get a later commit
-    // timestamp.
-    case Lock::Kind::kPessimistic:
-    case Lock::Kind::kShared:
-    case Lock::Kind::kLock: return mvcc::kMaxTimestamp;
-  }
-  Timestamp min_commit = lock.min_commit_ts;
-  if (lock.generation != 0) min_commit = std::max(min_commit, statuses.MinCommitTs(lock.start_ts));
-  return min_commit > lock.start_ts ? Timestamp(min_commit.value() - 1) : lock.start_ts;
 }
 
 // Computes a region's resolved timestamp from its locks, over one or more time slices. Not

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "codec/memcomparable.h"
+#include "kv/changes/timestamped_writes.h"
 #include "kv/txn/range_removal.h"
 
 namespace rutile::kv {
@@ -18,6 +19,7 @@ RangeCommands::RangeCommands(const Deps& deps)
       reads_(deps.reads),
       scheduler_(deps.scheduler),
       locks_(deps.locks),
+      timestamped_writes_(deps.timestamped_writes),
       verifier_(deps.store.clock(), deps.ts_limit) {}
 
 void RangeCommands::DeleteRange(const store::RequestHeader& header, std::string_view start,
@@ -29,10 +31,10 @@ void RangeCommands::DeleteRange(const store::RequestHeader& header, std::string_
   KeyRange range{.lower = codec::EncodeMemcomparable(start),
                  .upper = end.empty() ? "" : codec::EncodeMemcomparable(end)};
   if (notify_only) return reads_.CheckRemovable(header, std::move(range), std::move(done));
-  Remove(header, range, std::move(done));
+  Remove(header, range, /*is_raw=*/false, std::move(done));
 }
 
-void RangeCommands::DestroyRange(std::string_view start, std::string_view end,
+void RangeCommands::DestroyRange(std::string_view start, std::string_view end, bool is_raw,
                                  TxnDone<RangeRemoved> done) {
   Status status = validator_.CheckRange(start, end);
   // An unbounded range is most likely a mistake.
@@ -48,27 +50,32 @@ void RangeCommands::DestroyRange(std::string_view start, std::string_view end,
   // The extra part ends below, so that the reply is also sent if this store leads no region.
   const auto removal = std::make_shared<RangeRemoval>(parts.value().size() + 1, std::move(done));
   for (const auto& [header, part] : parts.value()) {
-    Remove(header, part, [removal, region = header.region](TxnReply<RangeRemoved> reply) {
+    Remove(header, part, is_raw, [removal, region = header.region](TxnReply<RangeRemoved> reply) {
       removal->End(region, std::move(reply));
     });
   }
   removal->End({}, RangeRemoved{});
 }
 
-void RangeCommands::Remove(const store::RequestHeader& header, const KeyRange& range,
+void RangeCommands::Remove(const store::RequestHeader& header, const KeyRange& range, bool is_raw,
                            TxnDone<RangeRemoved> done) {
-  store_.Write(header, RemovalCommand(range),
-               [this, range, locks = locks_, region = header.region,
-                done = std::move(done)](store::WriteOutcome outcome) mutable {
-                 if (auto* error = std::get_if<store::RegionError>(&outcome)) {
-                   return done(std::move(*error));
-                 }
-                 scheduler_.memory_locks().DropIf(region, [&](const std::string& key) {
-                   return range.Contains(codec::EncodeMemcomparable(key));
-                 });
-                 locks->OnLocksRemoved(region);
-                 done(RangeRemoved{});
-               });
+  store::Command command = RemovalCommand(range);
+  // The column families of the command tell change feeds which kind of keys it deletes.
+  std::erase_if(command.mutations, [&](const store::Mutation& mutation) {
+    return is_raw && mutation.family != engine::ColumnFamily::kDefault;
+  });
+  WriteWithTimestamp(store_, timestamped_writes_, header, std::move(command),
+                     [this, range, locks = locks_, region = header.region,
+                      done = std::move(done)](store::WriteOutcome outcome) mutable {
+                       if (auto* error = std::get_if<store::RegionError>(&outcome)) {
+                         return done(std::move(*error));
+                       }
+                       scheduler_.memory_locks().DropIf(region, [&](const std::string& key) {
+                         return range.Contains(codec::EncodeMemcomparable(key));
+                       });
+                       locks->OnLocksRemoved(region);
+                       done(RangeRemoved{});
+                     });
 }
 
 void RangeCommands::PrepareFlashback(const store::RequestHeader& header,

@@ -17,12 +17,15 @@
 
 namespace rutile::kv {
 
+class TimestampedWrites;
+
 // Executes the commands that change a whole key range: range deletion and flashback.
 //
 // A deletion is for data that is no longer in use. It is one Raft command per region, which takes
 // no latches and ignores transactions. It removes what was proposed before it and keeps what is
 // proposed after it, so a running transaction may lose some of its records. It also drops the
-// in-memory pessimistic locks of the range and wakes the region's lock waiters.
+// in-memory pessimistic locks of the range and wakes the region's lock waiters. The command has a
+// timestamp, so that change feeds can report it.
 //
 // Raw keys share the default column family. A raw key that lies between the memcomparable
 // boundaries is deleted too, so users of both APIs must keep their key ranges apart.
@@ -39,6 +42,7 @@ class RangeCommands {
     TxnReads& reads;
     TxnScheduler& scheduler;
     const std::shared_ptr<PessimisticLocks>& locks;
+    TimestampedWrites* timestamped_writes = nullptr;  // Null if no write has a timestamp.
   };
 
   explicit RangeCommands(const Deps& deps);
@@ -50,8 +54,9 @@ class RangeCommands {
                    bool notify_only, TxnDone<RangeRemoved> done);
   // Deletes [start, end) from every region that this store leads; the client calls all stores. Both
   // boundaries are required. It fails if a region has no leader. After an error, part of the range
-  // may have been deleted.
-  void DestroyRange(std::string_view start, std::string_view end, TxnDone<RangeRemoved> done);
+  // may have been deleted. `is_raw` says that it is a range of raw keys in API V2.
+  void DestroyRange(std::string_view start, std::string_view end, bool is_raw,
+                    TxnDone<RangeRemoved> done);
 
   // These are the two phases of a flashback. See RegionFlashback.
   void PrepareFlashback(const store::RequestHeader& header, RegionFlashback::Request request,
@@ -64,7 +69,7 @@ class RangeCommands {
                                   RegionFlashback::Request, RegionFlashback::Done);
 
   // Deletes `range`, which lies in the region and is encoded like region boundaries.
-  void Remove(const store::RequestHeader& header, const KeyRange& range,
+  void Remove(const store::RequestHeader& header, const KeyRange& range, bool is_raw,
               TxnDone<RangeRemoved> done);
   void RunFlashback(const store::RequestHeader& header, FlashbackPhase phase,
                     RegionFlashback::Request request, TxnDone<FlashbackDone> done);
@@ -75,6 +80,7 @@ class RangeCommands {
   TxnReads& reads_;
   TxnScheduler& scheduler_;
   const std::shared_ptr<PessimisticLocks> locks_;
+  TimestampedWrites* const timestamped_writes_;
   TimestampVerifier verifier_;
 };
 

@@ -12,7 +12,7 @@ TxnValidator::Limits RequestLimitsOf(const TxnLimits& limits) {
 }  // namespace
 
 TxnKv::TxnKv(store::Store& store, Executor& executor, const TxnLimits& limits,
-             TimestampSource timestamps)
+             TimestampSource timestamps, TimestampedWrites* timestamped_writes)
     : validator_(RequestLimitsOf(limits)),
       ts_limit_(store.clock(), executor, std::move(timestamps), limits.max_ts),
       commands_({.store = store,
@@ -33,7 +33,8 @@ TxnKv::TxnKv(store::Store& store, Executor& executor, const TxnLimits& limits,
                .ts_limit = ts_limit_,
                .reads = reads_,
                .scheduler = commands_.scheduler(),
-               .locks = commands_.locks()}) {}
+               .locks = commands_.locks(),
+               .timestamped_writes = timestamped_writes}) {}
 
 void TxnKv::SetLimits(const TxnLimits& limits) { validator_.SetLimits(RequestLimitsOf(limits)); }
 

@@ -52,8 +52,9 @@ class TxnKv {
 
   // The store and the executor outlive the object. Neither they nor `timestamps` call back after it
   // is destroyed. Without `timestamps`, all transactions use 2PC and max_ts is not limited.
+  // Without `timestamped_writes`, change feeds do not learn of range deletions.
   TxnKv(store::Store& store, Executor& executor, const TxnLimits& limits,
-        TimestampSource timestamps = {});
+        TimestampSource timestamps = {}, TimestampedWrites* timestamped_writes = nullptr);
 
   // Applies the limits that can change at run time, those of type Live.
   void SetLimits(const TxnLimits& limits);
@@ -151,7 +152,10 @@ class TxnKv {
     ranges_.DeleteRange(header, start, end, notify_only, std::move(done));
   }
   void DestroyRange(std::string_view start, std::string_view end, TxnDone<RangeRemoved> done) {
-    ranges_.DestroyRange(start, end, std::move(done));
+    ranges_.DestroyRange(start, end, /*is_raw=*/false, std::move(done));
+  }
+  void DestroyRawRange(std::string_view start, std::string_view end, TxnDone<RangeRemoved> done) {
+    ranges_.DestroyRange(start, end, /*is_raw=*/true, std::move(done));
   }
   void PrepareFlashback(const store::RequestHeader& header, RegionFlashback::Request request,
                         TxnDone<FlashbackDone> done) {
@@ -168,6 +172,7 @@ class TxnKv {
   const TxnScheduler& scheduler() const { return commands_.scheduler(); }
   TxnScheduler& scheduler() { return commands_.scheduler(); }
   const txn::ConcurrencyManager& concurrency() const { return concurrency_; }
+  txn::ConcurrencyManager& concurrency() { return concurrency_; }
   const MaxTimestampSync& max_timestamp_sync() const { return commands_.max_timestamp_sync(); }
   const PessimisticLocks& locks() const { return *commands_.locks(); }
 

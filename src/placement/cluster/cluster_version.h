@@ -19,6 +19,8 @@ inline constexpr std::uint64_t kManyRegions = 4;
 inline constexpr std::uint64_t kSettings = 5;
 // Adds the ingestion of SSTs through the Raft log.
 inline constexpr std::uint64_t kIngestion = 6;
+// The same version adds what change feeds need: transaction sources and commands with timestamps.
+inline constexpr std::uint64_t kChangeFeeds = 6;
 inline constexpr std::uint64_t kNewest = kIngestion;
 
 }  // namespace rutile::placement::cluster_version

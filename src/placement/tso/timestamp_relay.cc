@@ -10,7 +10,7 @@ namespace {
 constexpr std::uint8_t kFormat = 1;
 enum class MessageKind : std::uint8_t { kRequest = 1, kTimestamp = 2, kRejection = 3 };
 
-// `timestamp` is zero unless `kind` is kTimestamp.
+// In a request, the logical part of `timestamp` is the number of timestamps minus one.
 std::string EncodeMessage(MessageKind kind, std::uint64_t id, Timestamp timestamp = {}) {
   std::string out;
   codec::PutFixed8(&out, kFormat);
@@ -27,14 +27,14 @@ Status Unavailable(const char* reason) {
 
 }  // namespace
 
-void TimestampRelay::Get(Done done) {
+void TimestampRelay::GetBatch(std::uint32_t count, Done done) {
   const std::optional<StoreId> leader = deps_.leader();
   if (!leader) return done(Unavailable("no leader is elected"));
-  if (*leader == deps_.self) return deps_.grant(std::move(done));
-  SendRequest(*leader, std::move(done));
+  if (*leader == deps_.self) return deps_.grant(count, std::move(done));
+  SendRequest(*leader, count, std::move(done));
 }
 
-void TimestampRelay::SendRequest(StoreId leader, Done done) {
+void TimestampRelay::SendRequest(StoreId leader, std::uint32_t count, Done done) {
   std::uint64_t id = 0;
   {
     MutexLock lock(mutex_);
@@ -43,7 +43,7 @@ void TimestampRelay::SendRequest(StoreId leader, Done done) {
   }
   deps_.executor.PostAfter(kTimeout,
                            [this, id] { Complete(id, Unavailable("its leader did not respond")); });
-  deps_.send(leader, EncodeMessage(MessageKind::kRequest, id));
+  deps_.send(leader, EncodeMessage(MessageKind::kRequest, id, Timestamp{0, count - 1}));
 }
 
 void TimestampRelay::Complete(std::uint64_t id, Result<Timestamp> timestamp) {
@@ -67,13 +67,16 @@ void TimestampRelay::OnDatagram(StoreId from, std::string_view payload) {
   if (format != kFormat || !reader.Done()) return;  // It is malformed or from another release.
   switch (kind) {
     case MessageKind::kRequest:
+      if (logical >= Timestamp::kMaxLogical) return;
       // The request is never forwarded again. If this node is not the leader, the sender will soon
       // learn of the new one.
-      return deps_.grant([this, from, id](const Result<Timestamp>& timestamp) {
-        deps_.send(from, timestamp.ok()
-                             ? EncodeMessage(MessageKind::kTimestamp, id, timestamp.value())
-                             : EncodeMessage(MessageKind::kRejection, id));
-      });
+      return deps_.grant(
+          static_cast<std::uint32_t>(logical) + 1,
+          [this, from, id](const Result<Timestamp>& timestamp) {
+            deps_.send(from, timestamp.ok()
+                                 ? EncodeMessage(MessageKind::kTimestamp, id, timestamp.value())
+                                 : EncodeMessage(MessageKind::kRejection, id));
+          });
     case MessageKind::kTimestamp: return Complete(id, Timestamp{physical_ms, logical});
     case MessageKind::kRejection:
       return Complete(id, Unavailable("the node that was asked is not the leader"));

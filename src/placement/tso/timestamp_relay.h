@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/ids.h"
 #include "base/mutex.h"
@@ -31,8 +32,8 @@ class TimestampRelay {
     StoreId self = {};
     // Returns the store of the placement leader, as far as this node knows.
     std::function<std::optional<StoreId>()> leader = {};
-    // Gets a timestamp from the local TSO. It fails if this node is not the leader.
-    std::function<void(Done)> grant = {};
+    // Gets timestamps from the local TSO. It fails if this node is not the leader.
+    std::function<void(std::uint32_t count, Done)> grant = {};
     std::function<void(StoreId to, std::string payload)> send = {};
     Executor& executor;  // Runs the timeouts.
     // The first request id. It must be above all ids of earlier processes of this node, because a
@@ -44,7 +45,10 @@ class TimestampRelay {
   // Gets a timestamp that is higher than all that were granted before the call. Fails with
   // kUnavailable if there is no leader or it does not respond within kTimeout. `done` runs exactly
   // once.
-  void Get(Done done);
+  void Get(Done done) { GetBatch(1, std::move(done)); }
+  // Like Get(), for `count` consecutive timestamps, of which `done` gets the last. REQUIRES:
+  // `count` is 1, or the cluster version is at least kChangeFeeds.
+  void GetBatch(std::uint32_t count, Done done);
 
   // Handles a message from another node's relay.
   void OnDatagram(StoreId from, std::string_view payload);
@@ -53,7 +57,7 @@ class TimestampRelay {
   static constexpr Duration kTimeout = Seconds(1);
 
  private:
-  void SendRequest(StoreId leader, Done done);
+  void SendRequest(StoreId leader, std::uint32_t count, Done done);
   void Complete(std::uint64_t id, Result<Timestamp> timestamp);
 
   const Deps deps_;

@@ -39,11 +39,11 @@ class TimestampRelayTest : public ::testing::Test {
         TimestampRelay::Deps{.self = self,
                              .leader = [this] { return known_leader_; },
                              .grant =
-                                 [this, self](TimestampRelay::Done done) {
+                                 [this, self](std::uint32_t count, TimestampRelay::Done done) {
                                    if (self != actual_leader_) {
                                      return done(Status(Code::kUnavailable, "not leader"));
                                    }
-                                   done(Timestamp{++last_, 7});
+                                   done(Timestamp{++last_, 6 + std::uint64_t{count}});
                                  },
                              .send =
                                  [this, self](StoreId to, std::string payload) {
@@ -92,6 +92,17 @@ TEST_F(TimestampRelayTest, ReachesALocalOrRemoteLeader) {
   EXPECT_EQ(results_, (Strings{"1", "2", "3"}));
   world_.RunFor(Seconds(3));
   EXPECT_EQ(results_.size(), 3u);
+}
+
+TEST_F(TimestampRelayTest, PassesTheCountOfABatchToTheTso) {
+  std::vector<std::uint64_t> last;
+  for (const auto& relay : relays_) {
+    relay->GetBatch(300, [&](const Result<Timestamp>& timestamp) {
+      last.push_back(timestamp.value().logical);
+    });
+  }
+  Deliver();
+  EXPECT_EQ(last, (std::vector<std::uint64_t>{306, 306}));
 }
 
 TEST_F(TimestampRelayTest, ErrorsNameTheirCause) {

@@ -214,20 +214,24 @@ std::string PdEvictedStores(const std::vector<StoreStatus>& stores) {
 
 std::string PdLabelRules(const schedule::SchedulingRules& rules, std::uint64_t now_ms) {
   Json json = Json::array();
-  for (const auto& [id, pause] : rules.pauses) {
-    const std::uint64_t left_ms = pause.expires_at_ms - std::min(pause.expires_at_ms, now_ms);
-    const Json label = {
-        {"key", "schedule"}, {"value", "deny"}, {"ttl", fmt::format("{}ms", left_ms)}};
+  const auto add = [&json](const std::string& id, const auto& rule, const Json& label) {
     Json ranges = Json::array();
-    for (const KeyRange& range : pause.ranges) {
+    for (const KeyRange& range : rule.ranges) {
       ranges.push_back(
           {{"start_key", crypto::ToHex(range.lower)}, {"end_key", crypto::ToHex(range.upper)}});
     }
     json.push_back({{"id", id},
-                    {"index", pause.index},
+                    {"index", rule.index},
                     {"labels", Json::array({label})},
                     {"rule_type", "key-range"},
                     {"data", std::move(ranges)}});
+  };
+  for (const auto& [id, pause] : rules.pauses) {
+    const std::uint64_t left_ms = pause.expires_at_ms - std::min(pause.expires_at_ms, now_ms);
+    add(id, pause, {{"key", "schedule"}, {"value", "deny"}, {"ttl", fmt::format("{}ms", left_ms)}});
+  }
+  for (const auto& [id, rule] : rules.isolations) {
+    add(id, rule, {{"key", "data-type"}, {"value", "meta"}});
   }
   return DumpJson(json);
 }

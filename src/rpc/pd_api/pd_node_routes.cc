@@ -67,6 +67,13 @@ void AddMemberRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   };
   api.Get("/pd/health", health, RouteCost::kInstant);
   api.Get("health", health, RouteCost::kInstant);
+  api.Get("health/", health, RouteCost::kInstant);  // TiCDC appends the slash.
+  // This is etcd's check, which TiKV-CDC makes every three seconds.
+  const auto etcd_health = [&placement](const HttpRequest&) {
+    if (placement.Leader()) return HttpResponse{.body = R"({"health":"true","reason":""})"};
+    return HttpResponse{.status = 503, .body = R"({"health":"false","reason":"RAFT NO LEADER"})"};
+  };
+  api.Get("/health", etcd_health, RouteCost::kInstant);
   api.Get("members", [&placement, scheme](const HttpRequest&) {
     return HttpResponse{.body = PdMembers(scheme, placement)};
   });

@@ -141,23 +141,45 @@ Result<std::uint64_t> ReadPauseLabels(const BodyJson& labels) {
   return longest;
 }
 
-Status ReadLabelRule(const BodyJson& rule, std::uint64_t now_ms, LabelRulePatch* patch) {
-  schedule::SchedulingPause pause;
-  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t ttl, ReadPauseLabels(MemberOf(rule, "labels")));
-  pause.expires_at_ms = now_ms + ttl;
-  RUTILE_ASSIGN_OR_RETURN(std::string id, IdMember(rule, "id"));
-  RUTILE_ASSIGN_OR_RETURN(pause.index, IndexMember(rule));
+bool IsMetaLabel(const BodyJson& labels) {
+  if (!labels.is_array() || labels.size() != 1) return false;
+  const BodyJson& label = labels.front();
+  return MemberOf(label, "key") == "data-type" && MemberOf(label, "value") == "meta" &&
+         MemberOf(label, "ttl").is_null() && MemberOf(label, "start_at").is_null();
+}
+
+Result<std::vector<KeyRange>> ReadLabelRanges(const BodyJson& rule) {
   const BodyJson& data = MemberOf(rule, "data");
   if (MemberOf(rule, "rule_type") != "key-range" || !data.is_array() || data.empty()) {
     return MalformedBody("'rule_type' must be key-range, and 'data' must list key ranges");
   }
+  std::vector<KeyRange> ranges;
   for (const BodyJson& entry : data) {
-    KeyRange& range = pause.ranges.emplace_back();
+    KeyRange& range = ranges.emplace_back();
     RUTILE_ASSIGN_OR_RETURN(range.lower, HexMember(entry, "start_key"));
     RUTILE_ASSIGN_OR_RETURN(range.upper, HexMember(entry, "end_key"));
     if (range.empty()) return MalformedBody("'end_key' must be greater than 'start_key'");
   }
-  patch->sets[std::move(id)] = std::move(pause);
+  return ranges;
+}
+
+Status ReadLabelRule(const BodyJson& rule, std::uint64_t now_ms, LabelRulePatch* patch) {
+  const BodyJson& labels = MemberOf(rule, "labels");
+  const bool is_meta = IsMetaLabel(labels);
+  std::uint64_t ttl = 0;
+  if (!is_meta) {
+    RUTILE_ASSIGN_OR_RETURN(ttl, ReadPauseLabels(labels));
+  }
+  RUTILE_ASSIGN_OR_RETURN(const std::string id, IdMember(rule, "id"));
+  RUTILE_ASSIGN_OR_RETURN(const std::int64_t index, IndexMember(rule));
+  RUTILE_ASSIGN_OR_RETURN(std::vector<KeyRange> ranges, ReadLabelRanges(rule));
+  if (is_meta) {
+    patch->sets.erase(id);
+    patch->isolations[id] = {.ranges = std::move(ranges), .index = index};
+  } else {
+    patch->isolations.erase(id);
+    patch->sets[id] = {.ranges = std::move(ranges), .expires_at_ms = now_ms + ttl, .index = index};
+  }
   return {};
 }
 

@@ -23,9 +23,11 @@ namespace rutile::rpc {
 struct LabelRulePatch {
   std::vector<std::string> deletes = {};
   std::map<std::string, schedule::SchedulingPause> sets = {};
+  schedule::IsolationRules isolations = {};  // No id is also in `sets`.
 };
 
-// The only supported label is schedule=deny with a TTL, which counts from `now_ms`.
+// The supported labels are schedule=deny with a TTL, which counts from `now_ms`, and data-type=meta
+// without one.
 Result<LabelRulePatch> ParseLabelRule(std::string_view body, std::uint64_t now_ms);
 Result<LabelRulePatch> ParseLabelRulePatch(std::string_view body, std::uint64_t now_ms);
 Result<std::vector<std::string>> ParseRuleIds(std::string_view body);

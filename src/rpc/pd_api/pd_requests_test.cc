@@ -30,10 +30,21 @@ TEST(PdRequests, APauseHasRangesAndAnExpiry) {
   EXPECT_EQ(patch.sets.at("r"), expected);
 }
 
+TEST(PdRequests, TheMetaLabelIsolatesRangesAndReplacesAPauseOfTheSameId) {
+  const std::string meta = LabelRuleWith(R"("key":"data-type","value":"meta")", kPauseRange);
+  const std::string pause = LabelRuleWith(kPauseLabel, kPauseRange);
+  const LabelRulePatch patch =
+      ParseLabelRulePatch(R"({"sets":[)" + pause + "," + meta + "]}", 0).value();
+  const schedule::IsolationRule expected{.ranges = {{"a", ""}}};
+  EXPECT_EQ(patch.isolations.at("r"), expected);
+  EXPECT_TRUE(patch.sets.empty());
+}
+
 TEST(PdRequests, OtherLabelsAreUnsupported) {
   for (const char* label :
        {R"("key":"schedule","value":"deny")", R"("key":"merge_option","value":"deny","ttl":"1m")",
-        R"("key":"schedule","value":"allow","ttl":"1m")"}) {
+        R"("key":"schedule","value":"allow","ttl":"1m")", R"("key":"data-type","value":"index")",
+        R"("key":"data-type","value":"meta","ttl":"1m")"}) {
     const std::string rule = LabelRuleWith(label, kPauseRange);
     EXPECT_EQ(ParseLabelRule(rule, 0).status().code(), Code::kUnimplemented) << label;
     EXPECT_FALSE(ParseLabelRulePatch(R"({"sets":[)" + rule + "]}", 0).ok()) << label;

@@ -93,7 +93,7 @@ HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   AddPdRegionCheckRoutes(api, stores);
   AddPdHotRoutes(api, stores);
   AddPdResolvedTsRoutes(api, stores);
-  AddPdRuleRoutes(api, node);
+  AddPdRuleRoutes(api, stores);
   AddPdAffinityRoutes(api, node);
   AddPdKeyspaceRoutes(api, node);
   return service;

@@ -36,7 +36,7 @@ void AddPdConfigRoutes(PdApi& api, node::Node& node);
 void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdRegionCheckRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdHotRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
-void AddPdRuleRoutes(PdApi& api, node::Node& node);
+void AddPdRuleRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdAffinityRoutes(PdApi& api, node::Node& node);
 void AddPdKeyspaceRoutes(PdApi& api, node::Node& node);
 void AddPdResolvedTsRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);

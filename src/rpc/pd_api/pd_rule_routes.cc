@@ -6,15 +6,18 @@
 #include <fmt/core.h>
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "rpc/pd_api/pd_json.h"
 #include "rpc/pd_api/pd_requests.h"
 #include "rpc/pd_api/pd_routes.h"
+#include "rpc/pd_api/region_operators.h"
 #include "schedule/plan/scheduling_rules.h"
 
 namespace rutile::rpc {
@@ -50,16 +53,79 @@ Result<HttpResponse> UpdateRules(node::Node& node,
       200, is_changed ? "The scheduling rules are updated." : "There is nothing to change.");
 }
 
-Result<HttpResponse> PatchLabelRules(node::Node& node, const Result<LabelRulePatch>& patch) {
-  RUTILE_RETURN_IF_ERROR(patch.status());
-  return UpdateRules(node, [&patch](SchedulingRules* rules) {
-    for (const std::string& id : patch.value().deletes) rules->pauses.erase(id);
-    for (const auto& [id, pause] : patch.value().sets) rules->pauses[id] = pause;
-  });
+void ApplyLabelRulePatch(const LabelRulePatch& patch, SchedulingRules* rules) {
+  for (const std::string& id : patch.deletes) {
+    rules->pauses.erase(id);
+    rules->isolations.erase(id);
+  }
+  for (const auto& [id, pause] : patch.sets) {
+    rules->isolations.erase(id);
+    rules->pauses[id] = pause;
+  }
+  for (const auto& [id, rule] : patch.isolations) {
+    rules->pauses.erase(id);
+    rules->isolations[id] = rule;
+  }
 }
 
-void AddLabelRuleRoutes(PdApi& api, node::Node& node) {
+// Makes `key` a region boundary, unless it already is one.
+Status SplitAtLabelBoundary(StoreCaller& stores, const std::string& key) {
+  std::optional<placement::Route> route;
+  // The route of a child of the previous split may not have arrived yet.
+  RUTILE_RETURN_IF_ERROR(AwaitCondition("the election of the region's leader", [&] {
+    route = stores.placement().regions().FindRoute(key);
+    return route && (route->leader || route->region.start_key == key);
+  }));
+  if (route->region.start_key == key) return {};
+  const OperatorRequest split{
+      .kind = OperatorRequest::Kind::kSplit, .region = route->region.id, .split_key = key};
+  return RunOperator(stores, split, /*region_bytes=*/0);
+}
+
+Result<HttpResponse> PatchLabelRules(StoreCaller& stores, const LabelRulePatch& patch) {
+  constexpr std::size_t kMaxBoundaries = 64;
+  const std::set<std::string> boundaries = schedule::IsolationBoundaries(patch.isolations);
+  if (boundaries.size() > kMaxBoundaries) {
+    return Status(Code::kInvalidArgument,
+                  fmt::format("the data-type=meta rules of one request may have {} boundaries; "
+                              "send fewer ranges at once",
+                              kMaxBoundaries));
+  }
+  if (!patch.isolations.empty()) {
+    RUTILE_RETURN_IF_ERROR(AwaitStatus([&stores](UniqueFunction<void(Status)> done) {
+      stores.node().placement().version_raiser().ReachVersion(
+          placement::cluster_version::kChangeFeeds, std::move(done));
+    }));
+  }
+  RUTILE_ASSIGN_OR_RETURN(
+      HttpResponse response,
+      UpdateRules(stores.node(), std::bind_front(ApplyLabelRulePatch, std::cref(patch))));
+  for (const std::string& key : boundaries) {
+    if (Status split = SplitAtLabelBoundary(stores, key); !split.ok()) {
+      return std::move(split).WithContext(
+          "the label rules are stored, but the request must be repeated to split their regions");
+    }
+  }
+  return response;
+}
+
+using LabelParser = Result<LabelRulePatch> (*)(std::string_view body, std::uint64_t now_ms);
+
+Result<HttpResponse> SetLabelRules(LabelParser parse, Guard* guard, StoreCaller& stores,
+                                   const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const LabelRulePatch patch,
+                          parse(request.body, stores.node().cluster_clock().WallMillis()));
+  if (guard != nullptr && !patch.isolations.empty()) {
+    if (auto denial = AuthorizeHttp(*guard, request, "/pdpb.PD/SplitRegions"))
+      return *std::move(denial);
+  }
+  return PatchLabelRules(stores, patch);
+}
+
+void AddLabelRuleRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
+  node::Node& node = stores->node();
   const Clock& clock = node.cluster_clock();
+  Guard* const guard = api.options().guard;
   api.Get(
       "config/region-label/rules",
       [&node, &clock](const HttpRequest&) -> Result<HttpResponse> {
@@ -75,23 +141,20 @@ void AddLabelRuleRoutes(PdApi& api, node::Node& node) {
         const std::set<std::string> ids(list.begin(), list.end());
         const std::uint64_t now_ms = clock.WallMillis();
         RUTILE_ASSIGN_OR_RETURN(SchedulingRules rules, CurrentRules(node));
-        std::erase_if(rules.pauses, [&ids](const auto& rule) { return !ids.contains(rule.first); });
+        const auto is_unwanted = [&ids](const auto& rule) { return !ids.contains(rule.first); };
+        std::erase_if(rules.pauses, is_unwanted);
+        std::erase_if(rules.isolations, is_unwanted);
         return HttpResponse{.body = PdLabelRules(rules, now_ms)};
       },
       RouteCost::kBlocking);
   api.ClientChange("POST", "config/region-label/rule", kRuleRights,
-                   [&node, &clock](const HttpRequest& request) {
-                     return PatchLabelRules(node, ParseLabelRule(request.body, clock.WallMillis()));
-                   });
+                   WithStores(stores, std::bind_front(SetLabelRules, ParseLabelRule, guard)));
   api.ClientChange("PATCH", "config/region-label/rules", kRuleRights,
-                   [&node, &clock](const HttpRequest& request) {
-                     return PatchLabelRules(node,
-                                            ParseLabelRulePatch(request.body, clock.WallMillis()));
-                   });
+                   WithStores(stores, std::bind_front(SetLabelRules, ParseLabelRulePatch, guard)));
   api.ClientChange("DELETE", "config/region-label/rule/{...}", kRuleRights,
-                   [&node](const HttpRequest& request) -> Result<HttpResponse> {
+                   [stores](const HttpRequest& request) -> Result<HttpResponse> {
                      RUTILE_ASSIGN_OR_RETURN(std::string id, UnescapePath(request.captures[0]));
-                     return PatchLabelRules(node, LabelRulePatch{.deletes = {std::move(id)}});
+                     return PatchLabelRules(*stores, LabelRulePatch{.deletes = {std::move(id)}});
                    });
 }
 
@@ -161,8 +224,9 @@ void AddPlacementRuleRoutes(PdApi& api) {
 
 }  // namespace
 
-void AddPdRuleRoutes(PdApi& api, node::Node& node) {
-  AddLabelRuleRoutes(api, node);
+void AddPdRuleRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
+  node::Node& node = stores->node();
+  AddLabelRuleRoutes(api, stores);
   AddRuleGroupRoutes(api, node);
   AddScheduleConfigRoutes(api, node);
   AddPlacementRuleRoutes(api);

@@ -89,6 +89,8 @@ class Guard::GuardedCaller final : public transport::Caller {
     return user != nullptr && user->HasRight(access::Right::kRead, key);
   }
 
+  std::uint64_t policy_version() const override { return guard_.policy_version_; }
+
  private:
   std::optional<Denial> CheckAccess(const access::User* user,
                                     const access::Requirement& requirement,
@@ -152,6 +154,7 @@ void Guard::SetPolicy(access::Policy policy) {
   auto next = std::make_shared<const access::Policy>(std::move(policy));
   MutexLock lock(mutex_);
   policy_ = std::move(next);
+  ++policy_version_;
 }
 
 std::shared_ptr<const access::Policy> Guard::policy() const {

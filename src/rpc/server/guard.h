@@ -45,7 +45,9 @@ class Guard {
   // `clock` must outlive the guard.
   Guard(const std::vector<std::string>& secrets, Logger& audit, const Clock& clock);
 
-  void SetMode(AccessControl mode) { mode_ = mode; }
+  void SetMode(AccessControl mode) {
+    if (mode_.exchange(mode) != mode) ++policy_version_;
+  }
   AccessControl mode() const { return mode_.load(std::memory_order_relaxed); }
   void SetPolicy(access::Policy policy);
 
@@ -74,6 +76,7 @@ class Guard {
   Logger& audit_;
   const Clock& clock_;
   std::atomic<AccessControl> mode_ = AccessControl::kOff;
+  std::atomic<std::uint64_t> policy_version_ = 0;  // It rises after the mode or policy changes.
   LogRateLimiter denials_logged_{100};
   MetricRegistry registry_;
   Counter& denials_;

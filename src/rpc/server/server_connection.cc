@@ -255,10 +255,10 @@ constexpr std::size_t kMaxUnsplitMessageBytes = std::size_t{1} << 20;
 struct OpenStream {
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): the arena initializes block.
   OpenStream(const Methods::Stream& method_in, posix::EventLoop& loop, std::size_t limit,
-             const std::shared_ptr<const transport::Caller>& caller_in)
+             const std::shared_ptr<const transport::Caller>& caller_in, std::string features)
       : method(method_in),
         caller(caller_in),
-        sender(std::make_shared<transport::H2Sender>(loop, limit, caller)) {}
+        sender(std::make_shared<transport::H2Sender>(loop, limit, caller, std::move(features))) {}
 
   static constexpr std::size_t kArenaBytes = 4096;
 
@@ -322,6 +322,8 @@ class ServerStream final : public transport::H2Stream {
       credentials_.token = transport::BearerToken(value);
     } else if (name == transport::kOnBehalfOf) {
       credentials_.on_behalf_of = value;
+    } else if (name == "features") {
+      features_ = value;
     } else {
       H2HttpExchange::KeepHeader(name, value, &http_headers_);
     }
@@ -414,8 +416,9 @@ class ServerStream final : public transport::H2Stream {
       return Deny(*this, *denial, method.recorder);
     }
     StartResponse();
-    stream_ = std::make_unique<OpenStream>(method, connection_.loop(),
-                                           shared_.options.stream_limit_bytes, caller);
+    stream_ =
+        std::make_unique<OpenStream>(method, connection_.loop(), shared_.options.stream_limit_bytes,
+                                     caller, std::move(features_));
     stream_->sender->Open(weak_from_this(), [this](const Status& status) {
       stream_->closed = status;
       EndWithStatus(status);
@@ -588,6 +591,7 @@ class ServerStream final : public transport::H2Stream {
   QuotaCharge deferred_charge_;
   const Methods::Method* method_ = nullptr;
   std::string forwarded_host_;  // The node to forward to, or empty.
+  std::string features_;
   Credentials credentials_;
   // At most one of these is set, depending on the kind of call.
   std::shared_ptr<UnaryCall> unary_;

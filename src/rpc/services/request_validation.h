@@ -18,6 +18,9 @@ struct ServingConfig {
   codec::ApiVersion api = codec::ApiVersion::kV1;
   // Returns whether all nodes understand shared locks. An empty function means that they do.
   std::function<bool()> shared_locks_enabled = {};
+  // Returns whether all nodes can read records that have a transaction source. An empty function
+  // means that they can.
+  std::function<bool()> txn_source_enabled = {};
 };
 
 // Checks the cluster id and API version in `context`. Returns an error message for the user, or

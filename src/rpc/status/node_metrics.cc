@@ -11,8 +11,10 @@
 #include <string_view>
 #include <utility>
 
+#include "feed/feeds.h"
 #include "node/health/health_monitor.h"
 #include "rpc/status/backup_metrics.h"
+#include "rpc/status/feed_metrics.h"
 
 namespace rutile::rpc {
 namespace {
@@ -282,6 +284,7 @@ void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
   AddEngine(node.engine(), metrics);
   node.store().log_metrics().registry().Collect(metrics);
   CollectBackupMetrics(node.placement().View()->etcd, metrics);
+  CollectFeedMetrics(node.feeds().GetStatistics(), metrics);
 }
 
 std::string RenderNodeMetrics(node::Node& node) {

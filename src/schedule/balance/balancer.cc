@@ -54,6 +54,10 @@ std::vector<ReasonedOperator> PlanOperators(const ClusterInfo& cluster,
   Planner planner(cluster.view, cluster.in_progress, limits);
   for (const std::uint32_t region : FindPausedRegions(rules, cluster.regions))
     planner.Pause(region);
+  const std::set<std::string> boundaries = IsolationBoundaries(rules.isolations);
+  for (std::uint32_t i = 0; !boundaries.empty() && i < cluster.regions.size(); ++i) {
+    if (boundaries.contains(cluster.regions[i].region.end_key)) planner.KeepEndKey(i);
+  }
   std::vector<ReasonedOperator> ops;
   for (const Operator& op : planner.Repair()) ops.emplace_back(op, ExplainRepair(op, cluster.view));
   const auto add = [&ops](const std::vector<Operator>& planned, std::string_view reason) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "schedule/plan/cluster_view.h"
@@ -49,6 +50,8 @@ class Planner {
   // Exempts a region from merging and from all balancing. It is still repaired, moved off stores
   // that are drained or decommissioned, and scattered on request.
   void Pause(std::uint32_t region) { is_paused_[region] = 1; }
+  // Keeps the region from being merged with its right neighbor.
+  void KeepEndKey(std::uint32_t region) { kept_end_keys_.insert(region); }
 
   // Each of the following methods returns new operators, and takes those of earlier calls into
   // account.
@@ -175,6 +178,7 @@ class Planner {
   std::vector<char> has_operator_;  // These three are indexed by region.
   std::vector<char> is_pinned_;     // Balancing would undo a merge, scatter or affinity move.
   std::vector<char> is_paused_;     // See Pause().
+  std::set<std::uint32_t> kept_end_keys_;                     // See KeepEndKey().
   std::map<std::uint32_t, AffinityMember> affinity_members_;  // The key is the region.
   // The regions that may need a repair, and those that may have two replicas in one zone.
   std::vector<std::uint32_t> repair_candidates_;

@@ -97,7 +97,7 @@ std::vector<Operator> Planner::Merge(std::uint32_t max_mib) {
     if (!source.may_merge || !target.may_merge || source.size_mib + target.size_mib > max_mib)
       continue;
     if (is_paused_[left] != 0 || is_paused_[right] != 0) continue;
-    if (AnchorOf(left) != AnchorOf(right)) continue;
+    if (AnchorOf(left) != AnchorOf(right) || kept_end_keys_.contains(left)) continue;
     if (std::min(source.size_mib, target.size_mib) > max_mib / kSmallDivisor) continue;
     // The two are paired even if they cannot merge yet, so that the next pass forms the same pairs.
     ++next;

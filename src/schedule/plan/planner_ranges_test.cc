@@ -77,6 +77,14 @@ TEST_F(PlannedMerges, APausedRegionDoesNotMerge) {
               ElementsAre(Operator{.kind = Operator::Kind::kMerge, .region = 2}));
 }
 
+TEST_F(PlannedMerges, AKeptEndKeyIsNotMergedAway) {
+  SetRegionSizes({0, 0, 0});
+  Planner planner(view_, {});
+  planner.KeepEndKey(0);
+  EXPECT_THAT(planner.Merge(kMaxMib),
+              ElementsAre(Operator{.kind = Operator::Kind::kMerge, .region = 1}));
+}
+
 TEST_F(PlannedMerges, TheLimitBoundsThemAndZeroStopsThem) {
   SetRegionSizes({0, 0, 0, 0});
   EXPECT_EQ(Planner(view_, {}, {.merges = 1}).Merge(kMaxMib).size(), 1U);

@@ -10,15 +10,29 @@ namespace {
 
 constexpr std::uint8_t kSchedulingRulesFormat = 1;
 
+void PutRuleRanges(std::string* out, const std::vector<KeyRange>& ranges) {
+  codec::PutVarint(out, ranges.size());
+  for (const KeyRange& range : ranges) {
+    codec::PutBytes(out, range.lower);
+    codec::PutBytes(out, range.upper);
+  }
+}
+
+std::vector<KeyRange> ReadRuleRanges(codec::Reader& reader) {
+  std::vector<KeyRange> ranges;
+  for (std::uint64_t count = reader.Varint(); count > 0 && reader.ok(); --count) {
+    KeyRange& range = ranges.emplace_back();
+    range.lower = reader.Bytes();
+    range.upper = reader.Bytes();
+  }
+  return ranges;
+}
+
 SchedulingPause ReadPause(codec::Reader& reader) {
   SchedulingPause pause;
   pause.expires_at_ms = reader.Varint();
   pause.index = static_cast<std::int64_t>(reader.Varint());
-  for (std::uint64_t count = reader.Varint(); count > 0 && reader.ok(); --count) {
-    KeyRange& range = pause.ranges.emplace_back();
-    range.lower = reader.Bytes();
-    range.upper = reader.Bytes();
-  }
+  pause.ranges = ReadRuleRanges(reader);
   return pause;
 }
 
@@ -34,17 +48,18 @@ std::string EncodeSchedulingRules(const SchedulingRules& rules) {
     codec::PutBytes(&out, id);
     codec::PutVarint(&out, pause.expires_at_ms);
     codec::PutVarint(&out, static_cast<std::uint64_t>(pause.index));
-    codec::PutVarint(&out, pause.ranges.size());
-    for (const KeyRange& range : pause.ranges) {
-      codec::PutBytes(&out, range.lower);
-      codec::PutBytes(&out, range.upper);
-    }
+    PutRuleRanges(&out, pause.ranges);
   }
   codec::PutVarint(&out, rules.groups.size());
   for (const auto& [id, group] : rules.groups) {
     codec::PutBytes(&out, id);
     codec::PutVarint(&out, static_cast<std::uint64_t>(group.index));
     codec::PutFixed8(&out, group.overrides ? 1 : 0);
+  }
+  for (const auto& [id, rule] : rules.isolations) {
+    codec::PutBytes(&out, id);
+    codec::PutVarint(&out, static_cast<std::uint64_t>(rule.index));
+    PutRuleRanges(&out, rule.ranges);
   }
   return out;
 }
@@ -63,6 +78,11 @@ std::optional<SchedulingRules> DecodeSchedulingRules(std::string_view bytes) {
     RuleGroup& group = rules.groups[std::string(reader.Bytes())];
     group.index = static_cast<std::int64_t>(reader.Varint());
     group.overrides = reader.Fixed8() != 0;
+  }
+  while (reader.ok() && !reader.Done()) {
+    IsolationRule& rule = rules.isolations[std::string(reader.Bytes())];
+    rule.index = static_cast<std::int64_t>(reader.Varint());
+    rule.ranges = ReadRuleRanges(reader);
   }
   if (!reader.Done()) return std::nullopt;
   return rules;
@@ -95,6 +115,15 @@ std::vector<std::uint32_t> FindPausedRegions(const SchedulingRules& rules,
     }
   }
   return paused;
+}
+
+std::set<std::string> IsolationBoundaries(const IsolationRules& rules) {
+  std::set<std::string> keys;
+  for (const auto& [id, rule] : rules) {
+    for (const KeyRange& range : rule.ranges) keys.insert({range.lower, range.upper});
+  }
+  keys.erase("");  // It stands for either end of the key space.
+  return keys;
 }
 
 }  // namespace rutile::schedule

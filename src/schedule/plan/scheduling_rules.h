@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -25,6 +26,19 @@ struct SchedulingPause {
   friend bool operator==(const SchedulingPause&, const SchedulingPause&) = default;
 };
 
+// Gives some key ranges their own regions: these are split at the ranges' boundaries, and not
+// merged across them. TiCDC asks for this with the label data-type=meta, so that locks in tables do
+// not delay the resolved timestamp of TiDB's schema.
+struct IsolationRule {
+  std::vector<KeyRange> ranges = {};
+  std::int64_t index = 0;  // PD's priority among label rules.
+
+  friend bool operator==(const IsolationRule&, const IsolationRule&) = default;
+};
+
+// The key is the rule id.
+using IsolationRules = std::map<std::string, IsolationRule>;
+
 // The priority of a group of placement rules. TiDB configures one for TiFlash when it starts.
 struct RuleGroup {
   std::int64_t index = 0;
@@ -45,6 +59,9 @@ struct SchedulingRules {
   std::map<std::string, RuleGroup> groups = {};        // The key is the group id.
   // How many merges one planning pass may start. If it is absent, the planner's default applies.
   std::optional<std::uint64_t> merge_limit = {};
+  // These need cluster version 6, because earlier nodes cannot decode a value that has any. No id
+  // is also in `pauses`.
+  IsolationRules isolations = {};
 
   friend bool operator==(const SchedulingRules&, const SchedulingRules&) = default;
 };
@@ -59,5 +76,8 @@ SchedulingRules ReadSchedulingRules(const placement::EtcdStore& etcd, std::uint6
 // Returns the positions of the regions that overlap a pause. REQUIRES: `routes` is in key order.
 std::vector<std::uint32_t> FindPausedRegions(const SchedulingRules& rules,
                                              std::span<const placement::Route> routes);
+
+// Returns the keys at which `rules` need a region boundary.
+std::set<std::string> IsolationBoundaries(const IsolationRules& rules);
 
 }  // namespace rutile::schedule

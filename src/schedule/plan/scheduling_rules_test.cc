@@ -29,6 +29,19 @@ TEST(SchedulingRules, HaveGoldenBytes) {
   }
 }
 
+TEST(SchedulingRules, IsolationRulesFollowWhatEarlierVersionsWrite) {
+  SchedulingRules rules = ExampleRules();
+  rules.isolations["i"] = {.ranges = {{"m", "n"}, {"n", ""}}, .index = 3};
+  const std::string earlier = EncodeSchedulingRules(ExampleRules());
+  const std::string golden = earlier + std::string("\1i\3\2\1m\1n\1n\0", 11);
+  EXPECT_EQ(EncodeSchedulingRules(rules), golden);
+  EXPECT_EQ(DecodeSchedulingRules(golden), rules);
+  for (std::size_t size = earlier.size() + 1; size < golden.size(); ++size) {
+    EXPECT_EQ(DecodeSchedulingRules(golden.substr(0, size)), std::nullopt) << size;
+  }
+  EXPECT_EQ(IsolationBoundaries(rules.isolations), (std::set<std::string>{"m", "n"}));
+}
+
 TEST(SchedulingRules, ExpiredPausesAndDamagedValuesAreIgnored) {
   placement::EtcdStore etcd;
   engine::WriteBatch changes;

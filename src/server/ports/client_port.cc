@@ -15,8 +15,8 @@
 #include "rpc/pd_api/statistics_calls.h"
 #include "rpc/server/h2_server.h"
 #include "rpc/server/health.h"
+#include "rpc/services/cdc/change_data_service.h"
 #include "rpc/services/pd/resource_groups.h"
-#include "rpc/services/rejected_calls.h"
 #include "server/ports/console.h"
 
 namespace rutile::server {
@@ -43,12 +43,17 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   const auto shares_locks = [&node] {
     return node.placement().View()->cluster_version >= placement::cluster_version::kSplits;
   };
+  const auto records_sources = [&node] {
+    return node.placement().View()->cluster_version >= placement::cluster_version::kChangeFeeds;
+  };
   const auto split = [&node](const store::RequestHeader& header, std::vector<std::string> keys,
                              store::SplitDone done) {
     node.splitter().Split(header, std::move(keys), std::move(done));
   };
-  const rpc::ServingConfig served{
-      .cluster = identity.cluster, .api = identity.api, .shared_locks_enabled = shares_locks};
+  const rpc::ServingConfig served{.cluster = identity.cluster,
+                                  .api = identity.api,
+                                  .shared_locks_enabled = shares_locks,
+                                  .txn_source_enabled = records_sources};
   raw_ = std::make_unique<rpc::RawService>(node.raw(), served);
   raw_->Register(methods);
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
@@ -63,6 +68,13 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   batch_->Register(methods);
   import_ = std::make_unique<rpc::ImportService>(node.store(), node.imports(), served);
   import_->Register(methods);
+  check_feed_access_ =
+      rpc::RegisterChangeDataService({.feeds = node.feeds(),
+                                      .store = node.store(),
+                                      .config = served,
+                                      .registration_bytes = options.feed_memory_bytes / 4,
+                                      .executor = &threads_.feeds()},
+                                     methods);
   const br::StoragePolicy storage = br::StoragePolicy::Parse(options.external_storage).value();
   const br::Deps br_deps{.node = node,
                          .config = served,
@@ -108,8 +120,6 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   Security& security = deps_.security;
   rpc::UnsupportedCalls& unsupported = deps_.telemetry.unsupported_calls();
   rpc::RegisterHealth(methods, [this] { return deps_.is_serving.load(std::memory_order_relaxed); });
-  // These come after the health check, which must not report their services as serving.
-  rpc::RegisterRejectedCalls(unsupported, &methods);
   methods.RecordIn(deps_.telemetry.calls());
 
   rpc::HttpService service = rpc::NewPdService(

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -57,6 +58,9 @@ class ClientPort {
   // REQUIRES: is_open().
   void Stop();
   void Close() { grpc_.reset(); }
+  // Ends the change feeds whose users have lost their rights. After CreateServices(), any thread
+  // may call it.
+  void CheckFeedAccess() const { check_feed_access_(); }
 
  private:
   void CreateTikvServices(const ServerOptions& options, rpc::Methods* methods);
@@ -75,6 +79,7 @@ class ClientPort {
   std::unique_ptr<rpc::StoreService> store_;
   std::unique_ptr<rpc::BatchService> batch_;
   std::unique_ptr<rpc::ImportService> import_;
+  std::function<void()> check_feed_access_;
   std::unique_ptr<rpc::HttpServer> http_;
   std::unique_ptr<rpc::PlacementService> placement_;
   std::unique_ptr<rpc::NodeService> node_status_;

@@ -46,6 +46,21 @@ void ReportSettingChange(const SetSettingRequest& request, const std::optional<s
                {"by", rpc::Guard::UserOf(caller)});
 }
 
+// Returns the cluster version that the setting needs in order to have its new value.
+std::uint64_t VersionNeededFor(const SetSettingRequest& request, const NodeSettings::Deps& deps) {
+  if (request.name() != "raw-history" || !request.has_value()) {
+    return placement::cluster_version::kSettings;
+  }
+  GivenSettings given = deps.given;
+  given.flags.erase(request.name());
+  given.file.erase(request.name());
+  const Result<ResolvedSettings> parsed =
+      deps.parse(given, {{request.name(), request.value()}}, /*ever_had_settings=*/true);
+  return parsed.ok() && parsed.value().server.raw.keeps_history
+             ? placement::cluster_version::kChangeFeeds
+             : placement::cluster_version::kSettings;
+}
+
 }  // namespace
 
 Result<placement::Settings> LoadClusterSettings(FileSystem& files) {
@@ -217,8 +232,13 @@ void NodeSettings::Register(placement::Placement& placement, rpc::Methods* metho
           if (status.ok()) ReportSettingChange(request, *before, done.caller().get(), deps_.logger);
           done(status);
         };
-        placement::ChangeSetting(placement, NameInCluster(request.name()), change,
-                                 std::move(respond));
+        placement.version_raiser().ReachVersion(
+            VersionNeededFor(request, deps_),
+            [&placement, name = NameInCluster(request.name()), change,
+             respond = std::move(respond)](const Status& reached) mutable {
+              if (!reached.ok()) return respond(reached);
+              placement::ChangeSetting(placement, name, change, std::move(respond));
+            });
       });
 }
 

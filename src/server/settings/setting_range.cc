@@ -30,6 +30,8 @@ std::vector<SettingRange> AllSettingRanges(std::uint64_t memory_bytes) {
        .max = placement::cluster_version::kNewest, .excess = Excess::kRejected},
       {.name = "disk-reserve-bytes", .max = kMiB * kGiB, .excess = Excess::kLowered},
       {.name = "election-timeout-ms", .min = 100, .max = 60'000, .excess = Excess::kRejected},
+      {.name = "feed-memory-bytes", .min = 4 * kMiB, .max = max_memory,
+       .note = "at most three quarters of the node's memory"},
       {.name = "gc-interval-ms", .min = 100, .max = kMaxGcMillis, .allows_zero = true,
        .excess = Excess::kRejected, .note = "100 milliseconds to 30 days"},
       {.name = "gc-life-ms", .min = 1000, .max = kMaxGcMillis, .excess = Excess::kRejected,

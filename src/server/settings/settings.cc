@@ -17,11 +17,12 @@ namespace {
 constexpr std::string_view kClusterSettingPrefix = "config/";
 
 // A running server applies these; see Server::Impl::Reconfigure().
-constexpr std::array<std::string_view, 13> kLiveSettings = {
-    "access-control",  "allow-empty-values",  "block-cache-bytes", "gc-interval-ms",
-    "gc-life-ms",      "log-level",           "max-key-bytes",     "max-scan-limit",
-    "max-value-bytes", "merge-after-seconds", "region-bytes",      "replace-after-seconds",
-    "slow-request-ms"};
+constexpr std::array<std::string_view, 14> kLiveSettings = {
+    "access-control",        "allow-empty-values", "block-cache-bytes",
+    "gc-interval-ms",        "gc-life-ms",         "log-level",
+    "max-key-bytes",         "max-scan-limit",     "max-value-bytes",
+    "merge-after-seconds",   "raw-history",        "region-bytes",
+    "replace-after-seconds", "slow-request-ms"};
 // These apply at the next start. The election timeout is not among them, because nodes with
 // different timeouts serve no lease reads.
 constexpr std::array<std::string_view, 7> kNextStartSettings = {

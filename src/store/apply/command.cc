@@ -10,13 +10,16 @@ namespace rutile::store {
 namespace {
 
 constexpr std::uint8_t kCommandFormat = 1;
+// Formats 2 and 3 are splits and merges. Only commands with a timestamp use this one.
+constexpr std::uint8_t kTimestampedCommandFormat = 4;
+constexpr std::uint8_t kIsImport = 1;
 constexpr std::uint8_t kHasExpected = 1;
 constexpr std::uint8_t kSwapDeletes = 2;
 
 }  // namespace
 
 std::size_t Command::size_bytes() const {
-  std::size_t bytes = 32;
+  std::size_t bytes = timestamp == 0 ? 32 : 41;
   for (const Mutation& mutation : mutations) {
     bytes += 8 + mutation.key.size() + mutation.value.size();
     if (mutation.expected) bytes += mutation.expected->size();
@@ -27,7 +30,13 @@ std::size_t Command::size_bytes() const {
 std::string EncodeCommand(const Command& command) {
   std::string out;
   out.reserve(command.size_bytes());
-  codec::PutFixed8(&out, kCommandFormat);
+  if (command.timestamp == 0) {
+    codec::PutFixed8(&out, kCommandFormat);
+  } else {
+    codec::PutFixed8(&out, kTimestampedCommandFormat);
+    codec::PutBigEndian64(&out, command.timestamp);
+    codec::PutFixed8(&out, command.is_import ? kIsImport : 0);
+  }
   codec::PutVarint(&out, command.epoch.conf_version);
   codec::PutVarint(&out, command.epoch.version);
   codec::PutVarint(&out, command.now_seconds);
@@ -47,10 +56,17 @@ std::string EncodeCommand(const Command& command) {
 
 Result<Command> DecodeCommand(std::string_view bytes) {
   codec::Reader reader(bytes);
-  if (const std::uint8_t format = reader.Fixed8(); format != kCommandFormat) {
+  Command command;
+  if (const std::uint8_t format = reader.Fixed8(); format == kTimestampedCommandFormat) {
+    command.timestamp = reader.BigEndian64();
+    const std::uint8_t flags = reader.Fixed8();
+    if (command.timestamp == 0 || flags > kIsImport) {
+      return Status(Code::kCorruption, "command: no timestamp, or unknown flags");
+    }
+    command.is_import = flags == kIsImport;
+  } else if (format != kCommandFormat) {
     return Status(Code::kCorruption, fmt::format("command: unknown format {}", format));
   }
-  Command command;
   command.epoch.conf_version = reader.Varint();
   command.epoch.version = reader.Varint();
   command.now_seconds = reader.Varint();
@@ -61,7 +77,7 @@ Result<Command> DecodeCommand(std::string_view bytes) {
     Mutation mutation;
     const std::uint8_t kind = reader.Fixed8();
     const std::uint8_t family = reader.Fixed8();
-    if (kind < 1 || kind > 8 || family >= engine::kAllColumnFamilies.size()) {
+    if (kind < 1 || kind > 9 || family >= engine::kAllColumnFamilies.size()) {
       return Status(Code::kCorruption, "command: unknown mutation");
     }
     mutation.kind = static_cast<Mutation::Kind>(kind);

@@ -33,6 +33,8 @@ struct Mutation {
     // Ingests the staged SSTs that `value` names (see kv::IngestCommand). It is the only mutation
     // of its command. `key` is any key in the region.
     kIngest = 8,
+    // Deletes the history record of the raw key `key` at the timestamp `value` (see raw_history.h).
+    kDeleteRawHistory = 9,
   };
   Kind kind = Kind::kPut;
   engine::ColumnFamily family = engine::ColumnFamily::kDefault;
@@ -50,6 +52,10 @@ struct Command {
   // The proposer's wall clock time. All replicas use it to decide which raw values have expired.
   std::uint64_t now_seconds = 0;
   std::vector<Mutation> mutations = {};
+  // The TSO timestamp at which change feeds report a command whose records have none: a raw write,
+  // a range deletion or an import. Zero for all others. See kv::TimestampedWrites.
+  std::uint64_t timestamp = 0;
+  bool is_import = false;  // REQUIRES: `timestamp` is set.
 
   // Returns an estimate of the encoded size.
   std::size_t size_bytes() const;

@@ -168,6 +168,7 @@ void EntryApplier::NotifyRegionChange() {
 Status EntryApplier::OnSnapshotInstalled(LogId id) {
   writer_.OnSnapshotInstalled(id);
   installed_ = id.index.value();
+  machine_->OnSnapshotInstalled();
   RUTILE_RETURN_IF_ERROR(machine_->Load(writer_.deps().engine));
   // The descriptor came with the data.
   RUTILE_ASSIGN_OR_RETURN(std::optional<Region> received, ReadStoredRegion());

@@ -69,6 +69,8 @@ class StateMachine {
   // Reloads the in-memory state from the engine. It is called at startup, and after a snapshot
   // install, a split or a merge step.
   virtual Status Load(engine::KvEngine& engine) = 0;
+  // Reports that a snapshot has replaced the data, so entries were skipped. Load() follows.
+  virtual void OnSnapshotInstalled() {}
   // Prepares a split into `regions`, the last of which keeps this group's id. It copies any state
   // that is not stored by key range to each child. Returns an error if the region cannot be split
   // now. Otherwise Load() follows.

@@ -1,11 +1,13 @@
 #include "store/repair/damage_repair.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 #include "codec/keys.h"
+#include "codec/raw_history_keys.h"
 
 namespace rutile::store {
 namespace {
@@ -20,8 +22,15 @@ std::string UserEndOf(const std::string& end) {
   return end >= codec::DataEndKey("") ? std::string() : std::string(codec::UserKey(end));
 }
 
-bool IsUserKey(const std::string& key) {
-  return key >= codec::DataKey("") && key < codec::DataEndKey("");
+// Returns the user keys whose raw history or data may lie in the engine keys [begin, end).
+std::vector<KeyRange> UserKeysBetween(const std::string& begin, const std::string& end) {
+  std::vector<KeyRange> ranges;
+  if (auto keys = codec::UserKeysOfRawHistory(begin, end)) ranges.push_back(*std::move(keys));
+  const std::string first = std::max(begin, codec::DataKey(""));
+  if (first < end && first < codec::DataEndKey("")) {
+    ranges.push_back({std::string(codec::UserKey(first)), UserEndOf(end)});
+  }
+  return ranges;
 }
 
 }  // namespace
@@ -152,11 +161,12 @@ void DamageRepair::ReserveUnownedRanges() {
   std::vector<Region> reserved;
   deps_.with_regions([&](RegionMap& regions) {
     for (const engine::UnreadableRange& range : lost) {
-      if (!IsUserKey(range.begin)) continue;
-      for (Region& gap : regions.Gaps(codec::UserKey(range.begin), UserEndOf(range.end))) {
-        gap.id = RegionId(next_placeholder_--);
-        regions.Claim(gap);
-        reserved.push_back(std::move(gap));
+      for (const KeyRange& keys : UserKeysBetween(range.begin, range.end)) {
+        for (Region& gap : regions.Gaps(keys.lower, keys.upper)) {
+          gap.id = RegionId(next_placeholder_--);
+          regions.Claim(gap);
+          reserved.push_back(std::move(gap));
+        }
       }
     }
   });
@@ -170,6 +180,9 @@ void DamageRepair::ReserveUnownedRanges() {
       deletion.ranges.push_back(
           {family, codec::DataKey(gap.start_key), codec::DataEndKey(gap.end_key)});
     }
+    deletion.ranges.push_back({engine::ColumnFamily::kWrite,
+                               codec::RawHistoryStartKey(gap.start_key),
+                               codec::RawHistoryEndKey(gap.end_key)});
     deletions_.push_back(std::move(deletion));
   }
 }
@@ -198,7 +211,9 @@ Status DamageRepair::RunDeletions() {
 Status DamageRepair::Delete(const std::vector<DataRange>& ranges) {
   for (const DataRange& range : ranges) {
     // The range of an SST can reach just beyond the last user key.
-    const std::string end = range.end == codec::DataEndKey("") ? std::string() : range.end;
+    std::string end = range.end == codec::DataEndKey("") ? std::string() : range.end;
+    // It can also span the unused keys between the raw history and the data.
+    if (end == codec::RawHistoryEndKey("")) end = codec::DataKey("");
     RUTILE_RETURN_IF_ERROR(deps_.engine.Discard(range.family, range.begin, end));
   }
   return {};
@@ -245,10 +260,14 @@ void DamageRepair::PublishStates() {
 std::vector<RegionId> DamageRepair::OwnersOf(const std::string& begin,
                                              const std::string& end) const {
   std::vector<RegionId> owners;
-  if (!IsUserKey(begin)) return owners;
+  const std::vector<KeyRange> ranges = UserKeysBetween(begin, end);
   deps_.with_regions([&](RegionMap& regions) {
-    owners = regions.Overlapping(codec::UserKey(begin), UserEndOf(end));
+    for (const KeyRange& keys : ranges) {
+      std::ranges::copy(regions.Overlapping(keys.lower, keys.upper), std::back_inserter(owners));
+    }
   });
+  std::ranges::sort(owners);
+  owners.erase(std::ranges::unique(owners).begin(), owners.end());
   return owners;
 }
 

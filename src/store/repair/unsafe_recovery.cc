@@ -205,6 +205,7 @@ Status UnsafeRecovery::Prepare(const Change& change, engine::WriteBatch* batch) 
   using engine::ColumnFamily;
   engine::KvEngine& engine = deps_.store.engine;
   std::optional<std::string> metadata;
+  std::optional<std::string> history;
   if (change.old != nullptr) {
     const RegionId old = change.applied.id;
     deps_.destroyer.StopDataUsers(old);
@@ -220,16 +221,20 @@ Status UnsafeRecovery::Prepare(const Change& change, engine::WriteBatch* batch) 
       }
     }
     RUTILE_ASSIGN_OR_RETURN(metadata, engine.Get(ColumnFamily::kMeta, codec::SafePointKey(old)));
+    RUTILE_ASSIGN_OR_RETURN(history,
+                            engine.Get(ColumnFamily::kMeta, codec::HistoryMetadataKey(old)));
     batch->Put(ColumnFamily::kMeta, codec::TombstoneKey(old),
                EncodeTombstone(TombstoneOfReplaced(change.old->self(), change.applied)));
     batch->Delete(ColumnFamily::kMeta, codec::RegionKey(old));
     batch->Delete(ColumnFamily::kMeta, codec::AppliedKey(old));
     batch->Delete(ColumnFamily::kMeta, codec::SafePointKey(old));
+    if (history) batch->Delete(ColumnFamily::kMeta, codec::HistoryMetadataKey(old));
   }
   for (const Region& region : change.successors) {
     batch->Put(ColumnFamily::kMeta, codec::RegionKey(region.id), EncodeRegion(region));
     batch->Put(ColumnFamily::kMeta, codec::AppliedKey(region.id), EncodeApplied(kInitialLogId));
     if (metadata) batch->Put(ColumnFamily::kMeta, codec::SafePointKey(region.id), *metadata);
+    if (history) batch->Put(ColumnFamily::kMeta, codec::HistoryMetadataKey(region.id), *history);
   }
   return {};
 }

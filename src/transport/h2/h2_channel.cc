@@ -188,7 +188,9 @@ class ClientStream final : public ClientCall {
     }
     if (failure_.ok()) handler_->OnMessage(*message);
     arena_.Reset();
+    if (handler_ != nullptr && !handler_->wants_input()) PauseReading();
   }
+  void OnResumeRequested() override { ResumeReading(); }
   void OnBadMessage(Status why) override { Cancel(std::move(why).WithContext(what())); }
   void OnDrained() override {
     sender_->OnDrained();

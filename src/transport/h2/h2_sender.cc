@@ -50,6 +50,22 @@ void H2Sender::Finish(Status status) {
   if (should_flush) FlushPending();
 }
 
+void H2Sender::FinishWithin(const Status& status, Duration grace) {
+  Finish(status);
+  MutexLock lock(mutex_);
+  if (!open_ || closed_) return;
+  loop_.PostAfter(grace, [weak = weak_from_this()] {
+    const std::shared_ptr<H2Sender> self = weak.lock();
+    if (self == nullptr) return;
+    if (const std::shared_ptr<H2Stream> stream = self->stream_.lock()) stream->Reset();
+  });
+}
+
+bool H2Sender::has_queued_output() const {
+  MutexLock lock(mutex_);
+  return pending_.size() + in_stream_ > 0;
+}
+
 void H2Sender::RequestResume() {
   MutexLock lock(mutex_);
   if (!open_ || closed_ || resume_posted_) return;

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/mutex.h"
 #include "base/status.h"
@@ -24,11 +25,17 @@ class H2Sender final : public StreamSender, public std::enable_shared_from_this<
   using Finisher = std::function<void(const Status& status)>;
 
   H2Sender(posix::EventLoop& loop, std::size_t limit_bytes,
-           std::shared_ptr<const Caller> caller = nullptr)
-      : loop_(loop), limit_bytes_(limit_bytes), caller_(std::move(caller)) {}
+           std::shared_ptr<const Caller> caller = nullptr, std::string features = {})
+      : loop_(loop),
+        limit_bytes_(limit_bytes),
+        caller_(std::move(caller)),
+        features_(std::move(features)) {}
 
   std::size_t Send(const Message& message) override;
   void Finish(Status status) override;
+  void FinishWithin(const Status& status, Duration grace) override;
+  bool has_queued_output() const override;
+  std::string_view features() const override { return features_; }
   void RequestResume() override;
   std::shared_ptr<const Caller> caller() const override { return caller_; }
 
@@ -57,6 +64,7 @@ class H2Sender final : public StreamSender, public std::enable_shared_from_this<
   posix::EventLoop& loop_;
   const std::size_t limit_bytes_;
   const std::shared_ptr<const Caller> caller_;
+  const std::string features_;
   // Only the loop's owner accesses the next three fields.
   std::weak_ptr<H2Stream> stream_;
   Finisher finisher_;

@@ -58,8 +58,10 @@ Status CommitKey(mvcc::Reader& reader, const CommitRequest& request, const std::
                                                  .min_commit_ts = min_commit_ts});
     return {};
   }
-  Write write = {
-      .kind = KindOf(lock->kind), .start_ts = request.start_ts, .short_value = lock->short_value};
+  Write write = {.kind = KindOf(lock->kind),
+                 .start_ts = request.start_ts,
+                 .short_value = lock->short_value,
+                 .source = lock->source};
   RUTILE_RETURN_IF_ERROR(
       AddCommitRecord(reader, key, request.commit_ts, std::move(write), outcome));
   key_lock.Remove(&outcome->changes);

@@ -178,6 +178,13 @@ std::optional<std::string> StoreValue(const PrewriteRequest& request, const Muta
   return std::nullopt;
 }
 
+// Only puts and deletes record the source, because nothing else appears in a change feed.
+std::uint64_t SourceOf(const PrewriteRequest& request, const Mutation& mutation) {
+  const bool is_lock_only =
+      mutation.kind == Mutation::Kind::kLock || mutation.kind == Mutation::Kind::kSharedLock;
+  return is_lock_only ? 0 : request.source;
+}
+
 // Adds the prewrite lock. It may replace the transaction's pessimistic lock or the lock of an
 // earlier flush. It then keeps that lock's TTL, which a heartbeat may have raised, and its
 // min_commit_ts, which readers may rely on.
@@ -191,7 +198,8 @@ void AddLock(const PrewriteRequest& request, const Plan& plan, const Mutation& m
                .min_commit_ts = plan.min_commit_ts,
                .is_async_commit = plan.kind == Plan::Kind::kAsync,
                .for_update_ts = request.for_update_ts,
-               .generation = request.generation};
+               .generation = request.generation,
+               .source = SourceOf(request, mutation)};
   if (replaced) {
     lock.ttl_ms = std::max(lock.ttl_ms, replaced->ttl_ms);
     lock.min_commit_ts = std::max(lock.min_commit_ts, replaced->min_commit_ts);
@@ -221,7 +229,7 @@ void AddLock(const PrewriteRequest& request, const Plan& plan, const Mutation& m
 
 Status AddCommit(mvcc::Reader& reader, const PrewriteRequest& request, const Plan& plan,
                  const Mutation& mutation, Outcome* outcome) {
-  Write write = {.start_ts = request.start_ts};
+  Write write = {.start_ts = request.start_ts, .source = SourceOf(request, mutation)};
   switch (mutation.kind) {
     case Mutation::Kind::kCheckNotExists: return {};
     case Mutation::Kind::kDelete: write.kind = Write::Kind::kDelete; break;

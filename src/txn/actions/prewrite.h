@@ -64,6 +64,8 @@ struct PrewriteRequest {
   // transaction prewrites while it is still running, and a later flush may overwrite a key. It is
   // always optimistic and uses 2PC.
   std::uint64_t generation = 0;
+  // Stored with each put and delete. See mvcc::kSourceReplication.
+  std::uint64_t source = 0;
 };
 
 struct PrewriteOutcome {

@@ -1,4 +1,5 @@
-// The views of what the cluster is doing and has done: requests, events, operations and backups.
+// The views of what the cluster is doing and has done: requests, events, operations, change feeds
+// and backups.
 
 #include <fmt/core.h>
 
@@ -10,6 +11,7 @@
 #include "base/json.h"
 #include "base/printable.h"
 #include "codec/backup_progress.h"
+#include "node/feeds_json.h"
 #include "rpc/console/api/local_parts.h"
 #include "rpc/console/api/views.h"
 #include "rpc/status/backup_metrics.h"
@@ -216,6 +218,30 @@ Result<Json> OperationsView(Gatherer& cluster, const HttpRequest&) {
   for (const Json& move : state.at("moves")) operations.AddMove(move);
   return Json{{"operations", operations.list()},
               {"moves", state.at("moves_under_way")},
+              {"unreachable", gathered.unreachable}};
+}
+
+Result<Json> FeedsView(Gatherer& cluster, const HttpRequest&) {
+  const Gathered gathered = cluster.Gather(GatherRequest::CHANGE_FEEDS);
+  Json::array_t nodes;
+  Json::array_t consumers;
+  std::uint64_t total = 0;
+  for (auto& [name, part] : gathered.json()) {
+    for (Json& consumer : part.at("consumers")) {
+      consumers.emplace_back(std::move(consumer))["node"] = name;
+    }
+    total += part.at("consumer_count").get<std::uint64_t>();
+    part.erase("consumers");
+    nodes.emplace_back(std::move(part))["node"] = name;
+  }
+  std::ranges::stable_sort(consumers, std::greater(), [](const Json& consumer) {
+    const Json& lag = consumer.at("lag_seconds");
+    return lag.is_null() ? -1.0 : lag.get<double>();
+  });
+  consumers.resize(std::min(consumers.size(), node::kMaxListedConsumers));
+  return Json{{"total", total},
+              {"consumers", std::move(consumers)},
+              {"nodes", std::move(nodes)},
               {"unreachable", gathered.unreachable}};
 }
 

@@ -35,6 +35,7 @@ void AddApiRoutes(const Sources& sources, HttpRouter& router) {
   add("events", RouteCost::kCompute, EventsView);
   add("operations", RouteCost::kBlocking, OperationsView);
   add("settings", RouteCost::kBlocking, SettingsView);
+  add("feeds", RouteCost::kBlocking, FeedsView);
   add("backups", RouteCost::kCompute, BackupsView);
 }
 

@@ -12,6 +12,8 @@
 #include "codec/memcomparable.h"
 #include "env/posix/cpu_limit.h"
 #include "env/posix/memory_limit.h"
+#include "feed/feeds.h"
+#include "node/feeds_json.h"
 #include "rpc/console/api/keys.h"
 #include "store/snapshot/snapshot_manager.h"
 
@@ -20,11 +22,13 @@ namespace {
 
 using monitoring::History;
 
-GatherResponse JsonPart(const Json& json) {
+GatherResponse SerializedPart(std::string json) {
   GatherResponse response;
-  response.set_json(DumpJson(json));
+  response.set_json(std::move(json));
   return response;
 }
+
+GatherResponse JsonPart(const Json& json) { return SerializedPart(DumpJson(json)); }
 
 GatherResponse SamplesPart(const std::vector<monitoring::Sample>& samples) {
   GatherResponse response;
@@ -168,12 +172,12 @@ void CollectLocalPart(const Sources& sources, const GatherRequest& request, Part
     case GatherRequest::LOCK_WAITS: return done(JsonPart(LockWaitsPart(node.txn().locks())));
     case GatherRequest::OPERATIONS: return done(JsonPart(OperationsPart(node)));
     case GatherRequest::SETTINGS: return done(JsonPart(SettingsPart(sources)));
+    case GatherRequest::CHANGE_FEEDS:
+      return done(SerializedPart(node::FeedsJson(node.feeds().GetStatistics())));
     case GatherRequest::STATUS:
       return node.CollectStatus(
           [done = std::move(done)](std::string json) mutable {
-            GatherResponse response;
-            response.set_json(std::move(json));
-            done(std::move(response));
+            done(SerializedPart(std::move(json)));
           },
           {.is_brief = true});
     case GatherRequest::REPLICA:

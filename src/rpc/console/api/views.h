@@ -39,6 +39,7 @@ Result<Json> SlowRequestsView(Gatherer& cluster, const HttpRequest& request);
 Result<Json> LockWaitsView(Gatherer& cluster, const HttpRequest& request);
 Result<Json> EventsView(Gatherer& cluster, const HttpRequest& request);
 Result<Json> OperationsView(Gatherer& cluster, const HttpRequest& request);
+Result<Json> FeedsView(Gatherer& cluster, const HttpRequest& request);
 Result<Json> BackupsView(Gatherer& cluster, const HttpRequest& request);
 
 }  // namespace rutile::rpc::console

@@ -16,6 +16,7 @@ import { timeRangePicker } from "./lib/time_range.js";
 import * as backups from "./views/backups.js";
 import * as charts from "./views/charts.js";
 import * as events from "./views/events.js";
+import * as feeds from "./views/feeds.js";
 import * as heatmap from "./views/heatmap.js";
 import * as locks from "./views/lock_waits.js";
 import { loginForm } from "./views/login.js";
@@ -29,7 +30,7 @@ import * as settings from "./views/settings.js";
 import * as slow from "./views/slow_requests.js";
 
 const VIEWS = new Map(Object.entries({
-  overview, nodes, node, charts, regions, region, heatmap, slow, locks, events, operations, backups, settings,
+  overview, nodes, node, charts, regions, region, heatmap, slow, locks, events, operations, feeds, backups, settings,
 }));
 const REFRESH_MS = 3000;
 // The pause after a change of parameters, so that typing does not send a request for each letter.

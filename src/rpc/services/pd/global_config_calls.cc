@@ -4,13 +4,16 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "placement/etcd/apply.h"
+#include "placement/etcd/watch_feed.h"
 #include "proto/pdpb.pb.h"
 #include "rpc/services/etcd/etcd_convert.h"
+#include "rpc/services/etcd/watch_sender.h"
 #include "rpc/services/pd/placement_call.h"
 
 namespace rutile::rpc {
@@ -19,6 +22,8 @@ namespace {
 constexpr int kMaxGlobalConfigNames = 128;
 constexpr std::size_t kMaxGlobalConfigPathBytes = 4096;
 constexpr std::size_t kMaxGlobalConfigResponseBytes = std::size_t{4} << 20;
+// The size limit of one watch response, unless a single revision is larger.
+constexpr std::size_t kGlobalConfigWatchBytes = std::size_t{1} << 20;
 
 std::string GlobalConfigPath(const std::string& requested) {
   return requested.empty() ? "/global/config/" : requested;
@@ -105,6 +110,77 @@ Status LoadGlobalConfig(const pdpb::LoadGlobalConfigRequest& request, const plac
   return {};
 }
 
+// Reports the changes below one path. Thread-safe.
+class GlobalConfigWatch final : public WatchSender {
+ public:
+  using WatchSender::WatchSender;
+
+  // Starts the watch. The call has only one request.
+  void Begin(const pdpb::WatchGlobalConfigRequest& request) {
+    if (Status status = CheckGlobalConfigRequest(request.config_path(), 0); !status.ok()) {
+      return sender().Finish(std::move(status));
+    }
+    {
+      MutexLock lock(mutex_);
+      if (feed_) return;
+      const placement::Revision from = request.revision();
+      feed_.emplace(placement::WatchFeed::Options{
+          .keys = placement::EtcdKeyRange::WithPrefix(GlobalConfigPath(request.config_path())),
+          .from = from > 0 ? from : placement().View()->etcd.revision() + 1,
+          .prev_kv = true});
+    }
+    Pump();
+  }
+
+ private:
+  std::unique_ptr<transport::Message> NextMessage(const placement::State& state) override
+      REQUIRES(mutex_) {
+    if (!feed_) return nullptr;
+    placement::WatchFeed::Batch batch = feed_->Poll(state.etcd, kGlobalConfigWatchBytes);
+    while (batch.events.empty() && batch.more && !batch.compacted) {
+      batch = feed_->Poll(state.etcd, kGlobalConfigWatchBytes);
+    }
+    if (batch.events.empty() && !batch.compacted) return nullptr;
+    auto response = std::make_unique<pdpb::WatchGlobalConfigResponse>();
+    response->set_revision(batch.up_to);
+    if (batch.compacted) {
+      feed_.reset();
+      EndAfterThis(ToStatus(placement::EtcdError::kCompacted));
+      pdpb::Error& error = *response->mutable_header()->mutable_error();
+      error.set_type(pdpb::DATA_COMPACTED);
+      error.set_message(fmt::format(
+          "the global config's history is compacted up to revision {}; load the items again",
+          state.etcd.compacted()));
+    }
+    for (const placement::WatchEvent& event : batch.events) {
+      pdpb::GlobalConfigItem& item = *response->add_changes();
+      item.set_name(event.kv->key);
+      item.set_kind(event.kv->deleted ? pdpb::DELETE : pdpb::PUT);
+      const placement::EtcdKeyValuePtr& pair = event.kv->deleted ? event.prev_kv : event.kv;
+      if (pair != nullptr) item.set_payload(pair->value);
+    }
+    return response;
+  }
+
+  // It is empty before the request arrives and after the watched revision has been compacted.
+  std::optional<placement::WatchFeed> feed_ GUARDED_BY(mutex_);
+};
+
+class GlobalConfigWatchStream final
+    : public transport::TypedStreamHandler<pdpb::WatchGlobalConfigRequest> {
+ public:
+  explicit GlobalConfigWatchStream(std::shared_ptr<GlobalConfigWatch> watch)
+      : watch_(std::move(watch)) {}
+
+  void OnDrained() override { watch_->OnDrained(); }
+  void OnClosed(const Status& /*status*/) override { watch_->Close(); }
+
+ private:
+  void OnTyped(const pdpb::WatchGlobalConfigRequest& request) override { watch_->Begin(request); }
+
+  const std::shared_ptr<GlobalConfigWatch> watch_;
+};
+
 }  // namespace
 
 void RegisterGlobalConfigCalls(placement::Placement& placement, Methods* methods) {
@@ -122,6 +198,13 @@ void RegisterGlobalConfigCalls(placement::Placement& placement, Methods* methods
                           [done = std::move(done)](const Result<std::string>& result) mutable {
                             done(ToOutcome(result).status());
                           });
+      });
+  methods->HandleStream<pdpb::WatchGlobalConfigRequest>(
+      "/pdpb.PD/WatchGlobalConfig",
+      [&placement](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
+        auto watch = std::make_shared<GlobalConfigWatch>(placement, std::move(sender));
+        placement.watchers().Add(watch);
+        return std::make_unique<GlobalConfigWatchStream>(std::move(watch));
       });
 }
 

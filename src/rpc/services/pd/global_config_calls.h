@@ -5,8 +5,8 @@
 
 namespace rutile::rpc {
 
-// Registers PD's StoreGlobalConfig and LoadGlobalConfig. As in PD, the items are etcd keys under a
-// path, which is /global/config/ by default.
+// Registers PD's StoreGlobalConfig, LoadGlobalConfig and WatchGlobalConfig. As in PD, the items are
+// etcd keys under a path, which is /global/config/ by default.
 //
 // TiDB stores variables such as tidb_source_id there after SET GLOBAL has returned, so an error
 // would never reach the user. `placement` outlives the server.

@@ -159,6 +159,12 @@ void FillLockResponse(const kvrpcpb::PessimisticLockRequest& request,
   }
 }
 
+// The source is dropped while some node could not read it. No change feed can exist until then.
+std::uint64_t SourceToRecord(const kvrpcpb::Context& context, const ServingConfig& config) {
+  if (context.txn_source() == 0) return 0;
+  return !config.txn_source_enabled || config.txn_source_enabled() ? context.txn_source() : 0;
+}
+
 }  // namespace
 
 template <class T, class Response, class Fill>
@@ -250,6 +256,7 @@ void TxnService::Prewrite(const kvrpcpb::PrewriteRequest& request,
     ToProto(prewrite.status(), response->add_errors());
     return done();
   }
+  prewrite.value().source = SourceToRecord(request.context(), config_);
   txn_.Prewrite(ToHeader(request.context()), std::move(prewrite).value(),
                 TxnCallback<txn::PrewriteOutcome>(
                     response, std::move(done),
@@ -268,6 +275,7 @@ void TxnService::Flush(const kvrpcpb::FlushRequest& request, kvrpcpb::FlushRespo
     ToProto(flush.status(), response->add_errors());
     return done();
   }
+  flush.value().source = SourceToRecord(request.context(), config_);
   txn_.Prewrite(ToHeader(request.context()), std::move(flush).value(),
                 TxnCallback<txn::PrewriteOutcome>(
                     response, std::move(done),
@@ -359,7 +367,9 @@ void TxnService::UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& re
                                   ? codec::KeyMode::kRaw
                                   : codec::KeyMode::kTransactional;
   if (RejectIfInvalidTxn(request, config_, response, done, mode)) return;
-  txn_.DestroyRange(
+  const auto destroy =
+      mode == codec::KeyMode::kRaw ? &kv::TxnKv::DestroyRawRange : &kv::TxnKv::DestroyRange;
+  (txn_.*destroy)(
       request.start_key(), request.end_key(),
       TxnCallback<kv::RangeRemoved>(response, std::move(done),
                                     [](kv::RangeRemoved, kvrpcpb::UnsafeDestroyRangeResponse*) {}));

@@ -7,8 +7,10 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "mvcc/reader.h"
 #include "rpc/testing/txn_testing.h"
 
 namespace rutile::rpc {
@@ -44,6 +46,36 @@ TEST_F(TxnServiceTest, AWriteIsVisibleFromItsCommitTs) {
   const auto found = Call(&TxnService::Scan, scan);
   ASSERT_THAT(found.pairs(), SizeIs(1));
   EXPECT_EQ(found.pairs(0).key(), a);
+}
+
+TEST_F(TxnServiceTest, TheSourceIsRecordedOnlyWhenAllNodesCanReadIt) {
+  for (const bool is_enabled : {false, true}) {
+    TxnService gated(node_->node().txn(),
+                     {.cluster = node_->node().cluster().id,
+                      .txn_source_enabled = [is_enabled] { return is_enabled; }});
+    TxnService* const shared = std::exchange(service_, &gated);
+    const std::vector<std::string> keys = {Key("prewritten"), Key("flushed")};
+    const std::uint64_t start = Now(), commit = Now();
+    kvrpcpb::PrewriteRequest prewrite = Prewrite({keys[0]}, start);
+    prewrite.mutable_context()->set_txn_source(7);
+    EXPECT_THAT(Call(&TxnService::Prewrite, prewrite).errors(), SizeIs(0));
+    kvrpcpb::FlushRequest flush;
+    *flush.mutable_context() = prewrite.context();
+    flush.add_mutations()->set_key(keys[1]);
+    flush.set_primary_key(keys[0]);
+    flush.set_start_ts(start);
+    flush.set_generation(1);
+    EXPECT_THAT(Call(&TxnService::Flush, flush).errors(), SizeIs(0));
+    service_ = shared;
+
+    Commit(keys, start, commit);
+    const auto snapshot = node_->node().engine().GetSnapshot();
+    for (const std::string& key : keys) {
+      const auto record = mvcc::Reader(*snapshot).RecordAt(key, mvcc::Timestamp(commit)).value();
+      ASSERT_TRUE(record) << key;
+      EXPECT_EQ(record->source, is_enabled ? 7U : 0U) << key;
+    }
+  }
 }
 
 TEST_F(TxnServiceTest, ATracedResponseHasExecutionDetails) {

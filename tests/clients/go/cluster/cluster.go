@@ -202,6 +202,9 @@ func (c *Cluster) Kill(node *Node) time.Time {
 	return at
 }
 
+// Terminate stops one node with SIGTERM, and fails unless it exits with status 0.
+func (c *Cluster) Terminate(node *Node) error { return node.stop() }
+
 // KillAll kills every node at once.
 func (c *Cluster) KillAll() {
 	var wg sync.WaitGroup

@@ -46,14 +46,14 @@ func (r *Route) Follower() *metapb.Peer {
 }
 
 // Dial opens a lazy connection to an address of the cluster. The caller closes it.
-func Dial(addr string) (*grpc.ClientConn, error) {
+func Dial(addr string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	credentials, err := transport()
 	if err != nil {
 		return nil, err
 	}
-	return grpc.NewClient("passthrough:///"+addr,
+	return grpc.NewClient("passthrough:///"+addr, append([]grpc.DialOption{
 		grpc.WithTransportCredentials(credentials),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1 << 30))}, options...)...)
 }
 
 // placement is a connection to its leader, which whoever asked for it closes.

@@ -369,7 +369,7 @@ func TestUnservedServiceIsUnimplemented(t *testing.T) {
 	conn := dial(t, servers.Nodes[0].Addr)
 	stream, err := conn.NewStream(callContext(t),
 		&grpc.StreamDesc{ClientStreams: true, ServerStreams: true},
-		"/cdcpb.ChangeData/EventFeed", grpc.ForceCodec(rawBytes{}))
+		"/deadlock.Deadlock/Detect", grpc.ForceCodec(rawBytes{}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,95 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/key_range.h"
+#include "base/status.h"
+#include "base/time.h"
+
+namespace rutile::client {
+
+struct WatchOptions {
+  KeyRange range = {};  // See KeyRange::WithPrefix().
+  bool is_raw = false;
+  // The watch delivers the commits above this timestamp. Zero means now. For raw keys, any other
+  // value needs the cluster setting `raw-history`.
+  std::uint64_t since = 0;
+  bool initial = false;  // First delivers all pairs as of `since`.
+  bool old_values = false;
+  bool bulk_only = false;  // Leaves out all puts and deletions, which then need no memory.
+  // Makes a raw watch fail without `raw-history`, instead of running without timestamps.
+  bool needs_timestamps = false;
+  // In API V2, `range` and all keys include the mode and keyspace prefix, so the watch can span
+  // keyspaces.
+  bool spans_keyspaces = false;
+  // GC keeps what the watch still needs while it runs, and for this long after its process dies.
+  // Zero means that the caller takes care of it.
+  Duration gc_ttl = Seconds(600);
+  // The memory for changes that wait for their turn. A single larger transaction fails the watch.
+  std::size_t max_buffer_bytes = std::size_t{256} << 20;
+  // An established watch fails if a part of its range cannot be watched for this long. Until then,
+  // the timeout of the client applies.
+  Duration max_outage = Seconds(600);
+};
+
+struct Change {
+  enum class Kind : std::uint8_t {
+    kPut,
+    kDelete,
+    kDeleteRange,  // The keys [key, end_key) were deleted.
+    // The keys [key, end_key) may have changed in ways that the watch cannot tell, as by an import.
+    // A consumer that keeps a copy must read them again.
+    kGap,
+  };
+  Kind kind = Kind::kPut;
+  std::string key = {};
+  std::string end_key = {};  // Only for the last two kinds. Empty means unbounded.
+  std::string value = {};
+  std::optional<std::string> old_value = {};
+  // The timestamps are zero in the initial state, and for raw keys without history.
+  std::uint64_t start_ts = 0;
+  std::uint64_t commit_ts = 0;
+  // A kDeleteRange or kGap stands for changes from `commit_ts` to this timestamp, which may be
+  // above the resolved timestamp of its batch. It may be repeated, whole or in parts.
+  std::uint64_t last_ts = 0;
+  std::uint64_t expires_at = 0;  // For a raw key, in Unix seconds. Zero means never.
+};
+
+struct WatchBatch {
+  // Whole transactions, sorted by commit_ts, start_ts and key. It may be empty.
+  std::vector<Change> changes = {};
+  bool is_initial = false;  // The changes are a part of the initial state.
+  // Everything up to this timestamp and nothing above it has been delivered, so it is the `since`
+  // of a watch that continues here. It is zero until the initial state is complete, and for raw
+  // keys without history.
+  std::uint64_t resolved_ts = 0;
+};
+
+// Follows the changes of a key range through splits, merges, leader changes and node failures. It
+// delivers each transaction whole, once, and in commit order.
+//
+// Raw keys without history have no timestamps, so only the changes of each key are in order, and
+// the initial state may be mixed with them. If the watch loses a part of its range, it delivers no
+// empty batches until it has that part again, and then delivers a kGap for it.
+//
+// Thread-safe. Destroying it ends the watch, and fails a pending Next().
+class Watch {
+ public:
+  virtual ~Watch() = default;
+  // Passes the next batch to `done`, which must not block. The first batch comes once the watch is
+  // established. Without changes, an empty batch comes about once a second. Only one call may be
+  // pending, and each call allows GC to pass the batch before it.
+  //
+  // An error is final. It is kOutOfRange if GC has passed `since`, kInvalidArgument if `since` is
+  // in the future, kFailedPrecondition if raw history or a permission is missing, kUnimplemented if
+  // the cluster has no change feeds yet, kResourceExhausted if a transaction exceeds the buffer,
+  // and kUnavailable if a part of the range cannot be watched for too long.
+  virtual void Next(std::function<void(Result<WatchBatch>)> done) = 0;
+};
+
+}  // namespace rutile::client

@@ -1,0 +1,76 @@
+#include "client/watch/lock_sweeper.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/diagnostics/probe.h"
+#include "client/txn/lock_resolver.h"
+#include "proto/kvrpcpb.pb.h"
+
+namespace rutile::client {
+namespace {
+
+constexpr int kSweptLocksPerPage = 1024;
+// Younger transactions are probably about to commit.
+constexpr std::uint64_t kMinSweptAge = std::uint64_t{1000} << kTimestampCountBits;
+
+}  // namespace
+
+void LockSweeper::Sweep(std::vector<KeyRange> ranges) {
+  ranges_ = std::move(ranges);
+  if (ranges_.empty()) return;
+  // A lock scan raises the store's max_ts, so its timestamp must not be ahead of the TSO.
+  core_->GetTimestamp(NewDeadline(), [weak = weak_from_this()](const Result<Timestamp>& now) {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    if (!now.ok()) return self->ranges_.clear();
+    self->max_start_ts_ = std::max(now.value().value(), kMinSweptAge) - kMinSweptAge;
+    self->ScanPage();
+  });
+}
+
+void LockSweeper::ScanPage() {
+  const KeyRange& range = ranges_.back();
+  kvrpcpb::ScanLockRequest request;
+  request.set_max_version(max_start_ts_);
+  request.set_start_key(range.lower);
+  request.set_end_key(range.upper);
+  request.set_limit(kSweptLocksPerPage);
+  core_->Send<kvrpcpb::ScanLockResponse>(
+      {.method = "KvScanLock", .effect = RequestSpec::Effect::kNone, .deadline = NewDeadline()},
+      range.lower, std::move(request), [](const Route&, kvrpcpb::ScanLockRequest*) {},
+      [weak = weak_from_this()](const Result<kvrpcpb::ScanLockResponse>& page, const Route& route) {
+        const auto self = weak.lock();
+        if (self == nullptr) return;
+        if (!page.ok() || page.value().has_error()) return self->Continue(std::nullopt);
+        self->OnPage(page.value(), route);
+      });
+}
+
+void LockSweeper::OnPage(const kvrpcpb::ScanLockResponse& page, const Route& route) {
+  const std::optional<std::string> next = page.locks_size() >= kSweptLocksPerPage
+                                              ? page.locks().rbegin()->key() + '\0'
+                                              : TxnCore::RegionEndKey(route);
+  std::vector<EncounteredLock> locks;
+  for (const kvrpcpb::LockInfo& info : page.locks()) {
+    EncounteredLock lock = ToEncounteredLock(info);
+    if (!lock.is_pessimistic) locks.push_back(std::move(lock));
+  }
+  if (locks.empty()) return Continue(next);
+  RUTILE_SOMETIMES(true, "client: a watch resolves locks that hold it back");
+  ResolveLocks(core_, locks, /*reader_ts=*/{}, NewDeadline(),
+               [weak = weak_from_this(), next](const Result<ResolveLocksResult>&) {
+                 if (const auto self = weak.lock()) self->Continue(next);
+               });
+}
+
+void LockSweeper::Continue(const std::optional<std::string>& key) {
+  if (key && ranges_.back().Contains(*key)) {
+    ranges_.back().lower = *key;
+  } else {
+    ranges_.pop_back();
+  }
+  if (!ranges_.empty()) ScanPage();
+}
+
+}  // namespace rutile::client

@@ -1,0 +1,19 @@
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include "base/status.h"
+#include "copy/copy.h"
+
+// The parts of `rutile copy` for --follow and --status. See docs/operations/copy.md.
+namespace rutile::cmd {
+
+// Follows the source and shows the lag, until SIGINT or SIGTERM. Then prints what the destination
+// equals, and returns an error unless it has caught up.
+Status RunCopyFollow(copy::Options options, std::size_t buffer_bytes, bool as_json);
+
+// Prints the status that a copy with --follow has recorded at `path`. It connects to no cluster.
+Status PrintCopyStatus(const std::string& path, bool as_json);
+
+}  // namespace rutile::cmd

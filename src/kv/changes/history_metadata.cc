@@ -1,0 +1,70 @@
+#include "kv/changes/history_metadata.h"
+
+#include <optional>
+#include <utility>
+
+#include "codec/integers.h"
+#include "codec/keys.h"
+
+namespace rutile::kv {
+namespace {
+
+constexpr std::uint8_t kHistoryMetadataFormat = 1;
+constexpr std::uint8_t kBulkIsRaw = 1;
+constexpr std::uint8_t kBulkIsTransactional = 2;
+
+}  // namespace
+
+std::string EncodeHistoryMetadata(const HistoryMetadata& metadata) {
+  std::string out;
+  codec::PutFixed8(&out, kHistoryMetadataFormat);
+  codec::PutVarint(&out, metadata.raw_since.value());
+  codec::PutVarint(&out, metadata.bulk_changes.size());
+  for (const BulkChange& change : metadata.bulk_changes) {
+    codec::PutFixed8(&out, static_cast<std::uint8_t>(change.kind));
+    codec::PutFixed8(
+        &out, static_cast<std::uint8_t>((change.is_raw ? kBulkIsRaw : 0) |
+                                        (change.is_transactional ? kBulkIsTransactional : 0)));
+    codec::PutBytes(&out, change.range.lower);
+    codec::PutBytes(&out, change.range.upper);
+    codec::PutVarint(&out, change.first_ts.value());
+    codec::PutVarint(&out, change.last_ts.value());
+  }
+  return out;
+}
+
+Result<HistoryMetadata> DecodeHistoryMetadata(std::string_view bytes) {
+  codec::Reader reader(bytes);
+  if (reader.Fixed8() != kHistoryMetadataFormat) {
+    return Status(Code::kCorruption, "history metadata: unknown format");
+  }
+  HistoryMetadata metadata{.raw_since = mvcc::Timestamp(reader.Varint())};
+  const std::uint64_t count = reader.Varint();
+  for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
+    const auto kind = static_cast<BulkChange::Kind>(reader.Fixed8());
+    const std::uint8_t flags = reader.Fixed8();
+    if (kind > BulkChange::Kind::kImport || flags > (kBulkIsRaw | kBulkIsTransactional)) {
+      return Status(Code::kCorruption, "history metadata: unknown kind of bulk change");
+    }
+    BulkChange change{.kind = kind,
+                      .is_raw = (flags & kBulkIsRaw) != 0,
+                      .is_transactional = (flags & kBulkIsTransactional) != 0};
+    change.range.lower = reader.Bytes();
+    change.range.upper = reader.Bytes();
+    change.first_ts = mvcc::Timestamp(reader.Varint());
+    change.last_ts = mvcc::Timestamp(reader.Varint());
+    metadata.bulk_changes.push_back(std::move(change));
+  }
+  if (!reader.Done()) return Status(Code::kCorruption, "history metadata: wrong length");
+  return metadata;
+}
+
+Result<HistoryMetadata> ReadHistoryMetadata(const engine::Snapshot& snapshot, RegionId region) {
+  RUTILE_ASSIGN_OR_RETURN(
+      const std::optional<std::string> stored,
+      snapshot.Get(engine::ColumnFamily::kMeta, codec::HistoryMetadataKey(region)));
+  if (!stored) return HistoryMetadata();
+  return DecodeHistoryMetadata(*stored);
+}
+
+}  // namespace rutile::kv
