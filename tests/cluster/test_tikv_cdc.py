@@ -14,6 +14,7 @@ from harness import PATIENCE_SECONDS, ClusterTest, await_ingestion, endpoints, f
 
 TIKV_CDC = os.environ.get('TIKV_CDC') or shutil.which('tikv-cdc')
 KEYSPACE = ('--keyspace', 'DEFAULT')
+LOG_LINE = re.compile(r'^\[\d{4}/.*\n', re.MULTILINE)
 
 
 @unittest.skipUnless(TIKV_CDC, 'no TiKV-CDC: set TIKV_CDC or put tikv-cdc on PATH')
@@ -42,9 +43,8 @@ class Replication(ClusterTest):
 
         def is_owner():
             self.assertIsNone(server.poll(), self.log())
-            captures = self.cli('capture', 'list')
-            return captures.returncode == 0 and any(
-                capture['is-owner'] and capture['address'] == address for capture in json.loads(captures.stdout))
+            captures = json.loads(self.assert_ok(self.cli('capture', 'list')).stdout)
+            return any(capture['is-owner'] and capture['address'] == address for capture in captures)
         wait_until('TiKV-CDC to elect itself', is_owner)
         return server
 
@@ -53,8 +53,13 @@ class Replication(ClusterTest):
             return log.read()
 
     def cli(self, *words):
-        return subprocess.run([TIKV_CDC, 'cli', *words, *self.pd_flags, '--log-level=fatal'], capture_output=True,
-                              text=True, stdin=subprocess.DEVNULL, timeout=PATIENCE_SECONDS)
+        """Runs a command, and moves its log lines from stdout to stderr. With the log level `fatal`, which would
+        suppress them, TiKV-CDC exits at gRPC's first informational message."""
+        result = subprocess.run([TIKV_CDC, 'cli', *words, *self.pd_flags], capture_output=True, text=True,
+                                stdin=subprocess.DEVNULL, timeout=PATIENCE_SECONDS)
+        result.stderr += ''.join(LOG_LINE.findall(result.stdout))
+        result.stdout = LOG_LINE.sub('', result.stdout)
+        return result
 
     def create_changefeed(self, *flags):
         query = '&'.join(f'{name}-path={path}' for name, path in self.tls.items())
