@@ -38,7 +38,7 @@ template <class Read>
 auto WithMetaRepair(const RocksColumnFamilies& families, ColumnFamily family, Read read) {
   auto result = read();
   if (result.ok() || family != ColumnFamily::kMeta) return result;
-  families.meta_copies.RestoreAll();
+  families.meta_copies.ReportMissing(families.db, families.meta_copies.RestoreAll());
   return read();
 }
 
@@ -409,7 +409,7 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
   const auto dropper = std::make_shared<RocksSstDropper>(&settings);
   const auto meta_copies =
       std::make_shared<const RocksMetaCopies>(options.directory, base_env, options.logger);
-  meta_copies->RestoreAll();
+  const std::vector<std::string> missing_ssts = meta_copies->RestoreAll();
   settings.listeners.push_back(NewRocksListener(health, suspects, space, meta_copies,
                                                 *env->GetFileSystem(), options.directory));
 
@@ -437,6 +437,7 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
     status = rocksdb::DB::Open(settings, options.directory, families, &opened, &db);
   }
   if (!status.ok()) return FromRocks(status, options.directory);
+  meta_copies->ReportMissing(*db, missing_ssts);
   RocksHandles handles;
   RUTILE_CHECK(opened.size() == handles.size());
   std::copy(opened.begin(), opened.end(), handles.begin());

@@ -370,20 +370,28 @@ TEST(RocksDamage, AnSstThatFailsReadsIsFoundAndCanBeDropped) {
   EXPECT_GT(dropped, 10);
 }
 
-class DamagedMeta : public ::testing::Test {
+class DamagedMeta : public ::testing::Test, public LogSink {
  protected:
   void SetUp() override {
     Open();
     sst_ = FlushAsSst(*engine_, directory_.path(), PutsOf(ColumnFamily::kMeta, 0, 100, "position"));
     copy_ = std::filesystem::path(sst_).replace_extension(".copy");
   }
-  void Open() { engine_ = OpenRocksEngine({.directory = directory_.path()}).value(); }
+  void Open() {
+    engine_ = OpenRocksEngine({.directory = directory_.path(), .logger = &logger_}).value();
+  }
+  void Write(LogLevel /*level*/, std::string_view /*file*/, int /*line*/, std::string_view message,
+             std::initializer_list<LogField> /*fields*/) override {
+    if (message.starts_with("damaged data")) ++damage_warnings_;
+  }
   void ExpectIntact() {
     EXPECT_EQ(engine_->Get(ColumnFamily::kMeta, KeyOf(1)).value(), "position");
     EXPECT_TRUE(engine_->FindDamage().empty());
   }
 
   TemporaryDirectory directory_;
+  std::atomic<int> damage_warnings_ = 0;
+  Logger logger_{*this, LogLevel::kWarn};
   std::unique_ptr<KvEngine> engine_;
   std::filesystem::path sst_;
   std::filesystem::path copy_;
@@ -403,6 +411,20 @@ TEST_F(DamagedMeta, IsRestoredAtStart) {
   std::filesystem::remove(sst_);
   Open();
   ExpectIntact();
+  EXPECT_EQ(damage_warnings_, 2);
+}
+
+TEST_F(DamagedMeta, ACopyThatOutlivedItsSstIsNotDamage) {
+  const std::filesystem::path saved = std::filesystem::path(copy_).replace_extension(".saved");
+  std::filesystem::copy_file(copy_, saved);
+  ASSERT_TRUE(engine_->Write(PutsOf(ColumnFamily::kMeta, 0, 100, "position")).ok());
+  ASSERT_TRUE(engine_->Compact(ColumnFamily::kMeta, {}).ok());
+  engine_ = nullptr;
+  ASSERT_FALSE(std::filesystem::exists(sst_));
+  std::filesystem::rename(saved, copy_);
+  Open();
+  ExpectIntact();
+  EXPECT_EQ(damage_warnings_, 0);
 }
 
 TEST_F(DamagedMeta, TheScrubberRepairsEitherFileFromTheOther) {

@@ -1,7 +1,9 @@
 #include "engine/rocks/damage/rocks_meta_copies.h"
 
+#include <rocksdb/db.h>
 #include <rocksdb/env.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <utility>
@@ -56,30 +58,49 @@ void RocksMetaCopies::Remove(const std::string& sst) const {
 }
 
 bool RocksMetaCopies::Restore(const std::string& sst, const std::string& error) const {
-  const std::string copy = WithExtension(sst, kCopyExtension);
-  std::string bytes;
-  if (!VerifySst(env_, copy).ok() || !rocksdb::ReadFileToString(&RawFiles(), copy, &bytes).ok() ||
-      !OverwriteSst(sst, bytes).ok()) {
-    return false;
-  }
-  if (logger_ != nullptr) {
-    RUTILE_LOG(*logger_, kWarn, "damaged data in an SST was restored from a local copy",
-               {"file", sst}, {"error", error}, {"do", "check the disk"});
-  }
+  if (!OverwriteWithCopy(sst)) return false;
+  LogRestored(sst, error);
   return true;
 }
 
-// A crash can leave the copy of an obsolete SST. RocksDB then deletes the restored SST as an
-// orphan, and the copy is deleted with it.
-void RocksMetaCopies::RestoreAll() const {
+std::vector<std::string> RocksMetaCopies::RestoreAll() const {
   std::vector<std::string> names;
-  if (!RawFiles().GetChildren(directory_, &names).ok()) return;
+  std::vector<std::string> missing;
+  if (!RawFiles().GetChildren(directory_, &names).ok()) return missing;
   for (const std::string& name : names) {
     if (!name.ends_with(kCopyExtension)) continue;
     const std::string sst = WithExtension(directory_ + "/" + name, ".sst");
     const rocksdb::Status status = VerifySst(env_, sst);
-    if (IsDamage(status)) Restore(sst, status.ToString());
+    if (status.IsPathNotFound()) {
+      if (OverwriteWithCopy(sst)) missing.push_back(sst);
+    } else if (IsDamage(status)) {
+      Restore(sst, status.ToString());
+    }
   }
+  return missing;
+}
+
+void RocksMetaCopies::ReportMissing(rocksdb::DB& db, const std::vector<std::string>& ssts) const {
+  if (ssts.empty()) return;
+  std::vector<rocksdb::LiveFileMetaData> live;
+  db.GetLiveFilesMetaData(&live);
+  for (const rocksdb::LiveFileMetaData& file : live) {
+    const std::string sst = directory_ + file.name;  // The name starts with a slash.
+    if (std::ranges::find(ssts, sst) != ssts.end()) LogRestored(sst, "the file is missing");
+  }
+}
+
+bool RocksMetaCopies::OverwriteWithCopy(const std::string& sst) const {
+  const std::string copy = WithExtension(sst, kCopyExtension);
+  std::string bytes;
+  return VerifySst(env_, copy).ok() && rocksdb::ReadFileToString(&RawFiles(), copy, &bytes).ok() &&
+         OverwriteSst(sst, bytes).ok();
+}
+
+void RocksMetaCopies::LogRestored(const std::string& sst, const std::string& error) const {
+  if (logger_ == nullptr) return;
+  RUTILE_LOG(*logger_, kWarn, "damaged data in an SST was restored from a local copy",
+             {"file", sst}, {"error", error}, {"do", "check the disk"});
 }
 
 }  // namespace rutile::engine

@@ -1,12 +1,14 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "base/diagnostics/log.h"
 
 namespace rocksdb {
+class DB;
 class Env;
-}
+}  // namespace rocksdb
 
 namespace rutile::engine {
 
@@ -29,10 +31,17 @@ class RocksMetaCopies {
   void Remove(const std::string& sst) const;
   // Overwrites a damaged SST with its copy, and returns whether it did. Open readers keep working.
   bool Restore(const std::string& sst, const std::string& error) const;
-  // Restores every SST that has a copy and is damaged or missing.
-  void RestoreAll() const;
+  // Restores every SST that has a copy and is damaged or missing. Returns the missing ones, for
+  // ReportMissing().
+  [[nodiscard]] std::vector<std::string> RestoreAll() const;
+  // Logs those of `ssts` that `db` needs. The others are obsolete: a crash came between the
+  // deletion of the SST and of its copy. RocksDB deletes them again when it opens the database.
+  void ReportMissing(rocksdb::DB& db, const std::vector<std::string>& ssts) const;
 
  private:
+  bool OverwriteWithCopy(const std::string& sst) const;
+  void LogRestored(const std::string& sst, const std::string& error) const;
+
   const std::string directory_;
   rocksdb::Env& env_;
   Logger* const logger_;
