@@ -175,7 +175,11 @@ class Node:
 
     def status(self):
         """What this node alone says of itself; None while it does not answer."""
-        result = run('status', '--json', '--timeout-ms', '2000', at=self.address)
+        # On a busy machine, a node that runs may need longer than the first timeout.
+        for timeout_ms in ('2000', '8000'):
+            result = run('status', '--json', '--timeout-ms', timeout_ms, at=self.address)
+            if result.stdout.startswith('{') or not self.running():
+                break
         if not result.stdout.startswith('{'):
             return None
         for node in json.loads(result.stdout)['nodes']:

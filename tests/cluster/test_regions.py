@@ -45,7 +45,8 @@ class Regions(ClusterTest):
 
     @without('tiny-regions')
     def test_a_region_that_grows_is_cut_by_itself(self):
-        small = self.serving('small', '--region-bytes', '300000')
+        # RocksDB's estimate of a range in a memtable is random and can be off severalfold, so the data is 15 regions.
+        small = self.serving('small', '--region-bytes', '100000')
         rows = ''.join(f'row{i:05}\t{i:0500}\n' for i in range(3000))
         self.assert_ok(run('batch-put', '-', at=small.address, stdin=rows))
         wait_until('the region to be cut', lambda: len(small.status()['replicas']) > 4)
