@@ -40,6 +40,7 @@ class FakeStores {
   std::vector<std::string> calls = {};
   std::map<std::string, kvrpcpb::LockInfo> locks = {};  // Indexed by key.
   std::uint64_t safe_point = 0;
+  std::uint64_t txn_safe_point = 0;                    // A lower service safe point is refused.
   std::map<std::string, std::uint64_t> services = {};  // The safe point of each service.
   std::map<std::string, std::string> last = {};  // The last serialized request of each method.
   std::uint64_t clock_ms = 1000;                 // The physical part of the TSO.
@@ -158,8 +159,12 @@ class FakeStores {
     ASSERT_EQ("UpdateServiceGCSafePoint", name);
     pdpb::UpdateServiceGCSafePointRequest request;
     EXPECT_TRUE(request.ParseFromString(bytes));
-    services[request.service_id()] = request.safe_point();
     pdpb::UpdateServiceGCSafePointResponse response;
+    if (request.safe_point() < txn_safe_point) {
+      response.set_min_safe_point(txn_safe_point);
+      return done({}, response.SerializeAsString());
+    }
+    services[request.service_id()] = request.safe_point();
     response.set_min_safe_point(request.safe_point());
     for (const auto& [service, point] : services) {
       if (point > response.min_safe_point()) continue;

@@ -1,5 +1,6 @@
 #include "client/watch/gc_barrier.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -16,21 +17,23 @@ void GcBarrier::Hold(std::uint64_t ts, Instant deadline,
                      std::function<void(Result<std::uint64_t>)> done) {
   is_busy_ = true;
   auto read_safe_point = [self = shared_from_this(), deadline,
-                          done = std::move(done)](const Status& updated) {
-    if (IsDenial(updated)) {
+                          done = std::move(done)](const Result<std::uint64_t>& updated) {
+    if (IsDenial(updated.status())) {
       self->ttl_seconds_ = 0;
       self->may_exist_ = false;
     } else if (!updated.ok()) {
       return self->Finish(done, updated);
     }
+    // Placement refuses a barrier below the minimum, which GC raises before the GC safe point.
+    const std::uint64_t minimum = updated.ok() ? updated.value() : 0;
     self->core_->CallPlacement<pdpb::GetGCSafePointResponse>(
         "GetGCSafePoint", "the GC safe point", pdpb::GetGCSafePointRequest(), deadline,
-        [self, done](const Result<pdpb::GetGCSafePointResponse>& response) {
+        [self, done, minimum](const Result<pdpb::GetGCSafePointResponse>& response) {
           if (!response.ok()) return self->Finish(done, response.status());
-          self->Finish(done, response.value().safe_point());
+          self->Finish(done, std::max(minimum, response.value().safe_point()));
         });
   };
-  if (ttl_seconds_ <= 0) return read_safe_point({});
+  if (ttl_seconds_ <= 0) return read_safe_point(std::uint64_t{0});
   may_exist_ = true;
   Update(ts, ttl_seconds_, deadline, std::move(read_safe_point));
 }
@@ -40,11 +43,11 @@ void GcBarrier::Remove() {
   constexpr Duration kRemoveTimeout = Seconds(2);
   is_removed_ = true;
   if (is_busy_ || !std::exchange(may_exist_, false)) return;
-  Update(0, 0, core_->Now() + kRemoveTimeout, [](const Status&) {});
+  Update(0, 0, core_->Now() + kRemoveTimeout, [](const Result<std::uint64_t>&) {});
 }
 
 void GcBarrier::Update(std::uint64_t ts, std::int64_t ttl_seconds, Instant deadline,
-                       std::function<void(Status)> done) {
+                       std::function<void(Result<std::uint64_t>)> done) {
   pdpb::UpdateServiceGCSafePointRequest request;
   request.set_service_id(service_id_);
   request.set_ttl(ttl_seconds);
@@ -52,7 +55,8 @@ void GcBarrier::Update(std::uint64_t ts, std::int64_t ttl_seconds, Instant deadl
   core_->CallPlacement<pdpb::UpdateServiceGCSafePointResponse>(
       "UpdateServiceGCSafePoint", "the service safe point", request, deadline,
       [done = std::move(done)](const Result<pdpb::UpdateServiceGCSafePointResponse>& response) {
-        done(response.status());
+        if (!response.ok()) return done(response.status());
+        done(response.value().min_safe_point());
       });
 }
 

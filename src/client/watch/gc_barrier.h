@@ -19,8 +19,8 @@ class GcBarrier : public std::enable_shared_from_this<GcBarrier> {
   // With a `ttl` of zero, it sets no service safe point.
   GcBarrier(std::shared_ptr<TxnCore> core, std::string service_id, Duration ttl);
 
-  // Moves the barrier to `ts`, renews its TTL, and then passes the cluster's GC safe point to
-  // `done`. The barrier has had no effect if that is above `ts`. Requires !is_busy().
+  // Moves the barrier to `ts`, renews its TTL, and then passes to `done` how far GC has advanced or
+  // is free to advance. The barrier has had no effect if that is above `ts`. Requires !is_busy().
   void Hold(std::uint64_t ts, Instant deadline, std::function<void(Result<std::uint64_t>)> done);
   // Removes the barrier in the background. This must be the last call.
   void Remove();
@@ -28,8 +28,9 @@ class GcBarrier : public std::enable_shared_from_this<GcBarrier> {
   bool is_busy() const { return is_busy_; }
 
  private:
+  // Passes the minimum service safe point to `done`.
   void Update(std::uint64_t ts, std::int64_t ttl_seconds, Instant deadline,
-              std::function<void(Status)> done);
+              std::function<void(Result<std::uint64_t>)> done);
   void Finish(const std::function<void(Result<std::uint64_t>)>& done, Result<std::uint64_t> result);
 
   const std::shared_ptr<TxnCore> core_;

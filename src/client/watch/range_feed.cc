@@ -315,8 +315,13 @@ void RangeFeed::OnEvent(cdcpb::Event& event) {
     const bool is_old = !is_live() && !registration.is_initialized &&
                         event.bulk_change().last_ts() <= registration.checkpoint;
     std::optional<Change> change = ToChange(event.bulk_change(), span.range, span.resolved_ts);
-    if (change && !is_old) listener_.on_change(*std::move(change), /*is_initial=*/false);
-    return;
+    if (!change || is_old) return;
+    // The incremental scan cannot find the commits that the deletion has already destroyed.
+    if (change->kind == Change::Kind::kDeleteRange && !options_.is_raw &&
+        !registration.is_initialized) {
+      change->start_ts = registration.checkpoint + 1;
+    }
+    return listener_.on_change(*std::move(change), /*is_initial=*/false);
   }
   if (!event.has_entries()) return;
   if (!is_established_) span.outage = {};

@@ -378,6 +378,21 @@ TEST_F(WatchTest, BulkChangesAreSortedWithTheRows) {
   EXPECT_EQ(NextChanges(), "gap[c,d)@106..140 -[a,m)@110 a=1@120 gap[n,)@121..122 resolved 130");
 }
 
+TEST_F(WatchTest, ARangeDeletionThatAScanFindsSaysFromWhereCommitsMayBeMissing) {
+  Establish();
+  ResolveAll(104);
+  Feed(1).Send(EpochNotMatch(feeds_.regions));
+  world_.RunFor(Seconds(1));
+  ASSERT_EQ(Feed(1).request.checkpoint_ts(), 104u);
+  Feed(1).Send(Bulk(FeedBulkChange::DELETE_RANGE, {"a", "b"}, 110, 110));
+  Feed(1).Initialize();
+  Feed(1).Send(Bulk(FeedBulkChange::DELETE_RANGE, {"c", "d"}, 120, 120));
+  ResolveAll(130);
+  ASSERT_EQ(NextChanges(), "-[a,b)@110 -[c,d)@120 resolved 130");
+  EXPECT_EQ(batch().changes[0].start_ts, 105u);
+  EXPECT_EQ(batch().changes[1].start_ts, 120u);
+}
+
 TEST_F(WatchTest, BulkOnlyNeedsNoMemoryForRows) {
   Establish({.bulk_only = true, .max_buffer_bytes = 2000});
   Feed(1).Send(Put("a", std::string(10'000, 'v'), 105));
@@ -416,6 +431,13 @@ TEST_F(WatchTest, GcBarrierFollowsTheConsumerAndIsRemoved) {
   watch_ = nullptr;
   Settle();
   EXPECT_EQ(Last<Request>("UpdateServiceGCSafePoint").ttl(), 0);
+}
+
+TEST_F(WatchTest, DoesNotStartIfGcHasRefusedItsBarrier) {
+  stores_.txn_safe_point = 101;
+  Start({.since = 100});
+  EXPECT_EQ(ErrorCode(), Code::kOutOfRange);
+  EXPECT_TRUE(feeds_.streams.empty());
 }
 
 TEST_F(WatchTest, RunsWithoutThePermissionForAGcBarrier) {
