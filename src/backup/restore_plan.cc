@@ -83,8 +83,23 @@ Status LoadSegments(Repository& repository, const Catalog& catalog,
   return {};
 }
 
-// Returns the bulk changes of the plan's segments that touch a key of `rules`.
-BulkChanges SelectedBulkChanges(const RestorePlan& plan, const std::vector<RewriteRule>& rules) {
+// Returns the range deletions of the segment that follows the plan's. They may have destroyed
+// commits that belong in the plan's last segment. Later ones cannot, because that was complete by
+// then. They only cause warnings, so a segment that cannot be read does not prevent the restore.
+BulkChanges LoadFollowingDeletions(Repository& repository, const Catalog& catalog,
+                                   const Segment& following) {
+  BulkChanges deletions;
+  const Result<BackupManifest> segment = catalog.LoadSegment(repository, following);
+  if (!segment.ok()) return deletions;
+  for (const BackupBulkChange& change : segment.value().bulk_changes()) {
+    if (change.kind() == BackupBulkChange::DELETE_RANGE) *deletions.Add() = change;
+  }
+  return deletions;
+}
+
+// Returns the bulk changes of the plan's segments and of `following` that touch a key of `rules`.
+BulkChanges SelectedBulkChanges(const RestorePlan& plan, const BulkChanges& following,
+                                const std::vector<RewriteRule>& rules) {
   BulkChanges selected;
   const auto add = [&](const BackupBulkChange& change) {
     const auto touches = [&](const RewriteRule& rule) {
@@ -96,6 +111,7 @@ BulkChanges SelectedBulkChanges(const RestorePlan& plan, const std::vector<Rewri
   for (const BackupManifest& segment : plan.segments) {
     for (const BackupBulkChange& change : BulkChangesOf(segment)) add(change);
   }
+  for (const BackupBulkChange& change : following) add(change);
   return selected;
 }
 
@@ -136,13 +152,14 @@ void PlanRangeDeletions(const BulkChanges& changes, const WorkOptions& work, Res
 
 // Completes `plan` from the bulk changes of its segments.
 Status PlanBulkChanges(const std::string& location, codec::ApiVersion target,
-                       const RestoreOptions& options, RestorePlan* plan) {
+                       const RestoreOptions& options, const BulkChanges& following,
+                       RestorePlan* plan) {
   // Only the source ranges matter here, so no keyspace is created in the target yet.
   RUTILE_ASSIGN_OR_RETURN(
       const std::vector<RewriteRule> rules,
       BuildRewriteRules(plan->backup, options.selection, target,
                         [](const BackupKeyspace& keyspace) { return keyspace.id(); }));
-  const BulkChanges changes = SelectedBulkChanges(*plan, rules);
+  const BulkChanges changes = SelectedBulkChanges(*plan, following, rules);
   const std::uint64_t backup = plan->backup.timestamp();
   const LogCoverage coverage = CoverageOf(changes, backup, plan->at);
   if (coverage.first_gap) return RefuseGap(location, *coverage.first_gap, backup);
@@ -183,10 +200,12 @@ Result<RestorePlan> PlanRestore(Repository& repository, codec::ApiVersion target
   RUTILE_ASSIGN_OR_RETURN(plan.at, ChooseTimestamp(location, catalog, id, log_end, options));
   plan.raw_at = id;
   if (plan.at == id) return plan;
-  chain.erase(std::next(std::ranges::lower_bound(chain, plan.at, {}, &Segment::until)),
-              chain.end());
+  const auto unused = std::next(std::ranges::lower_bound(chain, plan.at, {}, &Segment::until));
+  const BulkChanges following =
+      unused == chain.end() ? BulkChanges() : LoadFollowingDeletions(repository, catalog, *unused);
+  chain.erase(unused, chain.end());
   RUTILE_RETURN_IF_ERROR(LoadSegments(repository, catalog, chain, options.work, &plan));
-  RUTILE_RETURN_IF_ERROR(PlanBulkChanges(location, target, options, &plan));
+  RUTILE_RETURN_IF_ERROR(PlanBulkChanges(location, target, options, following, &plan));
   return plan;
 }
 

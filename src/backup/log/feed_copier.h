@@ -15,6 +15,10 @@
 
 namespace rutile::backup {
 
+// Returns whether a raw feed has failed because the history that it needs does not exist. The log
+// backup records a gap for that, which is final, and retries after any other error.
+bool MeansNoRawHistory(const Status& status);
+
 // Copies the changes of one key range, raw or transactional, from the change feed into segments.
 //
 // Not thread-safe: one thread uses it at a time.
@@ -37,7 +41,8 @@ class FeedCopier {
   bool is_open() const { return stream_ != nullptr; }
 
   // Adds the changes up to writer.timestamp() to `writer`. The result is an error if the writer has
-  // failed. Otherwise it holds the status of the feed, which is closed unless that is OK.
+  // failed. Otherwise it holds the status of the feed, which is closed unless that is OK. It is
+  // kResourceExhausted if a transaction or the backlog of transactions is too large for the buffer.
   // REQUIRES: is_open().
   struct Outcome {
     Status feed = {};

@@ -80,10 +80,14 @@ class LogFromFeed : public ::testing::Test {
         client::WatchBatch{.resolved_ts = 10},
         client::WatchBatch{.changes = std::move(changes), .resolved_ts = 90},
         Status(Code::kResourceExhausted, "too large")};
+    OpenScript(script, is_raw, Seconds(60));
+  }
+
+  void OpenScript(const WatchScript& script, bool is_raw, Duration timeout) {
     feed_.emplace(FeedCopier::Options{
         .scope = RangeOf(is_raw, {}),
         .buffer_bytes = 1 << 20,
-        .timeout = Seconds(60),
+        .timeout = timeout,
         .work = {.on_note = [this](const std::string& note) { notes_ += note; }},
         .start_watch = [script](const client::WatchOptions&) {
           return std::shared_ptr<client::Watch>(std::make_shared<ScriptedWatch>(script));
@@ -201,6 +205,53 @@ TEST_F(LogFromFeed, ARestoreWarnsIfARangeWasDeletedBeforeItsCommitsWereCopied) {
   EXPECT_THAT(notes_, HasSubstr("while the log backup was behind"));
   ASSERT_TRUE(PlanAt(25).ok());
   EXPECT_EQ(notes_, "");
+}
+
+TEST_F(LogFromFeed, ARestoreWarnsIfALaterSegmentHasADeletionThatARescanFound) {
+  client::Change deletion = BulkOf(ChangeKind::kDeleteRange, 35, 35);
+  deletion.start_ts = 23;
+  OpenFeed({deletion});
+  for (const std::uint64_t until : {20U, 30U, 40U}) AdvanceTo(until, /*must_seal=*/true);
+  ASSERT_TRUE(PlanAt(22).ok());
+  EXPECT_EQ(notes_, "");
+  EXPECT_FALSE(PlanAt(23).value().deletions.Removes("m", 10));
+  EXPECT_THAT(notes_, HasSubstr("while the log backup was behind"));
+  ASSERT_TRUE(PlanAt(23, "other").ok());
+  EXPECT_EQ(notes_, "");
+}
+
+TEST_F(LogFromFeed, ALargeBacklogOfTransactionsIsLeftToAScan) {
+  for (const bool is_raw : {false, true}) {
+    WatchScript script;
+    for (const std::uint64_t ts : {11U, 12U, 13U, 14U}) {
+      script.emplace_back(client::WatchBatch{
+          .changes = {CommitOf("a", ts, std::string(std::size_t{800} << 10, 'v'))},
+          .resolved_ts = ts});
+    }
+    OpenScript(script, is_raw, Seconds(60));
+    const FeedCopier::Outcome outcome = feed_->CopyTo(*WriterTo(14)).value();
+    EXPECT_EQ(outcome.feed.code(), is_raw ? Code::kOk : Code::kResourceExhausted);
+    EXPECT_EQ(outcome.position, is_raw ? 14U : 13U);
+  }
+}
+
+TEST_F(LogFromFeed, ATimeoutLeadsToAScanOnlyWithinABacklog) {
+  for (const std::size_t bytes : {std::size_t{1}, std::size_t{400} << 10}) {
+    const client::WatchBatch batch{.changes = {CommitOf("a", 11, std::string(bytes, 'v'))},
+                                   .resolved_ts = 11};
+    // The timeout does not apply to the first batch, for which the stores scan all keys.
+    OpenScript({batch}, /*is_raw=*/false, Duration());
+    const FeedCopier::Outcome outcome = feed_->CopyTo(*WriterTo(20)).value();
+    EXPECT_EQ(outcome.feed.code(), bytes == 1 ? Code::kDeadlineExceeded : Code::kResourceExhausted);
+    EXPECT_EQ(outcome.position, 11U);
+  }
+}
+
+TEST(RawFeedErrors, OnlyMissingHistoryIsAGap) {
+  EXPECT_TRUE(MeansNoRawHistory(Status(Code::kFailedPrecondition, "raw-history is off")));
+  EXPECT_TRUE(MeansNoRawHistory(Status(Code::kOutOfRange, "GC has advanced")));
+  EXPECT_FALSE(MeansNoRawHistory(Status(Code::kFailedPrecondition, "access denied: no such user")));
+  EXPECT_FALSE(MeansNoRawHistory(Status(Code::kUnimplemented, "the cluster version is unknown")));
 }
 
 TEST_F(LogFromFeed, AnImportIsAGapForItsKeysUntilABackupFollowsItsLastChange) {

@@ -11,13 +11,6 @@
 namespace rutile::backup {
 namespace {
 
-// Returns whether a raw feed has failed because the history that it needs does not exist.
-bool MeansNoRawHistory(const Status& status) {
-  const Code code = status.code();
-  return code == Code::kFailedPrecondition || code == Code::kOutOfRange ||
-         code == Code::kUnimplemented;
-}
-
 // Seals the open segment that an earlier run has left, and adds it to `catalog`.
 Status SealLeftover(Repository& repository, std::uint64_t span_bytes, Catalog* catalog) {
   const BackupManifest& open = catalog->checkpoint;
@@ -197,7 +190,7 @@ Status LogBackup::CopyTransactional(SegmentWriter& writer) {
     if (copied.feed.code() != Code::kResourceExhausted) return copied.feed;
     since = copied.position;
   }
-  options_.work.on_note("a transaction after " + FormatTimestamp(since) +
+  options_.work.on_note("a transaction or the backlog after " + FormatTimestamp(since) +
                         " is larger than --buffer-bytes, so the log backup scans for its commits");
   RUTILE_RETURN_IF_ERROR(export_.Run(feed.scope(), since, writer));
   RUTILE_RETURN_IF_ERROR(feed.Open(since, /*bulk_only=*/true));

@@ -19,8 +19,9 @@ namespace rutile::backup {
 // changes since the checkpoint, and a GC barrier keeps the versions that the next call needs.
 //
 // The changes come from the change feed. Transactional commits are exported by a scan instead if
-// the cluster has no feeds, or if a transaction does not fit into the feed's buffer. Raw keys are
-// copied while they have history, and the other periods are recorded as being without it.
+// the cluster has no feeds, or if a transaction or a backlog is too large for the feed's buffer.
+// Raw keys are copied while they have history, and the other periods are recorded as being without
+// it.
 //
 // Not thread-safe: one thread uses it at a time.
 class LogBackup {
