@@ -1,10 +1,12 @@
 #include "kv/bulk/txn_export.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <utility>
 
 #include "codec/keys.h"
+#include "kv/changes/timestamped_writes.h"
 #include "kv/gc/safe_point.h"
 #include "mvcc/keys.h"
 #include "mvcc/records.h"
@@ -187,6 +189,16 @@ void RunExporter(TxnKv& kv, const store::RequestHeader& header, std::unique_ptr<
 }
 
 }  // namespace
+
+std::optional<store::RegionError> ErrorForEarlierWrites(const TimestampedWrites& writes,
+                                                        RegionId region, mvcc::Timestamp at) {
+  const std::map<RegionId, mvcc::Timestamp> bounds = writes.Bounds();
+  const auto bound = bounds.find(region);
+  if (bound == bounds.end() || bound->second >= at) return std::nullopt;
+  return store::ServerIsBusy{
+      .reason = "a range deletion or an import from before the backup is still in progress",
+      .backoff = Milliseconds(10)};
+}
 
 void ExportSnapshot(TxnKv& kv, const store::RequestHeader& header, ExportRequest request,
                     mvcc::View view, TxnDone<ExportPage> done) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "kv/bulk/export_page.h"
@@ -8,6 +9,12 @@
 // These functions export transactional keys for backups. They are reads like a scan and return the
 // same errors. All their work runs on the executor for long reads.
 namespace rutile::kv {
+
+// Returns ServerIsBusy while a range deletion or an import with a timestamp up to `at` may be in
+// progress in `region`. An export at `at` must not begin before then, because a log backup that
+// continues from there leaves that change out. REQUIRES: the TSO has issued `at`.
+std::optional<store::RegionError> ErrorForEarlierWrites(const TimestampedWrites& writes,
+                                                        RegionId region, mvcc::Timestamp at);
 
 // Exports one page of the pairs that are visible to `view`.
 void ExportSnapshot(TxnKv& kv, const store::RequestHeader& header, ExportRequest request,

@@ -7,6 +7,7 @@
 
 #include "codec/memcomparable.h"
 #include "kv/bulk/imports.h"
+#include "kv/bulk/txn_export.h"
 #include "kv/changes/history_metadata.h"
 #include "kv/changes/raw_history.h"
 #include "kv/changes/raw_history_starter.h"
@@ -301,6 +302,28 @@ TEST_F(TimestampedWritesTest, RangeDeletionsAreRememberedWithoutTheSetting) {
   EXPECT_THAT(Metadata().bulk_changes,
               ElementsAre(deletion("a", "b", false, 101), deletion("c", "d", false, 102),
                           deletion("r", "s", true, 103)));
+}
+
+TEST_F(TimestampedWritesTest, ABackupWaitsForARangeDeletionWithAnEarlierTimestamp) {
+  TxnKv txn(store(leader_), writes().executor(), {}, {}, &writes());
+  const auto must_wait = [&](std::uint64_t at) {
+    return ErrorForEarlierWrites(writes(), RegionOf(0), mvcc::Timestamp(at)).has_value();
+  };
+  bool is_removed = false;
+  delays_ = true;
+  txn.DeleteRange(Header(), "a", "b", /*notify_only=*/false,
+                  [&](const TxnReply<RangeRemoved>&) { is_removed = true; });
+  ASSERT_TRUE(world_.RunUntil([&] { return issued_ == 101; }, Seconds(10)));
+  EXPECT_TRUE(must_wait(102));
+  const StoreId self = store(leader_).id();
+  for (std::size_t i = 0; i < kStores; ++i) network_.Hold(store(i).id(), self);
+  Respond();
+  world_.RunFor(Milliseconds(50));
+  EXPECT_TRUE(must_wait(102));
+  EXPECT_FALSE(must_wait(100));
+  for (std::size_t i = 0; i < kStores; ++i) network_.Release(store(i).id(), self);
+  ASSERT_TRUE(world_.RunUntil([&] { return is_removed; }, Seconds(10)));
+  EXPECT_FALSE(must_wait(102));
 }
 
 // The parameter is the size of a batch. If the import exceeds it, it is ingested as SSTs.
