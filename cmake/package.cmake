@@ -47,3 +47,9 @@ endif()
 # The package tests compile these against the installed headers. The target gives clang-tidy their flags.
 add_library(rutile_old_names OBJECT EXCLUDE_FROM_ALL tests/package/old_names_client.cc tests/package/old_names_raft.cc)
 target_link_libraries(rutile_old_names PRIVATE rutile_options)
+# Likewise for this example. It includes <rutile/...>, which a link to src/ provides.
+file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/example_include)
+file(CREATE_LINK ${PROJECT_SOURCE_DIR}/src ${PROJECT_BINARY_DIR}/example_include/rutile SYMBOLIC)
+add_library(rutile_mirror_example OBJECT EXCLUDE_FROM_ALL examples/client/mirror.cc)
+target_include_directories(rutile_mirror_example PRIVATE ${PROJECT_BINARY_DIR}/example_include)
+target_link_libraries(rutile_mirror_example PRIVATE rutile_options)
