@@ -24,6 +24,18 @@ func featureIsOn(name string) bool {
 // HasAccessControl reports whether clients are the user `client`, with the role `all`.
 func (c *Cluster) HasAccessControl() bool { return featureIsOn("access") }
 
+// HasSmallRegions reports whether nodes split regions below the default size.
+func (c *Cluster) HasSmallRegions() bool { return regionBytes() != "" }
+
+// regionBytes returns the value of --region-bytes, or "" for the default.
+func regionBytes() string {
+	size := os.Getenv("RUTILE_TEST_REGION_BYTES")
+	if size == "" && featureIsOn("tiny-regions") {
+		return tinyRegionBytes
+	}
+	return size
+}
+
 // enableFeatures creates the keys that the selected features need, and adds their flags.
 func (c *Cluster) enableFeatures() error {
 	for _, name := range []string{"secret", "disk.key"} {
@@ -46,11 +58,7 @@ func (c *Cluster) enableFeatures() error {
 	if c.HasAccessControl() {
 		c.flags = append(c.flags, "--access-control", "on", "--secret-file", c.path("secret"))
 	}
-	size := os.Getenv("RUTILE_TEST_REGION_BYTES")
-	if size == "" && featureIsOn("tiny-regions") {
-		size = tinyRegionBytes
-	}
-	if size != "" {
+	if size := regionBytes(); size != "" {
 		c.flags = append(c.flags, "--region-bytes", size)
 	}
 	return nil

@@ -12,6 +12,14 @@ import (
 	"rutile/tests/clients/cluster"
 )
 
+// steps returns all steps of a test, or only the first `short` ones with -short.
+func steps[T any](short int, all ...T) []T {
+	if testing.Short() {
+		return all[:short]
+	}
+	return all
+}
+
 // run runs a command until it succeeds.
 func run(t testing.TB, words ...string) {
 	t.Helper()
@@ -26,12 +34,16 @@ func run(t testing.TB, words ...string) {
 // moveLeadersAway makes every registration's replica a follower. `turn` selects the new leader.
 func moveLeadersAway(t testing.TB, s *subscription, turn int) {
 	t.Helper()
+	moved := map[uint64]bool{} // Small regions keep splitting, so a retry must not start over.
 	cluster.Eventually(t, patience, func() error {
 		regions, err := s.regions()
 		if err != nil {
 			return err
 		}
 		for _, region := range regions {
+			if moved[region.Meta.Id] {
+				continue
+			}
 			s.mu.Lock()
 			r := s.registrations[region.Meta.Id]
 			s.mu.Unlock()
@@ -45,6 +57,7 @@ func moveLeadersAway(t testing.TB, s *subscription, turn int) {
 				strconv.FormatUint(others[turn%len(others)].Id, 10), "--wait-seconds", "5"); err != nil {
 				return fmt.Errorf("%w: %s", err, output)
 			}
+			moved[r.region] = true
 		}
 		return nil
 	})
@@ -110,13 +123,23 @@ func catchUp(t testing.TB, r *replica, l *load) {
 
 func TestCopyFollowsSplitsAndMerges(t *testing.T) {
 	r, l := startReplication(t)
-	for _, at := range [][]string{{"010"}, {"100", "110", "120"}, {"105"}, {"190", "020"}} {
+	for _, at := range [][]string{{"010"}, {"100", "110", "120"}, {"105", "190", "020"}} {
+		split(t, r.from.client, at...)
+		catchUp(t, r, l)
+	}
+	merges := steps(2, 10, 110, 105, 190)
+	if servers.HasSmallRegions() {
+		// A merge is refused if its result would be almost full, so each region gets only one key.
+		var at []string
+		for _, n := range merges {
+			at = append(at, numbered(n-1), numbered(n+1))
+		}
 		split(t, r.from.client, at...)
 		catchUp(t, r, l)
 	}
 	expectEpochError(t, r.from, "split")
-	for _, at := range []string{"010", "110", "105", "190"} {
-		mergeAt(t, r.from, at)
+	for _, n := range merges {
+		mergeAt(t, r.from, numbered(n))
 		catchUp(t, r, l)
 	}
 	expectEpochError(t, r.from, "merge")
@@ -130,7 +153,7 @@ func TestCopyFollowsSplitsAndMerges(t *testing.T) {
 
 func TestLeaderTransferCausesNoRescan(t *testing.T) {
 	r, l := startReplication(t)
-	for turn := range 2 {
+	for _, turn := range steps(1, 0, 1) {
 		catchUp(t, r, l)
 		moveLeadersAway(t, r.from, turn)
 	}
@@ -143,7 +166,7 @@ func TestRollingRestartRescansOnlyOnTheRestartedNode(t *testing.T) {
 	r, l := startReplication(t)
 	stores, err := r.from.pd.GetAllStores(t.Context())
 	must(t, err)
-	for i, node := range servers.Nodes {
+	for i, node := range steps(2, servers.Nodes...) {
 		store := stores[slices.IndexFunc(stores, func(s *metapb.Store) bool { return s.Address == node.Addr })]
 		if i == 0 {
 			servers.Kill(node) // It has no time to transfer its leaders.

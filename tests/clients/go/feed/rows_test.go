@@ -124,7 +124,9 @@ func TestDeregisterEndsOnlyItsRequest(t *testing.T) {
 	closed.close()
 	// Events that were already queued may still arrive, until a whole round has passed without them.
 	cluster.Eventually(t, patience, func() error {
-		open.awaitResolved(now(t, c.client))
+		for range 2 { // The first wait can end in the middle of a round.
+			open.awaitResolved(now(t, c.client))
+		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if events := closed.eventsAfterClose; events > 0 {

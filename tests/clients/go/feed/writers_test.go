@@ -24,16 +24,19 @@ type changes map[string]string
 
 // A protocol is a way to commit a transaction.
 type protocol struct {
-	asyncCommit, onePhase, pessimistic bool
-	source                             uint64
+	asyncCommit, onePhase bool
+	source                uint64
+	// If this is set, the transaction is pessimistic. It also locks the key of this name without
+	// changing it, which yields no row.
+	lockedKey string
 }
 
 var protocols = []protocol{
 	{},
 	{asyncCommit: true},
 	{asyncCommit: true, onePhase: true},
-	{pessimistic: true},
-	{pessimistic: true, asyncCommit: true, onePhase: true},
+	{lockedKey: "locked"},
+	{lockedKey: "locked and absent", asyncCommit: true, onePhase: true},
 }
 
 func buffer(t testing.TB, txn *txnkv.KVTxn, writes changes) (err error) {
@@ -63,8 +66,7 @@ func rowsOf(t testing.TB, writes changes, startTS, commitTS, source uint64) (row
 	return rows
 }
 
-// commit runs one transaction, and returns the rows that it must yield. A pessimistic one also locks
-// the key "locked" without changing it, which yields no row.
+// commit runs one transaction, and returns the rows that it must yield.
 func (p protocol) commit(t testing.TB, client *txnkv.Client, writes changes) ([]*row, error) {
 	txn, err := client.Begin()
 	if err != nil {
@@ -73,10 +75,10 @@ func (p protocol) commit(t testing.TB, client *txnkv.Client, writes changes) ([]
 	defer txn.Rollback()
 	txn.SetEnableAsyncCommit(p.asyncCommit)
 	txn.SetEnable1PC(p.onePhase)
-	txn.SetPessimistic(p.pessimistic)
+	txn.SetPessimistic(p.lockedKey != "")
 	txn.SetTxnSource(p.source)
-	if p.pessimistic {
-		keys := [][]byte{key(t, "locked")}
+	if p.lockedKey != "" {
+		keys := [][]byte{key(t, p.lockedKey)}
 		for name := range writes {
 			keys = append(keys, key(t, name))
 		}
@@ -146,7 +148,7 @@ func randomChanges() changes {
 	writes := changes{}
 	for range 1 + rand.IntN(4) {
 		// Values are deleted, stored in the write record, or stored apart from it.
-		repeats := []int{0, 1, 1, 50}[rand.IntN(4)]
+		repeats := []int{0, 1, 1, 17}[rand.IntN(4)]
 		writes[numbered(rand.IntN(loadKeys))] = strings.Repeat(fmt.Sprintf("%016x", rand.Uint64()), repeats)
 	}
 	return writes
