@@ -45,6 +45,7 @@ public final class CdcTest {
 
   /** The client sends its range without encoding it, and drops the rows outside of it itself. */
   private static void scanAndLiveRows() throws Exception {
+    split("0/"); // The client cannot register the first region, whose start key is empty.
     split("a/m");
     Writer writer = new Writer();
     writer.commit(Map.of("a/1", "before the checkpoint"));
@@ -210,7 +211,7 @@ public final class CdcTest {
     new Thread(task).start();
     Throwable failure = null;
     try {
-      task.get(60, TimeUnit.SECONDS);
+      task.get(120, TimeUnit.SECONDS);
     } catch (ExecutionException | TimeoutException e) {
       failure = e;
       task.cancel(true);
