@@ -213,7 +213,13 @@ void DrawResourceExhaustion(std::uint64_t seed, SimulationOptions* options) {
 // Draws options that matter only if the run is given change feed consumers.
 void DrawFeeds(std::uint64_t seed, SimulationOptions* options) {
   SeededRandom random(seed ^ 0xFEED5u);
-  options->cluster.feed_memory_bytes = OneOf<std::size_t>(random, {32 << 10, 256 << 20});
+  // In a round of 10 ms, a region sends at most 1/16 of the memory limit. The small limit lets it
+  // send twice what the register clients write, or no consumer could ever keep up with them.
+  const RegisterWorkload::Options& raw = options->registers;
+  const auto calls = raw.clients * 20 / static_cast<std::size_t>(ToMilliseconds(raw.max_think));
+  const std::size_t round_bytes = (calls + 1) * (2 * raw.value_bytes + 200);
+  const std::size_t small = std::max<std::size_t>(32 << 10, 32 * round_bytes);
+  options->cluster.feed_memory_bytes = OneOf<std::size_t>(random, {small, 256 << 20});
   options->feeds.gc_ttl = OneOf(random, {Duration(), Seconds(5), Seconds(600)});
   options->feeds.fault_interval = OneOf(random, {Seconds(2), Seconds(10), Seconds(30)});
 }

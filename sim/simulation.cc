@@ -13,6 +13,7 @@
 #include "codec/keys.h"
 #include "kv/gc/safe_point.h"
 #include "kv/raw/raw_value.h"
+#include "placement/cluster/cluster_version.h"
 #include "sim/checkers/oracle.h"
 #include "sim/checkers/snapshot_isolation.h"
 #include "sim/run_file.h"
@@ -74,6 +75,20 @@ std::map<std::string, std::uint64_t> ProbeHits() {
   std::map<std::string, std::uint64_t> hits;
   for (const Probe* probe : Probe::All()) hits[probe->name()] = probe->hits();
   return hits;
+}
+
+// Delays the imports of a run with change feeds. A leader that does not know the cluster version of
+// change feeds yet gives an import no timestamp, so no watch can report it.
+void StartOnceFeedsAreSupported(World& world, Cluster& cluster, SqlWorkload& sql) {
+  std::optional<std::uint64_t> lowest;
+  for (std::size_t i = 0; i < cluster.size(); ++i) {
+    if (!cluster.is_up(i)) continue;
+    const std::uint64_t version = cluster.node(i)->placement().View()->cluster_version;
+    lowest = std::min(lowest.value_or(version), version);
+  }
+  if (lowest >= placement::cluster_version::kChangeFeeds) return sql.Start();
+  world.After(Milliseconds(100),
+              [&world, &cluster, &sql] { StartOnceFeedsAreSupported(world, cluster, sql); });
 }
 
 }  // namespace
@@ -173,7 +188,7 @@ void Simulation::RunFaultPhase() {
   registers_.Start();
   timestamps_.Start();
   transactions_.Start();
-  if (sql_) sql_->Start();
+  if (sql_) feeds_ ? StartOnceFeedsAreSupported(world_, cluster_, *sql_) : sql_->Start();
   if (feeds_) feeds_->Start();
   gc_.Start();
   compactions_.Start();

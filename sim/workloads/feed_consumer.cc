@@ -24,6 +24,8 @@ constexpr Duration kMaxConsumerStall = Seconds(10);
 constexpr Duration kReliableGcTtl = Seconds(600);
 // This holds the largest simulated transaction, but not the changes of a long pause.
 constexpr std::size_t kSmallWatchBufferBytes = std::size_t{64} << 10;
+// After the faults, a watch has this long to catch up before it gets the default buffer.
+constexpr Duration kSmallWatchBufferGrace = Seconds(5);
 
 // Adds the pairs of `range` at `at` to `pairs`, and passes them to `done`.
 void ReadSnapshotPages(const std::shared_ptr<client::TxnCore>& core, const KeyRange& range,
@@ -66,6 +68,11 @@ void FeedConsumer::Start() {
 void FeedConsumer::Relax() {
   phase_ = Phase::kRelaxed;
   RequestTarget();
+  // A watch scans its whole backlog again for each half of a buffer that it delivers, so with a
+  // small buffer it may fall behind for as long as clients write.
+  world_.After(kSmallWatchBufferGrace, [this] {
+    if (has_small_buffer_ && watch_ != nullptr && is_behind()) Restart(/*keeps_copy=*/true);
+  });
 }
 
 void FeedConsumer::Finish() {
@@ -114,7 +121,8 @@ void FeedConsumer::StartWatch() {
                                .old_values = has_old_values_,
                                .needs_timestamps = options_.keys == Keys::kRawWithHistory,
                                .gc_ttl = options_.gc_ttl};
-  if (random_.OneIn(2)) options.max_buffer_bytes = kSmallWatchBufferBytes;
+  has_small_buffer_ = phase_ == Phase::kFaulty && random_.OneIn(2);
+  if (has_small_buffer_) options.max_buffer_bytes = kSmallWatchBufferBytes;
   const auto open_stream = [this](const std::string& address, const std::string& method,
                                   const transport::Message& received,
                                   std::unique_ptr<transport::StreamHandler> handler) {

@@ -112,6 +112,7 @@ class FeedConsumer {
   std::uint64_t generation_ = 0;  // It changes when a watch ends, to recognize its callbacks.
   bool has_old_values_ = false;
   bool is_established_ = false;
+  bool has_small_buffer_ = false;
   std::unique_ptr<client::Watch> watch_;
 };
 
