@@ -115,6 +115,7 @@ class PipelinedCommitter : public std::enable_shared_from_this<PipelinedCommitte
       self->CommitKeys(self->secondaries_, commit_ts, [](bool) {});
       self->done_(Outcome::kCommitted, commit_ts);
     });
+    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the request owns the callback.
   }
 
   // `on_batch` learns whether each request has succeeded.

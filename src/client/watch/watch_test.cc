@@ -221,9 +221,10 @@ TEST_F(WatchTest, SplitContinuesFromTheResolvedTimestampWithoutDuplicates) {
   Feed(1).Send(Put("a", "1", 110));
   // Placement learns of the split late.
   Feed(1).Send(EpochNotMatch({Region(1, "g", "m", 3)}));
-  EXPECT_EQ(Feed(1).request.start_key(), Boundary("g"));
+  Settle();
   feeds_.regions = {Region(3, "", "g", 3), Region(1, "g", "m", 3), Region(2, "m", "", 2)};
   world_.RunFor(Seconds(1));
+  EXPECT_EQ(Feed(1).request.start_key(), Boundary("g"));
   EXPECT_EQ(Feed(3).request.checkpoint_ts(), 105u);
   Feed(3).Send(Put("a", "1", 110));
   Feed(3).Initialize();

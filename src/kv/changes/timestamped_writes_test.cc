@@ -291,17 +291,16 @@ TEST_F(TimestampedWritesTest, RangeDeletionsAreRememberedWithoutTheSetting) {
   txn.DestroyRange("c", "d", count);
   txn.DestroyRawRange("r", "s", count);
   ASSERT_TRUE(world_.RunUntil([&] { return removed == 3; }, Seconds(10)));
-  const auto deletion = [](const char* start, const char* end, bool is_raw, std::uint64_t at) {
+  const auto deletion = [](const char* start, const char* end, std::uint64_t at) {
     return BulkChange{.kind = BulkChange::Kind::kDeleteRange,
-                      .is_raw = is_raw,
-                      .is_transactional = !is_raw,
+                      .is_transactional = true,
                       .range = {codec::EncodeMemcomparable(start), codec::EncodeMemcomparable(end)},
                       .first_ts = mvcc::Timestamp(at),
                       .last_ts = mvcc::Timestamp(at)};
   };
+  // Raw keys have no history in which their deletion could be missing.
   EXPECT_THAT(Metadata().bulk_changes,
-              ElementsAre(deletion("a", "b", false, 101), deletion("c", "d", false, 102),
-                          deletion("r", "s", true, 103)));
+              ElementsAre(deletion("a", "b", 101), deletion("c", "d", 102)));
 }
 
 TEST_F(TimestampedWritesTest, ABackupWaitsForARangeDeletionWithAnEarlierTimestamp) {
