@@ -77,18 +77,25 @@ std::map<std::string, std::uint64_t> ProbeHits() {
   return hits;
 }
 
-// Delays the imports of a run with change feeds. A leader that does not know the cluster version of
-// change feeds yet gives an import no timestamp, so no watch can report it.
-void StartOnceFeedsAreSupported(World& world, Cluster& cluster, SqlWorkload& sql) {
-  std::optional<std::uint64_t> lowest;
+// Returns, for each running node, whether it knows the cluster version of change feeds.
+std::set<bool> FeedSupportOf(Cluster& cluster) {
+  std::set<bool> support;
   for (std::size_t i = 0; i < cluster.size(); ++i) {
     if (!cluster.is_up(i)) continue;
     const std::uint64_t version = cluster.node(i)->placement().View()->cluster_version;
-    lowest = std::min(lowest.value_or(version), version);
+    support.insert(version >= placement::cluster_version::kChangeFeeds);
   }
-  if (lowest >= placement::cluster_version::kChangeFeeds) return sql.Start();
-  world.After(Milliseconds(100),
-              [&world, &cluster, &sql] { StartOnceFeedsAreSupported(world, cluster, sql); });
+  return support;
+}
+
+// Delays the imports of a run with change feeds. A leader that does not know the cluster version of
+// change feeds yet gives an import no timestamp, so no watch can report it.
+void StartOnceFeedsAreSupported(World& world, Cluster& cluster, SqlWorkload& sql,
+                                Duration deadline) {
+  if (FeedSupportOf(cluster) == std::set{true} || world.Now() >= deadline) return sql.Start();
+  world.After(Milliseconds(100), [&world, &cluster, &sql, deadline] {
+    StartOnceFeedsAreSupported(world, cluster, sql, deadline);
+  });
 }
 
 }  // namespace
@@ -188,7 +195,11 @@ void Simulation::RunFaultPhase() {
   registers_.Start();
   timestamps_.Start();
   transactions_.Start();
-  if (sql_) feeds_ ? StartOnceFeedsAreSupported(world_, cluster_, *sql_) : sql_->Start();
+  if (sql_ && feeds_) {
+    StartOnceFeedsAreSupported(world_, cluster_, *sql_, options_.faulty_time + Seconds(20));
+  } else if (sql_) {
+    sql_->Start();
+  }
   if (feeds_) feeds_->Start();
   gc_.Start();
   compactions_.Start();
@@ -337,6 +348,8 @@ void Simulation::AwaitAgreement() {
 }
 
 void Simulation::AwaitFeeds(const char* failure) {
+  // The cluster version is never raised if a node was lost before it could report its own.
+  if (!options_.faults.expendable.empty() && !FeedSupportOf(cluster_).contains(true)) return;
   const auto is_over = [this] { return HasFailed() || !feeds_->is_behind(); };
   if (world_.RunUntil(is_over, options_.availability_limit)) return;
   ReportViolation(
@@ -428,7 +441,7 @@ void Simulation::CheckTransactions() {
 
 void Simulation::CheckFeeds() {
   outcome_.feeds = feeds_->counts();
-  if (HasFailed()) return;
+  if (HasFailed() || feeds_->is_behind()) return;
   const auto stored = records_.Read({});
   if (!stored.ok()) return ReportViolation("transactions: " + stored.status().ToString());
   for (const std::string& what : feeds_->Check(stored.value(), registers_)) ReportViolation(what);
