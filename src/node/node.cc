@@ -279,6 +279,10 @@ void Node::OpenFeeds(const Environment& environment) {
 
 feed::Feeds& Node::feeds() { return *changes_->feeds; }
 
+const kv::TimestampedWrites& Node::timestamped_writes() const {
+  return *changes_->timestamped_writes;
+}
+
 Status Node::OpenImports(const Environment& environment, std::uint64_t process) {
   std::vector<Executor*> executors = environment.imports;
   if (executors.empty()) executors.push_back(&environment.requests);

@@ -134,6 +134,7 @@ class Node {
   kv::Imports& imports() { return *imports_; }
   kv::TxnKv& txn() { return *txn_; }
   feed::Feeds& feeds();
+  const kv::TimestampedWrites& timestamped_writes() const;
   const kv::GcWorker& gc() const { return *gc_; }
   const kv::GcCompactionFilter& gc_filter() const { return *gc_filter_; }
   const kv::ConsistencyChecker& consistency_checker() const { return *consistency_checker_; }

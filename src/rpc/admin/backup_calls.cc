@@ -119,6 +119,10 @@ void HandleExport(node::Node& node, const ExportRequest& request, ExportResponse
   if (!view.ok()) return respond(view.status());
   const store::RequestHeader header = ToHeader(request.context());
   if (request.since() == 0) {
+    if (auto error =
+            kv::ErrorForEarlierWrites(node.timestamped_writes(), header.region, view.value().at)) {
+      return respond(*std::move(error));
+    }
     return kv::ExportSnapshot(node.txn(), header, std::move(keys), std::move(view).value(),
                               std::move(respond));
   }
