@@ -8,12 +8,18 @@
 
 Callers pass keys without a keyspace prefix. With the feature `keyspaces`, that of the default keyspace is added.
 """
+import contextlib
+import json
 import os
+import threading
 import time
+import types
+import weakref
 
 import protos
 from harness import PATIENCE_SECONDS, wait_until
 from streams import Connection, framed
+from test_statistics import request as http_request
 from wire import memcomparable
 
 EVENT_FEED, EVENT_FEED_V2 = '/cdcpb.ChangeData/EventFeed', '/cdcpb.ChangeData/EventFeedV2'
@@ -36,15 +42,9 @@ def boundary(key):
     return memcomparable(full_key(key))
 
 
-def call(address, method, response_type, **values):
-    """Makes one call and returns its decoded response, or None if there is none."""
-    request = protos.encode(protos.request_types()[method], values)
-    try:
-        with Connection(address) as connection:
-            reply = connection.reply(connection.accept_responses().begin(method, framed(request)))
-    except OSError:
-        return None
-    return protos.decode(response_type, reply.head) if reply.status == 0 and reply.size else None
+def close_all(connections):
+    for connection in connections.values():
+        connection.__exit__()
 
 
 class Client:
@@ -52,12 +52,30 @@ class Client:
 
     def __init__(self, *addresses):
         self._addresses = addresses
+        self._connections = {}  # They are kept, because a TLS handshake costs much more than a call.
+        weakref.finalize(self, close_all, self._connections)
         self.cluster_id = self.pd('GetMembers').header.cluster_id
+
+    def call(self, address, method, response_type, **values):
+        """Makes one call and returns its decoded response, or None if there is none."""
+        request = protos.encode(protos.request_types()[method], values)
+        try:
+            if address not in self._connections:
+                self._connections[address] = Connection(address).accept_responses()
+            connection = self._connections[address]
+            reply = connection.reply(connection.begin(method, framed(request)))
+        except OSError:
+            reply = None
+        if reply and reply.status == 0 and reply.size:
+            return protos.decode(response_type, reply.head)
+        if address in self._connections:
+            self._connections.pop(address).__exit__()
+        return None
 
     def pd(self, name, response_type=None, **values):
         def answer():
             for address in self._addresses:
-                response = call(address, '/pdpb.PD/' + name, response_type or f'pdpb.{name}Response', **values)
+                response = self.call(address, '/pdpb.PD/' + name, response_type or f'pdpb.{name}Response', **values)
                 if response and not response.header.error:
                     return response
             return None
@@ -84,6 +102,22 @@ class Client:
             return all(self.region_of(key).start_key == boundary(key) for key in keys)
         wait_until('a split', is_split)
 
+    def merge(self, left, right):
+        """Merges the regions from that of the key `left` to that of `right`.
+
+        Placement would plan merges only after it has led for 20 s, so this requests them as pd-ctl does.
+        """
+        def is_merged():
+            source, _, address = self.route(left)
+            if not source.end_key or source.end_key > boundary(right):
+                return True
+            if target := self.pd('GetRegion', region_key=source.end_key).region:
+                operator = {'name': 'merge-region', 'source_region_id': source.id, 'target_region_id': target.id}
+                leader = types.SimpleNamespace(address=address)
+                http_request(leader, 'POST', '/pd/api/v1/operators', json.dumps(operator))
+            return False
+        wait_until('a merge', is_merged)
+
     def kv(self, name, routed_by, source=0, **values):
         """Sends tikvpb.Tikv/Kv`name` to the leader of the key `routed_by`."""
         def answer():
@@ -91,7 +125,8 @@ class Client:
             context = {'region_id': region.id, 'region_epoch': vars(region.region_epoch), 'txn_source': source,
                        'peer': {'id': leader.id, 'store_id': leader.store_id},
                        'api_version': 2 if has_keyspaces() else 0}
-            response = call(address, '/tikvpb.Tikv/Kv' + name, f'kvrpcpb.{name}Response', context=context, **values)
+            response = self.call(address, '/tikvpb.Tikv/Kv' + name, f'kvrpcpb.{name}Response', context=context,
+                                 **values)
             return response if response and not response.region_error else None
         response = wait_until(name, answer)
         assert not getattr(response, 'error', None) and not getattr(response, 'errors', None), response
@@ -160,9 +195,13 @@ class Registration:
 
 
 class Feed:
-    """One stream. It reads only in the methods that wait, so a feed that nobody waits on is a stalled consumer."""
+    """One stream. It reads only in the methods that wait, so a feed that nobody waits on is a stalled consumer.
+
+    A thread sends pings in between, because a node closes a connection that is silent for 15 s.
+    """
 
     def __init__(self, client, address, method=EVENT_FEED_V2, features='stream-multiplexing', version='8.5.0'):
+        self._client = client
         self._header = {'cluster_id': client.cluster_id, 'ticdc_version': version.encode()}
         self._connection = Connection(address, kept_bytes=1 << 30)
         self._stream = self._connection.begin(method, b'', end=False,
@@ -172,19 +211,37 @@ class Feed:
         self.last_message = None
         self.largest_message_bytes = 0
         self.status = None  # It is gRPC's code once the call has ended, or -1 after a reset.
+        self._lock = threading.Lock()  # It guards the connection.
+        self._closed = threading.Event()
+        self._pinger = threading.Thread(target=self._keep_alive, daemon=True)
+        self._pinger.start()
 
     def __enter__(self):
         return self
 
     def __exit__(self, *_):
+        self._closed.set()
+        self._pinger.join()
         self._connection.__exit__()
+
+    def _keep_alive(self):
+        with contextlib.suppress(OSError):  # The next read reports a broken connection.
+            while not self._closed.wait(2):
+                with self._lock:
+                    self._connection.ping()
 
     def send(self, **values):
         request = protos.encode('cdcpb.ChangeDataRequest', {'header': self._header, **values})
-        self._connection.send(self._stream, framed(request))
+        with self._lock:
+            self._connection.send(self._stream, framed(request))
 
     def half_close(self):
-        self._connection.send(self._stream, b'', end=True)
+        with self._lock:
+            self._connection.send(self._stream, b'', end=True)
+
+    def expedite(self):
+        """Asks for the resolved timestamps of idle regions now, instead of within a second."""
+        self.send(extension={'expedite': 1})
 
     def register(self, region, checkpoint, request_id=1, **values):
         """Registers for the whole region, unless `values` has other fields of the request."""
@@ -197,10 +254,11 @@ class Feed:
 
     def read(self):
         """Waits for one message, passes it to the registrations and returns it. Returns None at the call's end."""
-        if not self._is_reading:
-            self._is_reading = True
-            self._connection.accept_responses()
-        encoded = self._connection.next_message(self._stream)
+        with self._lock:
+            if not self._is_reading:
+                self._is_reading = True
+                self._connection.accept_responses()
+            encoded = self._connection.next_message(self._stream)
         if encoded is None:
             self.status = self._connection.reply(self._stream).status
             return None
@@ -238,6 +296,12 @@ class Feed:
 
     def await_resolved(self, ts, *registrations):
         self.await_all(f'the resolved timestamp {ts}', lambda one: one.resolved_ts >= ts, registrations)
+
+    def catch_up(self, *registrations):
+        """Reads until the registrations have everything that was committed before this call."""
+        ts = self._client.timestamp()
+        self.expedite()
+        self.await_resolved(ts, *registrations)
 
     def await_error(self, registration):
         return self.until('an error', lambda: registration.error)

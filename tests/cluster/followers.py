@@ -12,6 +12,7 @@ import unittest
 import harness
 import protos
 import wire
+from change_feed import full_key, has_keyspaces
 from harness import run, wait_until
 
 GROUPS = 4
@@ -62,6 +63,11 @@ def commit(at: str, *commands: str) -> int:
     result = run('txn', at=at, stdin='\n'.join(['begin', *commands, 'commit', '']))
     assert result.returncode == 0, result.stderr
     return int(result.stdout.split()[-1])
+
+
+def commit_enough_for_an_sst(at: str, prefix: str) -> int:
+    """Commits so much that a restore imports it. It would write less than 512 KiB in a region as transactions."""
+    return commit(at, *(f'put {prefix}{i:03} {"v" * 4000}' for i in range(150)))
 
 
 def total(accounts: dict[str, str]) -> int:
@@ -126,8 +132,8 @@ def split_accounts(at: str) -> None:
 
 def destroy_range(node: harness.Node, start: str, end: str) -> None:
     """Deletes a range of transactional keys as TiDB's GC does, without leaving versions."""
-    prefix = b'x\0\0\0' if 'keyspaces' in harness.enabled.names else b''
     request = protos.encode('kvrpcpb.UnsafeDestroyRangeRequest',
-                            {'start_key': prefix + start.encode(), 'end_key': prefix + end.encode()})
+                            {'context': {'api_version': 2 if has_keyspaces() else 0},
+                             'start_key': full_key(start.encode()), 'end_key': full_key(end.encode())})
     response = wire.call(node.address, '/tikvpb.Tikv/UnsafeDestroyRange', request)
     assert response == b'', response

@@ -38,7 +38,7 @@ class Connection:
         self._first_window = _FIRST_WINDOW
         self._replies = {}
         self._unacknowledged = 0
-        self._pongs = 0
+        self._pings = self._pongs = 0
         self._socket.sendall(b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
                              + _frame(_SETTINGS, 0, 0, struct.pack('>HIHI', 1, 0, 4, _MAX_WINDOW)))
         self.sync()
@@ -108,11 +108,14 @@ class Connection:
                 return None
             self._receive()
 
+    def ping(self):
+        self._pings += 1
+        self._socket.sendall(_frame(_PING, 0, 0, bytes(8)))
+
     def sync(self):
         """Returns when the server has read all that was sent."""
-        pongs = self._pongs
-        self._socket.sendall(_frame(_PING, 0, 0, bytes(8)))
-        while self._pongs == pongs:
+        self.ping()
+        while self._pongs < self._pings:
             self._receive()
 
     def _receive(self):

@@ -1,11 +1,13 @@
 """TiKV's change feed protocol as its consumers use it. change_feed.py checks the order of all events."""
+import json
 import os
 from unittest import mock
 
 import protos
 import wire
-from change_feed import EVENT_FEED, RAW_KV, TXN_KV, Client, Feed, boundary, call, full_key
+from change_feed import EVENT_FEED, RAW_KV, TXN_KV, Client, Feed, boundary, full_key
 from features import keyspace_flags, selected, without
+from followers import commit, commit_enough_for_an_sst
 from harness import ClusterTest, await_ingestion, endpoints, free_port, run, wait_until
 from streams import Connection, framed
 from test_metrics import total
@@ -72,11 +74,11 @@ class Rows(FeedTest):
         locked, free = self.follow(feed, b'a'), self.follow(feed, b'z')
         self.client.prewrite({b'b': b'committed'}, late)
         for _ in range(2):
-            feed.await_resolved(self.client.timestamp(), free)
+            feed.catch_up(free)
         self.assertLessEqual(locked.resolved_ts, early)
         self.client.kv('BatchRollback', b'a', keys=[full_key(b'a')], start_version=early)
         for _ in range(2):
-            feed.await_resolved(self.client.timestamp(), free)
+            feed.catch_up(free)
         self.assertLessEqual(locked.resolved_ts, late)
         self.assertEqual(locked.rows, [])
 
@@ -111,9 +113,11 @@ class Rows(FeedTest):
                              [[b'client', b'ticdc'], [b'client'], [b'client', b'ticdc', b'ddl']])
             self.assertEqual(sorted(row.txn_source for row in registrations[0].rows), [0, 1])
 
+    @without('tiny-regions')  # Regions that small get ordinary writes instead of SSTs.
     def test_a_restore_and_a_range_deletion_give_no_rows_but_bulk_changes(self):
         source = self.serving('source')
-        self.assert_ok(run('txn', at=source.address, stdin='put k restored\n'))
+        commit(source.address, 'put k restored')
+        commit_enough_for_an_sst(source.address, 'm')
         self.assert_ok(run('backup', 'create', self.path('backup'), at=source.address))
         source.kill()
         self.start()
@@ -124,7 +128,7 @@ class Rows(FeedTest):
         self.assertEqual(self.follow(feed, request_id=3, checkpoint=1).rows, [])
         feed.await_resolved(self.client.write({b'k': b'written'}), plain, extended)
         self.client.kv('DeleteRange', b'k', start_key=full_key(b'j'), end_key=full_key(b'l'))
-        feed.await_resolved(self.client.timestamp(), plain, extended)
+        feed.catch_up(plain, extended)
         for registration in (plain, extended):
             self.assertEqual(registration.changes(), [(b'k', b'written', b'restored')])
         self.assertEqual(plain.bulk_changes, [])
@@ -174,7 +178,7 @@ class Protocol(FeedTest):
         regions = sorted(self.client.region_of(key).id for key in (b'a', b'z'))
 
         def form(feed):
-            batch = feed.read().resolved_ts
+            batch = feed.last_message.resolved_ts
             return batch and (batch.request_id, sorted(batch.regions))
         feeds = [self.feed(), self.feed(features=None), self.feed(method=EVENT_FEED, version='5.0.0')]
         old = self.feed(method=EVENT_FEED, version='unknown')
@@ -214,7 +218,7 @@ class Protocol(FeedTest):
         first = self.follow(feed)
         region = self.client.region_of(b'k')
         feed.send(region_id=region.id, region_epoch=vars(region.region_epoch), request_id=1, register={})
-        error, = feed.until('an error', lambda: [event.error for event in feed.read().events if event.error])
+        error, = feed.until('an error', lambda: [event.error for event in feed.last_message.events if event.error])
         self.assertEqual(error.duplicate_request.region_id, region.id)
         feed.await_resolved(self.client.write({b'k': b'v'}), first)
         self.assertEqual(len(first.rows), 1)
@@ -223,6 +227,7 @@ class Protocol(FeedTest):
         self.client.split(b'm')
         feed = self.feed()
         left1, right1, left2, right2 = (self.follow(feed, key, request_id=i) for i in (1, 2) for key in (b'a', b'z'))
+        wait_until('four registrations', lambda: total(self.port, 'rutile_feed_registrations') == 4)
         feed.send(request_id=1, deregister={})
         feed.send(request_id=2, region_id=self.client.region_of(b'a').id, deregister={})
         wait_until('one registration', lambda: total(self.port, 'rutile_feed_registrations') == 1)
@@ -241,7 +246,7 @@ class Protocol(FeedTest):
         marked = feed.register(self.client.region_of(b'k'), self.begin, extension={})
         self.assertIsNotNone(feed.read().hello)
         bare = self.follow(feed, request_id=2, extension={'omit_old_values': 1})
-        feed.send(extension={'expedite': 1})
+        feed.expedite()
         feed.await_resolved(last, marked, bare)
         self.assertEqual({row.value: bool(row.extension and row.extension.has_old_value) for row in marked.rows},
                          {b'1': False, b'2': True})
@@ -286,7 +291,7 @@ class RawKeys(FeedTest):
         registration = self.register(feed, checkpoint)
         feed.await_initialized(registration)
         self.assert_ok(run('delete', 'k', at=self.at))
-        feed.await_resolved(self.client.timestamp(), registration)
+        feed.catch_up(registration)
         self.assertEqual(registration.changes(), [(b'k', b'2', b'1'), (b'k', None, b'2')])
         put = registration.rows[0]
         self.assertEqual((put.key, put.start_ts), (full_key(b'k', b'r'), put.commit_ts))
@@ -306,19 +311,14 @@ class Regions(FeedTest):
         feed.await_resolved(self.client.write({b'z': b'2'}), *halves)
         self.assertEqual([half.changes() for half in halves], [[(b'a', b'2', b'1')], [(b'z', b'2', b'1')]])
 
-        self.assert_ok(run('config', 'set', 'merge-after-seconds', '1', at=self.at))
+        self.client.merge(b'a', b'z')
         for half in halves:
             error = feed.await_error(half)
             self.assertTrue(error.epoch_not_match or error.region_not_found, error)
-        wait_until('the merge', lambda: self.client.region_of(b'a').id == self.client.region_of(b'z').id)
         last = self.client.write({b'a': b'3', b'z': b'3'})
-
-        def rejoined():
-            """Further merges may end the registration."""
-            one = feed.register(self.client.region_of(b'a'), min(half.resolved_ts for half in halves), request_id=3)
-            feed.until('the rows', lambda: one.error or one.resolved_ts >= last)
-            return not one.error and one
-        self.assertEqual(wait_until('a registration', rejoined).changes(), [(b'a', b'3', b'2'), (b'z', b'3', b'2')])
+        merged = self.follow(feed, b'a', min(half.resolved_ts for half in halves), request_id=3)
+        feed.await_resolved(last, merged)
+        self.assertEqual(merged.changes(), [(b'a', b'3', b'2'), (b'z', b'3', b'2')])
 
     def test_an_earlier_cluster_version_makes_consumers_wait(self):
         self.server = self.serving('data', '--cluster-version', '5')
@@ -335,10 +335,15 @@ class Replicas(FeedTest):
         self.watchers = {node.name: self.watch(node, self.begin) for node in self.nodes}
 
     def replica(self, node):
-        return next((one for one in (node.status() or {}).get('replicas', ()) if one['region'] == self.region.id), {})
+        """Returns the status of the node's replica, once the node is ready to serve feeds from it."""
+        return wait_until('the replica', lambda: self.replica_in(node.status()))
+
+    def replica_in(self, status):
+        replicas = status['replicas'] if status and status['cluster_version'] >= 6 else ()
+        return next((one for one in replicas if one['region'] == self.region.id and one['members']), None)
 
     def watch(self, node, checkpoint):
-        wait_until('the replica', lambda: self.replica(node).get('members'))
+        self.replica(node)
         feed = self.feed(node)
         return feed, self.follow(feed, checkpoint=checkpoint)
 
@@ -374,19 +379,22 @@ class Replicas(FeedTest):
     def test_a_watched_idle_region_stays_hibernated_while_it_is_resolved(self):
         self.write_and_await(b'v', self.nodes)
 
-        def states():
-            return [(one['quiet'], one['last']) for one in map(self.replica, self.nodes)]
+        def hibernated_at():
+            """Returns the last log index of each replica, or None unless all of them hibernate."""
+            output = run('status', '--json', at=self.at).stdout
+            replicas = [self.replica_in(node['status']) for node in json.loads(output or '{}').get('nodes', ())]
+            return [one['last'] for one in replicas] if all(one and one['quiet'] for one in replicas) else None
 
         def stays_hibernated():
             """The balancer may wake the region once, to move its leader."""
-            before = states()
+            before = wait_until('hibernation', hibernated_at)
             for _ in range(3):
                 ts = self.client.timestamp()
                 for feed, registration in self.watchers.values():
                     feed.await_resolved(ts, registration)
-                    if states() != before:
-                        return False
-            return all(is_quiet for is_quiet, _ in before)
+                if hibernated_at() != before:
+                    return False
+            return True
         wait_until('resolved timestamps during hibernation', stays_hibernated)
 
 
@@ -401,14 +409,16 @@ class SlowConsumers(FeedTest):
         keys = [b'%02d' % i for i in range(24)]
         for key in keys:
             healthy.await_resolved(self.client.write({key: bytes(MIB // 4)}), current)
+            # The rest of the call must be read at once, because the node discards it after 10 s.
+            if stalled.status is None and 'disconnected a slow change feed consumer' in self.server.output():
+                stalled.await_end()
         self.assertEqual(len(current.rows), len(keys))
 
-        self.assertTrue(stalled.await_error(behind).congested)
-        self.assertEqual(stalled.await_end(), RESOURCE_EXHAUSTED)
+        self.assertEqual(stalled.status, RESOURCE_EXHAUSTED)
+        self.assertTrue(behind.error.congested)
         self.assertLess(len(behind.rows), len(keys))
-        self.assertIn('disconnected a slow change feed consumer', self.server.output())
         wait_until('the metric', lambda: total(self.port, 'rutile_feed_disconnects_total') == 1)
-        self.assertEqual(self.server.status()['feeds']['memory_limit_bytes'], 4 * MIB)
+        self.assertEqual(wait_until('the status', self.server.status)['feeds']['memory_limit_bytes'], 4 * MIB)
 
         # The scan is larger than the limit, and waits for a consumer that does not read.
         resumed = self.feed()
@@ -450,7 +460,10 @@ class Access(FeedTest):
             self.administer('access', 'grant', name, 'read', *keys)
         self.administer('access', 'assign', name, name)
         with mock.patch.dict(os.environ, RUTILE_TOKEN_FILE=token):
-            wait_until('the user', lambda: call(self.at, '/pdpb.PD/GetMembers', 'pdpb.GetMembersResponse'))
+            client = Client(self.at)
+            # This call needs the right to read any key.
+            wait_until('the role',
+                       lambda: client.call(self.at, '/tikvpb.Tikv/GetStoreSafeTS', 'kvrpcpb.StoreSafeTSResponse'))
             return self.feed()
 
     def assert_denied(self, error):
@@ -469,7 +482,7 @@ class Access(FeedTest):
         kept = self.follow(feed, request_id=2, start_key=boundary(b'b'), end_key=boundary(b'c'))
         feed.await_resolved(self.client.write({b'a': b'1', b'b': b'1', b'c': b'1'}), lost, kept)
 
-        self.administer('access', 'revoke', 'reader', 'read', *grants[0])
+        self.administer('access', 'revoke', 'reader', *grants[0])
         self.assert_denied(feed.await_error(lost))
         feed.await_resolved(self.client.write({b'a': b'2', b'b': b'2'}), kept)
         self.assertEqual((lost.changes(), len(kept.rows)), ([(b'a', b'1', b'')], 2))

@@ -2,11 +2,17 @@
 import json
 import signal
 
+import harness
 import test_copy_command
 import wire
 from followers import Background, Bank, commit, destroy_range, split_accounts, total
 from harness import await_ingestion, run, wait_until
 from test_copy_command import rows
+
+
+def importable_rows():
+    """Returns so many bytes that a restore imports them. It would write less than 512 KiB as ordinary writes."""
+    return {key: value * 10 for key, value in rows(300).items()}
 
 
 class FollowTest(test_copy_command.CopyTest):
@@ -76,7 +82,7 @@ class Transactional(FollowTest):
 
     def test_range_deletions_and_imports_reach_the_destination(self):
         self.start_pair()
-        pairs = rows(300)
+        pairs = importable_rows()
         self.write(self.source, pairs)
         self.assert_ok(run('backup', 'create', self.path('backups'), at=self.source))
         copy = self.follow()
@@ -90,7 +96,7 @@ class Transactional(FollowTest):
 
     def test_the_lag_grows_while_the_destination_is_down_and_a_stop_then_fails(self):
         self.start_pair()
-        copy = self.follow('--timeout', '2s')
+        copy = self.follow('--timeout', '4s')
         self.nodes[1].kill()
         written = commit(self.source, 'put k v')
         wait_until('the lag', lambda: json.loads(copy.lines()[-1])['lag_ms'] > 3000)
@@ -129,7 +135,7 @@ class Raw(FollowTest):
 
     def test_with_history_it_resumes_from_its_checkpoint(self):
         self.start_pair('--raw-history', 'true')
-        pairs = rows(300)
+        pairs = importable_rows()
         self.write(self.source, pairs)
         self.assert_ok(run('backup', 'create', self.path('backups'), at=self.source))
         self.follow().stop(signal.SIGKILL)
@@ -138,9 +144,12 @@ class Raw(FollowTest):
         self.await_equal()
         self.check_ttl()
         self.assertNotIn('copied the range', copy.errors())
+        self.assertNotIn('comparing the range', copy.errors())
         self.assert_ok(run('backup', 'restore', self.path('backups'), '--overwrite', at=self.source))
         self.assertTrue(self.cut_over(copy)['consistent'])
         self.assertLessEqual(pairs.items(), self.read(self.destination).items())
+        if 'tiny-regions' not in harness.enabled.names:  # Regions that small get ordinary writes instead of SSTs.
+            self.assertIn('comparing the range', copy.errors())
 
     def test_without_history_it_compares_again_after_a_gap(self):
         self.start_pair()
@@ -156,6 +165,7 @@ class Raw(FollowTest):
         copy.process.send_signal(signal.SIGCONT)
         self.await_equal()
         self.write(self.source, {b'last': b'v'})
+        self.await_equal()  # Without timestamps, a stop cannot know whether a change is still on its way.
         self.assertIsNone(self.cut_over(copy)['timestamp'])
         self.write(self.destination, {b'after the switch': b'v'})
         self.assert_error(self.copy('--follow'), 1, 'the copy was stopped', 'nothing was written')

@@ -30,10 +30,14 @@ class OneNode(FeedTest):
     def await_metrics(self, **expected):
         wait_until(expected, lambda: all(total(self.port, name) == value for name, value in expected.items()))
 
-    def await_consumer(self):
-        """Returns the status of the only consumer, once its scan has finished."""
+    def feeds(self):
+        return wait_until('the status', self.at.status)['feeds']
+
+    def await_consumer(self, has_timestamps=True):
+        """Returns the status of the only consumer, once its scan has finished and its timestamps have begun."""
         def following():
-            return [one for one in self.at.status()['feeds']['consumers'] if one['registrations'] and not one['scans']]
+            return [one for one in self.feeds()['consumers']
+                    if one['registrations'] and not one['scans'] and (one['resolved_ts'] or not has_timestamps)]
         consumer, = wait_until('a consumer', following)
         return consumer
 
@@ -48,9 +52,7 @@ class OneNode(FeedTest):
                            tikv_cdc_captured_region_total=1, rutile_feed_rows_total=2)
         self.assertGreater(total(self.port, 'rutile_feed_bytes_total'), 1000)
         self.assertEqual([total(self.port, 'tikv_cdc_scan_tasks', type=kind) for kind in ('ongoing', 'total')], [0, 1])
-        self.assertLess(0, total(self.port, 'tikv_cdc_sink_memory_bytes'))
-        self.assertEqual(total(self.port, 'tikv_cdc_sink_memory_capacity'),
-                         self.at.status()['feeds']['memory_limit_bytes'])
+        self.assertEqual(total(self.port, 'tikv_cdc_sink_memory_capacity'), self.feeds()['memory_limit_bytes'])
         self.assertEqual(self.await_consumer()['rows'], 2)
         watcher.kill()
         self.await_metrics(tikv_cdc_grpc_connection_count=0, tikv_cdc_captured_region_total=0,
@@ -68,6 +70,7 @@ class OneNode(FeedTest):
         start = int(self.await_consumer()['resolved_ts']) + 1
         send('KvPrewrite', mutations=[{'key': b'k', 'value': b'v'}], primary_lock=b'k', start_version=start,
              lock_ttl=3_600_000)
+        wait_until('the memory of the lock', lambda: total(self.port, 'tikv_cdc_sink_memory_bytes') > 0)
         wait_until('a lag', lambda: total(self.port, 'tikv_cdc_min_resolved_ts_lag') > 4000)
         self.assertGreater(self.await_consumer()['lag_seconds'], 4)
         send('KvBatchRollback', keys=[b'k'], start_version=start)
@@ -75,7 +78,7 @@ class OneNode(FeedTest):
 
     def test_a_watch_of_raw_keys_without_history_has_no_lag(self):
         self.watch(self.at.address, 'k')
-        consumer = self.await_consumer()
+        consumer = self.await_consumer(has_timestamps=False)
         self.assertEqual((consumer['resolved_ts'], consumer['lag_seconds']), (None, None))
         self.assert_ok(run('put', 'k', 'v', at=self.at.address))
         self.await_metrics(rutile_feed_rows_total=1, tikv_cdc_min_resolved_ts_lag=0)

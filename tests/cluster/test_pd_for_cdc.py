@@ -33,19 +33,26 @@ def patch(node, **body):
 
 
 class MetaLabel(ClusterTest):
-    def test_its_ranges_get_their_own_regions_until_it_is_deleted(self):
-        nodes = self.serving_cluster('--merge-after-seconds', '1')
+    def test_any_node_sets_lists_and_deletes_it(self):
+        nodes = self.serving_cluster()
         await_ingestion(nodes)
         wait_until('the label', lambda: patch(nodes[1], sets=META_RULES)[0] == 200)
         self.assertEqual(pd(nodes[2], RULES), META_RULES)
         self.assertEqual(patch(nodes[1], sets=META_RULES), (200, 'There is nothing to change.'))
-
-        def has_boundaries(expected):
-            return set(wire.boundaries(nodes[1].address)) == {b'', *expected}
-        wire.split_at(nodes[1].address, ['zz'])
-        wait_until('a merge of all other regions', lambda: has_boundaries(META_BOUNDARIES))
+        wait_until('the splits', lambda: set(wire.boundaries(nodes[0].address)) == {b'', *META_BOUNDARIES})
         self.assertEqual(patch(nodes[0], deletes=list(META_RANGES))[0], 200)
         self.assertEqual(pd(nodes[2], RULES), [])
+
+    def test_its_ranges_get_their_own_regions_until_it_is_deleted(self):
+        # Placement plans nothing until it has led for 20 s, or for the time after which it replaces a node.
+        node = self.serving('data', '--merge-after-seconds', '1', '--replace-after-seconds', '2')
+        wait_until('the label', lambda: patch(node, sets=META_RULES)[0] == 200)
+
+        def has_boundaries(expected):
+            return set(wire.boundaries(node.address)) == {b'', *expected}
+        wire.split_and_await_routes(node.address, ['zz'])
+        wait_until('a merge of all other regions', lambda: has_boundaries(META_BOUNDARIES))
+        self.assertEqual(patch(node, deletes=list(META_RANGES))[0], 200)
         wait_until('a merge of all regions', lambda: has_boundaries(()))
 
     def test_it_is_refused_with_too_many_ranges_or_an_earlier_cluster_version(self):
@@ -84,7 +91,7 @@ class Routes(ClusterTest):
         self.assertRegex(pd(self.at, 'version')['version'], r'^v8\.\d+\.\d+$')
         self.assertEqual([member['health'] for member in pd(self.at, 'health/')], [True])
         self.assertEqual(request(self.at, 'GET', '/health'), (200, {'health': 'true', 'reason': ''}))
-        self.assertEqual(self.at.status()['unsupported_calls'], [])
+        self.assertEqual(wait_until('the status', self.at.status)['unsupported_calls'], [])
 
     def test_a_service_safe_point_is_listed_until_it_is_removed(self):
         def update(ttl, safe_point):
@@ -96,7 +103,7 @@ class Routes(ClusterTest):
         self.assertNotIn('ticdc', update(0, 2**64 - 1))
 
     def test_a_range_of_regions_has_their_written_bytes_and_keys(self):
-        wire.split_at(self.at.address, ['a', 'b', 'c'])
+        wire.split_and_await_routes(self.at.address, ['a', 'b', 'c'])
         query = urllib.parse.urlencode({'key': wire.stored('a'), 'end_key': wire.stored('c'), 'limit': 1024})
 
         def with_traffic():

@@ -26,15 +26,15 @@ class PitrTest(BackupTest):
     def now(self):
         return str(self.client.timestamp())
 
-    def await_raw_history(self):
-        """Waits until the regions have started their history, which a scratch log backup then includes."""
-        def has_started():
+    def await_raw_history(self, is_kept=True):
+        """Waits until the setting has taken effect, which decides whether a scratch log backup includes raw keys."""
+        def is_included():
             self.targets += 1
             scratch = self.path(f'scratch{self.targets}')
             result = self.assert_ok(run('backup', 'archive', scratch, '--once', at=self.at))
             self.assert_ok(run('backup', 'archive', scratch, '--end', at=self.at))
             return 'leaves out raw keys' not in result.stderr
-        wait_until('raw history', has_started)
+        wait_until('the setting raw-history', lambda: is_included() == is_kept)
 
     def files(self, directory):
         return list(pathlib.Path(self.folder, directory).iterdir())
@@ -172,6 +172,7 @@ class RawKeys(PitrTest):
         self.assertEqual(self.raw_keys(self.restored('--at', 'latest')), 'k\tlast\nxk\tbacked-up\n')
 
         self.raw('config', 'set', 'raw-history', 'false')
+        self.await_raw_history(is_kept=False)
         self.ok('archive', '--once')
         self.assert_error(self.backup('restore', '--at', 'latest', '--to-prefix', 'y', at=self.at), 1,
                           'raw-history was off', '--keys txn')

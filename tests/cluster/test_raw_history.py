@@ -35,7 +35,7 @@ class RawHistory(ClusterTest):
 
     def changes_since(self, checkpoint):
         feed, registration = self.register(checkpoint)
-        feed.await_resolved(self.client.timestamp(), registration)
+        feed.catch_up(registration)
         return registration.changes()
 
     def test_an_idle_region_gets_a_history_that_has_every_kind_of_write(self):
@@ -58,6 +58,7 @@ class RawHistory(ClusterTest):
         self.rutile('config', 'set', 'raw-history', 'on')
         before = self.await_history()
         self.rutile('config', 'set', 'raw-history', 'off')
+        wait_until('the setting', lambda: self.register(before)[1].error)
         self.rutile('put', 'k', 'unrecorded')
         self.rutile('config', 'set', 'raw-history', 'on')
         after = self.await_history()
@@ -71,7 +72,7 @@ class RawHistory(ClusterTest):
         checkpoint = self.client.timestamp()
         for value in '123':
             self.rutile('put', 'k', value)
-        wait_until('GC', lambda: node.status()['garbage']['records_removed'] >= 3)
+        wait_until('GC', lambda: wait_until('the status', node.status)['garbage']['records_removed'] >= 3)
         self.assertTrue(self.register(checkpoint)[1].error)
         self.assertEqual(self.rutile('get', 'k').stdout, '3\n')
 

@@ -8,8 +8,10 @@ from unittest import mock
 
 import harness
 import wire
+from change_feed import Client
 from features import keyspace_flags, without
-from followers import ACCOUNTS, Background, Bank, commit, destroy_range, region_of, split_accounts, total
+from followers import (ACCOUNTS, Background, Bank, commit, commit_enough_for_an_sst, destroy_range, region_of,
+                       split_accounts, total)
 from harness import ClusterTest, await_ingestion, endpoints, run, wait_until
 
 
@@ -52,15 +54,16 @@ class Transactions(WatchTest):
         split_accounts(self.at)
         bank.await_transfers()
         for key in (ACCOUNTS[0], ACCOUNTS[-1]):
-            region = region_of(self.at, key)
-            peer = next(one['peer'] for one in region['members'] if one['node'] != region['leader'])
-            self.do('region', 'transfer-leader', str(region['region']), str(peer))
+            def has_transferred():
+                region = region_of(self.at, key)
+                peer = next(one['peer'] for one in region['members'] if one['node'] != region['leader'])
+                return run('region', 'transfer-leader', str(region['region']), str(peer), at=self.at).returncode == 0
+            wait_until('a leader transfer', has_transferred)
             bank.await_transfers()
         first.stop(signal.SIGKILL)
         second = self.watch(*flags, '--since', json.loads(first.lines()[-1])['timestamp'])
-        self.do('config', 'set', 'merge-after-seconds', '1')
-        wait_until('merges', lambda: len({region_of(self.at, key)['region'] for key in ACCOUNTS[::4]}) == 1)
-        self.do('config', 'set', 'merge-after-seconds', '0')
+        Client(*(node.address for node in nodes)).merge(ACCOUNTS[0].encode(), ACCOUNTS[-1].encode())
+        bank.await_transfers()
         split_accounts(self.at)
         bank.await_transfers()
         leader = wait_until('a leader', lambda: region_of(self.at, ACCOUNTS[0])['leader'])
@@ -134,9 +137,11 @@ class Transactions(WatchTest):
             piped.stdout.close()
             self.assertEqual((piped.wait(timeout=harness.PATIENCE_SECONDS), piped.stderr.read()), (0, ''))
 
+    @without('tiny-regions')  # Regions that small get ordinary writes instead of SSTs.
     def test_range_deletions_and_imports_are_shown(self):
         self.start()
         commit(self.at, 'put k1 a', 'put k2 b')
+        commit_enough_for_an_sst(self.at, 'm')
         self.do('backup', 'create', self.path('backups'))
         watch = self.watch('--txn', 'k')
         destroy_range(self.server, 'a', 'k2')
@@ -158,7 +163,8 @@ class Transactions(WatchTest):
             self.assert_error(run('watch', 'k', *flags, at=self.at), 1, 'config set raw-history true')
         gc = ('gc', '--life-ms', '1000', '--json')
         wait_until('GC', lambda: int(json.loads(self.do(*gc).stdout)['safe_point']) > old)
-        self.assert_error(run('watch', '--txn', 'k', '--since', str(old), at=self.at), 1, 'GC has advanced', '--initial')
+        self.assert_error(run('watch', '--txn', 'k', '--since', str(old), at=self.at), 1,
+                          'GC has advanced', '--initial')
 
     @without('keyspaces')  # It chooses the API version itself.
     def test_it_sees_only_its_keyspace_and_kind_of_keys(self):
@@ -177,12 +183,13 @@ class Transactions(WatchTest):
         os.chmod(secret, 0o600)
         self.enterContext(mock.patch.dict(os.environ, RUTILE_TOKEN_FILE=secret))
         self.start('--access-control', 'on', '--secret-file', secret)
-        token = self.file('token', json.loads(self.do('access', 'add-user', 'alice', '--json').stdout)['token'])
+        token = self.file('token', self.do('access', 'add-user', 'alice', '--token').stdout)
         os.chmod(token, 0o600)
         self.do('access', 'grant', 'readers', 'read', '--prefix', 'k', *keyspace_flags(harness.enabled.names))
         self.do('access', 'assign', 'alice', 'readers')
         commit(self.at, 'put k1 a')
         flags = ('--txn', '--initial', '--until', 'now', '--token-file', token)
+        wait_until('the role', lambda: run('txn', '--token-file', token, at=self.at, stdin='get k1\n').returncode == 0)
         self.assertEqual(changes_of(self.watched('k', *flags)), ['initial\tk1\ta'])
         self.assert_error(run('watch', '--all', *flags, at=self.at), 1, 'access denied')
 
