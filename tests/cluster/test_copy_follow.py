@@ -11,8 +11,8 @@ from test_copy_command import rows
 
 
 def importable_rows():
-    """Returns so many bytes that a restore imports them. It would write less than 512 KiB as ordinary writes."""
-    return {key: value * 10 for key, value in rows(300).items()}
+    """Returns rows, after enough other pairs for a restore to ingest an SST. That takes 512 KiB in one region."""
+    return {**{b'bulk%03d' % i: b'v' * 4000 for i in range(150)}, **rows(300)}
 
 
 class FollowTest(test_copy_command.CopyTest):
@@ -87,7 +87,7 @@ class Transactional(FollowTest):
         self.assert_ok(run('backup', 'create', self.path('backups'), at=self.source))
         copy = self.follow()
         destroy_range(self.nodes[0], 'row001', 'row002')
-        self.assertEqual(len(self.read(self.source)), 200)
+        self.assertEqual(len(self.read(self.source)), len(pairs) - 100)
         self.await_equal()
         self.assert_ok(copy.stop())
         self.assert_ok(run('backup', 'restore', self.path('backups'), '--overwrite', at=self.source))
