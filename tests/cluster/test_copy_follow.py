@@ -89,7 +89,7 @@ class Transactional(FollowTest):
         destroy_range(self.nodes[0], 'row001', 'row002')
         self.assertEqual(len(self.read(self.source)), len(pairs) - 100)
         self.await_equal()
-        self.assert_ok(copy.stop())
+        copy.stop(signal.SIGHUP)
         self.assert_ok(run('backup', 'restore', self.path('backups'), '--overwrite', at=self.source))
         self.cut_over(self.follow())
         self.assertEqual(self.read(self.destination), pairs)
@@ -104,7 +104,17 @@ class Transactional(FollowTest):
         self.assert_error(copy.stop(), 1, 'stopped before catching up')
         self.assertRegex(run('copy', '--status', self.path('txn.state')).stdout, r'^stopped: lag \d+\.\d s')
         self.nodes[1].start().await_listening()
+        self.cut_over(self.follow('--overwrite'))
+
+    def test_after_a_cutover_it_does_not_overwrite_the_application(self):
+        self.start_pair()
+        self.write(self.source, {b'k': b'old'})
         self.cut_over(self.follow())
+        self.write(self.destination, {b'k': b'application', b'new': b'application'})
+        self.write(self.source, {b'k': b'stale'})
+        self.assert_error(self.copy('--follow'), 1, 'the copy was stopped', 'nothing was written')
+        self.assertEqual(self.read(self.destination), {b'k': b'application', b'new': b'application'})
+        self.cut_over(self.follow('--overwrite'))
 
     def test_gc_waits_for_it_until_its_safe_point_expires(self):
         def collect():

@@ -118,7 +118,7 @@ Status RunCopyFollow(copy::Options options, std::size_t buffer_bytes, bool as_js
   if (report.caught_up.ok()) return {};
   return Status(Code::kFailedPrecondition,
                 fmt::format("stopped before catching up, so the destination may lack the source's "
-                            "latest changes: {}; run the same command again to resume the copy",
+                            "latest changes: {}; run it again with --overwrite to catch up",
                             report.caught_up.message()));
 }
 

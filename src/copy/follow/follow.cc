@@ -78,12 +78,7 @@ class Follower final : private Replicator::Host {
     State stopped = *state_;
     stopped.follow->is_stopped = true;
     RUTILE_RETURN_IF_ERROR(Save(std::move(stopped)));
-    if (state_->timestamp != 0) {
-      options_.on_note(fmt::format(
-          "the service safe point {} holds back the source's GC for up to {} s, so that the same "
-          "command can resume",
-          keeper_.service(), ToMilliseconds(options_.safe_point_ttl) / 1000));
-    }
+    if (status.ok()) keeper_.Release();  // After an outage, it expires by itself.
     return FollowReport{.status = FollowStatusOf(*state_, LocalUnixMillis()),
                         .caught_up = status,
                         .state_path = session_.state_path};
@@ -124,9 +119,13 @@ class Follower final : private Replicator::Host {
     return true;
   }
 
+  bool WasStopped() const { return state_ && state_->follow && state_->follow->is_stopped; }
+
   Status Attempt() {
     const bool is_finished_copy = state_ && !state_->follow && state_->segments.empty();
-    if (!state_ || state_->timestamp == 0 || is_finished_copy || must_compare_) return Start();
+    if (!state_ || state_->timestamp == 0 || is_finished_copy || must_compare_ || WasStopped()) {
+      return Start();
+    }
     const std::uint64_t checkpoint =
         state_->follow ? state_->follow->position.checkpoint : state_->timestamp;
     RUTILE_RETURN_IF_ERROR(keeper_.Hold(checkpoint));
@@ -138,12 +137,11 @@ class Follower final : private Replicator::Host {
 
   // Compares all keys, and follows from there.
   Status Start() {
-    if (state_ && state_->follow && state_->follow->is_stopped && !options_.overwrites) {
+    if (WasStopped() && !options_.overwrites) {
       return Status(Code::kFailedPrecondition,
-                    "the copy was stopped, and without the source's raw history it can resume only "
-                    "by comparing all keys, which would discard anything that applications have "
-                    "written to the destination since; nothing was written. Pass --overwrite to do "
-                    "so");
+                    "the copy was stopped for a cutover, so applications may have written to the "
+                    "destination since; nothing was written. Pass --overwrite to discard such "
+                    "writes and follow again");
     }
     std::optional<BlockingWatch> watch = OpenWatch(/*since=*/0);
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, AwaitFirstTimestamp(*watch));
@@ -152,7 +150,7 @@ class Follower final : private Replicator::Host {
       options_.on_note(
           "warning: the source keeps no raw history, so the copy follows live: it has no "
           "timestamps, and compares the keys again after each gap or restart. To avoid that, turn "
-          "on the source's setting raw-history");
+          "on the source's setting raw-history and restart the copy");
       RUTILE_RETURN_IF_ERROR(CopyAll(0, /*resumes=*/false));
       return Replicate(*watch);
     }
