@@ -170,6 +170,7 @@ class Transactions(WatchTest):
     def test_it_sees_only_its_keyspace_and_kind_of_keys(self):
         self.start('--api-version', 'v2')
         self.do('keyspace', 'create', 'shop')
+        self.assertIn('ApiVersionNotMatched', run('watch', '--txn', 'k', '--until', 'now', at=self.at).stderr)
         watch = self.watch('--txn', '--all', '--keyspace', 'shop', '--limit', '1')
         self.do('put', 'k', 'raw', '--keyspace', 'shop')
         for keyspace in ('DEFAULT', 'shop'):

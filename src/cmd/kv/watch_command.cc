@@ -91,6 +91,18 @@ Status BoundWatch(WatchFlags& flags, client::Client& client) {
                     : "--until is before --since; pass a later --until or an earlier --since");
 }
 
+// Without a keyspace, a watch of an API V2 cluster would match no key and never say so. The change
+// feed protocol has no API version, so a read finds this out.
+Status CheckApiVersion(const WatchFlags& flags, client::Client& client) {
+  if (!flags.client.keyspace.empty()) return {};
+  using Read = Result<std::optional<std::string>>;
+  const Read read = client::Await<Read>(
+      [&](const auto& done) { client.raw().Get(flags.watch.range.lower + '\0', done); });
+  const bool is_fatal = read.status().code() == Code::kUnavailable ||
+                        read.status().message().find("ApiVersionNotMatched") != std::string::npos;
+  return is_fatal ? read.status() : Status();
+}
+
 // Adds the remedy in terms of this command to an error of the watch.
 Status ExplainWatchError(const Status& error, const WatchFlags& flags) {
   const auto with = [&error](const char* remedy) {
@@ -107,8 +119,8 @@ Status ExplainWatchError(const Status& error, const WatchFlags& flags) {
   if (error.code() == Code::kFailedPrecondition && !flags.is_txn && !client::IsDenial(error)) {
     return with(
         "Raw keys have timestamps only from the time of `rutile config set raw-history true`. "
-        "Leave out --since and --until to watch from now on, or pass --txn for transactional "
-        "keys.");
+        "Start over without --since and --until, with --initial to get the current keys, or pass "
+        "--txn for transactional keys.");
   }
   return error;
 }
@@ -153,6 +165,7 @@ Status RunWatchCommand(WatchFlags flags) {
   RUTILE_RETURN_IF_ERROR(ParseWatchFlags(flags));
   RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<client::Client> client,
                           OpenClient(flags.client, flags.client.ToOptions()));
+  RUTILE_RETURN_IF_ERROR(CheckApiVersion(flags, *client));
   if (!flags.until.empty()) RUTILE_RETURN_IF_ERROR(BoundWatch(flags, *client));
   flags.output.since = flags.watch.since;
   copy::BlockingWatch watch(client->StartWatch(flags.watch));
