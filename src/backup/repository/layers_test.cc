@@ -82,7 +82,7 @@ TEST_F(BackupLayers, AManifestHasGoldenBytesAndALaterFormatIsRefused) {
                            "\n";
   EXPECT_EQ("sha256 " + crypto::Sha256(json) + "\n" + json,
             repository_.storage().Get("backups/00000000000000000007").value());
-  manifest.set_format(Repository::kEncryptedFormat + 1);
+  manifest.set_format(Repository::kFeedFormat + 1);
   ASSERT_TRUE(repository_.Save(manifest).ok());
   EXPECT_EQ(Code::kFailedPrecondition, repository_.LoadBackup(7).status().code());
 }
