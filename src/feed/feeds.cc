@@ -57,6 +57,7 @@ class Feeds::Impl : public std::enable_shared_from_this<Impl> {
     return statistics_;
   }
 
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): try_emplace() moves them.
   void Connect(ConsumerId id, std::string name, std::shared_ptr<Sink> sink) {
     consumers_.try_emplace(id, context_, id, std::move(name), std::move(sink));
     if (!std::exchange(is_ticking_, true)) ScheduleTick();

@@ -67,7 +67,7 @@ class FakeStores {
     if (which == 1 && !one_region) region.set_end_key(Boundary());
     if (which == 2) region.set_start_key(Boundary());
     metapb::Peer* peer = region.add_peers();
-    peer->set_id(static_cast<std::uint64_t>(10 + which));
+    peer->set_id(10 + static_cast<std::uint64_t>(which));
     peer->set_store_id(static_cast<std::uint64_t>(which));
     return region;
   }

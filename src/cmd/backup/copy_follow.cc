@@ -58,7 +58,7 @@ std::string DescribeFollowDestination(const copy::FollowStatus& status) {
     return "the destination has the changes up to " + when +
            ", but does not yet equal the source at any timestamp";
   }
-  const std::string line = "the destination equals the source as of " + when;
+  std::string line = "the destination equals the source as of " + when;
   if (status.pending == 0) return line;
   return fmt::format("{}, unless a write up to timestamp {} has been applied", line,
                      status.pending);
