@@ -44,6 +44,7 @@ class WatchTest(ClusterTest):
 
 
 class Transactions(WatchTest):
+    @without('tiny-regions')  # The transfers would make such regions too large to merge.
     def test_sums_hold_through_splits_merges_leader_transfers_and_kills(self):
         nodes = self.serving_cluster()
         self.at = endpoints(nodes)
