@@ -17,7 +17,7 @@ install(DIRECTORY ${PROJECT_BINARY_DIR}/generated-share/ DESTINATION ${CMAKE_INS
 # The manual and what it links to keep the layout of the repository, so that the links work.
 install(DIRECTORY docs examples DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
 foreach(file LICENSE README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md
-        src/raft/testing/etcd_differences.txt tests/clients/README.md
+        proto/rutile/feed.proto src/raft/testing/etcd_differences.txt tests/clients/README.md
         tests/scenarios/entry-that-was-cut-comes-back.scenario tests/tidb/README.md)
   cmake_path(GET file PARENT_PATH directory)
   install(FILES ${file} DESTINATION ${CMAKE_INSTALL_DOCDIR}/${directory} COMPONENT program)
