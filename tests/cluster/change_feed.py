@@ -96,10 +96,15 @@ class Client:
     def region_of(self, key):
         return self.route(key)[0]
 
-    def split(self, *keys):
+    def split(self, key):
+        """Splits a region, and waits for the routes of both halves. The call itself waits for only 2 s."""
+        version = self.region_of(key).region_epoch.version
+
         def is_split():
-            self.pd('SplitRegions', split_keys=[boundary(key) for key in keys])
-            return all(self.region_of(key).start_key == boundary(key) for key in keys)
+            self.pd('SplitRegions', split_keys=[boundary(key)])
+            left = self.pd('GetPrevRegion', 'pdpb.GetRegionResponse', region_key=boundary(key)).region
+            return left and left.end_key == boundary(key) and all(
+                half.region_epoch.version > version for half in (left, self.region_of(key)))
         wait_until('a split', is_split)
 
     def merge(self, left, right):

@@ -72,7 +72,10 @@ bool RouteTable::Update(Route route) {
     }
     Erase(it);
   }
-  for (Route& remainder : remainders) Insert(std::move(remainder));
+  for (Route& remainder : remainders) {
+    remainder.is_trimmed = true;
+    Insert(std::move(remainder));
+  }
   Insert(std::move(route));
   return true;
 }

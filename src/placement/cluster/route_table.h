@@ -23,6 +23,8 @@ struct Route {
   Instant at = {};                         // When the last heartbeat was received.
   // When the region was first reported after its last split. RouteTable sets it.
   Instant split_at = {};
+  // This is what a split has left of a stale route; see RouteTable, which sets it.
+  bool is_trimmed = false;
 
   friend bool operator==(const Route&, const Route&) = default;
 };

@@ -58,9 +58,11 @@ TEST(RouteTable, ASplitReplacesWhatItOverlaps) {
   EXPECT_EQ(table.Find("a")->region.id, RegionId(2)) << "the new left half is not yet reported";
   EXPECT_EQ(table.Find("a")->region.end_key, "m");
   EXPECT_EQ(table.Find("a")->region.epoch.version, 1u);
+  EXPECT_TRUE(table.Find("a")->is_trimmed);
   EXPECT_FALSE(table.Update(MakeRoute(2, "", "", 1, 9, 1)))
       << "older than the split, whatever the term";
   EXPECT_TRUE(table.Update(MakeRoute(2, "", "m", 2, 1, 1)));
+  EXPECT_FALSE(table.Find("a")->is_trimmed);
   EXPECT_EQ(table.Find("a")->region.id, RegionId(2));
   EXPECT_EQ(table.size(), 2u);
 }

@@ -31,19 +31,41 @@ std::uint64_t Percentage(std::size_t done, std::size_t total) {
 constexpr Duration kRoutePollInterval = Milliseconds(5);
 constexpr int kMaxRoutePolls = 400;
 
-// Calls `then` once placement knows the leader of each of `regions`, or after the last poll. A new
-// region's first heartbeat arrives shortly after the split. The client must not get its response
-// earlier, because it looks the region up next.
-void AwaitRoutes(const placement::Placement& placement, Executor& executor,
-                 std::vector<RegionId> regions, Task then, int polls_left = kMaxRoutePolls) {
-  const auto is_known = [&placement](RegionId id) {
-    const std::optional<placement::Route> route = placement.regions().FindRoute(id);
-    return route && route->leader;
-  };
-  if (polls_left == 0 || std::ranges::all_of(regions, is_known)) return then();
-  executor.PostAfter(kRoutePollInterval, [&placement, &executor, regions = std::move(regions),
+// Calls `then` once `are_known` returns true, or after the last poll. A new region's first
+// heartbeat arrives shortly after the split. The client must not get its response earlier, because
+// it looks the region up next.
+void AwaitRoutes(Executor& executor, std::function<bool()> are_known, Task then,
+                 int polls_left = kMaxRoutePolls) {
+  if (polls_left == 0 || are_known()) return then();
+  executor.PostAfter(kRoutePollInterval, [&executor, are_known = std::move(are_known),
                                           then = std::move(then), polls_left]() mutable {
-    AwaitRoutes(placement, executor, std::move(regions), std::move(then), polls_left - 1);
+    AwaitRoutes(executor, std::move(are_known), std::move(then), polls_left - 1);
+  });
+}
+
+bool IsReportedByLeader(const std::optional<placement::Route>& route) {
+  return route && route->leader && !route->is_trimmed;
+}
+
+// Splits at `keys`, and waits for the routes on both sides of each. Region ids would not tell: the
+// rightmost region has its parent's, and the leftmost starts at no split key.
+void SplitAndAwaitRoutes(
+    const placement::Placement& placement, RegionAdminClient& regions,
+    std::vector<std::string> keys,
+    UniqueFunction<void(const RegionAdminClient::RegionsByStartKey&, const Status&)> done) {
+  regions.SplitAt(std::move(keys), [&routes = placement.regions(), &executor = regions.executor(),
+                                    done = std::move(done)](
+                                       const RegionAdminClient::RegionsByStartKey& split_regions,
+                                       const Status& status) mutable {
+    const auto is_known = [&routes](const auto& entry) {
+      const std::optional<placement::Route> right = routes.FindRoute(entry.first);
+      return IsReportedByLeader(right) && right->region.start_key == entry.first &&
+             IsReportedByLeader(routes.FindRouteBefore(entry.first));
+    };
+    AwaitRoutes(
+        executor,
+        [split_regions, is_known] { return std::ranges::all_of(split_regions, is_known); },
+        [split_regions, status, done = std::move(done)]() mutable { done(split_regions, status); });
   });
 }
 
@@ -61,7 +83,11 @@ class RegionScatterer {
 
   // Scatters `ids`. `done` receives the regions whose leader transfer could not be requested.
   void Run(const std::vector<RegionId>& ids, Done done) const {
-    AwaitRoutes(placement_, regions_->executor(), ids,
+    const auto are_known = [&routes = placement_.regions(), ids] {
+      return std::ranges::all_of(
+          ids, [&routes](RegionId id) { return IsReportedByLeader(routes.FindRoute(id)); });
+    };
+    AwaitRoutes(regions_->executor(), are_known,
                 [self = *this, ids, done = std::move(done)]() mutable {
                   self.placement_.heartbeats().Scatter(ids);
                   self.TransferLeaders(ids, std::move(done));
@@ -222,29 +248,29 @@ void RegisterSplitCalls(placement::Placement& placement,
         }
         std::vector<std::string> keys = SortedUniqueSplitKeys(request);
         const std::size_t total = keys.size();
-        regions->SplitAt(
-            std::move(keys),
-            [&placement, &executor = regions->executor(), response, total, done = std::move(done)](
+        SplitAndAwaitRoutes(
+            placement, *regions, std::move(keys),
+            [response, total, done = std::move(done)](
                 const RegionAdminClient::RegionsByStartKey& split_regions,
                 const Status& split_status) mutable {
               response->set_finished_percentage(Percentage(split_regions.size(), total));
               FillSplitResponse(split_regions, split_status, response);
-              AwaitRoutes(placement, executor, SplitRegionIds(split_regions),
-                          [done = std::move(done)]() mutable { done(); });
+              done();
             });
       });
   HandlePlacementCall<pdpb::SplitAndScatterRegionsRequest, pdpb::SplitAndScatterRegionsResponse>(
       methods, cluster, service + "SplitAndScatterRegions",
-      [regions, scatterer](const auto& request, auto* response, Done done) {
+      [&placement, regions, scatterer](const auto& request, auto* response, Done done) {
         if (Status status = CheckSplitKeys(request.split_keys()); !status.ok()) {
           return done(std::move(status));
         }
         std::vector<std::string> keys = SortedUniqueSplitKeys(request);
         const std::size_t total = keys.size();
-        regions->SplitAt(
-            std::move(keys), [response, total, scatterer, done = std::move(done)](
-                                 const RegionAdminClient::RegionsByStartKey& split_regions,
-                                 const Status& split_status) mutable {
+        SplitAndAwaitRoutes(
+            placement, *regions, std::move(keys),
+            [response, total, scatterer, done = std::move(done)](
+                const RegionAdminClient::RegionsByStartKey& split_regions,
+                const Status& split_status) mutable {
               response->set_split_finished_percentage(Percentage(split_regions.size(), total));
               if (!FillSplitResponse(split_regions, split_status, response)) return done();
               const std::vector<RegionId> ids = SplitRegionIds(split_regions);

@@ -86,6 +86,21 @@ TEST_F(SplitCallsTest, RegionsStartAtTheSplitKeys) {
   EXPECT_THAT(again.regions_id(), SizeIs(3));
 }
 
+TEST_F(SplitCallsTest, BothSidesOfASplitKeyHaveCurrentRoutesWhenTheCallReturns) {
+  for (char letter = 'a'; letter <= 'j'; ++letter) {
+    const std::string key(1, letter);
+    pdpb::SplitRegionsRequest request;
+    request.add_split_keys(key);
+    Call<pdpb::SplitRegionsResponse>("SplitRegions", request);
+    const auto left = node_.placement().regions().FindRouteBefore(key);
+    const auto right = node_.placement().regions().FindRoute(key);
+    ASSERT_TRUE(left && right);
+    EXPECT_EQ(right->region.start_key, key);
+    EXPECT_NE(left->region.id, right->region.id);
+    EXPECT_EQ(left->region.epoch.version, right->region.epoch.version);
+  }
+}
+
 // This is more keys than one split command in the Raft log can hold.
 TEST_F(SplitCallsTest, OneRequestCreatesThousandsOfRegions) {
   constexpr int kMany = 2000;
