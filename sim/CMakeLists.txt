@@ -119,6 +119,7 @@ rutile_test(sim
     simulation_test.cc
     system_tests/balance_test.cc
     system_tests/bounds_test.cc
+    system_tests/change_feed_test.cc
     system_tests/control_test.cc
     system_tests/health_test.cc
     system_tests/hot_ranges_test.cc

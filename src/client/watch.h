@@ -47,6 +47,9 @@ struct Change {
     kGap,
   };
   Kind kind = Kind::kPut;
+  // This kGap stands only for commits that the kDeleteRange at its `last_ts` has destroyed before
+  // the watch could read them. Applying that deletion makes a copy correct again.
+  bool precedes_deletion = false;
   std::string key = {};
   std::string end_key = {};  // Only for the last two kinds. Empty means unbounded.
   std::string value = {};
@@ -86,9 +89,10 @@ class Watch {
   // pending, and each call allows GC to pass the batch before it.
   //
   // An error is final. It is kOutOfRange if GC has passed `since`, kInvalidArgument if `since` is
-  // in the future, kFailedPrecondition if raw history or a permission is missing, kUnimplemented if
-  // the cluster has no change feeds yet, kResourceExhausted if a transaction exceeds the buffer,
-  // and kUnavailable if a part of the range cannot be watched for too long.
+  // in the future or the cluster has another API version, kFailedPrecondition if raw history or a
+  // permission is missing, kUnimplemented if the cluster has no change feeds yet,
+  // kResourceExhausted if a transaction exceeds the buffer, and kUnavailable if a part of the range
+  // cannot be watched for too long.
   virtual void Next(std::function<void(Result<WatchBatch>)> done) = 0;
 };
 

@@ -63,6 +63,7 @@ add_executable(rutile
   kv/txn_shell.cc
   kv/watch_command.cc
   kv/watch_printer.cc
+  kv/watch_progress.cc
   main.cc
   options.cc
   output.cc
@@ -105,6 +106,8 @@ rutile_test(cmd
     kv/pair_lines_test.cc
     kv/watch_printer.cc
     kv/watch_printer_test.cc
+    kv/watch_progress.cc
+    kv/watch_progress_test.cc
     text.cc
   DEPS base cop env proto
   LIBS nlohmann_json::nlohmann_json)

@@ -12,27 +12,34 @@ constexpr std::size_t kTrackedLockBytes = 160;  // The two map nodes, without th
 
 }  // namespace
 
-Status LockTracker::Update(const engine::Snapshot& snapshot,
-                           const std::vector<kv::TappedCommand>& commands) {
+Result<bool> LockTracker::Update(const engine::Snapshot& snapshot,
+                                 const std::vector<kv::TappedCommand>& commands) {
+  // A range deletion may have removed any of the locks.
+  const bool deletes_range = std::ranges::any_of(commands, &kv::TappedCommand::deletes_range);
+  std::vector<std::string> tracked;
+  if (deletes_range) {
+    for (const auto& [key, holder] : locks_) tracked.push_back(key);
+  }
   std::map<std::string_view, bool> is_removed;
+  for (const std::string& key : tracked) is_removed[key] = false;
   for (const kv::TappedCommand& command : commands) {
-    if (command.deletes_range) Clear();
     for (const kv::TappedCommand::Lock& lock : command.locks)
       is_removed[lock.key] = lock.is_removed;
-    needs_scan_ = needs_scan_ || command.deletes_range;
   }
+  bool is_missing = false;
   for (const auto& [key, removed] : is_removed) {
-    if (!is_complete_) {
-      needs_scan_ = true;
-      break;
-    }
+    if (!is_complete_) break;
     Remove(key);
     if (removed) continue;
     RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> record,
                             snapshot.Get(engine::ColumnFamily::kLock, key));
     if (record) RUTILE_RETURN_IF_ERROR(Add(key, *record));
+    is_missing = is_missing || !record;
   }
-  return IsScanDue(context_.Now()) ? Scan(snapshot) : Status();
+  const bool may_have_lost_locks = deletes_range && (is_missing || !is_complete_);
+  if (!is_complete_ && (deletes_range || !is_removed.empty())) needs_scan_ = true;
+  if (IsScanDue(context_.Now())) RUTILE_RETURN_IF_ERROR(Scan(snapshot));
+  return may_have_lost_locks;
 }
 
 Status LockTracker::Scan(const engine::Snapshot& snapshot) {

@@ -31,7 +31,9 @@ class LockTracker {
   LockTracker& operator=(const LockTracker&) = delete;
 
   // Moves on to `snapshot`. `commands` are those since the snapshot of the previous call.
-  Status Update(const engine::Snapshot& snapshot, const std::vector<kv::TappedCommand>& commands);
+  // Returns whether a range deletion among them may have destroyed a lock.
+  Result<bool> Update(const engine::Snapshot& snapshot,
+                      const std::vector<kv::TappedCommand>& commands);
   // Returns whether Update() should be called even though there are no commands.
   bool IsScanDue(Instant now) const { return needs_scan_ && now >= next_scan_at_; }
   // Returns the highest timestamp at which none of the locks can commit, or zero if it is unknown.

@@ -110,12 +110,17 @@ Result<std::optional<RegionFeed::Step>> RegionFeed::BeginStep(Instant now) {
   const kv::TapState rest = deps.taps.Take(region_, view->applied, &commands);
   // The next Advance() ends the registrations.
   if (TapFailure(rest, deps.store, region_)) return std::optional<Step>();
-  RUTILE_RETURN_IF_ERROR(locks_.Update(*view->snapshot, commands));
+  RUTILE_ASSIGN_OR_RETURN(const bool has_lost_locks, locks_.Update(*view->snapshot, commands));
+  if (has_lost_locks) {
+    // The transactions of those locks may have committed in other regions.
+    for (const auto& registration : registrations_) registration->OnCommitsDestroyed();
+  }
 
   Step step{.confirmed = TakeConfirmed(view->applied, now),
             .has_later_commands = rest == kv::TapState::kChanged};
   step.view = *std::move(view);
   for (kv::TappedCommand& command : commands) {
+    step.deletes_range = step.deletes_range || command.deletes_range;
     std::ranges::move(command.versions, std::back_inserter(step.versions));
   }
   // Sorted keys are cheaper to read. A command may also name a key twice.
@@ -143,6 +148,9 @@ Status RegionFeed::OfferRows(Step& step) {
     }
     if (takers.empty()) continue;
     RUTILE_ASSIGN_OR_RETURN(std::optional<Row> row, reader.Read(engine_key, wants_old_value));
+    if (!row && step.deletes_range) {
+      for (Registration* registration : takers) registration->OnCommitsDestroyed();
+    }
     if (!row) continue;
     bytes += MemoryOf(*row) * takers.size();
     rows.emplace_back(*std::move(row), std::move(takers));

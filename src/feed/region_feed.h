@@ -50,6 +50,7 @@ class RegionFeed {
     std::size_t next = 0;
     std::optional<mvcc::Timestamp> confirmed = {};
     bool has_later_commands = false;
+    bool deletes_range = false;
   };
 
   void DropEndedRegistrations();

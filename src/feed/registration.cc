@@ -98,6 +98,12 @@ void Registration::OfferLiveBulkChange(kv::BulkChange::Kind kind, const KeyRange
   QueueChange(Bulk{.id = request_.id, .kind = kind, .range = *std::move(keys)});
 }
 
+void Registration::OnCommitsDestroyed() {
+  if (!is_started() || !request_.wants_bulk_changes || request_.mode != Mode::kTransactional)
+    return;
+  End(Busy("a range deletion has overtaken the change feed"));
+}
+
 std::optional<KeyRange> Registration::ClientRange(const KeyRange& range) const {
   KeyRange part = range.Intersect(request_.range);
   if (part.empty()) return std::nullopt;

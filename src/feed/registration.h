@@ -47,6 +47,9 @@ class Registration {
   void OfferBulkChanges(const std::vector<kv::BulkChange>& changes);
   // Queues a bulk change of a live registration. `range` is in stored form.
   void OfferLiveBulkChange(kv::BulkChange::Kind kind, const KeyRange& range);
+  // Reports that a range deletion may have destroyed commits that were not offered. A consumer of
+  // bulk changes must then register again, and learns of the loss from the deletion in its scan.
+  void OnCommitsDestroyed();
   // Reports that all commits up to `ts` are in the snapshot or have been offered.
   void Resolve(mvcc::Timestamp ts, Instant now);
 

@@ -151,6 +151,27 @@ class Transactions(WatchTest):
         _, start, end, _ = watch.await_line('gap').split('\t')
         self.assertTrue('k' <= start <= 'k1' < end <= 'l', (start, end))
 
+    def test_a_gap_precedes_the_transactions_that_a_range_deletion_has_partly_destroyed(self):
+        self.start()
+        since = commit(self.at, 'put k0 a')
+        partial = commit(self.at, 'put k1 b', 'put k2 b')
+        self.watched('--txn', 'k', '--since', str(since), '--until', 'now')  # No lock is left after this.
+        destroy_range(self.server, 'k1', 'k2')
+        gap, put, deletion = changes_of(self.watched('--txn', 'k', '--since', str(since), '--until', 'now'))
+        self.assertRegex(gap, r'^gap\tk1\tk2\tlast=\d+$')
+        self.assertEqual((put, deletion), ('put\tk2\tb', gap.replace('gap', 'delete-range')))
+        before = self.watched('--txn', 'k', '--since', str(since), '--until', str(partial))
+        self.assertEqual(changes_of(before), [gap, put])
+
+    def test_it_warns_during_an_outage(self):
+        self.start()
+        watch = self.watch('--txn', 'k')
+        self.server.kill()
+        wait_until('a warning', lambda: 'warning: the watch has not advanced' in watch.errors())
+        self.server.start().await_listening()
+        watch.await_line(str(commit(self.at, 'put k v')))
+        self.assertIn('the watch has resumed', self.assert_ok(watch.stop()).stderr)
+
     def test_errors_say_what_to_do(self):
         self.start()
         old = commit(self.at, 'put k a')

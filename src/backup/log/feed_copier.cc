@@ -72,6 +72,8 @@ Result<FeedCopier::Outcome> FeedCopier::CopyTo(SegmentWriter& writer) {
         if (!scope().is_raw()) backlog_bytes += client::MemoryOf(change);
         continue;
       }
+      // A restore may pass such a gap, so it is recorded as a part of its deletion.
+      if (change.precedes_deletion) continue;
       const BackupBulkChange bulk = ToBulkChange(change);
       writer.AddBulkChange(bulk);
       if (change.kind != Kind::kGap || std::exchange(has_warned, true)) continue;

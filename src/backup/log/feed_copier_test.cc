@@ -210,7 +210,9 @@ TEST_F(LogFromFeed, ARestoreWarnsIfARangeWasDeletedBeforeItsCommitsWereCopied) {
 TEST_F(LogFromFeed, ARestoreWarnsIfALaterSegmentHasADeletionThatARescanFound) {
   client::Change deletion = BulkOf(ChangeKind::kDeleteRange, 35, 35);
   deletion.start_ts = 23;
-  OpenFeed({deletion});
+  client::Change gap = BulkOf(ChangeKind::kGap, 23, 35);
+  gap.precedes_deletion = true;
+  OpenFeed({gap, deletion});
   for (const std::uint64_t until : {20U, 30U, 40U}) AdvanceTo(until, /*must_seal=*/true);
   ASSERT_TRUE(PlanAt(22).ok());
   EXPECT_EQ(notes_, "");

@@ -108,6 +108,7 @@ class ScriptedFeeds {
   std::vector<metapb::Region> regions = {};  // What placement reports. The first peers lead.
   std::vector<std::shared_ptr<ScriptedStream>> streams = {};
   bool is_tikv = false;  // Streams send no hello.
+  bool is_api_v2 = false;
 
   Connect Connector() {
     return [this](const std::string& address) {
@@ -120,7 +121,7 @@ class ScriptedFeeds {
       auto stream = std::make_shared<ScriptedStream>(address, method, std::move(handler));
       streams.push_back(stream);
       cdcpb::ChangeDataEvent hello;
-      hello.mutable_hello();
+      hello.mutable_hello()->set_is_api_v2(is_api_v2);
       if (!is_tikv) stream->Deliver(std::move(hello));
       return stream;
     };

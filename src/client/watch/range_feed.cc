@@ -268,7 +268,7 @@ void RangeFeed::Read(const std::string& address) {
   Stream& stream = found->second;
   FeedConnection::Input input = stream.connection->Take();
   for (cdcpb::ChangeDataEvent& message : input.messages) {
-    if (message.has_hello()) stream.is_rutile = true;
+    if (message.has_hello()) OnHello(stream, message.hello());
     for (cdcpb::Event& event : *message.mutable_events()) OnEvent(event);
     for (const std::uint64_t region : message.resolved_ts().regions()) {
       const auto it = stream.request_ids.find(region);
@@ -279,6 +279,15 @@ void RangeFeed::Read(const std::string& address) {
   if (input.end) OnStreamEnd(address, *input.end);
   if (!is_established_) is_established_ = IsConfirmed();
   listener_.on_update();
+}
+
+void RangeFeed::OnHello(Stream& stream, const FeedHello& hello) {
+  stream.is_rutile = true;
+  if (hello.is_api_v2() == (core_->txn_options().api == codec::ApiVersion::kV2)) return;
+  Fail(Status(Code::kInvalidArgument,
+              hello.is_api_v2()
+                  ? "ApiVersionNotMatched: the cluster uses API V2; name the keyspace to watch"
+                  : "ApiVersionNotMatched: the cluster uses API V1; watch without a keyspace"));
 }
 
 void RangeFeed::OnStreamEnd(const std::string& address, const Status& status) {
@@ -311,23 +320,34 @@ void RangeFeed::OnEvent(cdcpb::Event& event) {
   Registration& registration = it->second;
   Span& span = registration.span;
   if (event.has_error()) return OnError(registration, event.error());
-  if (event.has_bulk_change()) {
-    const bool is_old = !is_live() && !registration.is_initialized &&
-                        event.bulk_change().last_ts() <= registration.checkpoint;
-    std::optional<Change> change = ToChange(event.bulk_change(), span.range, span.resolved_ts);
-    if (!change || is_old) return;
-    // The incremental scan cannot find the commits that the deletion has already destroyed.
-    if (change->kind == Change::Kind::kDeleteRange && !options_.is_raw &&
-        !registration.is_initialized) {
-      change->start_ts = registration.checkpoint + 1;
-    }
-    return listener_.on_change(*std::move(change), /*is_initial=*/false);
-  }
+  if (event.has_bulk_change()) return OnBulkChange(registration, event.bulk_change());
   if (!event.has_entries()) return;
   if (!is_established_) span.outage = {};
   for (cdcpb::Event::Row& row : *event.mutable_entries()->mutable_entries()) {
     if (!OnRow(registration, std::move(row))) return;
   }
+}
+
+void RangeFeed::OnBulkChange(const Registration& registration, const FeedBulkChange& bulk) {
+  const Span& span = registration.span;
+  const bool is_scanning = !is_live() && !registration.is_initialized;
+  if (is_scanning && bulk.last_ts() <= registration.checkpoint) return;
+  std::optional<Change> change = ToChange(bulk, span.range, span.resolved_ts);
+  if (!change) return;
+  // The incremental scan cannot find the commits that a deletion has destroyed. The consumer must
+  // learn this before it gets the remaining keys of their transactions.
+  const std::uint64_t first_unread = registration.checkpoint + 1;
+  if (is_scanning && !options_.is_raw && bulk.kind() != FeedBulkChange::IMPORT &&
+      first_unread < change->commit_ts) {
+    change->start_ts = first_unread;
+    Change gap = *change;
+    gap.kind = Change::Kind::kGap;
+    gap.commit_ts = first_unread;
+    gap.precedes_deletion = change->kind == Change::Kind::kDeleteRange;
+    listener_.on_change(std::move(gap), /*is_initial=*/false);
+    if (change->kind == Change::Kind::kGap) return;  // The longer gap includes it.
+  }
+  listener_.on_change(*std::move(change), /*is_initial=*/false);
 }
 
 void RangeFeed::OnError(Registration& registration, const cdcpb::Error& error) {

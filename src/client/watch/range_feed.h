@@ -108,8 +108,10 @@ class RangeFeed : public std::enable_shared_from_this<RangeFeed> {
   // --- Receiving.
 
   void Read(const std::string& address);
+  void OnHello(Stream& stream, const FeedHello& hello);
   void OnStreamEnd(const std::string& address, const Status& status);
   void OnEvent(cdcpb::Event& event);
+  void OnBulkChange(const Registration& registration, const FeedBulkChange& bulk);
   void OnError(Registration& registration, const cdcpb::Error& error);
   // Returns false if the registration has ended.
   bool OnRow(Registration& registration, cdcpb::Event::Row row);

@@ -389,9 +389,21 @@ TEST_F(WatchTest, ARangeDeletionThatAScanFindsSaysFromWhereCommitsMayBeMissing) 
   Feed(1).Initialize();
   Feed(1).Send(Bulk(FeedBulkChange::DELETE_RANGE, {"c", "d"}, 120, 120));
   ResolveAll(130);
-  ASSERT_EQ(NextChanges(), "-[a,b)@110 -[c,d)@120 resolved 130");
-  EXPECT_EQ(batch().changes[0].start_ts, 105u);
-  EXPECT_EQ(batch().changes[1].start_ts, 120u);
+  ASSERT_EQ(NextChanges(), "gap[a,b)@105..110 -[a,b)@110 -[c,d)@120 resolved 130");
+  EXPECT_TRUE(batch().changes[0].precedes_deletion);
+  EXPECT_EQ(batch().changes[1].start_ts, 105u);
+  EXPECT_EQ(batch().changes[2].start_ts, 120u);
+}
+
+TEST_F(WatchTest, CombinedDeletionsThatAScanFindsAreAGapFromItsCheckpoint) {
+  Start({.since = 100});
+  Feed(1).Send(Bulk(FeedBulkChange::UNKNOWN, {"a", "b"}, 110, 115));
+  Feed(1).Send(Bulk(FeedBulkChange::IMPORT, {"c", "d"}, 120, 121));
+  Feed(2).Send(Put("z", "1", 105));
+  for (const std::uint64_t region : {1u, 2u}) Feed(region).Initialize();
+  ResolveAll(130);
+  ASSERT_EQ(NextChanges(), "gap[a,b)@101..115 z=1@105 gap[c,d)@120..121 resolved 130");
+  EXPECT_FALSE(batch().changes[0].precedes_deletion);
 }
 
 TEST_F(WatchTest, BulkOnlyNeedsNoMemoryForRows) {
@@ -499,7 +511,18 @@ TEST_F(WatchTest, ResolvesLocksOnlyInStalledSpans) {
   EXPECT_LT(Last<kvrpcpb::ScanLockRequest>("KvScanLock").max_version(), stores_.Now());
 }
 
+TEST_F(WatchTest, FailsIfTheClusterHasAnotherApiVersion) {
+  feeds_.regions = {Region(1, "", "", 1)};
+  for (const codec::ApiVersion api : {codec::ApiVersion::kV1, codec::ApiVersion::kV2}) {
+    cluster_.api = api;
+    feeds_.is_api_v2 = api == codec::ApiVersion::kV1;
+    Start({});
+    EXPECT_EQ(ErrorCode(), Code::kInvalidArgument);
+  }
+}
+
 TEST_F(WatchTest, KeyspacePrefixIsAddedAndRemoved) {
+  feeds_.is_api_v2 = true;
   cluster_.api = codec::ApiVersion::kV2;
   cluster_.keyspace = 7;
   const std::string prefix = codec::KeyspacePrefix(codec::KeyMode::kTransactional, 7);

@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <cstddef>
 #include <cstdint>
+#include <cstdio>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -22,6 +23,7 @@
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/kv/watch_printer.h"
+#include "cmd/kv/watch_progress.h"
 #include "cmd/stop_signals.h"
 #include "cmd/text.h"
 #include "copy/follow/blocking_watch.h"
@@ -91,18 +93,6 @@ Status BoundWatch(WatchFlags& flags, client::Client& client) {
                     : "--until is before --since; pass a later --until or an earlier --since");
 }
 
-// Without a keyspace, a watch of an API V2 cluster would match no key and never say so. The change
-// feed protocol has no API version, so a read finds this out.
-Status CheckApiVersion(const WatchFlags& flags, client::Client& client) {
-  if (!flags.client.keyspace.empty()) return {};
-  using Read = Result<std::optional<std::string>>;
-  const Read read = client::Await<Read>(
-      [&](const auto& done) { client.raw().Get(flags.watch.range.lower + '\0', done); });
-  const bool is_fatal = read.status().code() == Code::kUnavailable ||
-                        read.status().message().find("ApiVersionNotMatched") != std::string::npos;
-  return is_fatal ? read.status() : Status();
-}
-
 // Adds the remedy in terms of this command to an error of the watch.
 Status ExplainWatchError(const Status& error, const WatchFlags& flags) {
   const auto with = [&error](const char* remedy) {
@@ -140,9 +130,15 @@ Status PrintWatch(copy::BlockingWatch& watch, const WatchFlags& flags) {
     printed_at = clock.Now();
   });
   const std::function<bool()> is_interrupted = CatchStopSignals();
+  WatchProgress progress;
   while (true) {
+    const Instant asked_at = clock.Now();
     const Result<std::optional<client::WatchBatch>> batch = watch.Next(kWatchStopCheckInterval);
-    if (batch.ok() && batch.value()) printer.Add(*batch.value());
+    if (batch.ok()) {
+      const auto note = progress.OnWait(clock.Now() - asked_at, batch.value());
+      if (note) std::fprintf(stderr, "%s\n", note->c_str());
+      if (batch.value()) printer.Add(*batch.value());
+    }
     const bool ends = !batch.ok() || printer.is_done() || is_interrupted();
     if (ends || clock.Now() - printed_at >= Milliseconds(flags.resolved_ms)) {
       printer.PrintProgress();
@@ -165,7 +161,6 @@ Status RunWatchCommand(WatchFlags flags) {
   RUTILE_RETURN_IF_ERROR(ParseWatchFlags(flags));
   RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<client::Client> client,
                           OpenClient(flags.client, flags.client.ToOptions()));
-  RUTILE_RETURN_IF_ERROR(CheckApiVersion(flags, *client));
   if (!flags.until.empty()) RUTILE_RETURN_IF_ERROR(BoundWatch(flags, *client));
   flags.output.since = flags.watch.since;
   copy::BlockingWatch watch(client->StartWatch(flags.watch));

@@ -100,9 +100,9 @@ cdcpb::Error FinalFeedError(const std::string& message) {
   return error;
 }
 
-void EventEncoder::AddHello() {
+void EventEncoder::AddHello(bool is_api_v2) {
   FlushResolved();
-  messages_.emplace_back().mutable_hello();
+  messages_.emplace_back().mutable_hello()->set_is_api_v2(is_api_v2);
   room_ = 0;
 }
 

@@ -32,7 +32,7 @@ class EventEncoder {
 
   const Dialect& dialect() const { return dialect_; }
 
-  void AddHello();
+  void AddHello(bool is_api_v2);
   // `is_extended` says whether the client understands Rutile's extension of rows.
   void AddRows(feed::RegistrationId id, std::vector<feed::Row> rows, bool is_extended);
   void AddBulk(const feed::Bulk& bulk);

@@ -98,7 +98,9 @@ void FeedStream::Disconnect(std::vector<feed::Event> events, Status reason) {
 void FeedStream::Handle(const cdcpb::ChangeDataRequest& request) {
   if (!output_) {
     output_.emplace(DialectOf(call_, request));
-    if (request.has_extension()) output_->AddHello();
+    if (request.has_extension()) {
+      output_->AddHello(context_->deps.config.api == codec::ApiVersion::kV2);
+    }
   }
   const feed::RegistrationId client_id{.request = request.request_id(),
                                        .region = RegionId(request.region_id())};

@@ -1,0 +1,219 @@
+// Tests change feeds against the commands that bypass the transaction protocol: range deletions and
+// flashback. The randomized workloads issue neither.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "base/check.h"
+#include "feed/feeds.h"
+#include "kv/changes/timestamped_writes.h"
+#include "sim/cluster/cluster.h"
+
+namespace rutile::sim {
+namespace {
+
+using ::testing::AnyOf;
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+using ::testing::UnorderedElementsAre;
+
+// Describes the events of one registration, and reads them without delay.
+struct FeedRecorder final : feed::Sink {
+  void Deliver(std::vector<feed::Event> batch) override {
+    for (const feed::Event& event : batch) {
+      if (const auto* rows = std::get_if<feed::Rows>(&event)) {
+        for (const feed::Row& row : rows->rows) {
+          EXPECT_GT(row.commit_ts, resolved_ts);
+          events.push_back(row.key + "=" + row.value.value_or("deleted"));
+        }
+      } else if (const auto* bulk = std::get_if<feed::Bulk>(&event)) {
+        events.push_back("delete " + bulk->range.lower + ".." + bulk->range.upper);
+      } else if (const auto* resolved = std::get_if<feed::Resolved>(&event)) {
+        resolved_ts = resolved->ts;
+      } else if (std::holds_alternative<feed::Ended>(event)) {
+        events.emplace_back("ended");
+      }
+    }
+    feeds->OnDrained(id);
+  }
+  void Disconnect(std::vector<feed::Event> /*events*/, Status reason) override {
+    ADD_FAILURE() << reason.ToString();
+  }
+  bool has_ended() const { return !events.empty() && events.back() == "ended"; }
+
+  feed::Feeds* feeds = nullptr;
+  feed::ConsumerId id = {};
+  std::vector<std::string> events = {};
+  mvcc::Timestamp resolved_ts = {};
+};
+
+// Three nodes with one user region. The seed also selects the replica that serves the feeds.
+class WatchedCluster {
+ public:
+  explicit WatchedCluster(std::uint64_t seed)
+      : world_(seed),
+        cluster_(world_, {.machines = std::vector<Machine::Options>(3), .has_feed_executor = true}),
+        watched_node_(seed % 3) {
+    for (std::size_t i = 0; i < cluster_.size(); ++i) cluster_.Start(i);
+    RUTILE_CHECK(world_.RunUntil([this] { return IsReady(); }, Seconds(60)));
+  }
+
+  mvcc::Timestamp Now() {
+    const auto now = Await<Result<placement::Timestamp>>([](node::Node& node, auto done) {
+      node.placement().timestamp_relay().GetBatch(1, std::move(done));
+    });
+    return mvcc::Timestamp(now.value().Compose());
+  }
+
+  // Registers for all keys, and waits until the registration is current.
+  std::shared_ptr<FeedRecorder> Watch(mvcc::Timestamp checkpoint, bool wants_bulk_changes = true) {
+    auto recorder = std::make_shared<FeedRecorder>();
+    cluster_.requests(watched_node_).Post([=, this] {
+      recorder->feeds = &cluster_.node(watched_node_)->feeds();
+      recorder->id = recorder->feeds->Connect("test", recorder);
+      recorder->feeds->Register(recorder->id, {.id = {.request = 1, .region = kHeader.region},
+                                               .version = version_,
+                                               .checkpoint = checkpoint,
+                                               .wants_bulk_changes = wants_bulk_changes});
+    });
+    EXPECT_TRUE(CatchUp(*recorder));
+    return recorder;
+  }
+  // Returns whether the registration ends or reaches a new timestamp within a few seconds.
+  bool CatchUp(const FeedRecorder& recorder) {
+    const mvcc::Timestamp now = Now();
+    return world_.RunUntil([&] { return recorder.has_ended() || recorder.resolved_ts >= now; },
+                           Seconds(5));
+  }
+  void RunFor(Duration time) { world_.RunFor(time); }
+
+  // Returns the start timestamp of the transaction.
+  mvcc::Timestamp Prewrite(const std::string& key, const std::string& value) {
+    txn::PrewriteRequest request{.primary = key, .start_ts = Now(), .ttl_ms = 60'000};
+    request.mutations.push_back({.key = key, .value = value});
+    EXPECT_THAT(Call(&kv::TxnKv::Prewrite, request).outcome.errors, IsEmpty());
+    return request.start_ts;
+  }
+  void Commit(const std::string& key, mvcc::Timestamp start_ts) {
+    const txn::CommitRequest request{.keys = {key}, .start_ts = start_ts, .commit_ts = Now()};
+    EXPECT_THAT(Call(&kv::TxnKv::Commit, request).errors, IsEmpty());
+  }
+  void Put(const std::string& key, const std::string& value) { Commit(key, Prewrite(key, value)); }
+  void DeleteRange(const std::string& start, const std::string& end) {
+    const auto reply = Await<kv::TxnReply<kv::RangeRemoved>>([&](node::Node& node, auto done) {
+      node.txn().DeleteRange(kHeader, start, end, /*notify_only=*/false, std::move(done));
+    });
+    EXPECT_TRUE(std::holds_alternative<kv::RangeRemoved>(reply));
+  }
+  template <class T, class Request>
+  T Call(void (kv::TxnKv::*call)(const store::RequestHeader&, Request, kv::TxnDone<T>),
+         const Request& request) {
+    return std::get<T>(Await<kv::TxnReply<T>>([&](node::Node& node, auto done) {
+      (node.txn().*call)(kHeader, request, std::move(done));
+    }));
+  }
+
+ private:
+  static inline const store::RequestHeader kHeader = {.region = store::kFirstUserRegion};
+
+  bool IsReady() {
+    bool has_leader = false;
+    for (std::size_t i = 0; i < cluster_.size(); ++i) {
+      if (!cluster_.is_up(i) || !cluster_.node(i)->timestamped_writes().is_supported())
+        return false;
+      const auto state = cluster_.node(i)->store().GetLeaseState(kHeader.region);
+      if (!state || !state->lease_until) continue;
+      has_leader = true;
+      leader_ = i;
+      version_ = state->region->epoch.version;
+    }
+    return has_leader;
+  }
+
+  // Runs `request` on the region's leader, and returns what it passes to its callback.
+  template <class Reply, class Request>
+  Reply Await(const Request& request) {
+    std::optional<Reply> reply;
+    cluster_.requests(leader_).Post([&] {
+      request(*cluster_.node(leader_), [&reply](Reply result) { reply = std::move(result); });
+    });
+    RUTILE_CHECK(world_.RunUntil([&] { return reply.has_value(); }, Seconds(30)));
+    return *std::move(reply);
+  }
+
+  World world_;
+  Cluster cluster_;
+  const std::size_t watched_node_;
+  std::size_t leader_ = 0;
+  std::uint64_t version_ = 0;
+};
+
+TEST(ChangeFeedTest, ACommitJustBeforeARangeDeletionIsDeliveredOrEndsTheRegistration) {
+  constexpr std::uint64_t kSeeds = 30;
+  std::uint64_t overtaken = 0;
+  for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    WatchedCluster cluster(seed);
+    const auto watch = cluster.Watch(cluster.Now());
+    cluster.Put("k", "1");
+    cluster.RunFor(Milliseconds(static_cast<std::int64_t>(seed / 2)));
+    cluster.DeleteRange("j", "l");
+    ASSERT_TRUE(cluster.CatchUp(*watch));
+    EXPECT_THAT(watch->events, AnyOf(ElementsAre("k=1", "delete j..l"), ElementsAre("ended")));
+    if (!watch->has_ended()) continue;
+    ++overtaken;
+    EXPECT_THAT(cluster.Watch(watch->resolved_ts)->events, ElementsAre("delete j..l"));
+  }
+  EXPECT_GT(overtaken, 0U);
+  EXPECT_LT(overtaken, kSeeds);
+}
+
+TEST(ChangeFeedTest, ARangeDeletionEndsAWatchOnlyIfItDestroysALock) {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    WatchedCluster cluster(seed);
+    const auto watch = cluster.Watch(cluster.Now());
+    const auto ticdc = cluster.Watch(cluster.Now(), /*wants_bulk_changes=*/false);
+    cluster.Prewrite("k", "1");
+    cluster.DeleteRange("a", "b");
+    EXPECT_FALSE(cluster.CatchUp(*watch));
+    cluster.DeleteRange("j", "l");
+    ASSERT_TRUE(cluster.CatchUp(*watch));
+    ASSERT_TRUE(cluster.CatchUp(*ticdc));
+    EXPECT_THAT(watch->events, ElementsAre("delete a..b", "ended"));
+    EXPECT_THAT(ticdc->events, IsEmpty());
+  }
+}
+
+TEST(ChangeFeedTest, AFlashbackHoldsTheResolvedTimestampBackUntilItsRowsAreDelivered) {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    WatchedCluster cluster(seed);
+    cluster.Put("a", "old");
+    kv::RegionFlashback::Request request{.lower = "a", .upper = "z", .version = cluster.Now()};
+    cluster.Put("a", "new");
+    cluster.Put("b", "new");
+    const auto watch = cluster.Watch(cluster.Now());
+    request.start_ts = cluster.Now();
+    cluster.Call(&kv::TxnKv::PrepareFlashback, request);
+    request.commit_ts = cluster.Now();
+    EXPECT_FALSE(cluster.CatchUp(*watch));
+    cluster.Call(&kv::TxnKv::Flashback, request);
+    ASSERT_TRUE(cluster.CatchUp(*watch));
+    EXPECT_THAT(watch->events, UnorderedElementsAre("a=old", "b=deleted"));
+    EXPECT_THAT(cluster.Watch(request.start_ts)->events,
+                UnorderedElementsAre("a=old", "b=deleted"));
+  }
+}
+
+}  // namespace
+}  // namespace rutile::sim
