@@ -49,10 +49,8 @@ bool IsReportedByLeader(const std::optional<placement::Route>& route) {
 
 // Splits at `keys`, and waits for the routes on both sides of each. Region ids would not tell: the
 // rightmost region has its parent's, and the leftmost starts at no split key.
-void SplitAndAwaitRoutes(
-    const placement::Placement& placement, RegionAdminClient& regions,
-    std::vector<std::string> keys,
-    UniqueFunction<void(const RegionAdminClient::RegionsByStartKey&, const Status&)> done) {
+void SplitAndAwaitRoutes(const placement::Placement& placement, RegionAdminClient& regions,
+                         std::vector<std::string> keys, RegionAdminClient::SplitDone done) {
   regions.SplitAt(std::move(keys), [&routes = placement.regions(), &executor = regions.executor(),
                                     done = std::move(done)](
                                        const RegionAdminClient::RegionsByStartKey& split_regions,
