@@ -108,7 +108,8 @@ std::string DescribeGap(const BackupBulkChange& gap) {
   if (gap.kind() == BackupBulkChange::NO_RAW_HISTORY) {
     return "raw keys had no history, because the setting raw-history was off";
   }
-  return "an import or another bulk operation changed " + DescribeKeys(gap.range());
+  return "an import, or more range deletions than a region remembers, changed " +
+         DescribeKeys(gap.range());
 }
 
 void RangeDeletions::Add(const KeyRange& range, std::uint64_t timestamp) {

@@ -42,6 +42,15 @@ void AddBulkChange(BulkChange change, std::vector<BulkChange>* list) {
     list->back() = CombineBulkChanges(change.kind, list->back(), change);
     return;
   }
+  // A deletion of both kinds of keys arrives once for each, but takes only one element.
+  const auto same = std::ranges::find_if(*list, [&](const BulkChange& known) {
+    return known.kind == BulkChange::Kind::kDeleteRange && known.kind == change.kind &&
+           known.last_ts == change.last_ts && known.range == change.range;
+  });
+  if (same != list->end()) {
+    *same = CombineBulkChanges(change.kind, *same, change);
+    return;
+  }
   const auto position = std::ranges::upper_bound(*list, change.last_ts, {}, &BulkChange::last_ts);
   list->insert(position, std::move(change));
   if (list->size() <= kMaxBulkChanges) return;

@@ -187,9 +187,9 @@ TEST_F(RegionHistoryTest, RangeDeletionsAreRememberedUntilTheSafePoint) {
   Apply(12, RemovalCommand({"c", "d"}).mutations);
   Apply(13, {raw_deletion});
   Apply(0, {{.kind = Kind::kRaiseSafePoint, .value = EncodeCommandTimestamp(mvcc::Timestamp(10))}});
-  EXPECT_THAT(Stored().bulk_changes,
-              ElementsAre(Deletion(false, {"c", "d"}, 12), Deletion(true, {"c", "d"}, 12),
-                          Deletion(true, {"r", "s"}, 13)));
+  BulkChange both = Deletion(false, {"c", "d"}, 12);
+  both.is_raw = true;
+  EXPECT_THAT(Stored().bulk_changes, ElementsAre(both, Deletion(true, {"r", "s"}, 13)));
 }
 
 TEST_F(RegionHistoryTest, TheBatchesOfAnImportAreOneBulkChange) {
