@@ -286,7 +286,8 @@ void RangeFeed::OnHello(Stream& stream, const FeedHello& hello) {
   if (hello.is_api_v2() == (core_->txn_options().api == codec::ApiVersion::kV2)) return;
   Fail(Status(Code::kInvalidArgument,
               hello.is_api_v2()
-                  ? "ApiVersionNotMatched: the cluster uses API V2; name the keyspace to watch"
+                  ? "ApiVersionNotMatched: the cluster uses API V2; name the keyspace to watch "
+                    "(--keyspace for rutile commands; --from-keyspace for a copy)"
                   : "ApiVersionNotMatched: the cluster uses API V1; watch without a keyspace"));
 }
 

@@ -145,8 +145,9 @@ Status MismatchError(const std::vector<copy::Mismatch>& mismatches, const copy::
   if (options.only_verifies) return Status(Code::kFailedPrecondition, text);
   text += options.is_raw ? ". Raw keys have no snapshot, so this is expected if they were written "
                            "during the copy: stop the writers and run the command again"
-                         : ". Something else has probably written to the destination; to discard "
-                           "those writes, run the command again with --overwrite";
+                         : ". Something else has written to the destination, or the source has "
+                           "imported keys or deleted a range meanwhile; to copy the differences, "
+                           "run the command again with --overwrite";
   return Status(Code::kFailedPrecondition, text);
 }
 

@@ -21,9 +21,10 @@ std::optional<std::string> ValidateRequest(const kvrpcpb::Context& context,
   const kvrpcpb::APIVersion requested = context.api_version();
   if (config.api == codec::ApiVersion::kV2) {
     if (requested == kvrpcpb::V2) return std::nullopt;
-    return ApiVersionError(requested,
-                           " by this cluster, which uses API V2; configure the client with V2 and "
-                           "a keyspace (--keyspace for rutile commands)");
+    return ApiVersionError(
+        requested,
+        " by this cluster, which uses API V2; configure the client with V2 and "
+        "a keyspace (--keyspace for rutile commands; --from-keyspace or --to-keyspace for a copy)");
   }
   switch (requested) {
     case kvrpcpb::V1: return std::nullopt;
