@@ -66,7 +66,8 @@ struct Change {
 struct WatchBatch {
   // Whole transactions, sorted by commit_ts, start_ts and key. It may be empty.
   std::vector<Change> changes = {};
-  bool is_initial = false;  // The changes are a part of the initial state.
+  // The changes are a part of the initial state: puts, and a kGap where it may be wrong.
+  bool is_initial = false;
   // Everything up to this timestamp and nothing above it has been delivered, so it is the `since`
   // of a watch that continues here. It is zero until the initial state is complete, and for raw
   // keys without history.

@@ -162,6 +162,8 @@ class Transactions(WatchTest):
         self.assertEqual((put, deletion), ('put\tk2\tb', gap.replace('gap', 'delete-range')))
         before = self.watched('--txn', 'k', '--since', str(since), '--until', str(partial))
         self.assertEqual(changes_of(before), [gap, put])
+        state = self.watched('--txn', 'k', '--initial', '--since', str(partial), '--until', str(partial))
+        self.assertEqual(changes_of(state), [gap, 'initial\tk0\ta', 'initial\tk2\tb'])
 
     def test_it_warns_during_an_outage(self):
         self.start()
@@ -179,6 +181,7 @@ class Transactions(WatchTest):
                              ('k', '--since', '0'): '--initial', ('k', '--until', 'soon'): 'or `now`',
                              ('k', '--until', str(old)): 'earlier --since', ('zz', '--format', 'hex'): 'hexadecimal',
                              ('k', '--since', str(old), '--until', str(old - 1)): 'before --since',
+                             ('k', '--since', '1798454000'): 'expected a timestamp',
                              ('k', '--since', '2999-01-01T00:00:00Z'): 'future'}.items():
             self.assert_error(run('watch', '--txn', *flags, at=self.at), 2, words)
         for flags in (('--since', str(old)), ('--until', 'now')):

@@ -149,6 +149,15 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
     // A live watch starts with its first batch. Earlier changes could be followed by a silent gap.
     if (is_live() && !has_announced_start_ && !wants_initial()) return;
     if (is_initial || is_live()) return queue_.Add(std::move(change), is_initial);
+    // Range deletions and imports also change what the snapshot reads.
+    if (reader_ != nullptr && change.last_ts != 0 && !change.precedes_deletion) {
+      queue_.Add({.kind = Change::Kind::kGap,
+                  .precedes_deletion = change.kind == Change::Kind::kDeleteRange,
+                  .key = change.key,
+                  .end_key = change.end_key,
+                  .last_ts = change.last_ts},
+                 /*is_initial=*/true);
+    }
     buffer_->Add(std::move(change));
     has_new_changes_ = true;
   }

@@ -428,6 +428,16 @@ TEST_F(WatchTest, InitialStateIsReadAsItIsConsumedAndPrecedesChanges) {
   EXPECT_EQ(Next(), "a=3@110 resolved 120");
 }
 
+TEST_F(WatchTest, InitialStateHasAGapWhereALaterDeletionHasDestroyedIt) {
+  stores_.data = {{"a", "1"}};
+  Start({.since = 100, .initial = true});
+  Feed(1).Send(Bulk(FeedBulkChange::DELETE_RANGE, {"c", "d"}, 110, 110));
+  for (const std::uint64_t region : {1u, 2u}) Feed(region).Initialize();
+  EXPECT_EQ(Next(), "initial gap[c,d)@0..110 resolved 0");
+  EXPECT_EQ(Next(), "initial a=1@0 resolved 0");
+  EXPECT_EQ(Next(), "resolved 100");
+}
+
 TEST_F(WatchTest, GcBarrierFollowsTheConsumerAndIsRemoved) {
   Establish();
   ASSERT_EQ(stores_.services.size(), 1u);

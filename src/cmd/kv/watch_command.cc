@@ -48,10 +48,17 @@ struct WatchFlags {
   bool is_txn = false;
 };
 
+// Returns whether `number` is a current Unix time in seconds, milliseconds or microseconds. As a
+// timestamp it would mean 1970, so the watch would print all of the history.
+bool ResemblesUnixTime(std::uint64_t number) {
+  return number >= 1'000'000'000 && number < 10'000'000'000'000'000;
+}
+
 // Parses a timestamp, or a time, which stands for the last timestamp of its millisecond.
 Result<std::uint64_t> ParseWatchTimestamp(const std::string& flag, const std::string& text) {
   const Result<backup::RestorePoint> point = ParseRestorePoint(text);
-  if (point.ok() && point.value().latest != 0 && point.value() != backup::RestorePoint::End()) {
+  if (point.ok() && point.value().latest != 0 && !ResemblesUnixTime(point.value().latest) &&
+      point.value() != backup::RestorePoint::End()) {
     return point.value().latest;
   }
   return Status(Code::kInvalidArgument,

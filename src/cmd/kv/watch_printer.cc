@@ -39,7 +39,8 @@ std::string FormatWatchColumn(TextFormat format, std::string_view bytes) {
 }
 
 std::string FormatChangeLine(const client::Change& change, TextFormat format, bool is_initial) {
-  std::string line = is_initial ? "initial" : NameOfChangeKind(change.kind);
+  std::string line =
+      is_initial && !IsRangeChange(change) ? "initial" : NameOfChangeKind(change.kind);
   line += '\t' + FormatWatchColumn(format, change.key);
   if (IsRangeChange(change)) {
     line += '\t' + FormatWatchColumn(format, change.end_key);
