@@ -17,6 +17,12 @@ struct Context {
   std::size_t queued_bytes = 0;
   std::size_t lock_bytes = 0;
   std::set<ConsumerId> runnable = {};  // The consumers that may have something to send or to scan.
+  // What the regions have read since the last round began.
+  struct Load {
+    std::size_t versions = 0;
+    bool has_backlog = false;  // A region has left versions for the next round.
+  };
+  Load load = {};
 
   Instant Now() const { return deps.store.clock().Now(); }
   // Returns how much is queued for consumers in one step. It is a small part of the memory limit,

@@ -22,6 +22,16 @@ namespace {
 constexpr Duration kExpediteFor = Milliseconds(250);
 // A round is followed by a pause of this much for each region, which bounds the CPU time of rounds.
 constexpr Duration kPausePerRegion = std::chrono::microseconds(8);
+// The pause also grows with the write rate. A busy node thus pays less often for the fixed costs of
+// a round, which are a timestamp, the leader checks, and a snapshot of each region.
+constexpr Duration kPausePerVersion = std::chrono::microseconds(250);
+constexpr Duration kMaxPauseForVersions = Milliseconds(30);
+
+Duration PauseFor(const Context::Load& load) {
+  if (load.has_backlog) return {};
+  return std::min(kMaxPauseForVersions,
+                  kPausePerVersion * static_cast<std::int64_t>(load.versions));
+}
 
 }  // namespace
 
@@ -139,7 +149,8 @@ void Feeds::Impl::BeginRound() {
   is_round_requested_ = false;
   std::vector<RegionId> regions = SelectRegions();
   next_round_at_ = context_.Now() + context_.options.busy_interval +
-                   kPausePerRegion * static_cast<std::int64_t>(regions.size());
+                   kPausePerRegion * static_cast<std::int64_t>(regions.size()) +
+                   PauseFor(std::exchange(context_.load, {}));
   if (regions.empty()) return FinishRound({}, last_timestamp_);
   context_.deps.timestamps([weak = weak_from_this(), regions = std::move(regions)](
                                Result<mvcc::Timestamp> timestamp) mutable {

@@ -96,8 +96,10 @@ Result<bool> RegionFeed::AdvanceToSnapshot(Instant now) {
   RUTILE_RETURN_IF_ERROR(OfferRows(*step_));
   if (step_->next < step_->versions.size()) {
     confirmed_at_ = now;  // The leader is not to blame for the time that this takes.
+    context_.load.has_backlog = true;
     return true;
   }
+  context_.load.versions += step_->versions.size();
   return FinishStep(*std::exchange(step_, nullptr), now);
 }
 
@@ -231,7 +233,7 @@ void RegionFeed::CheckProgress(Instant now) {
     return EndAll(store::RegionError(error));
   }
   // A follower may not learn the commit index until the next heartbeat, unless it asks.
-  if (confirmations_.size() > 1 && now - catch_up_at_ >= 4 * context_.options.busy_interval) {
+  if (!confirmations_.empty() && now - catch_up_at_ >= context_.options.busy_interval) {
     catch_up_at_ = now;
     store.CatchUp(region_, [](const std::optional<store::RegionError>&) {});
   }

@@ -76,11 +76,13 @@ Result<std::optional<Row>> RowReader::ReadRaw(std::string_view engine_key) const
 Result<std::optional<Row>> RowReader::ReadTransactional(std::string_view engine_key,
                                                         bool wants_old_value) {
   RUTILE_ASSIGN_OR_RETURN(const mvcc::VersionKeyParts parts, SplitWriteKey(engine_key));
-  if (versions_ == nullptr) versions_ = snapshot_.NewVersionCursor();
-  versions_->Seek(engine_key);
-  if (!versions_->Valid()) RUTILE_RETURN_IF_ERROR(versions_->status());
-  if (!versions_->Valid() || versions_->key() != engine_key) return std::optional<Row>();
-  RUTILE_ASSIGN_OR_RETURN(mvcc::Write write, mvcc::DecodeWrite(versions_->value()));
+  // A point lookup finds a recent commit in the memtable, whereas a seek visits every level.
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> record,
+                          wants_old_value
+                              ? SeekVersion(engine_key)
+                              : snapshot_.Get(engine::ColumnFamily::kWrite, engine_key));
+  if (!record) return std::optional<Row>();
+  RUTILE_ASSIGN_OR_RETURN(mvcc::Write write, mvcc::DecodeWrite(*record));
   if (!IsPutOrDelete(write) || IsImported(write, parts.timestamp)) return std::optional<Row>();
 
   Row row{.start_ts = write.start_ts, .commit_ts = parts.timestamp, .source = write.source};
@@ -90,6 +92,14 @@ Result<std::optional<Row>> RowReader::ReadTransactional(std::string_view engine_
     RUTILE_ASSIGN_OR_RETURN(row.old_value, ReadPredecessor(parts.lock_key));
   }
   return std::optional(std::move(row));
+}
+
+Result<std::optional<std::string>> RowReader::SeekVersion(std::string_view engine_key) {
+  if (versions_ == nullptr) versions_ = snapshot_.NewVersionCursor();
+  versions_->Seek(engine_key);
+  if (!versions_->Valid()) RUTILE_RETURN_IF_ERROR(versions_->status());
+  if (!versions_->Valid() || versions_->key() != engine_key) return std::optional<std::string>();
+  return std::optional<std::string>(versions_->value());
 }
 
 Result<std::optional<std::string>> RowReader::ReadPredecessor(std::string_view lock_key) {

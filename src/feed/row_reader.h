@@ -36,6 +36,8 @@ class RowReader {
  private:
   Result<std::optional<Row>> ReadRaw(std::string_view engine_key) const;
   Result<std::optional<Row>> ReadTransactional(std::string_view engine_key, bool wants_old_value);
+  // Moves the cursor to a version and returns its record, or nothing if it is gone.
+  Result<std::optional<std::string>> SeekVersion(std::string_view engine_key);
   // Returns the value of the newest version behind the cursor.
   Result<std::optional<std::string>> ReadPredecessor(std::string_view lock_key);
   // Returns nothing for a deletion.
