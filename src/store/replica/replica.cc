@@ -503,13 +503,16 @@ void Replica::FlushApplied() {
 
 void Replica::Handle(raft::Effects effects) {
   reads_.ObserveOutgoing(effects.messages, raft_.term());
-  if (effects.install) reads_.Invalidate();
+  if (effects.install) {
+    // The tail already counts the snapshot as applied, so both facts must be published together.
+    installing_ = effects.install->id;
+    reads_.Invalidate();
+  }
   // The lease state is published first, because a message may let another peer lead.
   PublishLeaseState();
   SendMessages(effects.messages);
   if (effects.write) SubmitWrite(std::move(*effects.write), effects.install.has_value());
   if (effects.install) {
-    installing_ = effects.install->id;
     apply_.PushInstall(effects.install->id);
     proposals_.FailCoveredBySnapshot(effects.install->id);
   }

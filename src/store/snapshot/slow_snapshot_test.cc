@@ -8,6 +8,8 @@
 #include <variant>
 #include <vector>
 
+#include "codec/keys.h"
+#include "store/apply/applied_position.h"
 #include "store/snapshot/snapshot_file.h"
 #include "store/testing/simulated_stores.h"
 
@@ -97,6 +99,22 @@ TEST_F(SlowSnapshotTest, IsAbortedWhenTheLeaderHasNoSpaceToKeepTheLog) {
   world_.RunFor(Seconds(10));
   EXPECT_TRUE(HasCaughtUp());
   EXPECT_THAT(FilesOfBehind(), IsEmpty());
+}
+
+// Stale reads and change feeds use the engine without asking the replica's executor.
+TEST_F(SlowSnapshotTest, TheDataIsNotPublishedAsConsistentUntilTheEngineHasTheSnapshot) {
+  BeginSnapshot();
+  const Index target = At(leader_).applied;
+  ASSERT_TRUE(world_.RunUntil(
+      [&] {
+        const auto state = store(behind_).GetLeaseState(RegionOf(0));
+        return state && state->has_consistent_data && state->applied >= target;
+      },
+      Seconds(20)));
+  const auto stored =
+      processes_[behind_].engine->Get(engine::ColumnFamily::kMeta, codec::AppliedKey(RegionOf(0)));
+  ASSERT_TRUE(stored.value());
+  EXPECT_GE(DecodeApplied(*stored.value()).value().index, target);
 }
 
 // A crash may come after the engine was flushed and before the file was removed.
