@@ -39,6 +39,12 @@ bool ApplyBacklog::AllowInstall() {
   return !std::exchange(is_scheduled_, true);
 }
 
+void ApplyBacklog::PushAllowedInstall(ApplyWork&& work) {
+  SmallMutexLock lock(mutex_);
+  waiting_.push_back(std::move(work));
+  ++installs_allowed_;
+}
+
 bool ApplyBacklog::TrySchedule() {
   SmallMutexLock lock(mutex_);
   return !std::exchange(is_scheduled_, true);

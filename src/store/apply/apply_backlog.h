@@ -84,6 +84,8 @@ class ApplyBacklog {
   [[nodiscard]] bool OnTimer();
   // Allows one more install to begin.
   [[nodiscard]] bool AllowInstall();
+  // Adds an install that is already allowed, without asking for a task.
+  void PushAllowedInstall(ApplyWork&& work);
   [[nodiscard]] bool TrySchedule();
   // Schedules a task only if Take() would return work.
   [[nodiscard]] bool TryScheduleIfReady();

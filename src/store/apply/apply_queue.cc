@@ -64,6 +64,12 @@ void ApplyQueue::PushEntries(LogSlice slice, std::vector<Proposal> proposals, bo
 
 void ApplyQueue::PushInstall(LogId id) { Push({.install = id}); }
 
+void ApplyQueue::PushInterruptedInstall(LogId id) {
+  ApplyWork work{.install = id};
+  work.enqueued_at = deps_.clock.Now();
+  backlog_.PushAllowedInstall(std::move(work));
+}
+
 void ApplyQueue::PushStop(StopCallback on_stopped) { Push({.on_stopped = std::move(on_stopped)}); }
 
 void ApplyQueue::PushViewRequest(Index at, ViewCallback done) {

@@ -65,6 +65,9 @@ class ApplyQueue {
   // the snapshot. Before that, a crash during the install would leave a mix of old and new data
   // that recovery cannot detect.
   void AllowInstall();
+  // Queues an install that a crash has interrupted. It begins only with Expedite() or later work,
+  // because a store that fails to open is destroyed while its executors run.
+  void PushInterruptedInstall(LogId id);
   // Resumes apply after ApplyListener::OnRangeNeeded(). `result` must not be kPending. Any thread.
   void OnRangeTransfer(RangeTransfer result);
   // Ends the queue. When all earlier work is done, `on_stopped` runs on the apply executor with the

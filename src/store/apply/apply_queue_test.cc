@@ -436,6 +436,16 @@ TEST_F(ApplyQueueTest, AnInstallIsReportedEvenIfNoEntryFollows) {
   EXPECT_THAT(events_, ElementsAre("region 7 epoch 9.1 peers 1/1 2/2", "applied 3"));
 }
 
+TEST_F(ApplyQueueTest, AnInterruptedInstallDoesNotResumeByItself) {
+  WriteSnapshot(Id(3));
+  queue_->PushInterruptedInstall(Id(3));
+  Run();
+  EXPECT_EQ(AppliedInEngine(), LogId{});
+  queue_->Expedite();
+  Run();
+  EXPECT_EQ(AppliedInEngine(), Id(3));
+}
+
 TEST_F(ApplyQueueTest, ADamagedOrMissingSnapshotStopsTheQueueAndIsKept) {
   WriteSnapshot(Id(3));
   const std::string path = SnapshotFile(files_, kAppliedRegion, Id(3)).path();

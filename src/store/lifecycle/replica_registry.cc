@@ -47,8 +47,11 @@ void ReplicaRegistry::Start() {
   started_ = true;
   for (const auto& [id, replica] : replicas_) {
     runtime_.SendHeartbeatsTo(*replica->lease_state().region);
-    if (!options_.replica.hibernate_regions || replicas_.size() <= kMaxEagerStarts)
+    if (!options_.replica.hibernate_regions || replicas_.size() <= kMaxEagerStarts) {
       replica->Start();
+    } else {
+      replica->ResumeInstall();
+    }
     // The previous process applied the peer's removal, but ended before it destroyed the replica.
     if (replica->lease_state().region->HasRemoved(replica->self())) replica->Retire();
   }

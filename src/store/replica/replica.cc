@@ -187,10 +187,7 @@ std::shared_ptr<Replica> Replica::Create(const ReplicaOptions& options, const De
   auto replica = std::make_shared<Replica>(options, deps, host, std::move(region), self, seed,
                                            recovered, std::move(machine), observer);
   replica->apply_.SetOwner(replica);
-  if (recovered.install_pending) {
-    replica->apply_.PushInstall(recovered.log.base);
-    deps.executor.Post(replica->WhileAlive([&apply = replica->apply_] { apply.AllowInstall(); }));
-  }
+  if (recovered.install_pending) replica->apply_.PushInterruptedInstall(recovered.log.base);
   return replica;
 }
 

@@ -78,6 +78,8 @@ class Replica final : public Ticker::Client,
 
   // Wakes a new replica. Otherwise it starts with its first request, or when its Ticker wakes it.
   void Start();
+  // Resumes a snapshot install that a crash has interrupted, if any. Start() does this too.
+  void ResumeInstall() { apply_.Expedite(); }
   // If too many requests are waiting, `done` runs immediately with ServerIsBusy.
   void Write(WriteRequest request);
   void Read(ReadRequest request);

@@ -116,6 +116,7 @@ void Replica::CheckPromise(Instant now) {
 // --- Hibernation.
 
 void Replica::Start() {
+  ResumeInstall();
   deps_.executor.Post(WhileAlive([this] { Wake(); }));
 }
 
