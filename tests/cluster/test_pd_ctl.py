@@ -240,6 +240,11 @@ class Commands:
         self.at = self.serving()
         self.assert_ok(run('put', 'k', 'v', at=self.at.address))
         wire.split_at(self.at.address, ['m', 'n'])
+        # Sizes are checked first, because the amount that is written below depends on the machine's speed.
+        regions = self.region_ids('region scan', 'regions/key?key=&limit=1024')
+        self.assertEqual(self.check('empty-region'), regions)
+        self.assertEqual(self.ctl('region check hist-size', 'GET regions/check/hist-size?bound=10'),
+                         [{'start': 0, 'end': 9, 'count': len(regions)}])
         busy = self.region('m')['id']
 
         def is_busiest():
@@ -251,13 +256,9 @@ class Commands:
                             ('topconfver', 'confver'), ('topversion', 'version'), ('topsize', 'size'),
                             ('topkeys', 'keys'), ('topcpu', 'cpu')):
             self.assertEqual(len(self.region_ids(f'region {name} 2', f'regions/{route}?limit=2')), 2)
-        regions = self.region_ids('region scan', 'regions/key?key=&limit=1024')
-        self.assertEqual(self.check('empty-region'), regions)
         self.assertIn(self.region('z')['id'], self.check('undersized-region'))
         for name in ('extra-peer', 'pending-peer', 'down-peer'):
             self.assertEqual(self.check(name), [])
-        self.assertEqual(self.ctl('region check hist-size', 'GET regions/check/hist-size?bound=10'),
-                         [{'start': 0, 'end': 9, 'count': len(regions)}])
         self.assertEqual(self.ctl('region check hist-keys', 'GET regions/check/hist-keys?bound=10000')[0]['end'], 9999)
         self.assert_ok(run('node', 'replicas', '3', at=self.at.address))
         self.assertEqual(self.check('miss-peer'), regions)
