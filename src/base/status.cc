@@ -21,10 +21,13 @@ std::string_view ToString(Code code) {
   RUTILE_UNREACHABLE();  // No default case above: -Wswitch keeps the list complete.
 }
 
-Status::Status(Code code, std::string_view message)
-    : rep_(std::make_unique<Rep>(Rep{code, std::string(message)})) {
+Status::Status(Code code, std::string_view message) : rep_(new Rep{code, std::string(message)}) {
   RUTILE_CHECK(code != Code::kOk);
 }
+
+void Status::Deleter::operator()(Rep* rep) const noexcept { delete rep; }
+
+Status::Rep* Status::Copy(const Rep& rep) { return new Rep(rep); }
 
 std::string Status::ToString() const {
   if (ok()) return "OK";
@@ -34,6 +37,10 @@ std::string Status::ToString() const {
 Status Status::WithContext(std::string_view context) && {
   if (rep_) rep_->message.insert(0, std::string(context) + ": ");
   return std::move(*this);
+}
+
+void internal::DieOnMissingValue(const Status& error) noexcept {
+  CheckFailed("result.ok()", __FILE__, __LINE__, error.ToString());
 }
 
 }  // namespace rutile

@@ -2,10 +2,12 @@
 
 #include <cstdint>
 #include <memory>
+#include <new>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
-#include <variant>
+#include <variant>  // Programs that use the installed header may rely on it.
 
 #include "base/check.h"
 
@@ -40,7 +42,7 @@ class [[nodiscard]] Status {
   Status() noexcept = default;
   Status(Code code, std::string_view message);
 
-  Status(const Status& other) : rep_(other.rep_ ? std::make_unique<Rep>(*other.rep_) : nullptr) {}
+  Status(const Status& other) : rep_(other.rep_ ? Copy(*other.rep_) : nullptr) {}
   Status& operator=(const Status& other) { return *this = Status(other); }
   Status(Status&&) noexcept = default;
   Status& operator=(Status&&) noexcept = default;
@@ -61,35 +63,86 @@ class [[nodiscard]] Status {
     Code code;
     std::string message;
   };
+  // Errors are rare, so copying and deleting one is not inlined into each user of a Status.
+  struct Deleter {
+    void operator()(Rep* rep) const noexcept;
+  };
+  static Rep* Copy(const Rep& rep);
 
-  std::unique_ptr<Rep> rep_;  // Null means OK.
+  std::unique_ptr<Rep, Deleter> rep_;  // Null means OK.
 };
 
+namespace internal {
+
+// Aborts because the value of a Result that holds `error` was accessed.
+[[noreturn]] void DieOnMissingValue(const Status& error) noexcept;
+
+}  // namespace internal
+
 // Holds either a T or the error that explains why there is none, like absl::StatusOr.
+//
+// It is a plain union, because a std::variant for each of the hundreds of value types is expensive
+// to compile.
 template <class T>
 class [[nodiscard]] Result {
  public:
-  Result(T value) : state_(std::move(value)) {}  // NOLINT: implicit, so that `return value;` works
-  Result(Status error) : state_(std::move(error)) {  // NOLINT: implicit, for `return status;`
-    RUTILE_CHECK(!std::get<Status>(state_).ok(), "a Result without a value needs an error");
+  // NOLINTNEXTLINE(google-explicit-constructor): implicit, so that `return value;` works.
+  Result(T value) : value_(std::move(value)), ok_(true) {}
+  // NOLINTNEXTLINE(google-explicit-constructor): implicit, so that `return status;` works.
+  Result(Status error) : error_(std::move(error)), ok_(false) {
+    RUTILE_CHECK(!error_.ok(), "a Result without a value needs an error");
   }
 
-  bool ok() const noexcept { return std::holds_alternative<T>(state_); }
-  Status status() const { return ok() ? Status() : std::get<Status>(state_); }
+  Result(const Result& other)
+    requires std::is_copy_constructible_v<T>
+      : ok_(other.ok_) {
+    ConstructFrom(other);
+  }
+  Result(Result&& other) noexcept : ok_(other.ok_) { ConstructFrom(std::move(other)); }
+  Result& operator=(Result other) noexcept {
+    Destroy();
+    ok_ = other.ok_;
+    ConstructFrom(std::move(other));
+    return *this;
+  }
+  ~Result() { Destroy(); }
+
+  bool ok() const noexcept { return ok_; }
+  Status status() const { return ok_ ? Status() : error_; }
 
   // These abort unless ok().
-  const T& value() const& { return *Get(this); }
-  T& value() & { return *Get(this); }
-  T&& value() && { return std::move(*Get(this)); }
+  const T& value() const& {
+    if (!ok_) internal::DieOnMissingValue(error_);
+    return value_;
+  }
+  T& value() & {
+    if (!ok_) internal::DieOnMissingValue(error_);
+    return value_;
+  }
+  T&& value() && { return std::move(value()); }
 
  private:
-  template <class Self>
-  static auto* Get(Self* self) {
-    RUTILE_CHECK(self->ok(), self->status().ToString());
-    return std::get_if<T>(&self->state_);
+  template <class Other>
+  void ConstructFrom(Other&& other) {
+    if (ok_) {
+      new (&value_) T(std::forward<Other>(other).value_);
+    } else {
+      new (&error_) Status(std::forward<Other>(other).error_);
+    }
+  }
+  void Destroy() noexcept {
+    if (ok_) {
+      value_.~T();
+    } else {
+      error_.~Status();
+    }
   }
 
-  std::variant<T, Status> state_;
+  union {
+    std::remove_const_t<T> value_;  // It is the active member if and only if `ok_` is set.
+    Status error_;
+  };
+  bool ok_;
 };
 
 }  // namespace rutile

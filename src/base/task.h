@@ -7,6 +7,18 @@
 #include "base/check.h"
 
 namespace rutile {
+namespace internal {
+
+// The base of every callable that a UniqueFunction owns. All of them share one instantiation of
+// std::unique_ptr, because one for each signature and each lambda is expensive to compile.
+struct Callable {
+  Callable() = default;
+  Callable(const Callable&) = delete;
+  Callable& operator=(const Callable&) = delete;
+  virtual ~Callable() = default;
+};
+
+}  // namespace internal
 
 // A move-only std::function, which can hold a callable that cannot be copied. It may be called as
 // often as the wrapped callable allows.
@@ -25,21 +37,17 @@ class UniqueFunction<R(Args...)> {
     requires(!std::is_same_v<std::decay_t<F>, UniqueFunction> &&
              std::is_invocable_r_v<R, std::decay_t<F>&, Args...>)
   UniqueFunction(F&& callable)  // NOLINT: implicit, so that lambdas can be passed
-      : callable_(std::make_unique<Holder<std::decay_t<F>>>(std::forward<F>(callable))) {}
+      : callable_(new Holder<std::decay_t<F>>(std::forward<F>(callable))) {}
 
   explicit operator bool() const { return callable_ != nullptr; }
 
   R operator()(Args... args) {
     RUTILE_CHECK(callable_ != nullptr, "call of an empty function");
-    return callable_->Call(std::forward<Args>(args)...);
+    return static_cast<Base*>(callable_.get())->Call(std::forward<Args>(args)...);
   }
 
  private:
-  struct Base {
-    Base() = default;
-    Base(const Base&) = delete;
-    Base& operator=(const Base&) = delete;
-    virtual ~Base() = default;
+  struct Base : internal::Callable {
     virtual R Call(Args... args) = 0;
   };
   template <class F>
@@ -49,7 +57,7 @@ class UniqueFunction<R(Args...)> {
     F function;
   };
 
-  std::unique_ptr<Base> callable_;
+  std::unique_ptr<internal::Callable> callable_;
 };
 
 // A unit of work for an executor.
