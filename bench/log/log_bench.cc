@@ -25,6 +25,7 @@
 #include "bench/load/histogram.h"
 #include "bench/log/targets.h"
 #include "bench/median.h"
+#include "engine/rocks/rocks_compat.h"
 #include "env/posix/posix_files.h"
 #include "wal/wal.h"
 
@@ -51,9 +52,7 @@ class RocksLog final : public Target {
     rocksdb::Options options;
     options.create_if_missing = true;
     options.recycle_log_file_num = 4;
-    rocksdb::DB* db = nullptr;
-    CheckRocks(rocksdb::DB::Open(options, directory, &db));
-    db_.reset(db);
+    CheckRocks(rocksdb::DB::Open(options, directory, engine::OutPtr(db_)));
   }
   void Append() override {
     rocksdb::WriteBatch batch;

@@ -1,5 +1,9 @@
-# Any RocksDB that CMake finds works. Set CMAKE_PREFIX_PATH to override the one on the system.
+# Set CMAKE_PREFIX_PATH to use another RocksDB than the system's.
 find_package(RocksDB REQUIRED CONFIG)
+if(RocksDB_VERSION VERSION_LESS 7.8 OR RocksDB_VERSION VERSION_GREATER_EQUAL 12)
+  message(FATAL_ERROR "Rutile needs RocksDB 7.8 to 11, but ${RocksDB_DIR} has version ${RocksDB_VERSION}. "
+                      "Install a supported version, and add its directory to CMAKE_PREFIX_PATH.")
+endif()
 set(RUTILE_ROCKSDB_ARCHIVE "" CACHE FILEPATH "Another build of the same RocksDB version, to link instead")
 if(RUTILE_ROCKSDB_ARCHIVE)
   get_target_property(rocksdb_dependencies RocksDB::rocksdb INTERFACE_LINK_LIBRARIES)
@@ -63,6 +67,7 @@ rutile_test(engine
     rocks/damage/rocks_damage_test.cc
     rocks/rocks_boundaries_test.cc
     rocks/rocks_engine_test.cc
+    rocks/rocks_exchange_test.cc
     rocks/rocks_space_test.cc
     rocks/rocks_writers_test.cc
   DEPS engine engine_testing

@@ -2,6 +2,8 @@
 
 #include <rocksdb/cache.h>
 
+#include "engine/rocks/rocks_compat.h"
+
 namespace rutile::engine {
 
 BlockCache::BlockCache(std::size_t bytes) : cache_(rocksdb::NewLRUCache(bytes)) {}

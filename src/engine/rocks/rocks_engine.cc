@@ -22,6 +22,7 @@
 #include "engine/rocks/rocks_batch.h"
 #include "engine/rocks/rocks_boundaries.h"
 #include "engine/rocks/rocks_compaction_filter.h"
+#include "engine/rocks/rocks_compat.h"
 #include "engine/rocks/rocks_listener.h"
 #include "engine/rocks/rocks_range_tombstones.h"
 #include "engine/rocks/rocks_read.h"
@@ -29,6 +30,16 @@
 #include "engine/rocks/rocks_space.h"
 #include "engine/rocks/rocks_sst_writer.h"
 #include "engine/rocks/rocks_status.h"
+
+#if defined(__SANITIZE_THREAD__)
+// ThreadSanitizer cannot see the atomics of an uninstrumented library, and reports the accesses
+// that they order as races. Rutile's threads and callbacks are still checked wherever RocksDB is
+// not on the stack. Stacks inside zstd, whose contexts RocksDB shares, do not reach RocksDB.
+extern "C" const char* __tsan_default_suppressions();
+extern "C" const char* __tsan_default_suppressions() {
+  return "race:librocksdb.so\nrace:libzstd.so\n";
+}
+#endif
 
 namespace rutile::engine {
 namespace {
@@ -429,12 +440,13 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
   // Open() reports the same error.
   settings.env->CreateDirIfMissing(options.directory).PermitUncheckedError();
   std::vector<rocksdb::ColumnFamilyHandle*> opened;
-  rocksdb::DB* db = nullptr;
-  rocksdb::Status status = rocksdb::DB::Open(settings, options.directory, families, &opened, &db);
+  std::unique_ptr<rocksdb::DB> db;
+  rocksdb::Status status =
+      rocksdb::DB::Open(settings, options.directory, families, &opened, OutPtr(db));
   if (IsDamage(status)) {
     // One unreadable SST must not make all the others inaccessible.
     settings.paranoid_checks = false;
-    status = rocksdb::DB::Open(settings, options.directory, families, &opened, &db);
+    status = rocksdb::DB::Open(settings, options.directory, families, &opened, OutPtr(db));
   }
   if (!status.ok()) return FromRocks(status, options.directory);
   meta_copies->ReportMissing(*db, missing_ssts);
@@ -443,8 +455,8 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
   std::copy(opened.begin(), opened.end(), handles.begin());
   space->EnableWaiting();
   return TrackLostRanges(std::make_unique<RocksEngine>(
-      options.directory, base_env, std::move(env), std::unique_ptr<rocksdb::DB>(db), handles,
-      std::move(health), std::move(suspects), space, filter, boundaries, meta_copies, dropper));
+      options.directory, base_env, std::move(env), std::move(db), handles, std::move(health),
+      std::move(suspects), space, filter, boundaries, meta_copies, dropper));
 }
 
 }  // namespace rutile::engine

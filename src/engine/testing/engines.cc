@@ -7,16 +7,6 @@
 #include "engine/rocks/rocks_engine.h"
 #include "env/posix/posix_files.h"
 
-#if defined(__SANITIZE_THREAD__)
-// ThreadSanitizer cannot see the atomics of an uninstrumented library, and reports the accesses
-// that they order as races. Rutile's threads and callbacks are still checked wherever RocksDB is
-// not on the stack. Stacks inside zstd, whose contexts RocksDB shares, do not reach RocksDB.
-extern "C" const char* __tsan_default_suppressions();
-extern "C" const char* __tsan_default_suppressions() {
-  return "race:librocksdb.so\nrace:libzstd.so\n";
-}
-#endif
-
 namespace rutile::engine::testing {
 
 TemporaryDirectory::TemporaryDirectory() {

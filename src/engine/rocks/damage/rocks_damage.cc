@@ -193,9 +193,8 @@ Status DropSstsInRange(const RocksColumnFamily& family, const std::string& begin
   rocksdb::DB& db = family.db;
   const rocksdb::Slice lower(begin);
   const rocksdb::Slice upper(end);
-  const rocksdb::RangePtr range(&lower, end.empty() ? nullptr : &upper);
-  const rocksdb::Status status =
-      rocksdb::DeleteFilesInRanges(&db, family.handle, &range, 1, /*include_end=*/false);
+  const rocksdb::Status status = rocksdb::DeleteFilesInRange(
+      &db, family.handle, &lower, end.empty() ? nullptr : &upper, /*include_end=*/false);
   return FromRocks(status, family.directory);
 }
 

@@ -14,6 +14,7 @@
 #include <map>
 #include <thread>
 
+#include "engine/rocks/rocks_compat.h"
 #include "engine/rocks/rocks_engine.h"
 #include "engine/testing/engines.h"
 #include "engine/testing/model.h"
@@ -41,9 +42,7 @@ class LegacyDatabase {
     for (const ColumnFamily family : kAllColumnFamilies) {
       families.emplace_back(std::string(ToString(family)), options);
     }
-    rocksdb::DB* db = nullptr;
-    Check(rocksdb::DB::Open(options, directory, families, &handles_, &db));
-    db_.reset(db);
+    Check(rocksdb::DB::Open(options, directory, families, &handles_, OutPtr(db_)));
   }
   ~LegacyDatabase() {
     for (rocksdb::ColumnFamilyHandle* handle : handles_) {

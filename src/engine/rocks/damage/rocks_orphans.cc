@@ -9,6 +9,7 @@
 #include <set>
 #include <vector>
 
+#include "engine/rocks/rocks_compat.h"
 #include "engine/rocks/rocks_log.h"
 #include "engine/rocks/rocks_status.h"
 
@@ -24,10 +25,9 @@ rocksdb::Status ListLiveSsts(const rocksdb::Options& options, const std::string&
   std::vector<rocksdb::ColumnFamilyDescriptor> described;
   for (const std::string& name : families) described.emplace_back(name, options);
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* opened = nullptr;
-  status = rocksdb::DB::OpenForReadOnly(options, directory, described, &handles, &opened);
+  std::unique_ptr<rocksdb::DB> db;
+  status = rocksdb::DB::OpenForReadOnly(options, directory, described, &handles, OutPtr(db));
   if (!status.ok()) return status;
-  const std::unique_ptr<rocksdb::DB> db(opened);
   std::vector<rocksdb::LiveFileMetaData> files;
   db->GetLiveFilesMetaData(&files);
   for (const rocksdb::LiveFileMetaData& file : files) names->insert(file.name);

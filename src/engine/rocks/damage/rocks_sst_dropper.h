@@ -29,6 +29,10 @@ class RocksSstDropper {
 
  private:
   class Service;
+
+  // Returns the serialized result of a remote compaction that has succeeded without output.
+  static Result<std::string> MakeEmptyResult();
+
   const std::shared_ptr<Service> service_;
 };
 
