@@ -146,7 +146,7 @@ class KeyCheck {
                                                 const FieldDescriptor& field,
                                                 bool is_reverse) const {
     const google::protobuf::Reflection& reflection = *message.GetReflection();
-    const std::string& name = field.name();
+    const std::string_view name = field.name();
     if (name == "key" || name == "primary_lock")
       return CheckKey(reflection.GetString(message, &field));
     // An empty value means that the field is unset.

@@ -190,7 +190,7 @@ TEST(Requirements, NoBytesFieldEscapesTheCheck) {
     EXPECT_EQ(std::nullopt, FindMissingRight(user, requirement, request.get()))
         << prototype.GetTypeName();
     for (const FieldDescriptor* field : fields) {
-      if (not_keys.contains(field->name())) continue;
+      if (not_keys.contains(std::string(field->name()))) continue;
       request->Clear();
       Fill(request.get(), field, &unused);
       EXPECT_NE(std::nullopt, FindMissingRight(user, requirement, request.get()))

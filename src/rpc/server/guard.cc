@@ -29,7 +29,7 @@ RequestedCall Unwrap(std::string_view method, const google::protobuf::MessageLit
   if (request != nullptr && request->GetDescriptor() == command) {
     const google::protobuf::Reflection& values = *request->GetReflection();
     if (const auto* field = values.GetOneofFieldDescriptor(*request, command->oneof_decl(0))) {
-      return {"/tikvpb.Tikv/" + field->name(), &values.GetMessage(*request, field)};
+      return {"/tikvpb.Tikv/" + std::string(field->name()), &values.GetMessage(*request, field)};
     }
   }
   return {std::string(method), request};

@@ -60,7 +60,7 @@ Code FromGrpcCode(grpc::StatusCode code) {
 Status Encode(const transport::Message& message, grpc::ByteBuffer* buffer) {
   const std::size_t size = message.ByteSizeLong();
   if (size > INT_MAX) {
-    return Status(Code::kInternal, message.GetTypeName() + " is too large to be sent");
+    return Status(Code::kInternal, std::string(message.GetTypeName()) + " is too large to be sent");
   }
   grpc::Slice slice(size);
   // Writing to the new slice is safe, because it is not shared until it is put into a buffer.
@@ -81,7 +81,8 @@ Status Decode(grpc::ByteBuffer* buffer, transport::Message* message) {
   }
   if (parsed) return Status();
   return Status(Code::kInternal, std::to_string(buffer->Length()) +
-                                     " bytes cannot be parsed as a " + message->GetTypeName());
+                                     " bytes cannot be parsed as a " +
+                                     std::string(message->GetTypeName()));
 }
 
 grpc::Status ToGrpc(const Status& status) {

@@ -37,7 +37,7 @@ std::array<char, kPrefixBytes> EncodePrefix(std::size_t size) {
 Status AppendFramed(const Message& message, std::string* out) {
   const std::size_t size = message.ByteSizeLong();
   if (size > INT_MAX) {
-    return Status(Code::kInternal, message.GetTypeName() + " is too large to be sent");
+    return Status(Code::kInternal, std::string(message.GetTypeName()) + " is too large to be sent");
   }
   const std::size_t begin = out->size();
   out->resize(begin + kPrefixBytes + size);

@@ -182,9 +182,9 @@ class ClientStream final : public ClientCall {
   void OnMessage(std::string_view bytes) override {
     Message* message = prototype_.New(&arena_);
     if (!message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-      return OnBadMessage(
-          Status(Code::kInvalidArgument,
-                 std::to_string(bytes.size()) + " bytes that are not a " + message->GetTypeName()));
+      return OnBadMessage(Status(Code::kInvalidArgument, std::to_string(bytes.size()) +
+                                                             " bytes that are not a " +
+                                                             std::string(message->GetTypeName())));
     }
     if (failure_.ok()) handler_->OnMessage(*message);
     arena_.Reset();
@@ -436,7 +436,7 @@ class H2Channel final : public Channel {
                 !response->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
               status = Status(Code::kInvalidArgument, std::to_string(bytes.size()) +
                                                           " bytes that are not a " +
-                                                          response->GetTypeName());
+                                                          std::string(response->GetTypeName()));
             }
             done(std::move(status));
           });

@@ -310,8 +310,8 @@ std::unique_ptr<BatchResponses::Response> UnsupportedResponse(int command) {
   BatchResponses::Response response;
   AnyMessage payload = MutablePayload(command, &response);
   if (payload == nullptr) return UndeclaredCommandResponse(command);
-  return ErrorTextResponse(
-      command, payload->GetDescriptor()->full_name() + ": this command is not supported");
+  return ErrorTextResponse(command, std::string(payload->GetDescriptor()->full_name()) +
+                                        ": this command is not supported");
 }
 
 std::unique_ptr<BatchResponses::Response> ErrorTextResponse(int command, const std::string& why) {

@@ -91,7 +91,7 @@ std::string* AddEncodedPayload(CommandResponse* response) {
 std::string BatchCommandName(int command) {
   const auto* field = BatchCommandsRequest::Request::descriptor()->FindFieldByNumber(command);
   return std::string(kBatchCommands) + "/" +
-         (field == nullptr ? std::to_string(command) : field->name());
+         (field == nullptr ? std::to_string(command) : std::string(field->name()));
 }
 
 // The response of a command in progress. If an exception destroys it before it is sent, the client
@@ -507,7 +507,7 @@ std::vector<CallRecorder*> BatchService::RecordersOf(CallMetrics* calls) {
   for (std::size_t number = 1; number < recorders.size(); ++number) {
     const auto* field =
         BatchCommandsRequest::Request::descriptor()->FindFieldByNumber(static_cast<int>(number));
-    if (field != nullptr) recorders[number] = &calls->ForBatchCommand(field->name());
+    if (field != nullptr) recorders[number] = &calls->ForBatchCommand(std::string(field->name()));
   }
   return recorders;
 }
