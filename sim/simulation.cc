@@ -18,6 +18,7 @@
 #include "sim/checkers/snapshot_isolation.h"
 #include "sim/run_file.h"
 #include "sim/workloads/transaction_records.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -34,6 +34,7 @@
 #include "node/node.h"
 #include "proto/tikvpb.pb.h"
 #include "rpc/services/tikv/batch_service.h"
+#include "store/store.h"
 
 namespace rutile::bench {
 namespace {

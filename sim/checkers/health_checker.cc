@@ -7,6 +7,7 @@
 
 #include "base/printable.h"
 #include "node/health/health_monitor.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -17,6 +17,7 @@
 #include "kv/gc/safe_point.h"
 #include "store/apply/apply_queue.h"
 #include "store/region/region.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

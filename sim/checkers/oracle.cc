@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "sim/checkers/oracle_lease.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 

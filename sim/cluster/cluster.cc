@@ -17,6 +17,7 @@
 #include "rpc/services/tikv/store_service.h"
 #include "rpc/services/txn/txn_service.h"
 #include "sim/cluster/observed_engine.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

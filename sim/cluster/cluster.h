@@ -176,7 +176,7 @@ class Cluster {
   // Returns the number of log streams for the node's current start.
   std::size_t LogStreamCount(std::size_t node);
   void Recover(std::size_t node);
-  store::Store::Executors NewExecutors(std::size_t node);
+  store::StoreExecutors NewExecutors(std::size_t node);
   Status Open(std::size_t node);
   Result<std::unique_ptr<engine::KvEngine>> OpenEngine(std::size_t node);
   // Called when the node's disk has failed or the node cannot start.

@@ -5,6 +5,8 @@
 #include <utility>
 #include <variant>
 
+#include "store/store.h"
+
 namespace rutile::sim {
 namespace {
 

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "sim/faults/bit_rot.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

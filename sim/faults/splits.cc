@@ -4,6 +4,7 @@
 
 #include "codec/keys.h"
 #include "kv/split_keys.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "sim/cluster/cluster.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

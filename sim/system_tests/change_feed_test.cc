@@ -17,6 +17,7 @@
 #include "feed/feeds.h"
 #include "kv/changes/timestamped_writes.h"
 #include "sim/cluster/cluster.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -12,6 +12,7 @@
 #include "engine/memory/memory_engine.h"
 #include "sim/cluster/cluster.h"
 #include "sim/cluster/control_guard.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -14,6 +14,7 @@
 #include "sim/faults/membership_changer.h"
 #include "sim/faults/splits.h"
 #include "sim/workloads/workload.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -10,6 +10,7 @@
 #include "sim/checkers/monitor.h"
 #include "sim/cluster/cluster.h"
 #include "sim/workloads/workload.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -25,6 +25,7 @@
 #include "sim/faults/recovery_operator.h"
 #include "sim/faults/splits.h"
 #include "sim/workloads/workload.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -15,6 +15,7 @@
 #include "sim/cluster/cluster.h"
 #include "sim/workloads/workload.h"
 #include "store/region/tombstone.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -8,6 +8,7 @@
 
 #include "sim/checkers/monitor.h"
 #include "sim/cluster/cluster.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

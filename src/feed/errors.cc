@@ -16,7 +16,7 @@ EndReason ReadFailed(RegionId region, const Status& status) {
       fmt::format("the change feed cannot read region {}: {}", region.value(), status.message()));
 }
 
-EndReason RegionChanged(const store::Store& store, RegionId region) {
+EndReason RegionChanged(const store::RegionAccess& store, RegionId region) {
   const std::optional<store::LeaseState> state = store.GetLeaseState(region);
   if (!state || state->is_retired || state->region->IsUninitialized()) {
     return store::RegionError(store::RegionNotFound{region});
@@ -24,7 +24,7 @@ EndReason RegionChanged(const store::Store& store, RegionId region) {
   return store::RegionError(store::EpochNotMatch{{*state->region}});
 }
 
-std::optional<EndReason> TapFailure(kv::TapState state, const store::Store& store,
+std::optional<EndReason> TapFailure(kv::TapState state, const store::RegionAccess& store,
                                     RegionId region) {
   if (state == kv::TapState::kOverflowed) return Congested();
   if (state == kv::TapState::kInterrupted) return RegionChanged(store, region);

@@ -92,7 +92,7 @@ class Feeds {
  public:
   // Everything that is referenced outlives the object.
   struct Deps {
-    store::Store& store;
+    store::RegionAccess& store;
     engine::KvEngine& engine;
     kv::ChangeTaps& taps;
     txn::ConcurrencyManager& concurrency;

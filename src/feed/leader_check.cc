@@ -20,7 +20,7 @@ constexpr std::uint8_t kCheckRequest = 1;
 constexpr std::uint8_t kCheckResponse = 2;
 constexpr std::size_t kRegionsPerCheck = 2048;
 
-void SendCheckRequests(store::Store& store, StoreId to, mvcc::Timestamp at,
+void SendCheckRequests(store::RegionAccess& store, StoreId to, mvcc::Timestamp at,
                        const std::vector<RegionId>& regions) {
   for (std::size_t begin = 0; begin < regions.size(); begin += kRegionsPerCheck) {
     store::Datagram datagram{.channel = LeaderCheck::kChannel};

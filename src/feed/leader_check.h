@@ -8,7 +8,7 @@
 
 #include "base/ids.h"
 #include "feed/feeds.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::feed {
 
@@ -31,7 +31,7 @@ struct Confirmation {
 // it still leads, which means that any later leader will start above that timestamp.
 //
 // Use it on the feed executor, where the handler runs, too.
-class LeaderCheck final : public store::Store::Watcher,
+class LeaderCheck final : public store::StoreWatcher,
                           public std::enable_shared_from_this<LeaderCheck> {
  public:
   static constexpr std::uint8_t kChannel = 9;

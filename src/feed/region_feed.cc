@@ -224,7 +224,7 @@ void RegionFeed::Resolve(mvcc::Timestamp confirmed, Instant now) {
 }
 
 void RegionFeed::CheckProgress(Instant now) {
-  store::Store& store = context_.deps.store;
+  store::RegionAccess& store = context_.deps.store;
   if (now - confirmed_at_ > context_.options.leader_timeout) {
     store::NotLeader error{.region = region_};
     const std::optional<store::LeaseState> state = store.GetLeaseState(region_);

@@ -13,6 +13,7 @@
 #include "placement/keyspace/keyspace_gc.h"
 #include "store/disk/disk_monitor.h"
 #include "store/replica/replica.h"
+#include "store/store.h"
 
 namespace rutile::node {
 
@@ -394,6 +395,8 @@ void Node::TransferLeadership(RegionId region, PeerId to) {
 }
 
 void Node::Stop() { store_->Stop(); }
+
+store::RegionAccess& Node::regions() { return *store_; }
 
 Status Node::Flush() { return engine_->Flush(); }
 

@@ -25,9 +25,16 @@
 #include "placement/placement.h"
 #include "placement/tso/cluster_clock.h"
 #include "schedule/scheduler.h"
-#include "store/store.h"
+#include "store/liveness/transfer_reason.h"
+#include "store/region_access.h"
+#include "store/store_deps.h"
+#include "store/store_observer.h"
 #include "wal/log_streams.h"
 #include "wal/wal.h"
+
+namespace rutile::store {
+class Store;
+}
 
 namespace rutile::feed {
 class Feeds;
@@ -73,21 +80,21 @@ class Node {
     Random& random;
     FileSystem& files;
     Transport& transport;
-    store::Store::Executors executors;
+    store::StoreExecutors executors;
     Executor& requests;  // Requests resume here after waiting for other requests.
     Logger& logger;
     // Opens the key-value engine in the node's directory.
     std::function<Result<std::unique_ptr<engine::KvEngine>>()> open_engine;
     // Called on any thread when the disk has failed. It must stop the process.
     std::function<void(const Status&)> on_failure;
-    // See store::Store::Observer::on_log_batch.
+    // See store::StoreObserver::on_log_batch.
     std::function<void(const wal::LogWriter::BatchReport&)> on_log_batch = {};
     // Returns the number of client requests received so far. Called on any thread.
     std::function<std::uint64_t()> requests_so_far = [] { return std::uint64_t{0}; };
     // See placement::Membership::Options. Both run on the control executor and must not block.
     std::function<void(const std::vector<placement::Member>&)> on_nodes = [](const auto&) {};
     std::function<void()> on_removed = [] {};
-    // See store::Store::Observer::raft_observer_for.
+    // See store::StoreObserver::raft_observer_for.
     std::function<raft::Observer*(RegionId region, PeerId peer)> raft_observer_for = {};
     // Supplies the process's part of the status. Called on any thread.
     std::function<ProcessStatus()> process_status = [] { return ProcessStatus(); };
@@ -129,6 +136,8 @@ class Node {
   const Identity& identity() const { return options_.identity; }
   const ClusterSpec& cluster() const { return options_.cluster; }
   store::Store& store() { return *store_; }
+  // Returns the same object as store(), for callers that only serve requests.
+  store::RegionAccess& regions();
   kv::RawKv& raw() { return *raw_; }
   kv::RawSnapshots& raw_snapshots() { return *raw_snapshots_; }
   kv::Imports& imports() { return *imports_; }
@@ -162,7 +171,7 @@ class Node {
 
   // Opens the WAL. If the number of streams changes, this updates and saves `options->identity`.
   static Result<wal::LogStreams::Opened> OpenLogs(Options* options, const Environment& environment);
-  store::Store::Observer MakeStoreObserver(const Environment& environment);
+  store::StoreObserver MakeStoreObserver(const Environment& environment);
   // Creates the state machine for `region`. The store calls this when it opens a replica.
   std::unique_ptr<store::StateMachine> NewStateMachine(const store::Region& region);
   // Creates the request handlers that depend on the store and on placement.

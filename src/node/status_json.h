@@ -12,7 +12,7 @@
 #include "placement/placement.h"
 #include "schedule/load/hot_ranges.h"
 #include "store/disk/disk_guard.h"
-#include "store/replica/replica.h"
+#include "store/replica/replica_status.h"
 
 namespace rutile::node {
 

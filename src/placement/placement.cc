@@ -6,6 +6,7 @@
 #include "placement/tso/timestamp_lead.h"
 #include "store/disk/disk_monitor.h"
 #include "store/peer_message.h"
+#include "store/store.h"
 
 namespace rutile::placement {
 namespace {

@@ -28,7 +28,11 @@
 #include "placement/tso/cluster_clock.h"
 #include "placement/tso/timestamp_relay.h"
 #include "placement/tso/tso.h"
-#include "store/store.h"
+#include "store/region_access.h"
+
+namespace rutile::store {
+class Store;
+}
 
 namespace rutile::placement {
 

@@ -7,16 +7,6 @@
 
 namespace rutile::raft {
 
-std::string_view ToString(Role role) {
-  switch (role) {
-    case Role::kFollower: return "follower";
-    case Role::kPreCandidate: return "pre-candidate";
-    case Role::kCandidate: return "candidate";
-    case Role::kLeader: return "leader";
-  }
-  RUTILE_UNREACHABLE();
-}
-
 bool Effects::empty() const {
   return !write && messages.empty() && committed.empty() && reads.empty() && cold_reads.empty() &&
          snapshots.empty() && !install && !state_changed && poisoned.empty();

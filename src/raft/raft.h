@@ -23,9 +23,6 @@
 
 namespace rutile::raft {
 
-enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
-std::string_view ToString(Role role);
-
 // One write for the log writer. Writes must reach the disk in the order in which the core returned
 // them. Report the completion of each through Raft::OnDurable().
 struct LogWrite {

@@ -153,6 +153,16 @@ std::optional<Configuration> DecodeConfiguration(std::string_view in, std::strin
   return configuration;
 }
 
+std::string_view ToString(Role role) {
+  switch (role) {
+    case Role::kFollower: return "follower";
+    case Role::kPreCandidate: return "pre-candidate";
+    case Role::kCandidate: return "candidate";
+    case Role::kLeader: return "leader";
+  }
+  RUTILE_UNREACHABLE();
+}
+
 std::string_view ToString(MessageType type) {
   switch (type) {
     case MessageType::kPreVote: return "PreVote";

@@ -112,6 +112,9 @@ struct SnapshotMeta {
   friend bool operator==(const SnapshotMeta&, const SnapshotMeta&) = default;
 };
 
+enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
+std::string_view ToString(Role role);
+
 enum class MessageType : std::uint8_t {
   kPreVote = 1,
   kPreVoteReply = 2,

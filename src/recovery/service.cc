@@ -13,6 +13,7 @@
 #include "proto/rutile/recovery.pb.h"
 #include "recovery/survey.h"
 #include "store/repair/unsafe_recovery.h"
+#include "store/store.h"
 
 namespace rutile::recovery {
 namespace {

@@ -5,6 +5,7 @@
 #include "kv/key_count.h"
 #include "kv/lock/lock_handover.h"
 #include "schedule/plan/leader_handover.h"
+#include "store/store.h"
 
 namespace rutile::schedule {
 namespace {

@@ -20,7 +20,12 @@
 #include "schedule/load/load_monitor.h"
 #include "schedule/region/region_merger.h"
 #include "schedule/region/region_splitter.h"
-#include "store/store.h"
+#include "store/liveness/transfer_reason.h"
+#include "store/region_access.h"
+
+namespace rutile::store {
+class Store;
+}
 
 namespace rutile::schedule {
 

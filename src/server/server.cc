@@ -402,7 +402,7 @@ void Server::Impl::StartChecks() {
 
 Status Server::Impl::AwaitJoined(const Process& process) {
   const auto has_placement = [this] {
-    const auto lease = node_->store().GetLeaseState(store::kPlacementRegion);
+    const auto lease = node_->regions().GetLeaseState(store::kPlacementRegion);
     return lease && !lease->region->IsUninitialized();
   };
   Status status = AwaitPlacement(has_placement, name(), logger_, process.pause);

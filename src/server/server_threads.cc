@@ -55,7 +55,7 @@ ServerThreads::ServerThreads(const ThreadCounts& counts)
   for (const auto& thread : imports_) thread->Post([] { posix::RunInBackground(kBackgroundNice); });
 }
 
-store::Store::Executors ServerThreads::StartForStore(std::size_t log_streams) {
+store::StoreExecutors ServerThreads::StartForStore(std::size_t log_streams) {
   log_ = NewPool<posix::ThreadExecutor>("log", log_streams);
   return {.regions = PointersTo<Executor>(region_loops_),
           .apply = PointersTo<Executor>(apply_),

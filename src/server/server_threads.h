@@ -8,7 +8,7 @@
 #include "env/posix/event_loop.h"
 #include "env/posix/thread_executor.h"
 #include "server/sizing.h"
-#include "store/store.h"
+#include "store/store_deps.h"
 
 namespace rutile::server {
 
@@ -25,7 +25,7 @@ class ServerThreads {
 
   // Starts one thread for each log stream, in place of those of an earlier call, and returns all
   // the executors that a store needs.
-  store::Store::Executors StartForStore(std::size_t log_streams);
+  store::StoreExecutors StartForStore(std::size_t log_streams);
   void Shutdown();
 
   std::vector<posix::EventLoop*> client_loops() const;

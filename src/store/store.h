@@ -11,12 +11,14 @@
 
 #include "store/apply/apply_queue.h"
 #include "store/disk/disk_guard.h"
-#include "store/liveness/leadership_events.h"
+#include "store/liveness/store_heartbeat.h"
+#include "store/liveness/transfer_reason.h"
 #include "store/load_samples.h"
 #include "store/log/log_memory.h"
 #include "store/log/log_metrics.h"
 #include "store/read/read_delegate.h"
 #include "store/read/read_view.h"
+#include "store/region_access.h"
 #include "store/replica/replica_host.h"
 #include "store/replica/replica_requests.h"
 #include "store/replica/replica_status.h"
@@ -33,7 +35,6 @@ class DamageRepair;
 class DiskMonitor;
 class LocalReader;
 class MembershipExchange;
-class ReadAdmission;
 class RegionBoundaries;
 class ReplicaCreator;
 class ReplicaDestroyer;
@@ -61,7 +62,7 @@ class WatcherList;
 //
 // Thread-safe. Call Start() once. Call Stop() before the executors are shut down, and destroy the
 // store only after they have stopped.
-class Store final : private ReplicaHost {
+class Store final : public RegionAccess, private ReplicaHost {
  public:
   using Options = StoreOptions;
   using Executors = StoreExecutors;
@@ -83,65 +84,45 @@ class Store final : private ReplicaHost {
   // Stops serving requests.
   void Stop();
 
-  // Registers `watcher`, which is notified until it is destroyed.
-  void Watch(std::weak_ptr<Watcher> watcher);
-  // Sets the component that handles the admission requests of follower reads for the leaders on
-  // this store.
-  void SetReadAdmission(std::weak_ptr<ReadAdmission> admission);
+  // RegionAccess.
+  StoreId id() const override { return options_.id; }
+  const Clock& clock() const override { return deps_.clock; }
+  Logger& logger() const override { return deps_.logger; }
+  void Watch(std::weak_ptr<Watcher> watcher) override;
+  void SetReadAdmission(std::weak_ptr<ReadAdmission> admission) override;
+  void Write(const RequestHeader& header, Command command, WriteDone done,
+             Task on_step_down = {}) override;
+  void Read(const RequestHeader& header, Reader reader,
+            std::string admission_request = {}) override;
+  bool ReadApplied(const RequestHeader& header, Reader& reader) override;
+  void CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionError>)> done) override;
+  std::optional<LeaseState> GetLeaseState(RegionId region) const override;
+  std::optional<LeaseState> SeekRegion(std::string_view key) const override;
+  std::vector<LeaseState> ListLeaseStates(RegionId after = {},
+                                          std::size_t limit = SIZE_MAX) const override;
+  std::vector<LeaseState> ListLeaderLeaseStates() const override;
+  std::uint64_t changes() const override;
+  Region LastKnownDescriptor(RegionId region) const override;
+  std::optional<std::uint64_t> RecordsChanged(RegionId region) const override;
+  bool IsRebuilding() const override;
+  void SendDatagram(StoreId to, const Datagram& datagram) override;
+  bool AdmitBulkWrite(std::uint64_t bytes) override;
+  Duration LongestLogWait() const override { return logs_->LongestWait(); }
 
-  StoreId id() const { return options_.id; }
-  const Clock& clock() const { return deps_.clock; }
-
-  // Proposes `command` to the region. `done` runs once it is applied here or has failed.
-  //
-  // If the leader steps down before the entry is decided, the outcome stays open until this store
-  // hears from the next leader, however long it is partitioned. In that case `on_step_down`, if
-  // given, runs immediately, and `done` runs later. By the time `on_step_down` runs, this store no
-  // longer serves reads in that term.
-  void Write(const RequestHeader& header, Command command, WriteDone done, Task on_step_down = {});
   // Works like Write(), but proposes bytes that the group's own state machine understands.
   void WritePayload(const RequestHeader& header, std::string payload, WriteDone done,
                     Task on_step_down);
   // This overload has no step-down callback.
   void WritePayload(const RequestHeader& header, std::string payload, WriteDone done);
-  // Serves a linearizable read. `reader` runs on the caller's thread if the lease holds, and
-  // otherwise on the read executor after a ReadIndex round. Time slices after the first always run
-  // in LongReads. If the leader is contacted, a non-empty `admission_request` is passed to the
-  // ReadAdmission of its store.
-  void Read(const RequestHeader& header, Reader reader, std::string admission_request = {});
-  // Runs `reader` on whatever the replica has applied, however stale. The first time slice runs on
-  // the caller's thread. Returns false without calling `reader` if the replica does not match the
-  // header, or has no consistent data because a snapshot is replacing them.
-  bool ReadApplied(const RequestHeader& header, Reader& reader);
 
-  // Runs `done` once this store's replica of `region`, which may be a system group, has applied
-  // every write acknowledged before the call. It runs on the caller's thread if the lease holds,
-  // and otherwise on the read executor.
-  void CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionError>)> done);
-
-  // Returns the state that the region's replica last published, or nothing if the region has no
-  // replica here. It does not wait for the replica's executor.
-  std::optional<LeaseState> GetLeaseState(RegionId region) const;
-  // Like GetLeaseState(), for the first region on this store that ends after `key`, which is
-  // encoded like a region boundary. The result is only a hint while regions split, merge or move.
-  std::optional<LeaseState> SeekRegion(std::string_view key) const;
-  // Returns the states of up to `limit` replicas with region ids above `after`, in order. Listing
-  // 100,000 takes about 20 ms.
-  std::vector<LeaseState> ListLeaseStates(RegionId after = {}, std::size_t limit = SIZE_MAX) const;
-  // These three cover only user regions, not the placement group.
-  std::vector<LeaseState> ListLeaderLeaseStates() const;
+  // These two count only user regions, not the placement group.
   std::size_t CountLeaders() const;
   std::size_t CountReplicas() const;
-  // Returns how often a leader, a term or a descriptor has changed on this store.
-  std::uint64_t changes() const;
   // Returns the number of reads and writes since the last call, for each region that had any.
   std::map<RegionId, std::uint64_t> TakeRequests();
   // Returns the traffic since the last call, for each region that had any.
   std::map<RegionId, Traffic> TakeTraffic();
   LoadSamples& samples() { return samples_; }
-  // Returns the descriptor of the region's replica, or else that of its tombstone. The result has
-  // no peers if there is neither.
-  Region LastKnownDescriptor(RegionId region) const;
   // Passes a descriptor that was applied on some store to the region's replica here, which destroys
   // itself if the descriptor shows that it was removed.
   void OnDescriptorLearned(Region region);
@@ -163,28 +144,17 @@ class Store final : private ReplicaHost {
   // ApplyQueue::PushViewRequest(). Does nothing unless `peer` is the replica here.
   void InspectAtIndex(RegionId region, PeerId peer, Index at, ApplyQueue::ViewCallback callback);
 
-  void SendDatagram(StoreId to, const Datagram& datagram);
-  // Returns whether `bytes` that bypass the Raft log fit on the disk without touching its reserve.
-  // If so, they count as written.
-  bool AdmitBulkWrite(std::uint64_t bytes);
-  Logger& logger() const { return deps_.logger; }
   const StoreLiveness& liveness() const { return *liveness_; }
   const DiskGuard& disk() const { return disk_; }
   const DiskMonitor& disk_monitor() const { return *disk_monitor_; }
   std::size_t pending_log_bytes() const { return logs_->pending_bytes(); }
-  Duration LongestLogWait() const { return logs_->LongestWait(); }  // See wal::LogWriter.
   const LogMemory& log_memory() const { return log_memory_; }
   const LogMetrics& log_metrics() const { return log_metrics_; }
   const LongReads& long_reads() const;
   const SnapshotManager& snapshots() const { return *snapshots_; }
-  // Returns how many records of the write CF the region's replica has changed since it was opened,
-  // or nothing if the region has no replica here.
-  std::optional<std::uint64_t> RecordsChanged(RegionId region) const;
   LogTotals log_totals() const;
   // Returns one line for each piece of disk damage that has not been repaired yet.
   std::vector<std::string> damage() const;
-  // Returns whether some peer has a Raft log but has not got its data back yet.
-  bool IsRebuilding() const;
   // Reports that the data of `peer` differed from the majority's at index `at`. If the peer is here
   // and has not installed a snapshot since, it is rebuilt as if its data were damaged.
   void OnConsistencyCheckFailed(RegionId region, PeerId peer, Index at);

@@ -6,7 +6,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/task.h"
-#include "raft/raft.h"
+#include "raft/options.h"
 #include "store/peer_message.h"
 #include "wal/wal.h"
 

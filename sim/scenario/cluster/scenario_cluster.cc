@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "kv/raw/raw_kv.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -9,6 +9,7 @@
 
 #include "sim/scenario/cluster/scenario_cluster.h"
 #include "sim/scenario/scenario_words.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -12,6 +12,7 @@
 
 #include "schedule/plan/planner.h"
 #include "sim/scenario/cluster/scenario_cluster.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sim/scenario/cluster/scenario_cluster.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {

@@ -77,7 +77,7 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
       self->Schedule(&Lane::OpenRange);
     };
     if (spec.raw) {
-      return node_.store().Read(
+      return node_.regions().Read(
           header, [done](const store::ReadView* view, const store::RegionError* error) {
             view == nullptr ? done(*error) : done(kv::Walked{});
           });
@@ -119,7 +119,7 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
   // since the planner saw it.
   bool IsReplicaUnchanged() const {
     const store::LeaseState& before = range_.replica;
-    const std::optional<store::LeaseState> now = node_.store().GetLeaseState(region().id);
+    const std::optional<store::LeaseState> now = node_.regions().GetLeaseState(region().id);
     return now && before.has_consistent_data && now->has_consistent_data && !now->is_retired &&
            now->self == before.self && now->generation == before.generation &&
            now->region->epoch.version == region().epoch.version && !now->region->pending_merge;
@@ -238,7 +238,7 @@ BackupJob::BackupJob(std::shared_ptr<BackupService> service, Request request,
       planner_(std::move(request.ranges),
                {.has_encoded_keys = spec_.has_encoded_keys(),
                 .allows_followers = spec_.allows_followers},
-               [&store = service_->deps.node.store()](std::string_view key) {
+               [&store = service_->deps.node.regions()](std::string_view key) {
                  return store.SeekRegion(key);
                }) {}
 
@@ -267,7 +267,7 @@ std::string BackupJob::FileStem(const store::Region& region, const std::string& 
   std::uint64_t last = service_->file_stamp.load();
   while (!service_->file_stamp.compare_exchange_weak(last, std::max(now, last + 1))) {
   }
-  return fmt::format("{}/{}_{}_{}_{}", ToString(service_->deps.node.store().id()),
+  return fmt::format("{}/{}_{}_{}_{}", ToString(service_->deps.node.regions().id()),
                      ToString(region.id), region.epoch.version, crypto::Sha256(first_key),
                      std::max(now, last + 1));
 }

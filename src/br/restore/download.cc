@@ -58,7 +58,7 @@ bool Download::Prepare() {
   }
   storage_ = std::move(storage).value();
   if (const RegionId region(request_.sst().region_id());
-      deps_->node.store().GetLeaseState(region)) {
+      deps_->node.regions().GetLeaseState(region)) {
     deps_->node.imports().restoring().BeginDownload(region);
     restoring_ = region;
   }
@@ -167,7 +167,7 @@ bool Download::IncludesEnd() const {
   const import_sstpb::SSTMeta& meta = request_.sst();
   if (meta.end_key_exclusive()) return false;
   const std::optional<store::LeaseState> replica =
-      deps_->node.store().GetLeaseState(RegionId(meta.region_id()));
+      deps_->node.regions().GetLeaseState(RegionId(meta.region_id()));
   return replica && !replica->region->IsUninitialized() &&
          replica->region->epoch.version == meta.region_epoch().version() &&
          replica->region->Contains(meta.range().end());
@@ -192,7 +192,7 @@ void Download::Fail(const Status& status) {
   RUTILE_LOG(deps_->logger, kWarn, "download of a backup file failed", {"file", name},
              {"error", status.ToString()});
   std::string message = fmt::format("store {} cannot restore the file {} into region {}: {}",
-                                    ToString(deps_->node.store().id()), name,
+                                    ToString(deps_->node.regions().id()), name,
                                     request_.sst().region_id(), status.message());
   if (status.code() == Code::kNotFound) {
     message += "; the backup must have all its files, and every node must see them";

@@ -9,7 +9,7 @@
 
 namespace rutile::kv {
 
-DuplicateScan::DuplicateScan(store::Store& store, store::RequestHeader header,
+DuplicateScan::DuplicateScan(store::RegionAccess& store, store::RequestHeader header,
                              DuplicateRequest request, const Limits& limits)
     : store_(store),
       header_(std::move(header)),

@@ -9,7 +9,7 @@
 #include "base/key_range.h"
 #include "kv/txn/txn_kv.h"
 #include "mvcc/duplicates.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -41,7 +41,7 @@ class DuplicateScan : public std::enable_shared_from_this<DuplicateScan> {
   };
 
   // `store` outlives the scan.
-  DuplicateScan(store::Store& store, store::RequestHeader header, DuplicateRequest request,
+  DuplicateScan(store::RegionAccess& store, store::RequestHeader header, DuplicateRequest request,
                 const Limits& limits);
 
   // Requires that the previous page has arrived, and was neither the last one nor an error.
@@ -60,7 +60,7 @@ class DuplicateScan : public std::enable_shared_from_this<DuplicateScan> {
   // Opens the iterator at `position_`, or returns why the region cannot be read.
   std::optional<TxnReply<DuplicatePage>> Open(const store::ReadView& view, PageRead& read);
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   store::RequestHeader header_;  // From the first page on, it names the region's epoch.
   const KeyRange range_;
   const Limits limits_;

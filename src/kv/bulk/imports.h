@@ -21,7 +21,7 @@
 #include "kv/bulk/import_stream.h"
 #include "kv/bulk/restoring_regions.h"
 #include "kv/ingest/sst_ingester.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -54,7 +54,7 @@ class Imports : public std::enable_shared_from_this<Imports> {
   };
   // All that is referenced outlives the object's tasks.
   struct Deps {
-    store::Store& store;
+    store::RegionAccess& store;
     engine::KvEngine& engine;
     FileSystem& files;
     WriteHold& raw_writes;

@@ -10,7 +10,7 @@
 #include "base/task.h"
 #include "kv/bulk/export_page.h"
 #include "kv/bulk/write_hold.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -39,7 +39,7 @@ class RawSnapshots {
   };
   // All of these outlive the object, and run none of its tasks after it is destroyed.
   struct Deps {
-    store::Store& store;
+    store::RegionAccess& store;
     const engine::KvEngine& engine;
     WriteHold& writes;
     Executor& executor;

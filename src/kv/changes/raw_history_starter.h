@@ -9,7 +9,7 @@
 #include "base/time.h"
 #include "env/env.h"
 #include "kv/changes/timestamped_writes.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "store/store_watcher.h"
 
 namespace rutile::kv {
@@ -30,7 +30,7 @@ class RawHistoryStarter final : public store::StoreWatcher {
   static constexpr Duration kStepInterval = Milliseconds(50);
 
   // The arguments outlive the object's tasks. Those on `executor` may read the engine.
-  RawHistoryStarter(store::Store& store, TimestampedWrites& writes, Executor& executor)
+  RawHistoryStarter(store::RegionAccess& store, TimestampedWrites& writes, Executor& executor)
       : store_(store), writes_(writes), executor_(executor) {}
 
   // Applies the setting `raw-history`, which is initially off.
@@ -49,7 +49,7 @@ class RawHistoryStarter final : public store::StoreWatcher {
   void Propose(RegionId region);
   void Finish(RegionId region, bool has_succeeded);
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   TimestampedWrites& writes_;
   Executor& executor_;
   Live<bool> is_enabled_ = false;

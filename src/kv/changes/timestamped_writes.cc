@@ -8,7 +8,7 @@
 
 namespace rutile::kv {
 
-void WriteWithTimestamp(store::Store& store, TimestampedWrites* writes,
+void WriteWithTimestamp(store::RegionAccess& store, TimestampedWrites* writes,
                         const store::RequestHeader& header, store::Command command,
                         store::WriteDone done) {
   if (writes != nullptr) return writes->Write(header, std::move(command), std::move(done));

@@ -14,7 +14,7 @@
 #include "env/env.h"
 #include "kv/timestamp/max_timestamp_sync.h"
 #include "mvcc/types.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -36,7 +36,7 @@ class TimestampedWrites {
   };
   // Everything that is referenced outlives the object's tasks.
   struct Deps {
-    store::Store& store;
+    store::RegionAccess& store;
     Executor& executor;
     // Requests `count` consecutive fresh timestamps and passes the last to `done`, like a
     // TimestampSource.
@@ -92,7 +92,7 @@ class TimestampedWrites {
 };
 
 // Calls `writes->Write()`, or proposes the command without a timestamp if `writes` is null.
-void WriteWithTimestamp(store::Store& store, TimestampedWrites* writes,
+void WriteWithTimestamp(store::RegionAccess& store, TimestampedWrites* writes,
                         const store::RequestHeader& header, store::Command command,
                         store::WriteDone done);
 

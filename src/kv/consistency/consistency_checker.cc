@@ -10,6 +10,7 @@
 
 #include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
+#include "store/store.h"
 
 namespace rutile::kv {
 namespace {

@@ -17,8 +17,12 @@
 #include "env/env.h"
 #include "kv/consistency/check_message.h"
 #include "kv/consistency/check_pass.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "store/store_watcher.h"
+
+namespace rutile::store {
+class Store;
+}
 
 namespace rutile::kv {
 

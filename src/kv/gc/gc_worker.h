@@ -16,7 +16,7 @@
 #include "kv/gc/region_gc.h"
 #include "kv/txn/txn_scheduler.h"
 #include "mvcc/types.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -48,7 +48,7 @@ class GcWorker {
     RegionGc::Options region = {};
   };
   struct Deps {
-    store::Store& store;
+    store::RegionAccess& store;
     TxnScheduler& scheduler;
     Executor& executor;
     const Clock& clock;

@@ -19,7 +19,7 @@ constexpr std::size_t kHistoryBytesPerRemoval = 256;
 
 }  // namespace
 
-void RegionGc::Run(store::Store& store, TxnScheduler& scheduler, Executor& executor,
+void RegionGc::Run(store::RegionAccess& store, TxnScheduler& scheduler, Executor& executor,
                    Request request, Options options, Done done) {
   const std::shared_ptr<RegionGc> self(
       new RegionGc(store, scheduler, executor, request, options, std::move(done)));

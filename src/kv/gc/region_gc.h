@@ -16,7 +16,7 @@
 #include "mvcc/gc.h"
 #include "mvcc/types.h"
 #include "store/region/region_error.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -58,11 +58,11 @@ class RegionGc : public std::enable_shared_from_this<RegionGc> {
   };
   using Done = UniqueFunction<void(const Completion&)>;
 
-  static void Run(store::Store& store, TxnScheduler& scheduler, Executor& executor, Request request,
-                  Options options, Done done);
+  static void Run(store::RegionAccess& store, TxnScheduler& scheduler, Executor& executor,
+                  Request request, Options options, Done done);
 
  private:
-  RegionGc(store::Store& store, TxnScheduler& scheduler, Executor& executor, Request request,
+  RegionGc(store::RegionAccess& store, TxnScheduler& scheduler, Executor& executor, Request request,
            Options options, Done done)
       : store_(store),
         scheduler_(scheduler),
@@ -81,7 +81,7 @@ class RegionGc : public std::enable_shared_from_this<RegionGc> {
   void RemoveNextBatch();
   void Finish(TxnScheduler::Completion result);
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   TxnScheduler& scheduler_;
   Executor& executor_;
   const store::RequestHeader header_;

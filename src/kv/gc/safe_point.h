@@ -3,7 +3,7 @@
 #include "base/status.h"
 #include "kv/region_metadata.h"
 #include "mvcc/types.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 

@@ -13,7 +13,7 @@
 #include "env/env.h"
 #include "kv/ingest/import_records.h"
 #include "kv/ingest/ingest_files.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -44,7 +44,7 @@ class ImportSstWriter {
  public:
   // All of these outlive the writer's calls.
   struct Deps {
-    store::Store& store;
+    store::RegionAccess& store;
     engine::KvEngine& engine;
     FileSystem& files;
   };

@@ -17,7 +17,7 @@
 #include "kv/ingest/ingest_command.h"
 #include "kv/ingest/staging_area.h"
 #include "kv/txn/txn_types.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "store/store_watcher.h"
 
 namespace rutile::kv {
@@ -48,7 +48,7 @@ class SstIngester final : public store::StoreWatcher,
  public:
   // All of these outlive the object's tasks.
   struct Deps {
-    store::Store& store;
+    store::RegionAccess& store;
     const engine::KvEngine& engine;
     FileSystem& files;
     WriteHold& writes;   // Ingestions pass through it, because they may have raw keys.

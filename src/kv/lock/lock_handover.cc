@@ -19,7 +19,7 @@ constexpr Duration kTransferTimeout = Seconds(5);
 
 }  // namespace
 
-void PersistMemoryLocks(store::Store& store, TxnScheduler& scheduler, Executor& executor,
+void PersistMemoryLocks(store::RegionAccess& store, TxnScheduler& scheduler, Executor& executor,
                         RegionId region, Task then) {
   const std::optional<store::LeaseState> lease_state = store.GetLeaseState(region);
   if (!lease_state || !lease_state->is_leader) return then();

@@ -4,7 +4,7 @@
 #include "base/task.h"
 #include "env/env.h"
 #include "kv/txn/txn_scheduler.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -14,7 +14,7 @@ namespace rutile::kv {
 // locks bypass memory and go to the log.
 //
 // The store and the scheduler must outlive the call and the work that it starts.
-void PersistMemoryLocks(store::Store& store, TxnScheduler& scheduler, Executor& executor,
+void PersistMemoryLocks(store::RegionAccess& store, TxnScheduler& scheduler, Executor& executor,
                         RegionId region, Task then);
 
 }  // namespace rutile::kv

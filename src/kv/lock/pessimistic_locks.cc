@@ -53,7 +53,7 @@ txn::PessimisticLockOutcome RetryAfterWait(const txn::PessimisticLockRequest& re
 
 }  // namespace
 
-PessimisticLocks::PessimisticLocks(store::Store& store, TxnScheduler& scheduler,
+PessimisticLocks::PessimisticLocks(store::RegionAccess& store, TxnScheduler& scheduler,
                                    txn::ConcurrencyManager& concurrency, Executor& executor,
                                    Options options)
     : store_(store),

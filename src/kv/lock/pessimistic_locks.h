@@ -22,7 +22,7 @@
 #include "kv/lock/lock_waits.h"
 #include "kv/txn/txn_scheduler.h"
 #include "store/region/region_error.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "txn/actions/pessimistic_lock.h"
 #include "txn/concurrency_manager.h"
 
@@ -61,7 +61,7 @@ struct LockRequest {
 // releases one of them needs the same latch.
 //
 // Thread-safe.
-class PessimisticLocks final : public store::Store::Watcher {
+class PessimisticLocks final : public store::StoreWatcher {
  public:
   struct Options {
     std::size_t max_waiters = 10'000;  // Beyond this, requests get ServerIsBusy.
@@ -80,7 +80,7 @@ class PessimisticLocks final : public store::Store::Watcher {
 
   // The requirements are those of TxnScheduler. The scheduler and the concurrency manager outlive
   // the object.
-  PessimisticLocks(store::Store& store, TxnScheduler& scheduler,
+  PessimisticLocks(store::RegionAccess& store, TxnScheduler& scheduler,
                    txn::ConcurrencyManager& concurrency, Executor& executor, Options options);
 
   // Locks the request's keys, which must already be validated. `done` runs exactly once.
@@ -196,7 +196,7 @@ class PessimisticLocks final : public store::Store::Watcher {
   // expired.
   std::optional<Duration> TimeLeft(const Pending& pending) const;
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   TxnScheduler& scheduler_;
   txn::ConcurrencyManager& concurrency_;
   Executor& executor_;

@@ -10,7 +10,7 @@
 
 #include "kv/txn/txn_kv.h"
 #include "mvcc/types.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "txn/actions/outcome.h"
 
 namespace rutile::kv {

@@ -17,7 +17,7 @@
 #include "env/env.h"
 #include "kv/bulk/write_hold.h"
 #include "store/region/region_error.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -111,7 +111,7 @@ class RawKv {
  public:
   // The store, the clock and `timestamped_writes` outlive the object. Without the last, there is no
   // history.
-  RawKv(store::Store& store, const Clock& clock, const RawLimits& limits,
+  RawKv(store::RegionAccess& store, const Clock& clock, const RawLimits& limits,
         codec::ApiVersion api = codec::ApiVersion::kV1,
         TimestampedWrites* timestamped_writes = nullptr)
       : store_(store),
@@ -174,7 +174,7 @@ class RawKv {
   template <class T>
   void Reject(const store::RequestHeader& header, Status reason, RawDone<T> done);
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   const Clock& clock_;
   RawLimits limits_;
   const codec::ApiVersion api_;

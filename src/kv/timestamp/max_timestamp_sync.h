@@ -8,7 +8,7 @@
 #include "base/status.h"
 #include "base/task.h"
 #include "mvcc/types.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "txn/concurrency_manager.h"
 
 namespace rutile::kv {
@@ -26,11 +26,11 @@ using TimestampSource = std::function<void(TimestampDone done)>;
 // that fails, the next caller that needs it requests it again.
 //
 // Thread-safe.
-class MaxTimestampSync final : public store::Store::Watcher {
+class MaxTimestampSync final : public store::StoreWatcher {
  public:
   // The store and the manager outlive the object, and `source` does not call back after it is
   // destroyed. Without a source, no region is ever synced.
-  MaxTimestampSync(store::Store& store, txn::ConcurrencyManager& concurrency,
+  MaxTimestampSync(store::RegionAccess& store, txn::ConcurrencyManager& concurrency,
                    TimestampSource source)
       : store_(store), concurrency_(concurrency), source_(std::move(source)) {}
 
@@ -56,7 +56,7 @@ class MaxTimestampSync final : public store::Store::Watcher {
   void OnTimestamp(RegionId region, Leadership leadership,
                    const Result<mvcc::Timestamp>& timestamp);
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   txn::ConcurrencyManager& concurrency_;
   const TimestampSource source_;
 

@@ -9,7 +9,7 @@
 #include "base/mutex.h"
 #include "kv/timestamp/max_timestamp_sync.h"
 #include "mvcc/types.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "txn/concurrency_manager.h"
 #include "txn/status_cache.h"
 
@@ -37,7 +37,7 @@ namespace rutile::kv {
 class ResolvedTimestamps {
  public:
   // The store and the manager outlive the object. `source` is as for MaxTimestampSync.
-  ResolvedTimestamps(store::Store& store, txn::ConcurrencyManager& concurrency,
+  ResolvedTimestamps(store::RegionAccess& store, txn::ConcurrencyManager& concurrency,
                      TimestampSource source)
       : store_(store), concurrency_(concurrency), source_(std::move(source)) {}
 
@@ -90,7 +90,7 @@ class ResolvedTimestamps {
                std::optional<Index> applied);
   static void OnResolved(State& state, RegionId region, const std::optional<Found>& found);
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   txn::ConcurrencyManager& concurrency_;
   const TimestampSource source_;
   // It is shared with reads in progress, which may outlive this object.

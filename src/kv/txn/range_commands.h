@@ -13,7 +13,7 @@
 #include "kv/txn/txn_scheduler.h"
 #include "kv/txn/txn_types.h"
 #include "kv/txn/txn_validator.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -35,7 +35,7 @@ class RangeCommands {
  public:
   // All of these outlive the object, and run none of its tasks after it is destroyed.
   struct Deps {
-    store::Store& store;
+    store::RegionAccess& store;
     Executor& executor;
     const TxnValidator& validator;
     MaxTsLimit& ts_limit;
@@ -74,7 +74,7 @@ class RangeCommands {
   void RunFlashback(const store::RequestHeader& header, FlashbackPhase phase,
                     RegionFlashback::Request request, TxnDone<FlashbackDone> done);
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   Executor& executor_;
   const TxnValidator& validator_;
   TxnReads& reads_;

@@ -10,7 +10,7 @@
 #include "base/status.h"
 #include "kv/txn/txn_types.h"
 #include "store/apply/command.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 // Helpers for removing a range of transactional keys. Ranges are encoded like region boundaries.
 namespace rutile::kv {

@@ -16,7 +16,7 @@
 #include "kv/txn/txn_scheduler.h"
 #include "mvcc/types.h"
 #include "store/region/region_error.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -36,7 +36,7 @@ namespace rutile::kv {
 class RegionFlashback : public std::enable_shared_from_this<RegionFlashback> {
  public:
   struct Deps {
-    store::Store& store;
+    store::RegionAccess& store;
     TxnScheduler& scheduler;
     PessimisticLocks& locks;
     Executor& executor;

@@ -13,7 +13,7 @@
 #include "kv/txn/txn_types.h"
 #include "kv/txn/txn_validator.h"
 #include "mvcc/reader.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "txn/actions/check_secondary_locks.h"
 #include "txn/actions/check_status.h"
 #include "txn/actions/commit.h"
@@ -48,7 +48,7 @@ class TxnCommands {
  public:
   // All of these outlive the object, and run none of its tasks after it is destroyed.
   struct Deps {
-    store::Store& store;
+    store::RegionAccess& store;
     Executor& executor;
     const TxnValidator& validator;
     txn::ConcurrencyManager& concurrency;
@@ -108,7 +108,7 @@ class TxnCommands {
   // Returns whether this store leads the region and its max_ts covers the reads of earlier leaders.
   bool CanChooseCommitTs(RegionId region);
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   const TxnValidator& validator_;
   txn::ConcurrencyManager& concurrency_;
   TimestampVerifier verifier_;

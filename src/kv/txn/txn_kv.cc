@@ -11,7 +11,7 @@ TxnValidator::Limits RequestLimitsOf(const TxnLimits& limits) {
 
 }  // namespace
 
-TxnKv::TxnKv(store::Store& store, Executor& executor, const TxnLimits& limits,
+TxnKv::TxnKv(store::RegionAccess& store, Executor& executor, const TxnLimits& limits,
              TimestampSource timestamps, TimestampedWrites* timestamped_writes)
     : validator_(RequestLimitsOf(limits)),
       ts_limit_(store.clock(), executor, std::move(timestamps), limits.max_ts),

@@ -20,7 +20,7 @@
 #include "kv/txn/txn_scheduler.h"
 #include "kv/txn/txn_types.h"
 #include "kv/txn/txn_validator.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "txn/concurrency_manager.h"
 
 namespace rutile::kv {
@@ -53,7 +53,7 @@ class TxnKv {
   // The store and the executor outlive the object. Neither they nor `timestamps` call back after it
   // is destroyed. Without `timestamps`, all transactions use 2PC and max_ts is not limited.
   // Without `timestamped_writes`, change feeds do not learn of range deletions.
-  TxnKv(store::Store& store, Executor& executor, const TxnLimits& limits,
+  TxnKv(store::RegionAccess& store, Executor& executor, const TxnLimits& limits,
         TimestampSource timestamps = {}, TimestampedWrites* timestamped_writes = nullptr);
 
   // Applies the limits that can change at run time, those of type Live.

@@ -18,7 +18,7 @@
 #include "mvcc/inspect.h"
 #include "mvcc/lock_scan.h"
 #include "mvcc/reader.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "txn/concurrency_manager.h"
 #include "txn/memory_locks.h"
 #include "txn/status_cache.h"
@@ -42,7 +42,7 @@ class TxnReads {
  public:
   // All of these outlive the object.
   struct Deps {
-    store::Store& store;
+    store::RegionAccess& store;
     const TxnValidator& validator;
     txn::ConcurrencyManager& concurrency;
     MaxTsLimit& ts_limit;
@@ -125,7 +125,7 @@ class TxnReads {
   template <class T>
   void Reject(const store::RequestHeader& header, Status reason, TxnDone<T> done);
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   const TxnValidator& validator_;
   txn::ConcurrencyManager& concurrency_;
   const txn::MemoryLocks& pessimistic_locks_;

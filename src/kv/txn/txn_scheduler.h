@@ -16,7 +16,7 @@
 #include "env/env.h"
 #include "mvcc/reader.h"
 #include "store/region/region_error.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "txn/concurrency_manager.h"
 #include "txn/latches.h"
 #include "txn/memory_locks.h"
@@ -66,7 +66,7 @@ class TxnScheduler {
 
   // The store and the executor outlive the scheduler, and run none of its tasks after it is
   // destroyed.
-  TxnScheduler(store::Store& store, Executor& executor, Options options)
+  TxnScheduler(store::RegionAccess& store, Executor& executor, Options options)
       : store_(store),
         executor_(executor),
         options_(options),
@@ -137,7 +137,7 @@ class TxnScheduler {
   // Removes and returns the command's callback from `undetermined_`, or an empty one.
   Done TakeUndeterminedCallback(txn::CommandId id);
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   Executor& executor_;
   const Options options_;
   txn::MemoryLocks memory_locks_;

@@ -7,7 +7,12 @@
 #include "base/status.h"
 #include "engine/kv_engine.h"
 #include "env/env.h"
-#include "store/store.h"
+#include "store/region_access.h"
+#include "store/store_deps.h"
+
+namespace rutile::store {
+class Store;
+}
 
 namespace rutile::node {
 

@@ -6,6 +6,7 @@
 
 #include "base/diagnostics/event.h"
 #include "schedule/plan/cluster_view.h"
+#include "store/store.h"
 
 namespace rutile::node {
 namespace {

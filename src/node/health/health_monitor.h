@@ -19,7 +19,11 @@
 #include "node/health/health_report.h"
 #include "node/health/region_survey.h"
 #include "placement/placement.h"
-#include "store/store.h"
+#include "store/region_access.h"
+
+namespace rutile::store {
+class Store;
+}
 
 namespace rutile::node {
 

@@ -36,7 +36,7 @@ void RegisterAccessCalls(node::Node& node, Methods* methods) {
         auto respond = [&node, &request, by = std::move(by),
                         done = std::move(done)](const Status& status) mutable {
           if (status.ok()) {
-            RUTILE_EVENT(node.store().logger(), kInfo, kSetting, "access rules changed",
+            RUTILE_EVENT(node.regions().logger(), kInfo, kSetting, "access rules changed",
                          "requested", {"change", ChangeAccessRequest::Kind_Name(request.kind())},
                          {"user", request.user()}, {"role", request.role()}, {"by", by});
           }

@@ -11,6 +11,7 @@
 #include "rpc/services/convert.h"
 #include "rpc/services/txn/txn_errors.h"
 #include "rpc/services/txn/txn_requests.h"
+#include "store/store.h"
 
 namespace rutile::rpc {
 namespace {

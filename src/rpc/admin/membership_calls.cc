@@ -20,6 +20,7 @@
 #include "rpc/admin/node_changes.h"
 #include "rpc/admin/replacement_guard.h"
 #include "store/repair/unsafe_recovery.h"
+#include "store/store.h"
 
 namespace rutile::rpc {
 namespace {

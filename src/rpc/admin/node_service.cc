@@ -15,6 +15,7 @@
 #include "proto/rutile/node.pb.h"
 #include "rpc/services/split_limits.h"
 #include "store/admin/member_change.h"
+#include "store/store.h"
 
 namespace rutile::rpc {
 namespace {

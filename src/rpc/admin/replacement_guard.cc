@@ -22,7 +22,7 @@ constexpr Duration kMaxHeartbeatAgeOfLiveStore = Seconds(3);
 // region.
 std::optional<std::vector<store::Region>> AllKnownRegions(node::Node& node) {
   const std::optional<store::LeaseState> lease =
-      node.store().GetLeaseState(store::kPlacementRegion);
+      node.regions().GetLeaseState(store::kPlacementRegion);
   if (!lease || lease->region->IsUninitialized()) return std::nullopt;
   std::vector<store::Region> regions = {*lease->region};
   std::string end;

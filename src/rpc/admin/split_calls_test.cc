@@ -11,6 +11,7 @@
 #include "rpc/services/pd/placement_service.h"
 #include "rpc/services/tikv/store_service.h"
 #include "rpc/testing/node_testing.h"
+#include "store/store.h"
 
 namespace rutile::rpc {
 namespace {

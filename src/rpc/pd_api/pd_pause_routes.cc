@@ -66,7 +66,7 @@ Status SetTemporaryLimits(node::Node& node, const LimitValues& values, std::uint
     return after == before ? ValueUpdate() : ValueUpdate(schedule::EncodeTemporaryLimits(after));
   };
   RUTILE_RETURN_IF_ERROR(AwaitValueUpdate(placement, TemporaryLimits::kKey, update).status());
-  ReportLimitChanges(before, after, node.store().logger());
+  ReportLimitChanges(before, after, node.regions().logger());
   // GET config reads this node's copy, which should have the change by then. The change is made
   // even if the wait fails.
   static_cast<void>(AwaitCurrentState(placement));

@@ -38,7 +38,7 @@ Result<HttpResponse> ResetTs(node::Node& node, const HttpRequest& request) {
     return HttpMessage(reset.is_forced ? 200 : 403,
                        "The timestamp oracle is past this timestamp, and is never lowered.");
   }
-  RUTILE_EVENT(node.store().logger(), kWarn, kSetting, "timestamp oracle raised", "requested",
+  RUTILE_EVENT(node.regions().logger(), kWarn, kSetting, "timestamp oracle raised", "requested",
                {"to", std::to_string(reset.timestamp)});
   return HttpMessage(200, "The timestamp oracle is raised.");
 }

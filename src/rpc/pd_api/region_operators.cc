@@ -111,7 +111,7 @@ Status BeginReplicaMove(node::Node& node, const store::Region& region, StoreId f
     return CannotRun("another operator of region " + ToString(region.id) + " has started first");
   }
   schedule::ReportMove("starting a replica move", "requested", region.id, move,
-                       node.store().logger());
+                       node.regions().logger());
   return {};
 }
 
@@ -198,8 +198,8 @@ Status MergeTwoRegions(StoreCaller& stores, const placement::Route& source, Regi
     const schedule::OperatorStep step{
         .region = from.id, .epoch = from.epoch, .merge_into = target_id};
     const std::string payload = Encode(step);
-    node.store().SendDatagram(source.leader->store,
-                              {.channel = schedule::Balancer::kChannel, .payload = payload});
+    node.regions().SendDatagram(source.leader->store,
+                                {.channel = schedule::Balancer::kChannel, .payload = payload});
   }
   return AwaitCondition("the merge of region " + ToString(from.id), [&] {
     const std::optional<placement::Route> now = directory.FindRoute(from.start_key);
@@ -246,7 +246,7 @@ Status RunOperator(StoreCaller& stores, const OperatorRequest& request,
 
 Status TransferPlacementLeader(StoreCaller& stores, StoreId to) {
   const placement::Placement& placement = stores.placement();
-  const auto group = stores.node().store().GetLeaseState(store::kPlacementRegion);
+  const auto group = stores.node().regions().GetLeaseState(store::kPlacementRegion);
   const std::optional<placement::Member> leader = placement.Leader();
   if (!group || !leader) return placement.NotLeader();
   RUTILE_RETURN_IF_ERROR(RequestLeaderTransfer(stores, *group->region, leader->store, to));

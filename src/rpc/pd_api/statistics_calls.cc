@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/exceptions.h"
+#include "store/store.h"
 
 namespace rutile::rpc {
 namespace {

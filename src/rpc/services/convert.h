@@ -6,7 +6,7 @@
 #include "placement/state.h"
 #include "store/region/region.h"
 #include "store/region/region_error.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace errorpb {
 class Error;
@@ -17,7 +17,7 @@ class Context;
 namespace metapb {
 class Peer;
 class Region;
-class Store;
+class RegionAccess;
 }  // namespace metapb
 
 namespace rutile::rpc {

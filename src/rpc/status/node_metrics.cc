@@ -15,6 +15,7 @@
 #include "node/health/health_monitor.h"
 #include "rpc/status/backup_metrics.h"
 #include "rpc/status/feed_metrics.h"
+#include "store/store.h"
 
 namespace rutile::rpc {
 namespace {

@@ -19,6 +19,7 @@
 #include "schedule/plan/scheduling_rules.h"
 #include "schedule/plan/temporary_limits.h"
 #include "store/repair/unsafe_recovery.h"
+#include "store/store.h"
 
 namespace rutile::schedule {
 namespace {

@@ -19,7 +19,13 @@
 #include "schedule/balance/operator_step.h"
 #include "schedule/plan/leader_handover.h"
 #include "schedule/region/region_merger.h"
-#include "store/store.h"
+#include "store/admin/member_change.h"
+#include "store/liveness/transfer_reason.h"
+#include "store/region_access.h"
+
+namespace rutile::store {
+class Store;
+}
 
 namespace rutile::schedule {
 

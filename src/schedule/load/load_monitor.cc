@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <utility>
 
+#include "store/store.h"
+
 namespace rutile::schedule {
 namespace {
 

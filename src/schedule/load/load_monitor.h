@@ -14,7 +14,11 @@
 #include "schedule/load/hot_ranges.h"
 #include "schedule/load/traffic_history.h"
 #include "schedule/region/region_splitter.h"
-#include "store/store.h"
+#include "store/region_access.h"
+
+namespace rutile::store {
+class Store;
+}
 
 namespace rutile::schedule {
 

@@ -9,6 +9,7 @@
 #include "kv/lock/lock_handover.h"
 #include "kv/split_keys.h"
 #include "store/disk/disk_monitor.h"
+#include "store/store.h"
 
 namespace rutile::schedule {
 namespace {

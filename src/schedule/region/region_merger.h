@@ -13,7 +13,12 @@
 #include "placement/placement.h"
 #include "schedule/balance/peer_disks.h"
 #include "schedule/region/merge_message.h"
-#include "store/store.h"
+#include "store/admin/merge.h"
+#include "store/region_access.h"
+
+namespace rutile::store {
+class Store;
+}
 
 namespace rutile::schedule {
 
@@ -26,7 +31,7 @@ namespace rutile::schedule {
 // source's next leader can continue. Messages may be lost, delayed or duplicated.
 //
 // Thread-safe.
-class RegionMerger final : public store::Store::Watcher,
+class RegionMerger final : public store::StoreWatcher,
                            public std::enable_shared_from_this<RegionMerger> {
  public:
   struct Deps {

@@ -12,6 +12,7 @@
 #include "codec/memcomparable.h"
 #include "kv/lock/lock_handover.h"
 #include "kv/split_keys.h"
+#include "store/store.h"
 
 namespace rutile::schedule {
 namespace {

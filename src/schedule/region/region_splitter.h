@@ -15,7 +15,11 @@
 #include "kv/txn/txn_scheduler.h"
 #include "placement/placement.h"
 #include "store/admin/split.h"
-#include "store/store.h"
+#include "store/region_access.h"
+
+namespace rutile::store {
+class Store;
+}
 
 namespace rutile::schedule {
 

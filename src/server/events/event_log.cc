@@ -12,6 +12,7 @@
 #include "rpc/server/guard.h"
 #include "server/events/event_replicator.h"
 #include "server/events/node_watcher.h"
+#include "store/store.h"
 
 namespace rutile::server {
 namespace {

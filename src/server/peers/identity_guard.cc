@@ -162,7 +162,7 @@ void IdentityGuard::Describe(const IdentifyRequest& request, IdentifyResponse* r
   }
   response->set_has_leader(node_->placement().Leader().has_value());
   const std::optional<store::LeaseState> lease =
-      node_->store().GetLeaseState(store::kPlacementRegion);
+      node_->regions().GetLeaseState(store::kPlacementRegion);
   response->set_is_unused(!runs_.has_random_id() && lease && !lease->region->IsUninitialized() &&
                           lease->term == store::kInitialLogId.term);
   response->set_store_use(

@@ -58,7 +58,7 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   raw_->Register(methods);
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
   txn_->Register(methods);
-  store_ = std::make_unique<rpc::StoreService>(node.store(), node.txn(), served, split,
+  store_ = std::make_unique<rpc::StoreService>(node.regions(), node.txn(), served, split,
                                                options.query_memory_bytes, posix::RandomSeed(),
                                                &deps_.telemetry.coprocessor());
   store_->Register(methods);
@@ -66,11 +66,11 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
       *raw_, *txn_, *store_, rpc::BatchLimits(), &deps_.telemetry.slow_requests(),
       &deps_.telemetry.unsupported_calls(), &deps_.telemetry.calls());
   batch_->Register(methods);
-  import_ = std::make_unique<rpc::ImportService>(node.store(), node.imports(), served);
+  import_ = std::make_unique<rpc::ImportService>(node.regions(), node.imports(), served);
   import_->Register(methods);
   check_feed_access_ =
       rpc::RegisterChangeDataService({.feeds = node.feeds(),
-                                      .store = node.store(),
+                                      .store = node.regions(),
                                       .config = served,
                                       .registration_bytes = options.feed_memory_bytes / 4,
                                       .executor = &threads_.feeds()},

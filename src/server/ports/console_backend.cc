@@ -6,6 +6,7 @@
 
 #include "rpc/console/api/api.h"
 #include "rpc/status/node_metrics.h"
+#include "store/store.h"
 
 namespace rutile::server {
 namespace {

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "raft/quorum.h"
+#include "raft/raft.h"
 #include "store/admin/membership.h"
 
 namespace rutile::store {

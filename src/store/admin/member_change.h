@@ -8,9 +8,13 @@
 #include "base/status.h"
 #include "base/task.h"
 #include "raft/conf_change.h"
-#include "raft/raft.h"
+#include "raft/peer_status.h"
 #include "store/region/region.h"
 #include "store/region/region_error.h"
+
+namespace rutile::raft {
+class Raft;
+}
 
 namespace rutile::store {
 

@@ -9,18 +9,9 @@
 #include "raft/raft.h"
 #include "store/admin/group_members.h"
 #include "store/liveness/store_heartbeat.h"
+#include "store/liveness/transfer_reason.h"
 
 namespace rutile::store {
-
-// Why a leader is asked to transfer its leadership.
-enum class TransferReason : std::uint8_t {
-  kRequest,  // An operator or a client has asked for it.
-  kBalance,
-  kSlowDisk,
-  kDrain,
-  kShutdown,
-  kMove,  // The leader's replica is about to be removed.
-};
 
 // Reports a replica's elections, leader transfers and losses of its quorum as events.
 //

@@ -7,7 +7,9 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "raft/raft.h"
+#include "raft/log_tail.h"
+#include "raft/peer_status.h"
+#include "raft/types.h"
 #include "store/region/region.h"
 
 namespace rutile::store {

@@ -51,7 +51,7 @@ void RegisterGatherCall(const Sources& sources, Executor& executor, Methods* met
                        });
     }));
   };
-  const Clock& clock = sources.node.store().clock();
+  const Clock& clock = sources.node.regions().clock();
   methods->Handle<GatherRequest, GatherResponse>(
       kGatherCall, [serve, &executor, &clock](const GatherRequest& request,
                                               GatherResponse* response, Done done) {

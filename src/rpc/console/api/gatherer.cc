@@ -29,7 +29,7 @@ std::map<std::string, std::vector<monitoring::Sample>> Gathered::samples() const
 }
 
 Json Gatherer::DescribeCluster() {
-  const Clock& clock = node().store().clock();
+  const Clock& clock = node().regions().clock();
   // Concurrent callers wait here, and then share one result.
   MutexLock lock(mutex_);
   if (const Instant began = clock.Now(); began >= described_until_) {

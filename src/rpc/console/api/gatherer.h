@@ -43,7 +43,7 @@ class Gatherer {
 
   const Sources& sources() const { return sources_; }
   node::Node& node() const { return sources_.node; }
-  std::uint64_t now_ms() const { return node().store().clock().WallMillis(); }
+  std::uint64_t now_ms() const { return node().regions().clock().WallMillis(); }
 
   // Asks the stores in `only`, or all if it is empty.
   Gathered Gather(const GatherRequest& request, const std::set<StoreId>& only = {});

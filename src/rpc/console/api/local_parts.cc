@@ -16,6 +16,7 @@
 #include "node/feeds_json.h"
 #include "rpc/console/api/keys.h"
 #include "store/snapshot/snapshot_manager.h"
+#include "store/store.h"
 
 namespace rutile::rpc::console {
 namespace {

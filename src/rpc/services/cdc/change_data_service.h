@@ -15,7 +15,7 @@ class Feeds;
 }  // namespace rutile::feed
 
 namespace rutile::store {
-class Store;
+class RegionAccess;
 }  // namespace rutile::store
 
 namespace rutile::rpc {
@@ -23,7 +23,7 @@ namespace rutile::rpc {
 struct ChangeDataDeps {
   // Both outlive the streams.
   feed::Feeds& feeds;
-  store::Store& store;
+  store::RegionAccess& store;
   ServingConfig config = {};
   // The memory for what all streams remember about their registrations. Further registrations get
   // `server_is_busy`.

@@ -5,7 +5,7 @@
 
 #include "env/env.h"
 #include "proto/kvrpcpb.pb.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::rpc::cdc {
 namespace {
@@ -17,7 +17,7 @@ constexpr std::size_t kRegistrationOverheadBytes = 256;
 
 // Returns the region that a registration names, or the error with which it must be rejected.
 std::variant<std::shared_ptr<const store::Region>, store::RegionError> FindWatchedRegion(
-    const store::Store& store, const cdcpb::ChangeDataRequest& request) {
+    const store::RegionAccess& store, const cdcpb::ChangeDataRequest& request) {
   const RegionId id(request.region_id());
   const std::optional<store::LeaseState> state =
       id == store::kPlacementRegion ? std::nullopt : store.GetLeaseState(id);

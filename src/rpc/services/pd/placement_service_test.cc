@@ -7,6 +7,7 @@
 #include "proto/meta_storagepb.pb.h"
 #include "proto/pdpb.pb.h"
 #include "rpc/testing/placement_testing.h"
+#include "store/store.h"
 
 namespace rutile::rpc {
 namespace {

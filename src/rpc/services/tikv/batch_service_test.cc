@@ -16,6 +16,7 @@
 #include "proto/tikvpb.pb.h"
 #include "rpc/services/tikv/batch_responses.h"
 #include "rpc/testing/node_testing.h"
+#include "store/store.h"
 
 namespace rutile::rpc {
 namespace {

@@ -5,14 +5,14 @@
 #include "base/quota.h"
 #include "kv/bulk/duplicate_scan.h"
 #include "rpc/services/request_validation.h"
-#include "store/store.h"
+#include "store/region_access.h"
 #include "transport/stream.h"
 
 namespace rutile::rpc {
 
 // The dependencies that all DuplicateDetect streams of a node share.
 struct DuplicateStreamDeps {
-  store::Store& store;  // It outlives the streams.
+  store::RegionAccess& store;  // It outlives the streams.
   ServingConfig config = {};
   // Counts the pages that clients have not read yet. A page that does not fit ends its stream with
   // ServerIsBusy.

@@ -18,7 +18,7 @@ kv::Imports::Variant RawVariantOf(kvrpcpb::APIVersion api_version);
 class ImportService {
  public:
   // `store` and `imports` outlive the service, which outlives the server.
-  ImportService(store::Store& store, kv::Imports& imports, ServingConfig config)
+  ImportService(store::RegionAccess& store, kv::Imports& imports, ServingConfig config)
       : imports_(imports),
         config_(std::move(config)),
         duplicates_{.store = store, .config = config_} {}

@@ -17,7 +17,7 @@
 #include "rpc/services/request_validation.h"
 #include "rpc/services/tikv/coprocessor_calls.h"
 #include "store/admin/split.h"
-#include "store/store.h"
+#include "store/region_access.h"
 
 namespace rutile::rpc {
 
@@ -34,7 +34,7 @@ class StoreService {
 
   // `store` and `txn` outlive the service. All queries together may hold `query_memory_bytes`.
   // Their random numbers derive from `seed`. `query_metrics` may be null, and outlives all queries.
-  StoreService(store::Store& store, kv::TxnKv& txn, ServingConfig config, Split split,
+  StoreService(store::RegionAccess& store, kv::TxnKv& txn, ServingConfig config, Split split,
                std::size_t query_memory_bytes = std::size_t{1} << 30, std::uint64_t seed = 0,
                CoprocessorMetrics* query_metrics = nullptr)
       : store_(store),
@@ -70,7 +70,7 @@ class StoreService {
  private:
   CoprocessorDeps NextQueryDeps();
 
-  store::Store& store_;
+  store::RegionAccess& store_;
   kv::TxnKv& txn_;
   const ServingConfig config_;
   const Split split_;

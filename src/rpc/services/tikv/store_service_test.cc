@@ -11,6 +11,7 @@
 
 #include "codec/memcomparable.h"
 #include "rpc/testing/txn_testing.h"
+#include "store/store.h"
 
 namespace rutile::rpc {
 namespace {

@@ -10,6 +10,7 @@
 #include "kv/gc/region_gc.h"
 #include "proto/kvrpcpb.pb.h"
 #include "rpc/testing/txn_testing.h"
+#include "store/store.h"
 
 namespace rutile::rpc {
 namespace {
