@@ -38,10 +38,11 @@ install(FILES ${PROJECT_SOURCE_DIR}/cmake/FindNghttp2.cmake
 if(NOT RUTILE_SANITIZE)
   add_test(NAME package COMMAND ${PROJECT_SOURCE_DIR}/tests/package/run ${PROJECT_BINARY_DIR})
   add_test(NAME package_client COMMAND ${PROJECT_SOURCE_DIR}/tests/package/run_client ${PROJECT_BINARY_DIR})
+  set_tests_properties(package package_client PROPERTIES LABELS extended PROCESSORS 2)
 endif()
-if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")  # Only in one preset: it builds a separate tree.
+if(CMAKE_BUILD_TYPE STREQUAL "Release")  # Only in one preset: it builds a separate tree.
   add_test(NAME package_fetched COMMAND ${PROJECT_SOURCE_DIR}/tests/package/run_fetched)
-  set_tests_properties(package_fetched PROPERTIES RUN_SERIAL TRUE)  # It compiles on all CPUs.
+  set_tests_properties(package_fetched PROPERTIES LABELS soak RUN_SERIAL TRUE)  # It compiles on all CPUs.
 endif()
 
 # The package tests compile these against the installed headers. The target gives clang-tidy their flags.

@@ -56,7 +56,7 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 include(CPack)
 
 # Tests the packages of the release preset. It runs alone, because it reconfigures the build tree.
-if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
+if(CMAKE_BUILD_TYPE STREQUAL "Release")
   add_test(NAME package_program COMMAND ${PROJECT_SOURCE_DIR}/tests/package/run_program)
-  set_tests_properties(package_program PROPERTIES SKIP_RETURN_CODE 77 RUN_SERIAL TRUE)
+  set_tests_properties(package_program PROPERTIES SKIP_RETURN_CODE 77 LABELS extended RUN_SERIAL TRUE)
 endif()

@@ -3,7 +3,13 @@
 #
 # Include "proto/<name>.pb.h". These are system headers, so Rutile's warning flags do not apply to them.
 
-find_package(Protobuf REQUIRED)
+# From version 22 on, protobuf depends on Abseil, which only its own package file knows. Debian ships no such file.
+find_package(Protobuf CONFIG QUIET)
+if(Protobuf_FOUND)
+  set(RUTILE_PROTOBUF_MODE CONFIG)
+else()
+  find_package(Protobuf 3.21 REQUIRED)
+endif()
 
 file(GLOB RUTILE_PROTOS CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}
      ${PROJECT_SOURCE_DIR}/proto/*.proto ${PROJECT_SOURCE_DIR}/proto/rutile/*.proto)
@@ -31,6 +37,8 @@ if(RUTILE_SANITIZE)
   # The protobuf library is not instrumented either, and instrumenting the largest generated file takes
   # minutes of CPU time.
   set_source_files_properties(${generated_sources} PROPERTIES COMPILE_OPTIONS -fno-sanitize=all)
+else()
+  rutile_compile(rutile_proto USES protobuf)
 endif()
 target_include_directories(rutile_proto SYSTEM PUBLIC $<BUILD_INTERFACE:${RUTILE_GENERATED}>)
 target_link_libraries(rutile_proto PUBLIC rutile_options protobuf::libprotobuf)
@@ -39,8 +47,10 @@ if(NOT PROJECT_IS_TOP_LEVEL)
   return()
 endif()
 
-# gRPC is found here and not in src/rpc, because everything that links that module must see the target.
-find_package(gRPC CONFIG REQUIRED)
+option(RUTILE_GRPC_TESTS "Build the tests that need a gRPC library for this version of protobuf" ON)
+if(RUTILE_GRPC_TESTS)
+  find_package(gRPC CONFIG REQUIRED)
+endif()
 if(TARGET re2::re2)
   # re2 adds -pthread, which is incompatible with the tests' precompiled header.
   set_target_properties(re2::re2 PROPERTIES INTERFACE_COMPILE_OPTIONS "")

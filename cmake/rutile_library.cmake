@@ -7,6 +7,7 @@
 # DEPS. LIBS are private dependencies, so third-party headers stay in .cc files.
 
 include(GNUInstallDirs)
+include(${CMAKE_CURRENT_LIST_DIR}/compile_time.cmake)
 
 add_library(rutile_options INTERFACE)
 # Programs that use the installed package include <rutile/module/header.h>.
@@ -18,6 +19,8 @@ target_compile_definitions(rutile_options INTERFACE
   $<BUILD_INTERFACE:_GLIBCXX_ASSERTIONS>
   $<BUILD_INTERFACE:$<$<BOOL:${RUTILE_EXPENSIVE_CHECKS}>:RUTILE_EXPENSIVE_CHECKS>>)
 target_compile_options(rutile_options INTERFACE $<BUILD_INTERFACE:-fno-omit-frame-pointer>)
+# Fused multiply-adds would make the coprocessor round reals differently from TiDB.
+target_compile_options(rutile_options INTERFACE $<BUILD_INTERFACE:-ffp-contract=off>)
 target_link_libraries(rutile_options INTERFACE Threads::Threads)
 if(RUTILE_SANITIZE)
   target_compile_options(rutile_options INTERFACE -fsanitize=${RUTILE_SANITIZE} -fno-sanitize-recover=all)
@@ -33,12 +36,16 @@ target_compile_options(rutile_warnings INTERFACE
   -Wnon-virtual-dtor -Woverloaded-virtual -Wcast-qual -Wimplicit-fallthrough -Wextra-semi
   $<$<CXX_COMPILER_ID:GNU>:-Wduplicated-cond -Wlogical-op -Wsuggest-override>
   $<$<CXX_COMPILER_ID:Clang>:-Wthread-safety>)
-# The presets use unity builds of eight files, which take a third of the time. Names in anonymous namespaces
-# must therefore not conflict within a module. In such large translation units, g++ 12 reports false positives
-# in libstdc++.
+# In the large translation units of a unity build, g++ reports false positives in libstdc++.
 if(CMAKE_UNITY_BUILD)
   target_compile_options(rutile_warnings INTERFACE
     $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage -Wno-maybe-uninitialized>)
+endif()
+# Before version 15, g++ does not store in a precompiled header the pragmas with which libstdc++ silences these false
+# positives in std::string.
+if(NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
+  target_compile_options(rutile_warnings INTERFACE
+    $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds -Wno-restrict -Wno-stringop-overflow -Wno-stringop-overread>)
 endif()
 # Sets `variable` to the optimization flags of a module. A sanitized build optimizes only the CPU-intensive
 # modules, because optimizing the rest would dominate the build time. A fuzzing build optimizes everything,
@@ -56,7 +63,7 @@ function(rutile_library module)
   if(ARG_SOURCES)
     add_library(rutile_${module} STATIC ${ARG_SOURCES})
     rutile_optimization(${module} optimization)
-    target_compile_options(rutile_${module} PRIVATE ${optimization})
+    rutile_compile(rutile_${module} OPTIMIZATION ${optimization} USES ${ARG_DEPS})
     target_link_libraries(rutile_${module} PUBLIC rutile_options ${deps}
                           PRIVATE $<BUILD_INTERFACE:rutile_warnings> ${ARG_LIBS})
     # Every module may use fmt, except those that are installed or fetched: their users must not need it.
@@ -117,8 +124,7 @@ function(rutile_labelled_test name program)
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" PROCESSORS 2)
 endfunction()
 
-# Declares the unit tests of a module. Tests share a precompiled header, because gtest takes longer to parse
-# than most source files. There is one per optimization level, because clang requires the levels to match.
+# Declares the unit tests of a module.
 function(rutile_test module)
   if(NOT PROJECT_IS_TOP_LEVEL)
     return()
@@ -130,19 +136,9 @@ function(rutile_test module)
     # Optimizing test code costs far more compile time than it saves when the tests run.
     set(optimization -O0)
   endif()
-  set(pch rutile_test_pch${optimization})
-  if(NOT TARGET ${pch})
-    file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/test_pch.cc CONTENT "")
-    add_library(${pch} OBJECT ${PROJECT_BINARY_DIR}/test_pch.cc)
-    target_link_libraries(${pch} PUBLIC rutile_options rutile_warnings GTest::gmock)
-    target_precompile_headers(${pch} PRIVATE
-      <gtest/gtest.h> <gmock/gmock.h> <functional> <map> <memory> <string> <vector>)
-    target_compile_options(${pch} PRIVATE ${optimization})
-  endif()
   add_executable(${module}_test ${ARG_SOURCES})
   target_link_libraries(${module}_test PRIVATE ${deps} ${ARG_LIBS} rutile_options rutile_warnings
                         fmt::fmt GTest::gmock GTest::gtest_main)
-  target_compile_options(${module}_test PRIVATE ${optimization})
-  target_precompile_headers(${module}_test REUSE_FROM ${pch})
+  rutile_compile(${module}_test OPTIMIZATION ${optimization} USES gtest ${ARG_DEPS})
   rutile_labelled_test(${module} ${module}_test)
 endfunction()

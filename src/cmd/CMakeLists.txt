@@ -2,7 +2,6 @@ find_package(CLI11 REQUIRED)
 find_library(LIBEDIT edit REQUIRED)
 find_package(nlohmann_json REQUIRED)
 
-# CLI11's header is by far the most expensive one, and half of the files declare options.
 add_executable(rutile
   address_url.cc
   admin/access_command.cc
@@ -92,7 +91,8 @@ target_link_libraries(rutile PRIVATE
   rutile_backup rutile_br rutile_cop rutile_copy rutile_load rutile_sim rutile_server rutile_node
   rutile_client rutile_client_grpc
   rutile_options rutile_warnings CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT})
-target_precompile_headers(rutile PRIVATE <CLI/CLI.hpp>)
+rutile_optimization(cmd optimization)
+rutile_compile(rutile OPTIMIZATION ${optimization} USES proto)
 rutile_allocator(rutile)
 rutile_record_commit(rutile)
 

@@ -94,8 +94,6 @@ rutile_library(cop
     types/vector.cc
   DEPS base codec env crypto engine mvcc proto
   LIBS ${CCTZ} ${FARMHASH} ${GMP} ${RE2} ICU::uc ICU::data ZLIB::ZLIB)
-# Fused multiply-adds would round reals differently from TiDB.
-target_compile_options(rutile_cop PRIVATE -ffp-contract=off)
 
 rutile_test(cop
   SOURCES

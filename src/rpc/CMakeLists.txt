@@ -190,8 +190,11 @@ rutile_test(queries
   SOURCES services/tikv/coprocessor_calls_test.cc services/tikv/duplicate_detect_test.cc
   DEPS cop engine_testing kv proto rpc_services)
 
-# The path of a call between processes. It is a separate binary because the thread sanitizer runs
-# it. The tests also run with the gRPC library as the server and as the client.
+if(NOT RUTILE_GRPC_TESTS)
+  return()
+endif()
+# The path of a call between processes. The tests also run with the gRPC library as the server and as
+# the client.
 rutile_test(wire
   SOURCES
     admin/split_calls_test.cc

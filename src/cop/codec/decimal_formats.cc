@@ -49,15 +49,15 @@ WordValues SplitIntoWords(const Decimal& number, const WordLayout& layout) {
   return values;
 }
 
-std::size_t BytesOf(int digits) {
+std::size_t BytesOfDigits(int digits) {
   return static_cast<std::size_t>(digits / kWord) * 4 +
          kBytesOfDigits[static_cast<std::size_t>(digits % kWord)];
 }
 
 // The fast path for the common column with at most one word on each side of the point.
 std::optional<Decimal> ConsumeShortDecimal(std::string_view* input, int integer_digits, int scale) {
-  const std::size_t fraction_bytes = BytesOf(scale),
-                    bytes = BytesOf(integer_digits) + fraction_bytes;
+  const std::size_t fraction_bytes = BytesOfDigits(scale),
+                    bytes = BytesOfDigits(integer_digits) + fraction_bytes;
   if (2 + bytes > input->size()) return std::nullopt;
   const bool is_negative = (static_cast<unsigned char>((*input)[2]) & kNotNegative) == 0;
   std::uint64_t words = 0;

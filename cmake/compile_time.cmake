@@ -1,0 +1,71 @@
+# Keeps the build short. Most compile time goes into parsing the same headers and instantiating the same templates
+# for each file, so a target's files are compiled in a few large unity units, on top of a shared precompiled header.
+#
+#   rutile_compile(<target> [OPTIMIZATION -O<level>] [USES name ...])
+#
+# USES selects the precompiled header. It always has the standard library. `gtest` adds GoogleTest, `protobuf` adds
+# protobuf's runtime, and `proto` adds TiKV's and PD's messages. Other names add nothing.
+
+# The amount of source text in a unity unit. Larger units shorten a full build, and lengthen the build after an edit.
+set(RUTILE_UNITY_BYTES 170000)
+
+# Divides the sources of `target` into the fewest units that have RUTILE_UNITY_BYTES on average.
+function(rutile_size_unity_units target)
+  get_target_property(sources ${target} SOURCES)
+  list(LENGTH sources files)
+  set(bytes 0)
+  foreach(source IN LISTS sources)
+    if(NOT IS_ABSOLUTE ${source})  # Generated files do not exist yet.
+      file(SIZE ${CMAKE_CURRENT_SOURCE_DIR}/${source} size)
+      math(EXPR bytes "${bytes} + ${size}")
+    endif()
+  endforeach()
+  math(EXPR units "${bytes} / ${RUTILE_UNITY_BYTES} + 1")
+  math(EXPR files_per_unit "(${files} + ${units} - 1) / ${units}")
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE ${files_per_unit})
+endfunction()
+
+# Sets `variable` to the target that precompiles the headers for `uses`, and defines it on the first call. Each
+# optimization level has its own, because compilers require the levels to match.
+function(rutile_precompiled_header variable optimization uses)
+  list(FILTER uses INCLUDE REGEX "^(gtest|protobuf|proto)$")
+  string(JOIN _ name rutile_pch${optimization} ${uses})
+  set(${variable} ${name} PARENT_SCOPE)
+  if(TARGET ${name})
+    return()
+  endif()
+  file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/empty.cc CONTENT "")
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${PROJECT_BINARY_DIR}/empty.cc)
+  set_target_properties(${name} PROPERTIES UNITY_BUILD OFF)
+  target_link_libraries(${name} PRIVATE rutile_options)
+  target_compile_options(${name} PRIVATE ${optimization})
+  target_precompile_headers(${name} PRIVATE
+    <algorithm> <array> <atomic> <charconv> <chrono> <deque> <functional> <map> <memory> <mutex> <optional> <set>
+    <span> <string> <variant> <vector>)
+  if(gtest IN_LIST uses)
+    target_link_libraries(${name} PRIVATE GTest::gmock)
+    target_precompile_headers(${name} PRIVATE <gmock/gmock.h> <gtest/gtest.h>)
+  endif()
+  if(protobuf IN_LIST uses)
+    target_link_libraries(${name} PRIVATE protobuf::libprotobuf)
+    target_precompile_headers(${name} PRIVATE
+      <google/protobuf/extension_set.h> <google/protobuf/message.h> <google/protobuf/wire_format.h>)
+  else()
+    # Generated code has no warning flags. The rest has -Wpedantic, which changes a predefined macro.
+    target_link_libraries(${name} PRIVATE rutile_warnings)
+  endif()
+  if(proto IN_LIST uses)
+    target_link_libraries(${name} PRIVATE rutile_proto)
+    target_precompile_headers(${name} PRIVATE <proto/kvrpcpb.pb.h> <proto/pdpb.pb.h>)
+  endif()
+endfunction()
+
+function(rutile_compile target)
+  cmake_parse_arguments(ARG "" "OPTIMIZATION" "USES" ${ARGN})
+  target_compile_options(${target} PRIVATE ${ARG_OPTIMIZATION})
+  rutile_size_unity_units(${target})
+  if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
+    rutile_precompiled_header(header "${ARG_OPTIMIZATION}" "${ARG_USES}")
+    target_precompile_headers(${target} REUSE_FROM ${header})
+  endif()
+endfunction()
