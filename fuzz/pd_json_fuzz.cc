@@ -47,6 +47,8 @@ void Check(std::string_view body) {
   CheckError(rpc::ParseTimestampReset(body).status());
   CheckError(rpc::ParseOperator(body).status());
   CheckError(rpc::ParseNewKeyspace(body).status());
+  CheckError(rpc::ParseAffinityGroups(body, kNowMs / 1000).status());
+  CheckError(rpc::ParseAffinityGroupDeletion(body).status());
   CheckError(rpc::ParseHotHistoryFilter(body).status());
 
   const std::string stored = EncodeSchedulingRules(rules);

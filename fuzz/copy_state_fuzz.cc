@@ -1,0 +1,28 @@
+// Fuzzes the state file of `rutile copy`. A state that is accepted must survive being saved.
+
+#include <fmt/core.h>
+
+#include <string_view>
+
+#include "base/check.h"
+#include "codec/crc64.h"
+#include "copy/state.h"
+#include "fuzz/input.h"
+
+namespace rutile::fuzz {
+namespace {
+
+void Check(std::string_view body) {
+  copy::DecodeState(body);
+  // A fuzzer cannot guess the checksum, so it is supplied.
+  const auto state = copy::DecodeState(fmt::format("{}end {:016x}\n", body, codec::Crc64(body)));
+  RUTILE_CHECK(!state || copy::DecodeState(copy::EncodeState(*state)) == state);
+}
+
+}  // namespace
+}  // namespace rutile::fuzz
+
+int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  rutile::fuzz::Check(rutile::fuzz::AsStringView(data, size));
+  return 0;
+}

@@ -1,0 +1,23 @@
+// Fuzzes the XML responses of S3 and STS. Every parser gets every input, and none may crash.
+
+#include <string_view>
+
+#include "external/s3/xml.h"
+#include "fuzz/input.h"
+
+namespace rutile::fuzz {
+namespace {
+
+void Check(std::string_view xml) {
+  external::s3::ParseListingPage(xml);
+  external::s3::ParseErrorDocument(xml);
+  external::s3::ParseStsCredentials(xml, "AssumeRole");
+}
+
+}  // namespace
+}  // namespace rutile::fuzz
+
+int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  rutile::fuzz::Check(rutile::fuzz::AsStringView(data, size));
+  return 0;
+}
