@@ -1,17 +1,16 @@
 #!/usr/bin/env python3
-"""clang-tidy over the sources of the project, past those that it has already found nothing in.
+"""Runs clang-tidy on the given files, except those for which a clean result is cached.
 
-    tools/clang_tidy.py [--all | --newest N | FILE...] [--deep] [--seconds S] [--build DIR] [--cache DIR] [--jobs N]
+    tools/clang_tidy.py [--all | --newest N | FILE...] [--deep] [--build DIR] [--cache DIR] [--jobs N]
 
---all: every source under src/, sim/ and bench/ but the tests and their doubles. --newest: the N of them
-that were changed last. --deep: the analyzer follows calls further, at three times the cost. --seconds:
-begins with what was changed last, begins nothing after that time, and says how many files it has not
-looked at. Prints the findings; exit code 1 if there are any, or if a file is not built by anything.
+--all selects every source under src/, sim/ and bench/ except tests and their doubles, and --newest the N of them that
+changed last. With --deep, the static analyzer follows calls further, at three times the cost. The exit code is 1 if
+there is a finding, or if no target builds a file.
 
-Remembered is only that a file had no finding, under a digest of all that the answer can depend on:
-the version of clang-tidy, its arguments, its configuration, the file's compiler command and the
-contents of the file and of every header that it includes, the system's too, as the preprocessor
-finds them in this very run. What was found is never remembered, so it is found again.
+The files of one target are checked as one unity unit, because most of the time goes into their common headers.
+
+Only clean results are cached. The key is a digest of clang-tidy's version, arguments and configuration, the compiler
+command, and the contents of every file that the preprocessor opens for the unit, including the system's headers.
 """
 import argparse
 import concurrent.futures
@@ -19,6 +18,7 @@ import hashlib
 import json
 import os
 import pathlib
+import re
 import shlex
 import subprocess
 import sys
@@ -47,15 +47,11 @@ def preprocessor_flags(arguments):
     return kept
 
 
-def without_precompiled(arguments):
-    """A header that gcc has compiled ahead is nothing for clang; every file includes what it uses anyway."""
-    kept = []
-    for word in arguments:
-        if word.endswith('/cmake_pch.hxx') and kept and kept[-1] == '-include':
-            kept.pop()
-        else:
-            kept.append(word)
-    return kept
+def unit_command(entry):
+    """Returns the target of an entry of compile_commands.json, and its command without input and output."""
+    words = shlex.split(entry['command'])
+    output = words.index('-o')
+    return re.search(r'([^/]+)\.dir/', words[output + 1])[1], tuple(words[:output])
 
 
 class Files:
@@ -76,26 +72,39 @@ class Files:
 
 
 class Linter:
-    def __init__(self, root, build, cache, deep=False, seconds=None):
+    def __init__(self, root, build, cache, deep=False):
         self.root, self.build, self.cache = root, build, cache
-        self.deadline = None if seconds is None else time.monotonic() + seconds
-        self.skipped = 0
-        self.commands, entries = {}, []
-        for entry in json.loads((build / 'compile_commands.json').read_text()):
-            path = os.path.normpath(os.path.join(entry['directory'], entry['file']))
-            command = without_precompiled(shlex.split(entry['command']))
-            self.commands[path] = (entry['directory'], command)
-            entries.append({**entry, 'command': shlex.join(command)})
-        commands = build / 'clang-tidy' / 'compile_commands.json'
-        commands.parent.mkdir(exist_ok=True)
-        commands.write_text(json.dumps(entries))
-        self.arguments = ['-p', str(commands.parent), '--quiet', '--extra-arg=-Wno-unknown-warning-option']
+        self.commands = {}  # The directory and the compiler command of each unit.
+        self.arguments = ['-p', str(build / 'clang-tidy'), '--quiet', '--extra-arg=-Wno-unknown-warning-option']
         if not deep:
             self.arguments += ['--extra-arg=' + argument for argument in SHALLOW]
         self.files = Files()
         self.constants = [self._relative(' '.join(self.arguments)), self._version(),
                           *self._configurations()]
         cache.mkdir(parents=True, exist_ok=True)
+
+    def make_units(self, paths):
+        """Writes the unity units for `paths` and returns them, the largest first. A file without a target stays."""
+        entries = {os.path.normpath(os.path.join(entry['directory'], entry['file'])): entry
+                   for entry in reversed(json.loads((self.build / 'compile_commands.json').read_text()))}
+        groups, units = {}, []
+        for path in sorted(map(str, paths)):
+            if path in entries:
+                groups.setdefault((entries[path]['directory'], *unit_command(entries[path])), []).append(path)
+            else:
+                units.append(path)
+        out = self.build / 'clang-tidy'
+        out.mkdir(exist_ok=True)
+        for (directory, target, command), files in sorted(groups.items(), key=lambda group: -len(group[1])):
+            # The static analyzer follows paths in included files only if the unit has "UnifiedSource" in its name.
+            unit = out / f'UnifiedSource-{target}-{os.path.basename(files[0])}'
+            unit.write_text(''.join(f'#include "{os.path.relpath(file, out)}"  // NOLINT\n' for file in files))
+            self.commands[str(unit)] = (directory, [*command, '-c', str(unit)])
+            units.append(unit)
+        (out / 'compile_commands.json').write_text(json.dumps(
+            [{'file': unit, 'directory': directory, 'arguments': command}
+             for unit, (directory, command) in self.commands.items()]))
+        return units
 
     def _version(self):
         return subprocess.run([LINTER, '--version'], capture_output=True, text=True, check=True).stdout
@@ -146,9 +155,6 @@ class Linter:
         if marker and marker.exists():
             marker.touch()
             return '', False
-        if self.deadline is not None and time.monotonic() > self.deadline:
-            self.skipped += 1
-            return '', False
         done = subprocess.run([LINTER, *self.arguments, path], capture_output=True, text=True)
         if done.returncode == 0 and not done.stdout.strip():
             # The same digest after the run as before it: nobody edited what was read meanwhile.
@@ -185,10 +191,10 @@ def newest_first(root, paths):
 
 
 def run(linter, paths, jobs):
-    """Checks the files and prints what is found. Returns how many had findings, and how many ran."""
+    """Checks the files and prints what is found. Returns how many units had findings, and how many ran."""
     bad = ran = 0
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        for found, fresh in pool.map(linter.check, paths):
+        for found, fresh in pool.map(linter.check, linter.make_units(paths)):
             ran += fresh
             bad += bool(found)
             if found:
@@ -202,26 +208,22 @@ def main():
     parser.add_argument('--all', action='store_true')
     parser.add_argument('--newest', type=int, metavar='N')
     parser.add_argument('--deep', action='store_true')
-    parser.add_argument('--seconds', type=float)
     parser.add_argument('--root', type=pathlib.Path, default=ROOT)
     parser.add_argument('--build', type=pathlib.Path)
     parser.add_argument('--cache', type=pathlib.Path, default=default_cache())
     parser.add_argument('--jobs', type=int, default=os.cpu_count())
     arguments = parser.parse_args()
     root = arguments.root.resolve()
-    linter = Linter(root, (arguments.build or root / 'build/clang').resolve(), arguments.cache, arguments.deep,
-                    arguments.seconds)
+    linter = Linter(root, (arguments.build or root / 'build/clang').resolve(), arguments.cache, arguments.deep)
     every = arguments.all or arguments.newest is not None
     paths = product(root) if every else [path.resolve() for path in arguments.files]
-    if arguments.newest is not None or arguments.seconds is not None:
+    if arguments.newest is not None:
         paths = newest_first(root, paths)[:arguments.newest]
     begin = time.monotonic()
     bad, ran = run(linter, paths, arguments.jobs)
     linter.prune()
-    print(f'clang-tidy: {len(paths)} files, {len(paths) - ran - linter.skipped} as when nothing was found in them, '
+    print(f'clang-tidy: {len(paths)} files in {len(linter.commands)} units, {len(linter.commands) - ran} of them cached, '
           f'{bad} with findings, {time.monotonic() - begin:.0f} s')
-    if linter.skipped:
-        print(f'clang-tidy: NOT LOOKED AT for want of time: {linter.skipped} files')
     return 1 if bad or not paths else 0
 
 

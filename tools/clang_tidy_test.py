@@ -13,6 +13,7 @@ from contextlib import redirect_stdout
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import clang_tidy  # noqa: E402
 
+REAL_TOOLS = clang_tidy.COMPILER, clang_tidy.LINTER
 LINTER = '''#!/usr/bin/env python3
 import pathlib, sys
 here = pathlib.Path(__file__).resolve().parent
@@ -32,9 +33,9 @@ if 'BAD' in text:
 COMPILER = '''#!/usr/bin/env python3
 import pathlib, sys
 here = pathlib.Path(__file__).resolve().parent
-if 'BROKEN' in pathlib.Path(sys.argv[-1]).read_text():
+if 'BROKEN' in (here / 'src/a.cc').read_text():
     sys.exit(1)
-print('x: ' + ' '.join([sys.argv[-1], *map(str, (here / 'src').glob('*.h'))]))
+print('x: ' + ' '.join([sys.argv[-1], *map(str, (here / 'src').glob('*.[hc]*'))]))
 '''
 
 
@@ -44,7 +45,7 @@ class ClangTidyTest(unittest.TestCase):
         self.addCleanup(scratch.cleanup)
         self.root = pathlib.Path(scratch.name).resolve()
         for name, script in (('LINTER', LINTER), ('COMPILER', COMPILER)):
-            self.plant(name.lower(), script).chmod(0o755)
+            self.plant(name.lower(), script.replace('/usr/bin/env python3', sys.executable + ' -S')).chmod(0o755)
             self.addCleanup(setattr, clang_tidy, name, getattr(clang_tidy, name))
             setattr(clang_tidy, name, str(self.root / name.lower()))
         self.plant('version', '16')
@@ -61,11 +62,12 @@ class ClangTidyTest(unittest.TestCase):
 
     def build(self, *flags):
         self.plant('build/compile_commands.json', json.dumps([
-            {'directory': str(self.root / 'build'), 'file': str(self.source),
-             'command': ' '.join(['c++', *flags, '-c', str(self.source)])}]))
+            {'directory': str(self.root / 'build'), 'file': str(source),
+             'command': ' '.join(['c++', *flags, '-o', f'CMakeFiles/lib.dir/{source.name}.o', '-c', str(source)])}
+            for source in (self.root / 'src').glob('*.cc')]))
 
-    def run_on(self, *paths, deep=False, seconds=None):
-        linter = clang_tidy.Linter(self.root, self.root / 'build', self.root / 'cache', deep, seconds)
+    def run_on(self, *paths, deep=False):
+        linter = clang_tidy.Linter(self.root, self.root / 'build', self.root / 'cache', deep)
         with redirect_stdout(io.StringIO()) as out:
             bad, ran = clang_tidy.run(linter, paths or [self.source], 1)
         return bad, ran, out.getvalue()
@@ -73,16 +75,23 @@ class ClangTidyTest(unittest.TestCase):
     def assert_looks(self, times, **named):
         self.assertEqual(self.run_on(**named)[1], times)
 
-    def test_headers_that_gcc_has_compiled_are_left_out(self):
-        self.build('-Iinclude', '-include', '/x/cmake_pch.hxx', '-include', 'config.h')
-        self.run_on()
-        commands = json.loads((self.root / 'build/clang-tidy/compile_commands.json').read_text())
-        self.assertEqual(commands[0]['command'], f'c++ -Iinclude -include config.h -c {self.source}')
+    def test_the_real_linter_checks_every_selected_file_of_a_unit_and_no_other(self):
+        clang_tidy.COMPILER, clang_tidy.LINTER = REAL_TOOLS
+        self.plant('.clang-tidy', (clang_tidy.ROOT / '.clang-tidy').read_text())
+        files = [self.plant('src/a.cc', 'int* A() { return 0; }'),
+                 self.plant('src/b.cc', 'int B(int* p) { return p ? 0 : *p; }')]
+        self.plant('src/exempt.cc', 'int* C() { return 0; }')
+        self.build()
+        bad, ran, said = self.run_on(*files)
+        self.assertEqual((bad, ran), (1, 1))
+        self.assertRegex(said, r'src/a.cc:1:.*modernize-use-nullptr')
+        self.assertRegex(said, r'src/b.cc:1:.*clang-analyzer-core.NullDereference')
+        self.assertNotIn('exempt', said)
 
     def test_what_was_good_is_not_looked_at_again(self):
         self.assert_looks(1)
         self.assert_looks(0)
-        self.assertEqual((self.root / 'asked').read_text(), 'a.cc\n')
+        self.assertEqual((self.root / 'asked').read_text(), 'UnifiedSource-lib-a.cc\n')
 
     def test_a_finding_is_found_every_time(self):
         self.plant('src/a.cc', 'BAD')
@@ -126,13 +135,6 @@ class ClangTidyTest(unittest.TestCase):
         self.assert_looks(1)
         self.assert_looks(1)
 
-    def test_without_time_only_what_is_known_counts(self):
-        self.assert_looks(0, seconds=-1)
-        self.assert_looks(1)
-        self.plant('src/a.cc', 'BAD')
-        self.assertEqual(self.run_on(seconds=-1)[:2], (0, 0))
-        self.assertEqual(self.run_on(seconds=100)[:2], (1, 1))
-
     def test_a_file_that_nothing_builds(self):
         bad, ran, said = self.run_on(self.plant('src/b.cc', ''))
         self.assertEqual((bad, ran), (1, 0))
@@ -145,10 +147,6 @@ class ClangTidyTest(unittest.TestCase):
 
     def test_a_checkout_elsewhere_has_the_same_answers(self):
         self.assert_looks(1)
-        cache = self.root / 'cache'
-        keys = sorted(path.name for path in cache.iterdir())
-        first = clang_tidy.Linter(self.root, self.root / 'build', cache).key(str(self.source))
-        self.assertEqual(keys, [first])
         old = self.root
         other = tempfile.TemporaryDirectory()
         self.addCleanup(other.cleanup)
@@ -158,7 +156,8 @@ class ClangTidyTest(unittest.TestCase):
         clang_tidy.LINTER, clang_tidy.COMPILER = str(self.root / 'linter'), str(self.root / 'compiler')
         self.source = self.root / 'src/a.cc'
         self.build()
-        self.assertEqual(clang_tidy.Linter(self.root, self.root / 'build', cache).key(str(self.source)), first)
+        shutil.copytree(old / 'cache', self.root / 'cache')
+        self.assert_looks(0)
 
 
 if __name__ == '__main__':

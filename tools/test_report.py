@@ -7,8 +7,8 @@ ctest hides the output of a passing test, and with it the cases that the test sk
 them in ctest's JUnit file. A test reports a skip with GTEST_SKIP, with a line `SKIPPED: CASE: REASON`,
 or as a whole with exit code 77 and the reason on its last line.
 
-The exit code is 1 if a test failed or none ran. With --allowed-skips it is also 1 if a skip matches none
-of that file's regular expressions.
+The exit code is 1 if a test failed or none was selected, and 77 if all were skipped. With --allowed-skips it is
+also 1 if a skip matches none of that file's regular expressions.
 """
 from __future__ import annotations
 
@@ -22,9 +22,11 @@ from xml.etree import ElementTree
 SKIP_LINE = re.compile(r'^SKIPPED: (\S+): (.*)$', re.M)
 GTEST_CASE = re.compile(r'^\[ RUN      \] (\S+)\n(.*?)^\[ +(OK|FAILED|SKIPPED) +\] ', re.M | re.S)
 GTEST_REASON = re.compile(r': Skipped\n(.*)', re.S)
-FAILURE_LINE = re.compile(r'PROBLEM|FAILED|FAIL:|ERROR:|error:')
-MAX_FAILURE_LINES = 5
-MAX_COLUMNS = 300
+FAILURE_LINE = re.compile(r'PROBLEM|FAILED|FAIL:|ERROR:|[Ee]rror:|: Failure$|check failed|SUMMARY: ')
+# These limits keep the summary on one screen. ctest has printed the whole output of each failed test before it.
+MAX_DETAILED_FAILURES = 3
+MAX_FAILURE_LINES = 4
+MAX_COLUMNS = 200
 
 
 @dataclasses.dataclass
@@ -69,6 +71,19 @@ def unexpected(skips: list[str], allowed: str) -> list[str]:
     return [skip for skip in skips if not any(re.search(pattern, skip) for pattern in patterns)]
 
 
+def skip_lines(skips: list[str]) -> list[str]:
+    """Returns one line for each reason. It names a single case in full, and otherwise the tests that have cases."""
+    by_reason: dict[str, list[str]] = {}
+    for skip in sorted(skips):
+        case, _, reason = skip.partition(': ')
+        by_reason.setdefault(reason, []).append(case)
+    lines = []
+    for reason, cases in by_reason.items():
+        tests = ', '.join(dict.fromkeys(case.partition('/')[0] for case in cases))
+        lines.append(f'{cases[0]}: {reason}' if len(cases) == 1 else f'{tests} ({len(cases)} skips): {reason}')
+    return lines
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('junit_file', type=pathlib.Path)
@@ -77,15 +92,22 @@ def main() -> int:
     report = parse(arguments.junit_file.read_text(encoding='utf-8', errors='replace'))
     forbidden = unexpected(report.skips, arguments.allowed_skips.read_text()) if arguments.allowed_skips else []
 
-    for name, lines in report.failures.items():
-        print(f'FAILED {name}', *(f'    {line[:MAX_COLUMNS]}' for line in lines), sep='\n')
     print('Skipped tests:' if report.skips else 'No test was skipped.')
-    for skip in sorted(report.skips):
-        print(f'    {skip}' + ('  [UNEXPECTED]' if skip in forbidden else ''))
+    for line in skip_lines([skip for skip in report.skips if skip not in forbidden]):
+        print(f'    {line}')
+    for line in skip_lines(forbidden):
+        print(f'    {line}  [UNEXPECTED]')
+    failed = list(report.failures)
+    for name in failed[:MAX_DETAILED_FAILURES]:
+        print(f'FAILED {name}', *(f'    {line[:MAX_COLUMNS]}' for line in report.failures[name]), sep='\n')
+    if failed[MAX_DETAILED_FAILURES:]:
+        print('FAILED', ', '.join(failed[MAX_DETAILED_FAILURES:]))
     if forbidden:
         print(f'error: {len(forbidden)} skips are unexpected. Install what they need, or list them in tests/ci-skips.')
     print(f'tests: {report.passed} passed, {len(report.failures)} failed, {len(report.skips)} skipped')
-    return 1 if report.failures or forbidden or not (report.passed or report.skips) else 0
+    if report.failures or forbidden or not (report.passed or report.skips):
+        return 1
+    return 0 if report.passed else 77
 
 
 if __name__ == '__main__':

@@ -52,6 +52,18 @@ class Summary(unittest.TestCase):
         self.assertIn('FAILED bad\n    FAIL: 1 != 2\n', result.stdout)
         self.assertIn('tests: 1 passed, 2 failed, 0 skipped', result.stdout)
 
+    def test_many_failures_and_skips_fit_on_a_screen(self):
+        tests = {f'bad{i}': ('FAIL: it\n' * 50, 1) for i in range(20)}
+        tests['page'] = (''.join(f'SKIPPED: case{i}: no browser\n' for i in range(50)), 0)
+        summary = self.summarize(tests).stdout
+        self.assertLessEqual(len(summary.splitlines()), 24)
+        self.assertIn('page (50 skips): no browser', summary)
+        for name in tests:
+            self.assertIn(name, summary)
+
+    def test_a_run_that_only_skips_does_not_pass(self):
+        self.assertEqual(self.summarize({'whole': ('needs root\n', 77)}).returncode, 77)
+
     def test_a_run_without_tests_fails(self):
         self.assertEqual(self.summarize({}).returncode, 1)
 
