@@ -37,6 +37,8 @@ function(rutile_precompiled_header variable optimization uses)
   file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/empty.cc CONTENT "")
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${PROJECT_BINARY_DIR}/empty.cc)
   set_target_properties(${name} PROPERTIES UNITY_BUILD OFF)
+  set_property(TARGET ${name} PROPERTY CXX_COMPILER_LAUNCHER
+               ${PROJECT_SOURCE_DIR}/cmake/precompile ${CMAKE_CXX_COMPILER_LAUNCHER})
   target_link_libraries(${name} PRIVATE rutile_options)
   target_compile_options(${name} PRIVATE ${optimization})
   target_precompile_headers(${name} PRIVATE
