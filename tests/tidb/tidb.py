@@ -1,8 +1,6 @@
 """Servers of TiDB's on this machine, for the tests beside this file and for the benchmarks."""
 from __future__ import annotations
 
-import functools
-import json
 import os
 import pathlib
 import shutil
@@ -17,44 +15,20 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'tests' / 'cluster'))
 import harness as harness  # type: ignore[import]  # noqa: E402
 
-MODULE = 'github.com/pingcap/tidb'
-COMMIT = '20260724063146-0a6cfba9f749'
 Row = tuple[typing.Any, ...]
 
 
-class Unavailable(Exception):
-    """There is no tidb-server, and why."""
-
-
-def _go(*arguments: str, cwd: pathlib.Path) -> str:
-    done = subprocess.run(['go', *arguments], cwd=cwd, capture_output=True, text=True)
-    if done.returncode != 0:
-        raise Unavailable(f'`go {" ".join(arguments)}` has failed: {(done.stderr or done.stdout).strip()[-300:]}')
-    return done.stdout
-
-
-def _build(into: pathlib.Path) -> None:
-    """A quarter of an hour. The module expects its parser, a module of its own, inside it."""
-    if shutil.which('go') is None:
-        raise Unavailable('there is no Go toolchain')
-    into.parent.mkdir(parents=True, exist_ok=True)
-    source = into.parent / 'source'
-    for module, place in ((f'{MODULE}@v1.1.0-beta.0.{COMMIT}', source),
-                          (f'{MODULE}/pkg/parser@v0.0.0-{COMMIT}', source / 'pkg' / 'parser')):
-        found = json.loads(_go('mod', 'download', '-json', module, cwd=into.parent))
-        shutil.copytree(found['Dir'], place, dirs_exist_ok=True, copy_function=shutil.copyfile)
-        subprocess.run(['chmod', '-R', 'u+w', place], check=True)
-    _go('build', '-o', str(into), './cmd/tidb-server', cwd=source)
-
-
-@functools.cache
 def program() -> str:
-    """TIDB_SERVER, or the tidb-server on the PATH, or one that is built from its Go module."""
-    built = ROOT / 'build' / 'tidb' / 'tidb-server'
-    found = os.environ.get('TIDB_SERVER') or shutil.which('tidb-server')
-    if found is None and not built.exists():
-        _build(built)
-    return found or str(built)
+    """Returns the tidb-server that TIDB_SERVER names."""
+    found = shutil.which(os.environ.get('TIDB_SERVER', ''))
+    if found is None:
+        raise SystemExit('error: set TIDB_SERVER to the path of an executable tidb-server')
+    return found
+
+
+def version() -> str:
+    """Returns what the server prints about its release and build."""
+    return subprocess.run([program(), '-V'], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
 
 
 class Session:
