@@ -3,6 +3,7 @@
 Everything waits for something that can be seen, and no wait is without an end. Processes are ended
 by the tests that started them, whatever happens in between.
 """
+import functools
 import json
 import os
 import random
@@ -28,14 +29,18 @@ binary = os.environ.get('RUTILE', 'build/release/src/cmd/rutile')
 enabled = features.Features()
 KEY_COMMANDS = ('put', 'get', 'delete', 'delete-range', 'scan', 'batch-put', 'cas', 'txn', 'watch')
 
-_port_reservations = []
+# Where tests create their directories. None means the system's temporary directory.
+scratch_root = None
+
+# The default ports and those of the fixtures in ../shared/compat lie between these ranges.
+_PORTS = (*range(15000, 20000), *range(25000, 31000))
 
 
 def free_port():
     """A port that nobody listens on. Below those that the system hands to outgoing connections, so
     that none of those takes it before the node that is meant to."""
     while True:
-        port = random.randint(15000, 31000)
+        port = random.choice(_PORTS)
         # An abstract socket reserves the number against this and other test processes until this one exits.
         reservation = socket.socket(socket.AF_UNIX)
         with socket.socket() as probe:
@@ -45,20 +50,23 @@ def free_port():
             except OSError:
                 reservation.close()
                 continue
-        _port_reservations.append(reservation)
+        reservation.detach()
         return port
 
 
 def wait_until(what, condition):
-    """The first true value of condition(). `what` names it in the failure."""
+    """Returns the first true value of condition(). `what` names it in the failure."""
     end = time.monotonic() + PATIENCE_SECONDS
     while True:
+        begin = time.monotonic()
         value = condition()
         if value:
             return value
-        if time.monotonic() > end:
+        now = time.monotonic()
+        if now > end:
             raise AssertionError(f'waited {PATIENCE_SECONDS} s for {what}')
-        time.sleep(0.05)
+        # An expensive condition, such as one that runs a command, must not take the CPU from what it waits for.
+        time.sleep(min(max(5 * (now - begin), 0.04), 0.4))
 
 
 def command(*arguments):
@@ -76,8 +84,10 @@ def command(*arguments):
     return [binary, *arguments[:end], *extra, *arguments[end:]]
 
 
-def run(*arguments, at=None, stdin='', timeout=PATIENCE_SECONDS):
+def run(*arguments, at=None, stdin='', timeout=None):
     """One command; `at` is the endpoints it talks to."""
+    # Backups and copies lower their own priority, so a busy machine gives them a tenth of the usual CPU time.
+    timeout = timeout or PATIENCE_SECONDS * (4 if arguments[:1] in (('backup',), ('copy',)) else 1)
     environment = dict(os.environ)
     environment.pop('RUTILE_ENDPOINTS', None)
     if at is not None:
@@ -86,10 +96,15 @@ def run(*arguments, at=None, stdin='', timeout=PATIENCE_SECONDS):
                           input=stdin, timeout=timeout)
 
 
+@functools.cache
+def _direct_opener():
+    """Since Python 3.12, each new opener loads the system's certificates."""
+    return urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
 def page(port, path):
     """What a node's status port answers."""
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with direct.open(f'http://127.0.0.1:{port}{path}', timeout=PATIENCE_SECONDS) as answer:
+    with _direct_opener().open(f'http://127.0.0.1:{port}{path}', timeout=PATIENCE_SECONDS) as answer:
         return answer.read()
 
 
@@ -121,6 +136,7 @@ class Node:
         self.port = port or free_port()
         self.listen = f'{host}:{self.port}'
         self.process = None
+        self.was_stopped = False  # Whether the test has ended the current process.
         self.most_files = None  # That it may have open; None: as many as this process.
         self.program = None  # None: the one that is tested.
         self.before_exec = None  # If set, it runs in the new process before the node starts.
@@ -130,6 +146,7 @@ class Node:
         return f'127.0.0.1:{self.port}'
 
     def start(self):
+        self.was_stopped = False
         # What it says after this start, and only that.
         with open(self.log, 'wb') as log:
             self.process = subprocess.Popen(
@@ -162,6 +179,7 @@ class Node:
     def stop(self, how=signal.SIGTERM):
         """Sends the signal and returns the exit code."""
         if self.running():
+            self.was_stopped = True
             self.process.send_signal(how)
         return self.process.wait(timeout=PATIENCE_SECONDS)
 
@@ -175,24 +193,33 @@ class Node:
 
     def status(self):
         """What this node alone says of itself; None while it does not answer."""
-        # On a busy machine, a node that runs may need longer than the first timeout.
-        for timeout_ms in ('2000', '8000'):
-            result = run('status', '--json', '--timeout-ms', timeout_ms, at=self.address)
-            if result.stdout.startswith('{') or not self.running():
-                break
-        if not result.stdout.startswith('{'):
+        import wire  # It imports this module.
+        # `rutile status` prints the same object, but a process costs many times as much as this call.
+        try:
+            answer = wire.call(self.address, '/rutile.Node/Status', b'', timeout=10)
+        except OSError:
             return None
-        for node in json.loads(result.stdout)['nodes']:
-            if node['name'] == self.name:
-                return node['status']
-        return None
+        return json.loads(wire.fields(answer)[1][0]) if answer else None
+
+    def report(self):
+        """Returns the last log lines of a node that has exited by itself, and otherwise its last warnings."""
+        if self.process is None or not os.path.exists(self.log):
+            return []
+        lines = self.output().splitlines()
+        if not self.running() and not self.was_stopped:
+            return [f'ERROR: {self.name} exited with {self.process.returncode}: {line}' for line in lines[-4:] or ['']]
+        return [f'{self.name}: {line}' for line in lines if '[WARN]' in line or '[ERROR]' in line][-2:]
 
 
 class ClusterTest(unittest.TestCase):
     """A test with a directory of its own, and processes that end with it."""
 
+    needs_disk = False  # If set, the directory is not under `scratch_root`, which may be in memory.
+    _all_nodes = ()
+
     def setUp(self):
-        scratch = tempfile.TemporaryDirectory(prefix='rutile-cluster-test-')
+        scratch = tempfile.TemporaryDirectory(prefix='rutile-cluster-test-',
+                                              dir=None if self.needs_disk else scratch_root)
         self.addCleanup(scratch.cleanup)
         self.scratch = scratch.name
         self._enable_features()
@@ -214,7 +241,12 @@ class ClusterTest(unittest.TestCase):
         """A node, not started yet."""
         node = Node(self.path(directory), *flags, **named)
         self.addCleanup(lambda: node.running() and node.kill())
+        self._all_nodes += (node,)
         return node
+
+    def node_reports(self):
+        """Returns the lines about this test's nodes that are printed if it fails."""
+        return [line for node in self._all_nodes for line in node.report()]
 
     def serving(self, directory='data', *flags, **named):
         return self.node(directory, *flags, **named).start().await_listening()

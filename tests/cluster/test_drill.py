@@ -5,6 +5,8 @@ from harness import ClusterTest, endpoints
 
 
 class SnapshotRestartScrub(ClusterTest):
+    needs_disk = True
+
     def test_no_data_is_lost_and_no_damage_is_reported(self):
         nodes = self.serving_cluster()
         drill = Drill(harness.binary, endpoints(nodes))

@@ -8,7 +8,8 @@ import struct
 
 from harness import wait_until
 
-_DATA, _HEADERS, _SETTINGS, _PING = 0, 1, 4, 6
+_DATA, _HEADERS, _SETTINGS, _PING, _WINDOW_UPDATE = 0, 1, 4, 6, 8
+_INITIAL_WINDOW_SIZE, _WINDOW_BYTES = 4, 1 << 30  # Flow control never holds back an answer.
 _END_STREAM, _END_HEADERS, _ACK = 1, 4, 1
 
 
@@ -43,6 +44,7 @@ def connect(address, timeout, protocol='h2'):
     """Opens a connection, by default for HTTP/2, with TLS if the environment names certificates."""
     host, port = address.rsplit(':', 1)
     connection = socket.create_connection((host, int(port)), timeout=timeout)
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     if 'RUTILE_TLS_CA' not in os.environ:
         return connection
     context = ssl.create_default_context(cafile=os.environ['RUTILE_TLS_CA'])
@@ -64,7 +66,9 @@ def call(address, method, request, timeout=20):
     with connect(address, timeout) as connection:
         headers = ((':method', 'POST'), (':scheme', 'http'), (':path', method), (':authority', address),
                    ('te', 'trailers'), ('content-type', 'application/grpc'), *credentials())
-        connection.sendall(b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n' + _frame(_SETTINGS, 0, 0, b'')
+        connection.sendall(b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
+                           + _frame(_SETTINGS, 0, 0, struct.pack('>HI', _INITIAL_WINDOW_SIZE, _WINDOW_BYTES))
+                           + _frame(_WINDOW_UPDATE, 0, 0, struct.pack('>I', _WINDOW_BYTES))
                            + _frame(_HEADERS, _END_HEADERS, 1, b''.join(_literal(*header) for header in headers))
                            + _data_frames(struct.pack('>BI', 0, len(request)) + request))
         body = b''
