@@ -3,18 +3,14 @@
 The machine that runs the tests may have findings of its own, so each test looks only at those that it has staged.
 """
 import json
-import lzma
 import os
-import pathlib
 import resource
 import subprocess
-import unittest
 
+import releases
 from certificates import TlsTest
 from features import NAMES, without
 from harness import PATIENCE_SECONDS, command, endpoints, free_port, run, wait_until
-
-PREVIOUS = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat/e98c618/rutile.xz'
 
 
 def doctor_with_file_limit(limit, *flags):
@@ -91,14 +87,11 @@ class Doctor(TlsTest):
         self.assert_finding(findings['ca', 'n1'], 'warning', 'expires in')
 
     @without(*NAMES)
-    @unittest.skipUnless(PREVIOUS.exists(), '../shared/compat is missing')
     def test_a_node_of_the_previous_release_is_version_skew(self):
-        previous = pathlib.Path(self.path('previous'))
-        previous.write_bytes(lzma.decompress(PREVIOUS.read_bytes()))
-        previous.chmod(0o755)
+        previous = releases.binary()
         nodes = self.cluster()
         for node in nodes:
-            node.program = str(previous)
+            node.program = previous
             node.start()
         for node in nodes:
             node.await_listening()

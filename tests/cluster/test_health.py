@@ -1,15 +1,14 @@
 """`status`, `node list`, the status port and the metrics agree on health, and /readyz follows the replicas."""
 import json
-import lzma
 import os
 import pathlib
 import shutil
 import urllib.error
 
+import releases
 from features import without
 from harness import ClusterTest, endpoints, free_port, page, run, wait_until
 
-PREVIOUS = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat/e98c618/rutile.xz'
 COMMANDS = (('status',), ('status', '--json'), ('node', 'list'), ('node', 'list', '--json'))
 
 
@@ -119,14 +118,10 @@ class Health(ClusterTest):
                    ['nodes'][0]['bytes'] > len(rows) / 4)
 
     def test_a_rolling_upgrade_can_wait_for_health_and_readiness(self):
-        if not PREVIOUS.exists():
-            self.skipTest('../shared/compat is missing')
-        previous = pathlib.Path(self.path('previous'))
-        previous.write_bytes(lzma.decompress(PREVIOUS.read_bytes()))
-        previous.chmod(0o755)
+        previous = releases.binary()
         nodes = self.cluster()
         for node in nodes:
-            node.program = str(previous)
+            node.program = previous
         at = endpoints(self.start(nodes))
         self.await_healthy(at)
         for node in nodes:

@@ -1,17 +1,12 @@
 """Founding a cluster, emptied disks, clusters that meet, and copies of data directories."""
-import lzma
 import os
-import pathlib
 import shutil
 import signal
-import unittest
 import urllib.error
 
+import releases
 from features import without
 from harness import ClusterTest, endpoints, free_port, page, run, wait_until
-
-# It derives the cluster id from the list.
-PREVIOUS_RELEASE = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat/e98c618/rutile.xz'
 
 
 class IdentityTest(ClusterTest):
@@ -221,13 +216,10 @@ class Copies(IdentityTest):
         self.await_healthy(nodes)
 
 
-@unittest.skipUnless(PREVIOUS_RELEASE.exists(), '../shared/compat is missing')
 class DerivedIds(IdentityTest):
     def test_a_cluster_of_the_previous_release_keeps_its_id_and_is_protected(self):
         first, second, third = nodes = self.cluster()
-        first.program = self.path('previous')
-        pathlib.Path(first.program).write_bytes(lzma.decompress(PREVIOUS_RELEASE.read_bytes()))
-        os.chmod(first.program, 0o755)
+        first.program = releases.binary()  # It derives the cluster id from the list.
         cluster = self.status_of(first.start())['cluster_id']
         self.assertEqual(self.status_of(second.start())['cluster_id'], cluster)
         self.assert_ok(run('put', 'precious', 'value', '--timeout-ms', '60000', at=first.address))

@@ -1,19 +1,16 @@
 """Restores and imports that are large enough to be ingested as SSTs."""
-import lzma
-import os
 import pathlib
 import random
 import subprocess
-import unittest
 
 import harness
+import releases
 import wire
 from features import without
 from harness import ClusterTest, endpoints, free_port, page, run, wait_until
 from streams import Connection, framed
 from wire import message
 
-RELEASE = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat/e98c618/rutile.xz'
 # Transactional values of up to 255 bytes are stored in their write records.
 SIZES = (127, 128, 255, 256, 4000)
 
@@ -55,7 +52,7 @@ class Restores(IngestionTest):
         self.folder = self.path('backups')
         self.raw, self.txn = pairs('raw', raw_count), pairs('txn', txn_count)
         source = self.serving('source')
-        self.assert_ok(run('batch-put', '-', at=source.address, stdin=lines(self.raw)))
+        self.assert_ok(run('batch-put', '-', '--timeout', '100s', at=source.address, stdin=lines(self.raw)))
         self.assert_ok(run('put', 'raw', 'brief', '--ttl', '100000', at=source.address))
         puts = ''.join(f'put {key} {value}\n' for key, value in self.txn)
         self.assert_ok(run('txn', at=source.address, stdin=f'begin\n{puts}commit\n'))
@@ -128,12 +125,9 @@ class Restores(IngestionTest):
         self.assertEqual(self.ingestions(node), 0)
         self.assertEqual(self.txn_keys(node.address), lines(self.txn))
 
-    @unittest.skipUnless(RELEASE.exists(), '../shared/compat is missing')
     def test_the_last_release_restores_into_this_one_and_the_reverse(self):
         self.back_up()
-        released = self.path('released')
-        pathlib.Path(released).write_bytes(lzma.decompress(RELEASE.read_bytes()))
-        os.chmod(released, 0o755)
+        released = releases.binary()
         old = self.node('old')
         old.program = released
         self.assert_ok(self.restore(old.start().await_listening().address))

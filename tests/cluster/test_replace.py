@@ -1,15 +1,12 @@
 """An empty node replaces the store that had its name or address, and never one that is running or needed."""
 import json
-import lzma
 import os
-import pathlib
 import shutil
 import signal
-import unittest
 
+import releases
 from harness import PATIENCE_SECONDS, ClusterTest, endpoints, run, wait_until
 
-PREVIOUS_RELEASE = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat/e98c618/rutile.xz'
 ROWS = ''.join(f'row{i:03}\t{i}\n' for i in range(100))
 
 
@@ -77,14 +74,11 @@ class Replace(ClusterTest):
         self.assert_has_rows(new.address)
         self.assert_exits(self.nodes[2], 'was removed from cluster')
 
-    @unittest.skipUnless(PREVIOUS_RELEASE.exists(), '../shared/compat is missing')
     def test_a_disk_is_replaced_during_a_rolling_upgrade(self):
-        previous = pathlib.Path(self.path('previous'))
-        previous.write_bytes(lzma.decompress(PREVIOUS_RELEASE.read_bytes()))
-        previous.chmod(0o755)
+        previous = releases.binary()
         first, _, third = self.nodes = self.cluster()
         for node in self.nodes:
-            node.program = str(previous)
+            node.program = previous
             node.start()
         self.at = endpoints([node.await_listening() for node in self.nodes])
         self.assert_ok(run('batch-put', '-', '--timeout-ms', '60000', at=self.at, stdin=ROWS))

@@ -1,15 +1,11 @@
 """A cluster goes from a released program to this one and back, node by node, while it serves."""
-import lzma
-import os
-import pathlib
 import shutil
 import threading
-import unittest
 
+import releases
 from features import without
 from harness import ClusterTest, endpoints, run, wait_until
 
-COMPAT = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat'
 BATCH = 20
 
 
@@ -40,12 +36,9 @@ class Writer(threading.Thread):
         self.join()
 
 
-@unittest.skipUnless(COMPAT.exists(), '../shared/compat is missing')
 class Upgrade(ClusterTest):
     def start_release(self, commit):
-        self.released = self.path('released')
-        pathlib.Path(self.released).write_bytes(lzma.decompress((COMPAT / commit / 'rutile.xz').read_bytes()))
-        os.chmod(self.released, 0o755)
+        self.released = releases.binary(commit)
         self.nodes = self.cluster()
         self.flags = self.nodes[0].flags
         for node in self.nodes:
@@ -70,7 +63,7 @@ class Upgrade(ClusterTest):
 
     @without('encryption', 'access', 'tiny-regions')  # The first release lacks these.
     def test_there_and_back_under_load(self):
-        self.start_release('dc8d473')
+        self.start_release(releases.FIRST)
         at = endpoints(self.nodes)
         writer = Writer(at)
         writer.start()
@@ -91,7 +84,7 @@ class Upgrade(ClusterTest):
         self.assert_ok(run('scan', 'row', 'rox', '--limit', str(len(written)), at=at), written)
 
     def test_a_cluster_of_version_5_keeps_its_id_and_then_survives_a_wiped_node(self):
-        self.start_release('e98c618')
+        self.start_release(releases.PREVIOUS)
         at = endpoints(self.nodes)
         self.assert_ok(run('put', 'k', 'v', at=at))
         cluster = self.nodes[0].status()['cluster_id']
