@@ -352,7 +352,7 @@ class Replicas(FeedTest):
         for node in nodes:
             feed, registration = self.watchers[node.name]
             feed.await_resolved(commit_ts, registration)
-            self.assertEqual(registration.rows[-1].value, value)
+            self.assertEqual(registration.changes()[-1][1], value)  # Rows arrive in no particular order.
 
     def test_every_replica_serves_through_leader_transfers_without_another_scan(self):
         for node in self.nodes:

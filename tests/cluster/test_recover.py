@@ -7,12 +7,13 @@ from harness import ClusterTest, command, endpoints, run, wait_until
 
 
 def has_all(node, nodes):
-    """Whether `node` has applied what any of `nodes` had in its logs just before."""
+    """Whether `node` has persisted and applied what any of `nodes` had in its logs just before."""
     ends = {}
     for other in nodes:
         for replica in other.status()['replicas']:
             ends[replica['region']] = max(replica['last'], ends.get(replica['region'], 0))
-    applied = {replica['region']: replica['applied'] for replica in node.status()['replicas']}
+    # A leader applies entries before its own disk has them, and a kill would lose those.
+    applied = {replica['region']: min(replica['applied'], replica['durable']) for replica in node.status()['replicas']}
     return all(applied.get(region, 0) >= end for region, end in ends.items())
 
 

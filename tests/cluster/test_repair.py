@@ -35,6 +35,9 @@ class Repair(ClusterTest):
         at = endpoints(nodes)
         self.put_some(at)
         node = nodes[1]
+        written = max(one['committed'] for other in nodes for one in other.status()['replicas'] if one['region'] == 2)
+        wait_until('n2 to have the last write', lambda: any(
+            one['region'] == 2 and one['durable'] >= written for one in node.status()['replicas']))
         wait_until('n2 to have it all', lambda: all(
             one['durable'] == one['last'] == one['committed'] for one in node.status()['replicas']))
         node.kill()
