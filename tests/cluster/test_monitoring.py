@@ -114,14 +114,18 @@ class Monitoring(ClusterTest):
 
     def test_each_alert_fires_on_its_trouble(self):
         self.need('promtool')
-        tests = [{'interval': '1m',
-                  'input_series': [{'series': series, 'values': values} for series, values in TROUBLE[name].items()],
-                  'promql_expr_test': [{'expr': f'count(ALERTS{{alertname="{name}",alertstate="firing"}})',
-                                        'eval_time': '140m', 'exp_samples': [{'labels': '{}', 'value': 1}]}]}
-                 for name, _ in ALERTS]
-        file = pathlib.Path(self.path('tests.yml'))
-        file.write_text(json.dumps({'rule_files': [str(RULES)], 'tests': tests}))
-        self.assert_ok(subprocess.run(['promtool', 'test', 'rules', file], capture_output=True, text=True))
+        # promtool evaluates all rules of a file in each test, so each rule gets a file of its own.
+        head, *rules = re.split(r'(?m)^(?= *- alert: )', RULES.read_text())
+        files = []
+        for (name, _), rule in zip(ALERTS, rules, strict=True):
+            test = {'interval': '1m',
+                    'input_series': [{'series': series, 'values': values} for series, values in TROUBLE[name].items()],
+                    'promql_expr_test': [{'expr': f'count(ALERTS{{alertname="{name}",alertstate="firing"}})',
+                                          'eval_time': '140m', 'exp_samples': [{'labels': '{}', 'value': 1}]}]}
+            suite = {'rule_files': [self.file(f'{name}.yml', head + rule)], 'tests': [test]}
+            files.append(self.file(f'{name}-test.yml', json.dumps(suite)))
+        self.assert_ok(subprocess.run(['promtool', 'check', 'rules', RULES], capture_output=True, text=True))
+        self.assert_ok(subprocess.run(['promtool', 'test', 'rules', *files], capture_output=True, text=True))
 
     def test_prometheus_has_a_curve_for_each_panel_and_notices_a_death(self):
         self.need('prometheus')

@@ -67,6 +67,9 @@ class Tls(TlsTest):
         nodes[2].flags = (*nodes[2].flags[:2], *stranger, *ca)
         nodes[2].start().await_listening()
         self.assert_ok(run('put', 'k', 'w', *user, at=endpoints(nodes[:2])))
+        # A node rarely repeats this warning, and has already logged it for the refused connection to n3.
+        nodes[0].kill()
+        nodes[0].start()
         wait_until('why nobody talks to it', lambda: 'unable to get local issuer certificate' in nodes[0].output())
         self.assertIn('cannot be reached', nodes[0].output())
 
@@ -86,7 +89,7 @@ class Tls(TlsTest):
     def test_certificates_that_nobody_would_trust(self):
         self.authority('ours')
         for flags, words in (
-                (self.certificate('old', 'ours', days=-1), ('old.pem has expired on', 'have a new one signed')),
+                (self.certificate('old', 'ours', days=0), ('old.pem has expired on', 'have a new one signed')),
                 (self.certificate('other', 'ours', 'DNS:a.example'), ('is not for 127.0.0.1', 'DNS:a.example'))):
             with self.subTest(flags=flags):
                 self.assert_error(self.refused(*flags), 2, 'TLS', *words)
@@ -119,7 +122,7 @@ class Tls(TlsTest):
             for kind in ('pem', 'key'):
                 os.replace(self.path(f'{name}.{kind}'), self.path(f'node.{kind}'))
 
-        self.certificate('expired', 'ours', days=-1)
+        self.certificate('expired', 'ours', days=0)
         install('expired')
         wait_until('a warning', lambda: 'has expired on' in node.output())
         self.assertEqual(shown(), 'node')
