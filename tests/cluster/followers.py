@@ -85,6 +85,7 @@ class Bank:
     def __init__(self, test: unittest.TestCase, at: str) -> None:
         self._at = at
         self.acknowledged: list[tuple[int, dict[str, str]]] = []  # The commit timestamps and the writes.
+        self.crashes: list[str] = []  # The commands that ended with a signal or an undocumented exit code.
         self.opening = {account: f'{GROUP_BALANCE // 3}:opening' for account in ACCOUNTS}
         self.opened_at = commit(at, *(f'put {key} {value}' for key, value in self.opening.items()))
         self._stopped = threading.Event()
@@ -103,8 +104,10 @@ class Bank:
                 transfers.append(dict(zip(ACCOUNTS[chance.randrange(GROUPS)::GROUPS], values)))
                 script += 'begin\n' + ''.join(f'put {key} {value}\n' for key, value in transfers[-1].items())
                 script += 'commit\n'
-            output = run('txn', at=self._at, stdin=script).stdout
-            self.acknowledged += zip(map(int, re.findall(r'committed at (\d+)', output)), transfers)
+            result = run('txn', at=self._at, stdin=script)
+            if result.returncode not in range(4):
+                self.crashes.append(f'exit code {result.returncode}: {result.stderr}')
+            self.acknowledged += zip(map(int, re.findall(r'committed at (\d+)', result.stdout)), transfers)
 
     def await_transfers(self, count: int = 20) -> None:
         wanted = len(self.acknowledged) + count
