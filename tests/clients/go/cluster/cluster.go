@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -282,7 +283,7 @@ func (c *Cluster) died() string {
 
 // LogTails is the last lines of each node's output, and where the rest is.
 func (c *Cluster) LogTails() string {
-	const lines = 30
+	const lines = 10
 	var b strings.Builder
 	fmt.Fprintf(&b, "data and logs are kept in %s\n", c.dir)
 	for _, node := range c.Nodes {
@@ -297,18 +298,36 @@ func (c *Cluster) LogTails() string {
 	return b.String()
 }
 
-// freeAddrs returns different loopback addresses that nobody listened on a moment ago.
+// freeAddrs returns loopback addresses that stay free while their nodes are down. The ports are below those of
+// outgoing connections, and are reserved against other tests in the same way as in tests/cluster/harness.py.
 func freeAddrs(n int) ([]string, error) {
 	var addrs []string
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
+	for attempts := 0; len(addrs) < n; attempts++ {
+		port := 15000 + rand.IntN(5000)
+		addr := fmt.Sprintf("127.0.0.1:%d", port)
+		if err := reserve(port, addr); err == nil {
+			addrs = append(addrs, addr)
+		} else if attempts > 1000 {
+			return nil, fmt.Errorf("no free port: %w", err)
 		}
-		defer l.Close()
-		addrs = append(addrs, l.Addr().String())
 	}
 	return addrs, nil
+}
+
+// reservations keeps the sockets open until this process exits.
+var reservations sync.Map
+
+func reserve(port int, addr string) error {
+	reservation, err := net.Listen("unix", fmt.Sprintf("@rutile-test-port-%d", port))
+	if err != nil {
+		return err
+	}
+	reservations.Store(port, reservation)
+	probe, err := net.Listen("tcp", addr)
+	if err != nil {
+		return err
+	}
+	return probe.Close()
 }
 
 var (

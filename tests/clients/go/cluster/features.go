@@ -81,8 +81,15 @@ func (c *Cluster) environment() []string {
 
 func (c *Cluster) admitClients(ctx context.Context) error {
 	for _, words := range [][]string{{"add-user", "client"}, {"grant", "all", "admin"}, {"assign", "client", "all"}} {
-		if output, err := c.Run(ctx, append(append([]string{"access"}, words...), "--timeout-ms", "60000")...); err != nil {
-			return fmt.Errorf("%w: %s", err, output)
+		// An election can leave the outcome of an attempt unknown.
+		if err := retry(func() error {
+			output, err := c.Run(ctx, append(append([]string{"access"}, words...), "--timeout-ms", "60000")...)
+			if err != nil {
+				return fmt.Errorf("%w: %s", err, output)
+			}
+			return nil
+		}); err != nil {
+			return err
 		}
 	}
 	return nil

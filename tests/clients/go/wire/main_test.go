@@ -23,7 +23,13 @@ import (
 var servers *cluster.Cluster
 
 func TestMain(m *testing.M) {
-	os.Exit(cluster.Main(m, func(c *cluster.Cluster) { servers = c }))
+	os.Exit(cluster.Main(m, func(c *cluster.Cluster) {
+		servers = c
+		if err := c.PinRegions(context.Background()); err != nil {
+			fmt.Fprintf(os.Stderr, "--- FAIL: pinning regions: %v\n%s", err, c.LogTails())
+			os.Exit(1)
+		}
+	}))
 }
 
 // callTimeout bounds each single call.
