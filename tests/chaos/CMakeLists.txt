@@ -12,6 +12,9 @@ endfunction()
 rutile_chaos_test(chaos_story story --rounds 24)
 rutile_chaos_test(features_chaos_story story --rounds 12 --features all)
 rutile_chaos_test(features_chaos_run run --seconds 20 --features all)
+# tests/cluster/CMakeLists.txt explains the tiers.
+set_tests_properties(features_chaos_run PROPERTIES LABELS extended)
+set_tests_properties(features_chaos_story PROPERTIES LABELS soak)
 
 # Unit tests of the checks in tests/chaos/story. They start no nodes.
 add_test(NAME chaos_story_test

@@ -1,28 +1,109 @@
 # Real processes on loopback. Each file is a test of its own, so that they run in parallel. It runs
 # once with default settings and once with all features on.
+#
+# A test's label is its tier. scripts/test runs those without a label, CI also runs `extended`, and
+# scripts/soak runs `soak`. The lists below only divide the cases, so each is in exactly one tier.
+
+# With default settings, a case runs in scripts/test unless it is listed here. Each feature keeps a
+# case there. A name that does not exist fails its tier.
+set(extended_cases
+    test_backup.Backups.test_a_backup_is_of_one_moment_while_clients_write
+    test_console.Views.test_regions_are_paged_and_found_while_the_view_refreshes
+    test_copy_follow.Transactional.test_the_destination_has_whole_transactions_through_kills_of_everything
+    test_encryption.Encryption.test_a_cluster_is_encrypted_by_a_node_that_takes_the_place_of_another
+    test_encryption.Encryption.test_a_node_without_a_key_joins_only_when_allowed_and_can_decrypt_the_cluster
+    test_identity.Copies.test_a_stale_copy_is_refused_until_it_is_emptied
+    test_identity.EmptiedDisks.test_one_emptied_founder_returns_as_a_new_store
+    test_identity.EmptiedDisks.test_two_emptied_nodes_wait_for_the_operator
+    test_incidents
+    test_ingestion.Restores.test_a_restore_outlives_a_killed_node_and_every_replica_has_its_keys
+    test_join.Join.test_a_node_on_its_own_becomes_a_cluster
+    test_join.Join.test_a_rolling_restart_shows_clients_no_error
+    test_kept.Kept.test_by_a_node_whose_disk_is_filled_while_it_starts
+    test_pods.Pods.test_lost_volumes_cost_no_data
+    test_recover.Recover.test_one_of_three_goes_on_and_gets_company
+    test_replace.Replace.test_a_dead_node_is_replaced_by_one_with_another_name_and_address
+    test_request_limits.Amplification.test_many_compressed_requests_that_never_end
+    test_request_limits.Amplification.test_many_small_calls_with_large_responses_that_nobody_reads
+    test_settings.Ranges.test_settings_at_their_lower_bounds_work_and_can_be_unset
+    test_sizes.Sizes.test_values_of_any_size_are_scanned
+    test_upgrade
+    test_watch.Transactions.test_sums_hold_through_splits_merges_leader_transfers_and_kills)
+set(soak_cases
+    test_kept.Kept.test_on_a_disk_that_it_fills_by_itself
+    test_request_limits.LargestRequests.test_every_method_answers_its_largest_requests
+    test_scenarios.Scenarios.test_all_files_play)
+
+# With all features on, a file runs in soak unless it is listed here.
+set(default_with_features drill)
+set(extended_with_features combined)
+# Features change nothing for these. Manifests configure the pods, the load of the incidents supports
+# no feature, and the scenarios start no node.
+set(never_with_features incidents pods scenarios)
+
+# These classes are tests of their own, because their files would take too long. None of their cases
+# may be listed above.
+set(separate_classes test_backup.Bucket test_copy_command.Clusters test_copy_command.Transactional
+    test_copy_follow.Raw)
+# These files take longest, so they start first.
+set(long_files backup backup_safety change_feed combined console copy_command copy_follow encryption health
+    identity incidents join log_backup pd_ctl pitr pods regions replace statistics upgrade watch)
+# These files open fixtures that record their ports, so two runs of one must not overlap.
+set(files_with_fixed_ports earlier request_limits)
+
+# Adds `test`, which runs cases of the file test_`name`.py. Further arguments go to run.py.
+function(rutile_cluster_test test name tier)
+  # The tests use only the standard library, and -S saves the time of importing site packages.
+  add_test(NAME ${test}
+           COMMAND Python3::Interpreter -S ${CMAKE_CURRENT_SOURCE_DIR}/run.py $<TARGET_FILE:rutile> ${ARGN})
+  set_tests_properties(${test} PROPERTIES SKIP_RETURN_CODE 77 LABELS "${tier}")
+  if(name IN_LIST long_files)
+    set_tests_properties(${test} PROPERTIES COST 70)
+  endif()
+  if(name IN_LIST files_with_fixed_ports)
+    set_tests_properties(${test} PROPERTIES RESOURCE_LOCK ports_of_${name})
+  endif()
+  if(name MATCHES "^(console|incidents)$") # A browser needs a CPU of its own.
+    set_tests_properties(${test} PROPERTIES PROCESSORS 2)
+  endif()
+endfunction()
+
 file(GLOB modules CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 foreach(file IN LISTS modules)
   string(REGEX REPLACE "^test_(.*)\\.py$" "\\1" name ${file})
-  set(tests cluster_${name})
-  # Features change nothing for these: manifests configure the pods, and the load of the incidents supports none.
-  if(NOT name MATCHES "^(pods|incidents)$")
-    list(APPEND tests features_cluster_${name})
-  endif()
-  foreach(test IN LISTS tests)
-    add_test(NAME ${test}
-             COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run.py $<TARGET_FILE:rutile> test_${name})
-    # Some files use fixed ports, so the two runs of a file must not overlap.
-    set_tests_properties(${test} PROPERTIES SKIP_RETURN_CODE 77 RESOURCE_LOCK ${file})
-    if(test MATCHES "^features_")
-      set_tests_properties(${test} PROPERTIES ENVIRONMENT RUTILE_TEST_FEATURES=all)
+  set(elsewhere ${separate_classes})
+  list(FILTER elsewhere INCLUDE REGEX "^test_${name}\\.")
+  foreach(class IN LISTS elsewhere)
+    string(REPLACE "test_${name}." "cluster_${name}_" test ${class})
+    string(TOLOWER ${test} test)
+    rutile_cluster_test(${test} ${name} "" ${class})
+  endforeach()
+  foreach(tier extended soak)
+    set(cases ${${tier}_cases})
+    list(FILTER cases INCLUDE REGEX "^test_${name}(\\.|$)")
+    if(cases)
+      rutile_cluster_test(cluster_${name}_${tier} ${name} ${tier} ${cases})
+      list(APPEND elsewhere ${cases})
     endif()
   endforeach()
+  if(NOT "test_${name}" IN_LIST elsewhere)
+    rutile_cluster_test(cluster_${name} ${name} "" test_${name} --except ${elsewhere})
+  endif()
+
+  if(name IN_LIST never_with_features)
+    continue()
+  elseif(name IN_LIST default_with_features)
+    set(tier "")
+  elseif(name IN_LIST extended_with_features)
+    set(tier extended)
+  else()
+    set(tier soak)
+  endif()
+  rutile_cluster_test(features_cluster_${name} ${name} "${tier}" test_${name})
+  set_tests_properties(features_cluster_${name} PROPERTIES ENVIRONMENT RUTILE_TEST_FEATURES=all)
 endforeach()
-# A browser needs a CPU of its own, and other tests' disk writes would be an incident that nobody staged.
-set_tests_properties(cluster_console features_cluster_console PROPERTIES PROCESSORS 2)
-set_tests_properties(cluster_incidents PROPERTIES RUN_SERIAL ON)
 
 # Data directories that earlier releases wrote.
 add_test(NAME earlier_versions
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/earlier_versions $<TARGET_FILE:rutile>)
-set_tests_properties(earlier_versions PROPERTIES SKIP_RETURN_CODE 77)
+set_tests_properties(earlier_versions PROPERTIES SKIP_RETURN_CODE 77 COST 100 LABELS extended)
