@@ -40,12 +40,16 @@ std::string CertificateWatch::Fingerprint() const {
   return hashes;
 }
 
-Status CertificateWatch::Reload(const std::string& address) {
+Status CertificateWatch::Reload(const std::string& address, const std::string& fingerprint) {
   RUTILE_ASSIGN_OR_RETURN(const auto server, TlsContext::Load(files_, TlsContext::Side::kServer));
   RUTILE_ASSIGN_OR_RETURN(const auto client, TlsContext::Load(files_, TlsContext::Side::kClient));
   RUTILE_ASSIGN_OR_RETURN(const HostPort advertised, ParseHostPort(address));
   RUTILE_RETURN_IF_ERROR(
       transport::CheckCertificate(files_.cert, advertised.host, posix::PosixClock().WallMillis()));
+  // Each step has read the files separately, so the check may have seen another certificate.
+  if (Fingerprint() != fingerprint) {
+    return Status(Code::kUnavailable, "the files changed again while they were being loaded");
+  }
   server_->SwapWith(*server);
   client_->SwapWith(*client);
   expiry_ = transport::GetCertificateExpiry(files_.cert);
@@ -56,7 +60,7 @@ void CertificateWatch::ReloadIfChanged(const std::string& address) {
   // The fingerprint is taken before loading, so that the next call notices a change in between.
   std::string fingerprint = Fingerprint();
   if (fingerprint == in_use_) return;
-  const std::string error(Reload(address).message());
+  const std::string error(Reload(address, fingerprint).message());
   const bool is_new_error = std::exchange(last_error_, error) != error;
   if (error.empty()) {
     in_use_ = std::move(fingerprint);

@@ -39,7 +39,7 @@ class CertificateWatch {
 
   // Returns the concatenated hashes of the CA, certificate and key files as they are on disk now.
   std::string Fingerprint() const;
-  Status Reload(const std::string& address);
+  Status Reload(const std::string& address, const std::string& fingerprint);
 
   const client::TlsFiles files_;
   Logger& logger_;
