@@ -41,8 +41,8 @@ if(CMAKE_UNITY_BUILD)
   target_compile_options(rutile_warnings INTERFACE
     $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage -Wno-maybe-uninitialized>)
 endif()
-# Before version 15, g++ does not store in a precompiled header the pragmas with which libstdc++ silences these false
-# positives in std::string.
+# g++ 12 has false positives of these kinds in std::string. libstdc++ silences most of them with pragmas, which a
+# precompiled header loses.
 if(NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
   target_compile_options(rutile_warnings INTERFACE
     $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds -Wno-restrict -Wno-stringop-overflow -Wno-stringop-overread>)

@@ -225,7 +225,7 @@ def check_includes(path, lines):
         if path.suffix == '.h' and not is_test(path):
             if HEAVY.fullmatch(named) and room != 'cmd':
                 yield i, f'<{named}> is too heavy for a header'
-            if FOREIGN.fullmatch(named) and room != 'rpc':
+            if FOREIGN.fullmatch(named) and room != 'rpc' and path.name != 'rocks_compat.h':
                 yield i, f'{named} belongs into a .cc file'
 
 
@@ -387,6 +387,19 @@ def check_docs(root):
                 yield path.relative_to(root), i, 'the project speaks of itself only, and finishes what it begins'
 
 
+def check_hidden_functions(root):
+    """In a unity unit, a module's function silently hides base's function of that name from the module's other files."""
+    function = re.compile(r'^[a-zA-Z][\w:<>, ]* (?!ToString)([A-Z][a-z]\w*)\(', re.M)
+    base = {name: f'base/{path.name}' for path in root.glob('src/base/*.h') for name in function.findall(path.read_text())}
+    for module in sorted({*root.glob('src/*'), root / 'sim'} - {root / 'src/base'}):
+        texts = {path: path.read_text() for path in sorted(module.rglob('*')) if path.suffix in ('.h', '.cc')}
+        for path, text in texts.items():
+            for found in function.finditer(text):
+                if found[1] in base and any(f'"{base[found[1]]}"' in other for other in texts.values()):
+                    yield (path.relative_to(root), text.count('\n', 0, found.start()) + 1,
+                           f'{found[1]} hides the function of {base[found[1]]}, which this module uses; rename it')
+
+
 def problems(root):
     for top in ('src', 'sim', 'bench', 'fuzz', 'tests'):
         for path in sorted((root / top).rglob('*')):
@@ -396,6 +409,7 @@ def problems(root):
                 beside = header.read_text() if header != path and header.exists() else ''
                 for line, problem in check_source(relative, path.read_text(), beside):
                     yield relative, line, problem
+    yield from check_hidden_functions(root)
     yield from check_build(root)
     yield from check_docs(root)
 

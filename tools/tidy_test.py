@@ -68,6 +68,14 @@ class TidyTest(unittest.TestCase):
 
     # The tree as it should be.
 
+    def test_a_function_must_not_hide_one_that_its_module_takes_from_base(self):
+        self.plant('src/base/units.h', 'std::string FormatSize(int bytes);\n')
+        self.plant('src/cmd/table.h', '\nstd::string FormatSize(int bytes);\n')
+        self.assertEqual(list(tidy.check_hidden_functions(self.root)), [])
+        self.plant('src/cmd/flags.cc', '#include "base/units.h"\n')
+        self.assertEqual([(str(path), line) for path, line, _ in tidy.check_hidden_functions(self.root)],
+                         [('src/cmd/table.h', 2)])
+
     def test_a_good_tree_has_no_problem(self):
         self.assert_finds()
 

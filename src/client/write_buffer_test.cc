@@ -10,7 +10,6 @@ using Kind = BufferedWrite::Kind;
 using BufferedPairs = std::vector<WriteBuffer::Pair>;
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
-using ::testing::Pair;
 
 Kind KindOf(const WriteBuffer& buffer, const std::string& key) {
   return buffer.writes().at(key).kind;
@@ -59,8 +58,9 @@ TEST(WriteBuffer, MergesARange) {
   buffer.Put("h", "own");
   const BufferedPairs stored = {{"b", "old"}, {"c", "old"}, {"d", "old"}, {"e", "old"}};
   EXPECT_THAT(buffer.Merge(stored, "b", "h"),
-              ElementsAre(Pair("b", "old"), Pair("c", "own"), Pair("e", "old"), Pair("f", "own")));
-  EXPECT_THAT(buffer.Merge({}, "g", ""), ElementsAre(Pair("h", "own")));
+              ElementsAre(::testing::Pair("b", "old"), ::testing::Pair("c", "own"),
+                          ::testing::Pair("e", "old"), ::testing::Pair("f", "own")));
+  EXPECT_THAT(buffer.Merge({}, "g", ""), ElementsAre(::testing::Pair("h", "own")));
   EXPECT_THAT(buffer.Merge({}, "d", "f"), IsEmpty());
 }
 

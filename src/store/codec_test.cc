@@ -61,14 +61,15 @@ TEST(Region, BoundariesAndPeers) {
 
 TEST(CommandCodec, RoundTripOfEveryKind) {
   Command command{.epoch = {1, 2}, .now_seconds = 1'700'000'000, .mutations = {}};
-  using Kind = Mutation::Kind;
   using engine::ColumnFamily;
-  command.mutations.push_back({.kind = Kind::kPut, .key = "k", .value = "v"});
-  command.mutations.push_back({.kind = Kind::kDelete, .family = ColumnFamily::kLock, .key = "d"});
-  command.mutations.push_back({.kind = Kind::kDeleteRange, .key = "a", .value = ""});
+  command.mutations.push_back({.kind = Mutation::Kind::kPut, .key = "k", .value = "v"});
   command.mutations.push_back(
-      {.kind = Kind::kCompareAndSwap, .key = "c", .value = "new", .expected = "old"});
-  command.mutations.push_back({.kind = Kind::kCompareAndSwap, .key = "c", .swap_deletes = true});
+      {.kind = Mutation::Kind::kDelete, .family = ColumnFamily::kLock, .key = "d"});
+  command.mutations.push_back({.kind = Mutation::Kind::kDeleteRange, .key = "a", .value = ""});
+  command.mutations.push_back(
+      {.kind = Mutation::Kind::kCompareAndSwap, .key = "c", .value = "new", .expected = "old"});
+  command.mutations.push_back(
+      {.kind = Mutation::Kind::kCompareAndSwap, .key = "c", .swap_deletes = true});
   const std::string bytes = EncodeCommand(command);
   Result<Command> decoded = DecodeCommand(bytes);
   ASSERT_TRUE(decoded.ok());

@@ -31,8 +31,8 @@ void PrintNodes(const Json& nodes, const NodeVersions& versions) {
     std::printf("%-10s %-22s %-17s %8s %8s %10s %10s  %-8s %s\n",
                 node["name"].get<std::string>().c_str(), node["address"].get<std::string>().c_str(),
                 StateOf(node).c_str(), node["regions"].dump().c_str(),
-                node["leaders"].dump().c_str(), FormatSize(node["bytes"]).c_str(),
-                FormatSize(node["free_bytes"]).c_str(), zone.empty() ? "-" : zone.c_str(),
+                node["leaders"].dump().c_str(), FormatRoundedSize(node["bytes"]).c_str(),
+                FormatRoundedSize(node["free_bytes"]).c_str(), zone.empty() ? "-" : zone.c_str(),
                 version == versions.end() ? kUnknownNodeVersion : version->second.c_str());
   }
 }
@@ -46,7 +46,7 @@ void PrintMoves(const Json& cluster) {
         move["from"].is_null() ? "" : " from " + move["from"].get<std::string>();
     const std::string to = move["to"].is_null() ? "" : " to " + move["to"].get<std::string>();
     std::printf("- region %s (%s)%s%s: %s\n", move["region"].dump().c_str(),
-                FormatSize(move["bytes"]).c_str(), from.c_str(), to.c_str(),
+                FormatRoundedSize(move["bytes"]).c_str(), from.c_str(), to.c_str(),
                 move["why"].get<std::string>().c_str());
     const std::string stuck = move.value("stuck", "");
     if (!stuck.empty()) std::printf("  stuck: %s\n", stuck.c_str());
@@ -72,7 +72,7 @@ void PrintStuck(const Json& nodes) {
 
 }  // namespace
 
-std::string FormatSize(std::uint64_t bytes) {
+std::string FormatRoundedSize(std::uint64_t bytes) {
   constexpr std::array kUnits = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
   auto amount = static_cast<double>(bytes);
   std::size_t unit = 0;

@@ -37,6 +37,6 @@ void PrintCluster(const std::string& cluster, const NodeVersions& versions);
 std::string WithHealth(const std::string& cluster, const node::Health& health);
 
 // Formats a size with a binary unit, for example "3.4 GiB".
-std::string FormatSize(std::uint64_t bytes);
+std::string FormatRoundedSize(std::uint64_t bytes);
 
 }  // namespace rutile::cmd

@@ -140,8 +140,8 @@ class ProgressWatcher {
     if (bytes <= summary.bytes || seconds <= 0) return {};
     const double rate = static_cast<double>(bytes - summary.bytes) / seconds;
     const auto eta_seconds = static_cast<std::uint64_t>(static_cast<double>(summary.bytes) / rate);
-    return fmt::format(", {}/s, about {} s to go", FormatSize(static_cast<std::uint64_t>(rate)),
-                       eta_seconds);
+    return fmt::format(", {}/s, about {} s to go",
+                       FormatRoundedSize(static_cast<std::uint64_t>(rate)), eta_seconds);
   }
 
   ClientSession& session_;
@@ -177,7 +177,7 @@ Status Remove(const NodeFlags& flags, ClientSession& session) {
                            if (summary) {
                              remaining = fmt::format(
                                  "{} regions with {}{}", summary->regions,
-                                 FormatSize(summary->bytes),
+                                 FormatRoundedSize(summary->bytes),
                                  summary->is_placement_member ? " and a part of placement" : "");
                            }
                            return remaining;

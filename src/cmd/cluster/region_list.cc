@@ -93,14 +93,15 @@ class RegionFormatter {
       replicas += (replicas.empty() ? "" : ",") + NameOf(peer.store_id());
       if (peer.role() != "voter") replicas += "(" + peer.role() + ")";
     }
-    return fmt::format(kRow, region.id(), FormatSize(region.bytes()), region.requests_per_second(),
-                       NameOf(region.leader_store_id()), replicas, RangeOf(region));
+    return fmt::format(kRow, region.id(), FormatRoundedSize(region.bytes()),
+                       region.requests_per_second(), NameOf(region.leader_store_id()), replicas,
+                       RangeOf(region));
   }
 
   void PrintDetails(const ListedRegion& region) const {
     PrintLine(fmt::format("region:   {}", region.id()));
     PrintLine("range:    " + RangeOf(region));
-    PrintLine("size:     " + FormatSize(region.bytes()));
+    PrintLine("size:     " + FormatRoundedSize(region.bytes()));
     PrintLine(fmt::format("load:     {} requests/s", region.requests_per_second()));
     PrintLine(fmt::format("epoch:    version {}, conf_version {}\n", region.version(),
                           region.conf_version()));
