@@ -103,6 +103,9 @@ foreach(file IN LISTS modules)
   set_tests_properties(features_cluster_${name} PROPERTIES ENVIRONMENT RUTILE_TEST_FEATURES=all)
 endforeach()
 
+# scripts/test asan and tsan run this test beside the unit tests.
+set_property(TEST cluster_combined APPEND PROPERTY LABELS sanitized)
+
 # Data directories that earlier releases wrote.
 add_test(NAME earlier_versions
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/earlier_versions $<TARGET_FILE:rutile>)
