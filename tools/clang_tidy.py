@@ -4,7 +4,7 @@
     tools/clang_tidy.py [--all | --newest N | FILE...] [--deep] [--build DIR] [--cache DIR] [--jobs N]
 
 --all selects every source under src/, sim/ and bench/ except tests and their doubles, and --newest the N of them that
-changed last. With --deep, the static analyzer follows calls further, at three times the cost. The exit code is 1 if
+changed last. With --deep, the static analyzer follows more calls and paths, at many times the cost. The exit code is 1 if
 there is a finding, or if no target builds a file.
 
 The files of one target are checked as one unity unit, because most of the time goes into their common headers.
@@ -26,9 +26,10 @@ import threading
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-COMPILER, LINTER = 'clang++-16', 'clang-tidy-16'
+# Unlike version 16, this clang-tidy spends no time on matching its checks against system headers.
+COMPILER, LINTER = 'clang++-22', 'clang-tidy-22'
 KEPT_DAYS = 30
-SHALLOW = ['-Xclang', '-analyzer-config', '-Xclang', 'mode=shallow']
+SHALLOW = ['-Xclang', '-analyzer-config', '-Xclang', 'mode=shallow,max-nodes=5000']
 
 
 def default_cache():

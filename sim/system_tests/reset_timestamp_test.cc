@@ -45,13 +45,15 @@ class TimestampReset : public ::testing::TestWithParam<std::uint64_t> {
     return result->value_or(Status(Code::kDeadlineExceeded, "no result"));
   }
   placement::Timestamp Fresh() {
-    return Await<placement::Timestamp>(
-               [this](auto done) { cluster_.AnyPlacement()->timestamp_relay().Get(done); })
+    return Await<placement::Timestamp>([this](auto done) {
+             cluster_.AnyPlacement()->timestamp_relay().Get(std::move(done));
+           })
         .value();
   }
   Result<bool> Reset(std::size_t node, std::uint64_t timestamp) {
     return Await<bool>([&](auto done) {
-      placement::ResetTimestamp(cluster_.node(node)->placement(), timestamp, kMaxLead, done);
+      placement::ResetTimestamp(cluster_.node(node)->placement(), timestamp, kMaxLead,
+                                std::move(done));
     });
   }
   // Returns how far the node's cluster time is ahead of the simulated time.

@@ -17,7 +17,7 @@ class Context;
 namespace metapb {
 class Peer;
 class Region;
-class RegionAccess;
+class Store;
 }  // namespace metapb
 
 namespace rutile::rpc {
