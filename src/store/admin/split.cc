@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/random.h"
 #include "codec/integers.h"
 
 namespace rutile::store {
@@ -13,6 +14,13 @@ namespace {
 // The first byte of an entry's payload identifies the kind of command: 1 is a client command, 2 a
 // split, and 3 a merge command.
 constexpr std::uint8_t kSplitFormat = 2;
+
+// Picks a child's region id among the `count` ids that it shares with its peers. A region's log
+// stream is its id modulo the number of streams. If the region always took the first id, ids would
+// advance in steps of four with three replicas, and all regions would share one stream.
+RegionId ChooseRegionId(std::uint64_t first, std::uint64_t count) {
+  return RegionId(first + SeededRandom(first).Next() % count);
+}
 
 }  // namespace
 
@@ -98,8 +106,11 @@ Result<SplitCommand> PlanSplit(const Region& region, const std::vector<std::stri
     }
     SplitCommand::Child& child = split.children.emplace_back();
     child.end_key = key;
-    child.region = RegionId(first_id++);
-    for (std::size_t i = 0; i < region.peers.size(); ++i) child.peers.emplace_back(first_id++);
+    const std::uint64_t ids = IdsForSplit(region, 1);
+    child.region = ChooseRegionId(first_id, ids);
+    for (const std::uint64_t end = first_id + ids; first_id < end; ++first_id) {
+      if (first_id != child.region.value()) child.peers.emplace_back(first_id);
+    }
     begin = key;
   }
   if (keys.empty()) return Status(Code::kFailedPrecondition, "no split key is given");

@@ -12,6 +12,7 @@
 
 #include "codec/keys.h"
 #include "store/testing/simulated_stores.h"
+#include "wal/log_streams.h"
 
 namespace rutile::store {
 namespace {
@@ -24,7 +25,8 @@ const Region kParent{.id = RegionId(7),
                      .last_peer = PeerId(75)};
 
 TEST(SplitCommandTest, HasGoldenBytes) {
-  const SplitCommand split = PlanSplit(kParent, {"m"}, 1000).value();
+  const SplitCommand split{.epoch = kParent.epoch,
+                           .children = {{"m", RegionId(1000), {PeerId(1001), PeerId(1002)}}}};
   EXPECT_EQ(EncodeSplit(split),
             std::string("\x02\x03\x05\x01\x01m\xE8\x07\x02\xE9\x07\xEA\x07", 13));
   EXPECT_TRUE(IsSplit(EncodeSplit(split)));
@@ -35,7 +37,9 @@ TEST(SplitCommandTest, HasGoldenBytes) {
 }
 
 TEST(SplitCommandTest, ChildrenAndParentCoverTheOriginalRange) {
-  const SplitCommand split = PlanSplit(kParent, {"m", "p"}, 1000).value();
+  const SplitCommand split{.epoch = kParent.epoch,
+                           .children = {{"m", RegionId(1000), {PeerId(1001), PeerId(1002)}},
+                                        {"p", RegionId(1003), {PeerId(1004), PeerId(1005)}}}};
   const std::vector<Region> regions =
       RegionsAfterSplit(kParent, DecodeSplit(EncodeSplit(split)).value());
   ASSERT_EQ(regions.size(), 3u);
@@ -57,6 +61,31 @@ TEST(SplitCommandTest, ChildrenAndParentCoverTheOriginalRange) {
   last.epoch = epoch;
   EXPECT_EQ(regions[2], last);
   EXPECT_EQ(IdsForSplit(kParent, 2), 6u);
+}
+
+TEST(SplitCommandTest, UsesEachAllocatedIdOnce) {
+  const SplitCommand split = PlanSplit(kParent, {"m", "p"}, 1000).value();
+  std::multiset<std::uint64_t> ids;
+  for (const SplitCommand::Child& child : split.children) {
+    ids.insert(child.region.value());
+    for (const PeerId peer : child.peers) ids.insert(peer.value());
+  }
+  EXPECT_EQ(ids, (std::multiset<std::uint64_t>{1000, 1001, 1002, 1003, 1004, 1005}));
+}
+
+TEST(SplitCommandTest, ChildrenSpreadOverAllLogStreams) {
+  for (const std::size_t replicas : {1u, 3u, 5u}) {
+    Region parent = kParent;
+    parent.peers.resize(replicas);
+    for (std::size_t streams = 2; streams <= 8; ++streams) {
+      std::vector<int> regions(streams);
+      for (std::size_t i = 0; i < 100 * streams; ++i) {
+        const SplitCommand split = PlanSplit(parent, {"m"}, 1000 + IdsForSplit(parent, i)).value();
+        ++regions[wal::StreamIndexOf(split.children[0].region, streams)];
+      }
+      EXPECT_GT(std::ranges::min(regions), 70) << replicas << " replicas, " << streams;
+    }
+  }
 }
 
 TEST(SplitCommandTest, TakesKeysWithinTheRegionInOrder) {

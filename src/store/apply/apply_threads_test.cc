@@ -96,17 +96,18 @@ class ApplyThreadsTest : public ::testing::Test, public Transport, public LogSin
       if (result.get()) return;
     }
   }
-  void Split(RegionId region, const std::string& key, std::uint64_t first_id) {
-    std::promise<bool> is_split;
-    std::future<bool> result = is_split.get_future();
+  // Returns the id of the child.
+  RegionId Split(RegionId region, const std::string& key, std::uint64_t first_id) {
+    std::promise<SplitOutcome> promise;
+    std::future<SplitOutcome> result = promise.get_future();
     store_->Split({.region = region},
                   {.keys = {key},
                    .first_id = first_id,
                    .ids = 2,
-                   .done = [is_split = std::move(is_split)](const auto& outcome) mutable {
-                     is_split.set_value(std::holds_alternative<std::vector<Region>>(outcome));
+                   .done = [promise = std::move(promise)](const auto& outcome) mutable {
+                     promise.set_value(outcome);
                    }});
-    EXPECT_TRUE(result.get());
+    return std::get<std::vector<Region>>(result.get()).front().id;
   }
   std::optional<std::string> Get(const std::string& key) const {
     return engine_->Get(engine::ColumnFamily::kDefault, codec::DataKey(key)).value();
@@ -135,10 +136,10 @@ TEST_F(ApplyThreadsTest, RegionsWriteDeleteRangesAndSplitConcurrently) {
       for (std::size_t i = 0; i < puts.size(); ++i) puts[i].key = begin + std::to_string(i);
       Apply(IdOf(number), puts);
       EXPECT_EQ(Get(begin + "1999"), "old");
-      const std::uint64_t child = 1000 + static_cast<unsigned>(100 * number + 2 * round);
-      Split(IdOf(number), end, child);
-      Apply(RegionId(child), {{.kind = Mutation::Kind::kDeleteRange, .key = begin, .value = end}});
-      Apply(RegionId(child), {{.key = begin + "7", .value = "new"}});
+      const std::uint64_t first_id = 1000 + static_cast<unsigned>(100 * number + 2 * round);
+      const RegionId child = Split(IdOf(number), end, first_id);
+      Apply(child, {{.kind = Mutation::Kind::kDeleteRange, .key = begin, .value = end}});
+      Apply(child, {{.key = begin + "7", .value = "new"}});
       EXPECT_EQ(Get(begin + "1999"), std::nullopt);
       EXPECT_EQ(Get(begin + "7"), "new");
     }
