@@ -1,8 +1,10 @@
 #include "placement/group/proposer.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "base/exceptions.h"
 #include "placement/command_limits.h"
@@ -90,7 +92,11 @@ void Proposer::Serve(std::string command, LeaderRelay::Done done) {
 bool Proposer::ExcludeRemovedStore(std::string_view command) {
   const Result<Command> decoded = DecodeCommand(command);
   const auto* set = decoded.ok() ? std::get_if<SetStoreState>(&decoded.value()) : nullptr;
-  if (set == nullptr || set->state != StoreState::kTombstone) return false;
+  if (set == nullptr) return false;
+  const std::vector<StoreInfo> reporters = stores_.Reporters();
+  const bool is_replaced = set->state == StoreState::kDecommissioning &&
+                           std::ranges::count(reporters, set->store, &StoreInfo::id) == 0;
+  if (set->state != StoreState::kTombstone && !is_replaced) return false;
   stores_.ExcludeFromAgreement(set->store);
   return true;
 }

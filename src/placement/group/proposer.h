@@ -47,8 +47,9 @@ class Proposer {
   void Serve(std::string command, LeaderRelay::Done done);
 
  private:
-  // If `command` makes a store a tombstone, excludes that store from the version agreement and
-  // returns true. Otherwise a lost store could block the very command that removes it.
+  // If `command` makes a store a tombstone, or decommissions one that has never reported to this
+  // node, excludes that store from the version agreement and returns true. Otherwise a lost store
+  // could block the very command that removes it.
   bool ExcludeRemovedStore(std::string_view command);
   void Replicate(std::string command, LeaderRelay::Done done, Term term = {});
 

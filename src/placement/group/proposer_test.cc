@@ -44,6 +44,19 @@ TEST_F(ProposerTest, OldStoreBlocksNewCommandsButNotItsOwnRemoval) {
   EXPECT_EQ(group_.View()->StateOf(StoreId(3)), StoreState::kTombstone);
 }
 
+TEST_F(ProposerTest, StoreOfUnknownVersionDoesNotBlockItsReplacement) {
+  group_.Apply(PutStore{InfoOf(3)});
+  proposer_.Execute(SetStoreState{StoreId(3), StoreState::kDecommissioning}, Record());
+  group_.CommitAll();
+  EXPECT_EQ(group_.View()->StateOf(StoreId(3)), StoreState::kDecommissioning);
+}
+
+TEST_F(ProposerTest, OldStoreThatReportsBlocksItsDecommission) {
+  Report(3, cluster_version::kFirst);
+  proposer_.Execute(SetStoreState{StoreId(3), StoreState::kDecommissioning}, Record());
+  EXPECT_TRUE(group_.proposals().empty());
+}
+
 TEST_F(ProposerTest, UndeterminedOutcomeIsNotReportedAsFailure) {
   proposer_.Execute(AllocateIds{1}, Record());
   group_.FailAll(store::Undetermined{"lost"});

@@ -150,14 +150,20 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     response_->set_warning(ClockSkewWarning(stores_, placement_.self(), request_));
     // This needs no quorum, so the node also learns what is wrong when there is none.
     if (const Status planned = Plan(); !planned.ok()) return Fail(planned);
-    placement_.version_raiser().ReachVersion(
-        placement::cluster_version::kMoves, [self = shared_from_this()](const Status& reached) {
-          if (!reached.ok()) return self->RequestRetry(reached);
-          self->info_.id.IsZero() ? self->AllocateStoreId() : self->ExecuteFrom(0);
-        });
+    const placement::VersionAgreement agreed = placement_.store_tracker().AgreedVersion();
+    const bool is_held = agreed.is_known && agreed.version < placement::cluster_version::kMoves;
+    if (decommissions_first_ && !is_held) return Register();
+    placement_.version_raiser().ReachVersion(placement::cluster_version::kMoves,
+                                             [self = shared_from_this()](const Status& reached) {
+                                               if (!reached.ok())
+                                                 return self->RequestRetry(reached);
+                                               self->Register();
+                                             });
   }
 
  private:
+  void Register() { info_.id.IsZero() ? AllocateStoreId() : ExecuteFrom(0); }
+
   // Returns the other stores that have the node's name or address.
   std::vector<placement::StoreStatus> FindConflicts() const {
     const bool is_member = placement_.FindNode(info_.id).has_value();
@@ -216,6 +222,11 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     for (const placement::StoreStatus& store : conflicts) replaced.insert(store.info.id);
     if (!replaced.empty()) {
       commands_ = placement::ReplacementCommands(info_, replaced);
+      decommissions_first_ =
+          placement_.View()->cluster_version < placement::cluster_version::kMoves;
+      if (decommissions_first_) {
+        std::ranges::rotate(commands_, commands_.end() - std::ssize(replaced));
+      }
     } else if (placement_.View()->stores.contains(info_.id)) {
       commands_ = {placement::PutStore{info_}};
     } else {
@@ -278,6 +289,9 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
   const std::vector<placement::StoreStatus> stores_;  // The stores when the call began.
   placement::StoreInfo info_;                         // The joining node.
   std::vector<placement::Command> commands_;          // Chosen by Plan().
+  // True if a replaced store may be what holds the cluster version back, because the leader has
+  // never heard from it. Decommissioning it lets the leader raise the version.
+  bool decommissions_first_ = false;
 };
 
 // Returns a callback that copies an error into `response` and completes the call.
