@@ -60,6 +60,7 @@ class Placement::StoreAdapter final : public RaftGroup,
   void DescribeDisk(StoreHeartbeat* heartbeat) const override {
     heartbeat->free_mib = store_.disk().free_bytes() >> 20;
     heartbeat->is_slow = store_.LongestLogWait() > kSlowLogWait;
+    heartbeat->was_slow = store_.disk_monitor().WasLogSlow();
     heartbeat->disk = store_.disk_monitor().condition();
     heartbeat->disk_blocked_seconds =
         static_cast<std::uint64_t>(store_.disk_monitor().stall().duration / Seconds(1));

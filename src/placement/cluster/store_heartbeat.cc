@@ -33,6 +33,7 @@ enum HeartbeatField : std::uint64_t {
   kConfigAddress = 33,
   kDiskMib = 34,
   kRutileVersion = 35,
+  kWasSlow = 36,
 };
 
 std::string EncodeNumber(std::uint64_t number) {
@@ -69,6 +70,7 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
   if (heartbeat.is_encrypted) PutField(kIsEncrypted, EncodeNumber(1), &out);
   if (heartbeat.is_stopping) PutField(kIsStopping, EncodeNumber(1), &out);
   if (heartbeat.is_slow) PutField(kIsSlow, EncodeNumber(1), &out);
+  if (heartbeat.was_slow) PutField(kWasSlow, EncodeNumber(1), &out);
   if (heartbeat.replicas) PutField(kReplicasField, EncodeNumber(*heartbeat.replicas), &out);
   if (heartbeat.disk != store::DiskCondition::kHealthy) {
     PutField(kDisk, EncodeNumber(static_cast<std::uint64_t>(heartbeat.disk)), &out);
@@ -121,6 +123,7 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kReadP99: heartbeat.load.read_p99_us = number.Varint(); break;
       case kIsEncrypted: heartbeat.is_encrypted = number.Varint() != 0; break;
       case kIsSlow: heartbeat.is_slow = number.Varint() != 0; break;
+      case kWasSlow: heartbeat.was_slow = number.Varint() != 0; break;
       case kIsStopping: heartbeat.is_stopping = number.Varint() != 0; break;
       case kReplicasField: heartbeat.replicas = number.Varint(); break;
       case kDisk: heartbeat.disk = ToDiskCondition(number.Varint()); break;

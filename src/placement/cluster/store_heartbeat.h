@@ -66,6 +66,7 @@ struct StoreHeartbeat {
   std::string zone = {};        // It is empty if the node has no zone label.
   NodeLoad load = {};
   bool is_slow = false;      // Writes wait unusually long for its Raft log.
+  bool was_slow = false;     // Its Raft log was slow recently; see store::SlowLogProbation.
   bool is_stopping = false;  // It is shutting down, so it evicts its leaders and accepts none.
   // The number of its voters and learners in user regions. It is absent if the sender does not
   // report it.

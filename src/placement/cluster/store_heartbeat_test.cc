@@ -23,6 +23,7 @@ TEST(StoreHeartbeat, RoundTrips) {
       .zone = "west",
       .load = {.requests_per_second = 100'000, .write_p99_us = 900, .read_p99_us = 80},
       .is_slow = true,
+      .was_slow = true,
       .is_stopping = true};
   EXPECT_EQ(DecodeStoreHeartbeat(Encode(heartbeat)), heartbeat);
   heartbeat.leader_time = {.term = Term(3), .ms = 99};

@@ -35,6 +35,7 @@ void AddStores(Duration max_down_time, Duration unreported_age, ClusterInfo* clu
     cluster->view.stores.push_back({.state = StateOf(status, age > max_down_time),
                                     .is_disconnected = age > kDisconnectedAfter,
                                     .is_slow = status.heartbeat.is_slow,
+                                    .was_slow = status.heartbeat.was_slow,
                                     .has_unhealthy_disk = has_unhealthy_disk,
                                     .zone = zone.first->second,
                                     .capacity_mib = status.heartbeat.free_mib,

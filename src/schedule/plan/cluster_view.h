@@ -27,6 +27,7 @@ struct ClusterView {
     State state = State::kUp;
     bool is_disconnected = false;  // Its heartbeats have stopped, but it may come back.
     bool is_slow = false;
+    bool was_slow = false;  // It gets only the leaders that must leave another store.
     // True if the disk is stalled or its free space is below the reserve. The store must not lead,
     // receive a replica or merge.
     bool has_unhealthy_disk = false;

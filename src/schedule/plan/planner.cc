@@ -456,20 +456,21 @@ std::vector<Operator> Planner::BalanceLeaders() {
     if (region.count == 0 || has_operator_[i] != 0 || region.is_changing) continue;
     const StoreIndex from = region.leader_store();
     if (moved[from] >= max_transfers || !IsLive(from)) continue;
+    // A store that is only slow keeps its leaders.
+    const ViewState state = view_.stores[from].state;
+    const bool must_go = state == ViewState::kDraining || state == ViewState::kDecommissioning;
+    const bool is_evicted = must_go || view_.stores[from].has_unhealthy_disk;
     const double weight = LeaderWeightOf(i);
     StoreIndex to = ClusterView::kNoStore;
     for (const StoreIndex store : region.replicas().first(region.voters)) {
       if (store == from || !CanLead(store)) continue;
+      if (view_.stores[store].was_slow && !is_evicted) continue;
       if (to == ClusterView::kNoStore || loads_[store].leaders < loads_[to].leaders) to = store;
     }
     if (to == ClusterView::kNoStore) continue;
     // The difference must exceed the region's weight, or the two stores would only swap roles. The
     // margin allows for measurement noise.
     const bool is_worth_it = loads_[from].leaders - loads_[to].leaders > 1.25 * weight + tolerance;
-    // A store that is only slow keeps its leaders.
-    const ViewState state = view_.stores[from].state;
-    const bool must_go = state == ViewState::kDraining || state == ViewState::kDecommissioning;
-    const bool is_evicted = must_go || view_.stores[from].has_unhealthy_disk;
     const bool follows_anchor = AnchorOf(i).value_or(i) != i;
     if (!is_evicted && (!is_worth_it || is_paused_[i] != 0 || follows_anchor)) continue;
     const Operator op{.kind = Kind::kLead, .region = i, .from = from, .to = to};

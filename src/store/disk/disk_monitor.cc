@@ -56,6 +56,16 @@ DiskMonitor::Stall DiskMonitor::stall() const {
   return stall_;
 }
 
+void DiskMonitor::OnSlowLog() {
+  MutexLock lock(mutex_);
+  probation_.OnSlowLog(deps_.clock.Now());
+}
+
+bool DiskMonitor::WasLogSlow() const {
+  MutexLock lock(mutex_);
+  return probation_.IsActive(deps_.clock.Now());
+}
+
 void DiskMonitor::MeasurePeriodically() {
   MeasureSpace();
   if (deps_.probe_files != nullptr) WriteProbe();

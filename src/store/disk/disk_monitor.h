@@ -11,6 +11,7 @@
 #include "env/env.h"
 #include "store/disk/disk_condition.h"
 #include "store/disk/disk_guard.h"
+#include "store/disk/slow_log_probation.h"
 #include "store/disk/stall_detector.h"
 #include "store/store_deps.h"
 #include "wal/log_streams.h"
@@ -49,6 +50,11 @@ class DiskMonitor {
   DiskCondition condition() const { return condition_.load(std::memory_order_relaxed); }
   Stall stall() const;
 
+  // Records that a replica has found its log slow.
+  void OnSlowLog();
+  // Returns whether the store is on SlowLogProbation.
+  bool WasLogSlow() const;
+
  private:
   // These run on the disk executor.
   void MeasurePeriodically();
@@ -69,6 +75,7 @@ class DiskMonitor {
   std::atomic<DiskCondition> condition_ = DiskCondition::kHealthy;
   mutable Mutex mutex_;
   Stall stall_ GUARDED_BY(mutex_);
+  SlowLogProbation probation_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::store

@@ -42,7 +42,7 @@ class ReplicaRuntime {
     LogMemory& log_memory;
     LogMetrics& log_metrics;
     const DiskGuard& disk;
-    const DiskMonitor& disk_monitor;
+    DiskMonitor& disk_monitor;
     ReplicaHost& host;
   };
 

@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "base/diagnostics/probe.h"
+#include "raft/quorum.h"
+#include "store/admin/membership.h"
 
 namespace rutile::store {
 namespace {
@@ -30,7 +32,14 @@ bool AreAllVotersUp(const Region& region, const LeaderView& view, const StoreLiv
     const bool is_responsive = status != view.peers.end() && status->lately_active;
     if (peer.id != view.self && !is_responsive && !liveness.IsLive(peer.store)) return false;
   }
-  return voters > 2;
+  return voters > 1;
+}
+
+// Returns whether every quorum includes `peer`, as with two voters.
+bool IsInEveryQuorum(const raft::Configuration& configuration, PeerId peer) {
+  return raft::QuorumReached(configuration, [peer](PeerId voter) -> std::uint64_t {
+           return voter == peer ? 0 : 1;
+         }) == 0;
 }
 
 }  // namespace
@@ -45,6 +54,11 @@ bool RebuildState::CanDiscardData(const Region& region, bool is_installing) cons
   // being installed replaces the damaged data. Neither holds if apply is stuck.
   return data_ == DataState::kLost &&
          (is_apply_stuck_ || (!region.pending_merge && !is_installing));
+}
+
+bool RebuildState::CanDiscardLog(const raft::Raft& follower) {
+  return !IsInEveryQuorum(follower.configuration(), follower.id()) ||
+         follower.tail().committed() == follower.tail().last().index;
 }
 
 bool RebuildState::RenewQueryTimer(bool is_stopped) {
@@ -74,7 +88,10 @@ bool RebuildState::Permit(const RebuildQuery& query, const Region& region, const
   if (query.number == kIntactCopyQuery) return can_spare || AreAllVotersUp(region, view, liveness);
   const bool is_next = query.peer == permitted_ || now >= exclusive_until_;
   RUTILE_SOMETIMES(!is_next, "store: a damaged replica waits for the rebuild of another");
-  if (!can_spare || !is_next) return false;
+  // Waiting cannot make such a peer dispensable, so writes pause until it has its snapshot.
+  const bool must_pause = IsInEveryQuorum(ConfigurationOf(region), query.peer);
+  if (!(can_spare || must_pause) || !is_next) return false;
+  RUTILE_SOMETIMES(must_pause, "store: one of two voters is rebuilt");
   permitted_ = query.peer;
   permitted_match_ = MatchOf(view.peers, query.peer);
   exclusive_until_ = now + kPermitExclusiveTime;

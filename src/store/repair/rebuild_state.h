@@ -21,7 +21,8 @@ namespace rutile::store {
 //   2. While the damaged SST is in place, the follower asks its leader to confirm an intact copy,
 //      so that DamageRepair may drop the SST.
 //   3. The follower then asks whether the group can spare it. The leader permits one peer at a
-//      time. Until then, the follower serves what it can read and keeps asking.
+//      time. Until then, the follower serves what it can read and keeps asking. One of two
+//      voters can never be spared, so it gets the permit anyway.
 //   4. With the permit, it stops, and the store replaces it by an empty replica that gets a
 //      snapshot. That one keeps the term and the vote, and is impaired (HardState::impaired_until)
 //      until its log is as long as before. So everything that it has acknowledged stays safe.
@@ -39,6 +40,9 @@ class RebuildState {
   bool is_apply_stuck() const { return is_apply_stuck_; }
   // Returns whether the data are lost and nothing else depends on them or is about to replace them.
   bool CanDiscardData(const Region& region, bool is_installing) const;
+  // Returns false while one of two voters has uncommitted entries. The leader may lose those in a
+  // crash, and could then never get the vote of the impaired replica.
+  static bool CanDiscardLog(const raft::Raft& follower);
 
   // Returns whether the timer that repeats the query must be started, or started again.
   bool RenewQueryTimer(bool is_stopped);

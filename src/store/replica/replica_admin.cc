@@ -312,6 +312,7 @@ void Replica::OnRebuildQuery(StoreId from, const RebuildQuery& query) {
 void Replica::OnRebuildPermit(const RebuildPermit& permit) {
   deps_.executor.Post(WhileAlive([this, permit] {
     if (!MayRebuild() || !rebuild_.AnswersLastQuery(permit)) return;
+    if (!RebuildState::CanDiscardLog(raft_)) return;
     RUTILE_SOMETIMES(true, "store: a damaged replica is rebuilt");
     RUTILE_EVENT(deps_.logger, kWarn, kRepair,
                  "replica data is damaged: rebuilding the replica from a snapshot",

@@ -39,7 +39,7 @@ struct ReplicaDeps {
   LogMemory& log_memory;  // This and the next three are shared by all regions.
   LogMetrics& log_metrics;
   const DiskGuard& disk;
-  const DiskMonitor& disk_monitor;
+  DiskMonitor& disk_monitor;
 };
 
 // The state of a replica that recovery found on disk.

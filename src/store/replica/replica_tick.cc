@@ -70,6 +70,7 @@ bool Replica::Tick() {
   CheckLogMemory();
   if (options_.slow_log_threshold != Duration::zero()) {
     const Duration wait = deps_.log_writer.LongestWait();
+    if (wait >= options_.slow_log_threshold) deps_.disk_monitor.OnSlowLog();
     if (priority_.ObserveLogWait(deps_.clock.Now(), wait, options_.slow_log_threshold)) {
       if (raft_.is_leader()) LogSlowLogChange(*this, priority_.is_log_slow(), wait, deps_.logger);
       UpdatePriority();
@@ -222,6 +223,10 @@ void Replica::CompactLog() {
   const bool no_peer_lags = raft_.is_hibernated() && members_.AreAllUp(deps_.liveness);
   Index target = compactor_.Target(raft_, no_peer_lags ? 0 : options_.kept_log_entries);
   if (target <= tail.base().index) return;
+  // A damaged replica may be unable to send a snapshot, so only its log can bring an intact peer up
+  // to date.
+  if (rebuild_.is_damaged() && WhyLogCannotBeKept(region_id(), tail.base().index, deps_).empty())
+    return;
   target = KeepLogForSnapshots(target, region_id(), raft_, deps_, host_);
   if (target <= tail.base().index) return;
 
