@@ -8,11 +8,17 @@
 #include "base/printable.h"
 #include "node/health/health_monitor.h"
 #include "store/store.h"
+#include "store/store_watcher.h"
 
 namespace rutile::sim {
 namespace {
 
 constexpr Duration kHealthCheckInterval = Milliseconds(250);
+constexpr char kNoPlacementLeader[] = "placement has no leader";
+
+std::string NoLeaderFor(const std::string& key) {
+  return "the key \"" + Printable(key) + "\" has no leader";
+}
 
 std::string NodeLabel(std::size_t node) { return fmt::format("node {}", node + 1); }
 
@@ -33,6 +39,22 @@ std::optional<std::string> FirstKeyWithoutLeader(std::vector<store::LeaseState> 
 
 }  // namespace
 
+// Reports the elections that one process wins. Only that process's store calls it.
+class HealthChecker::ElectionWatcher final : public store::StoreWatcher {
+ public:
+  ElectionWatcher(HealthChecker& checker, const store::Store& store)
+      : checker_(checker), store_(store) {}
+
+  void OnRegionChanged(RegionId region) override {
+    const std::optional<store::LeaseState> state = store_.GetLeaseState(region);
+    if (state && state->is_leader) checker_.OnLeader(*state->region);
+  }
+
+ private:
+  HealthChecker& checker_;
+  const store::Store& store_;
+};
+
 HealthChecker::HealthChecker(World& world, Cluster& cluster, Report report)
     : world_(world),
       cluster_(cluster),
@@ -45,7 +67,26 @@ void HealthChecker::Start() {
   world_.After(kHealthCheckInterval, [this] { Start(); });
 }
 
+void HealthChecker::WatchElections() {
+  for (std::size_t i = 0; i < cluster_.size(); ++i) {
+    if (!cluster_.is_up(i)) continue;
+    std::shared_ptr<ElectionWatcher>& watcher = watchers_[{i, cluster_.machine(i).boots()}];
+    if (watcher != nullptr) continue;
+    watcher = std::make_shared<ElectionWatcher>(*this, cluster_.node(i)->store());
+    cluster_.node(i)->store().Watch(watcher);
+  }
+}
+
+void HealthChecker::OnLeader(const store::Region& region) {
+  if (region.id == store::kPlacementRegion) {
+    defects_.erase(kNoPlacementLeader);
+  } else if (leaderless_key_ && region.Contains(*leaderless_key_)) {
+    defects_.erase(NoLeaderFor(*leaderless_key_));
+  }
+}
+
 void HealthChecker::Poll() {
+  WatchElections();
   const Defects found = FindDefects();
   std::erase_if(defects_, [&](const auto& known) { return !found.contains(known.first); });
   Onset now{.in_world = world_.Now()};
@@ -121,15 +162,6 @@ std::vector<store::LeaseState> HealthChecker::FindLeaders() {
   return leaders;
 }
 
-void HealthChecker::ObservePlacementTerm() {
-  for (std::size_t i = 0; i < cluster_.size(); ++i) {
-    if (!cluster_.is_up(i)) continue;
-    const std::optional<store::LeaseState> state =
-        cluster_.node(i)->store().GetLeaseState(store::kPlacementRegion);
-    if (state && !state->leader.IsZero()) placement_term_ = std::max(placement_term_, state->term);
-  }
-}
-
 HealthChecker::Defects HealthChecker::FindDefects() {
   Defects defects;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
@@ -143,16 +175,14 @@ HealthChecker::Defects HealthChecker::FindDefects() {
     if (!store.damage().empty()) defects.insert(NodeLabel(i) + " has damaged data");
   }
   const placement::Placement* placement = cluster_.AnyPlacement();
-  ObservePlacementTerm();
   if (placement == nullptr || !placement->IsLeader()) {
-    defects.insert("placement has no leader after term " + ToString(placement_term_));
+    defects.insert(kNoPlacementLeader);
   }
   if (placement == nullptr) return defects;
 
   const std::vector<store::LeaseState> leaders = FindLeaders();
-  if (const std::optional<std::string> key = FirstKeyWithoutLeader(leaders)) {
-    defects.insert("the key \"" + Printable(*key) + "\" has no leader");
-  }
+  leaderless_key_ = FirstKeyWithoutLeader(leaders);
+  if (leaderless_key_) defects.insert(NoLeaderFor(*leaderless_key_));
   const bool is_alone = placement->Stores(/*with_tombstones=*/true).size() == 1;
   ApplyTargets targets;
   for (const store::LeaseState& leader : leaders) {

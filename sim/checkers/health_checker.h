@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -54,11 +55,15 @@ class HealthChecker {
   // The index that a voter has yet to apply, by region, peer and the leader's term.
   using ApplyTargets = std::map<std::tuple<RegionId, PeerId, Term>, Index>;
 
+  class ElectionWatcher;
+
+  void WatchElections();
+  // Ends the outage of the region's keys, even if the leader is gone again before the next poll.
+  void OnLeader(const store::Region& region);
   void Poll();
   bool IsMember(std::size_t node);
   Defects FindDefects();
   std::vector<store::LeaseState> FindLeaders();
-  void ObservePlacementTerm();
   void CheckReplicas(const store::LeaseState& leader, std::uint64_t wanted, ApplyTargets* targets,
                      Defects* defects);
   // Returns a problem that the node reports, or nullopt if it reports a healthy cluster.
@@ -70,9 +75,9 @@ class HealthChecker {
   // The current defects, by description.
   std::map<std::string, Onset> defects_;
   ApplyTargets apply_targets_;
-  // The last term in which placement had a leader. It reveals a leader that was elected and lost
-  // between two polls, which interrupts an outage.
-  Term placement_term_;
+  std::optional<std::string> leaderless_key_;  // The first key that had no leader when last seen.
+  // One watcher for each process, by node and boot count.
+  std::map<std::pair<std::size_t, std::uint64_t>, std::shared_ptr<ElectionWatcher>> watchers_;
   std::vector<std::string> problems_;
 };
 

@@ -145,16 +145,19 @@ TEST_F(ReportedHealth, DoesNotFlapOnSplitsMergesMovesAndTransfers) {
   splits.Start();
   MembershipChanger changer(world_, cluster_);
   cluster_.SetState(0, placement::StoreState::kDecommissioning);
+  std::size_t max_regions = 0;
   for (std::uint64_t round = 0; round < 25 || !cluster_.was_removed(0); ++round) {
     ASSERT_LT(round, 200u);
     if (round == 25) splits.Stop();
     changer.Transfer(round);
+    max_regions = std::max(max_regions, cluster_.node(1)->store().CountReplicas());
     // Skip the removed node, which reports its removal as a problem just before it stops.
     const auto has_problems = [this] { return !(ProblemsOn(1) + ProblemsOn(3)).empty(); };
     ASSERT_FALSE(Await(has_problems, Seconds(1))) << ReportedProblems();
   }
   EXPECT_GT(changer.transfers(), 0u);
-  EXPECT_GT(cluster_.node(3)->store().CountReplicas(), 1u);
+  EXPECT_GT(max_regions, 1u);
+  EXPECT_GT(cluster_.node(3)->store().CountReplicas(), 0u);
 }
 
 TEST_F(ReportedHealth, SurveysManyHibernatingRegionsWithoutWakingThem) {
@@ -211,6 +214,27 @@ TEST_F(ReportedHealth, TheCheckerDetectsAProblemThatOutlastsAllFaults) {
   HealthChecker checker(world_, cluster_);
   checker.AwaitAgreement(Seconds(5));
   EXPECT_THAT(checker.problems(), Contains(HasSubstr("a false alarm")));
+}
+
+TEST_F(ReportedHealth, TheCheckerSeesALeaderThatComesAndGoesBetweenTwoPolls) {
+  HealthChecker checker(world_, cluster_, [](std::size_t) { return node::Health(); });
+  checker.Start();
+  std::size_t leader = 0;
+  const auto find_leader = [&] {
+    for (leader = 0; leader < kFounders; ++leader) {
+      if (!cluster_.is_up(leader)) continue;
+      const store::Store& store = cluster_.node(leader)->store();
+      if (store.GetLeaseState(store::kFirstUserRegion)->is_leader) return true;
+    }
+    return false;
+  };
+  // Each leader is killed right after its election, so no poll sees one.
+  for (const Duration end = world_.Now() + 2 * HealthChecker::kMaxDelay; world_.Now() < end;) {
+    ASSERT_TRUE(world_.RunUntil(find_leader, Seconds(10)));
+    cluster_.Kill(leader);
+    cluster_.Start(leader);
+  }
+  EXPECT_THAT(checker.problems(), IsEmpty());
 }
 
 }  // namespace
