@@ -66,6 +66,7 @@ rutile_library(sim
     faults/membership_changer.cc
     faults/nemesis.cc
     faults/recovery_operator.cc
+    faults/redundancy.cc
     faults/splits.cc
     faults/turnover.cc
     minimize.cc
@@ -115,6 +116,7 @@ rutile_test(sim
     checkers/snapshot_isolation_test.cc
     checkers/watch_checker_test.cc
     faults/bit_rot_test.cc
+    faults/redundancy_test.cc
     run_file_test.cc
     simulation_test.cc
     system_tests/balance_test.cc
@@ -141,6 +143,17 @@ rutile_test(majority_loss
 rutile_test(scenarios
   SOURCES scenario/scenario_files_test.cc scenario/scenario_language_test.cc
   DEPS base sim testing)
+
+# The slow cases of these two binaries run in later tiers. In the first, the tests sim_seeds and sim_scenarios run the
+# same seeds and scenarios through the faster `rutile` binary.
+set(slow_cases Simulation.*:Membership.*AtEveryStep:Seeds/Balance.*)
+set_tests_properties(sim PROPERTIES ENVIRONMENT GTEST_FILTER=-${slow_cases})
+set_tests_properties(scenarios PROPERTIES ENVIRONMENT GTEST_FILTER=-All/ScenarioFiles.*)
+add_test(NAME sim_slow_cases COMMAND sim_test --gtest_filter=${slow_cases}-Simulation.SwarmOfFaults)
+add_test(NAME sim_swarm COMMAND sim_test --gtest_filter=Simulation.SwarmOfFaults)
+add_test(NAME scenarios_twice COMMAND scenarios_test --gtest_filter=All/ScenarioFiles.*)
+set_tests_properties(sim_slow_cases PROPERTIES LABELS "world;extended")
+set_tests_properties(sim_swarm scenarios_twice PROPERTIES LABELS "world;soak")
 
 # Planted bugs prove that the scenarios can fail. This test checks that their patches still apply.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

@@ -91,6 +91,16 @@ NamedOption ApplyThreadsOption() {
           }};
 }
 
+std::vector<NamedOption> ApplyOptions() {
+  return {
+      ApplyThreadsOption(),
+      RUTILE_SIM_TIME("apply-delay-us", "how long a follower may delay applying entries", 0,
+                      cluster.replica.follower_apply_delay),
+      RUTILE_SIM_NUMBER("blocking-pool", "a single apply executor hands off its blocking steps", 0,
+                        cluster.has_blocking_executors),
+  };
+}
+
 NamedOption SqlClientsOption() {
   return {"sql-clients", "number of clients that run coprocessor queries; 0 also disables imports",
           0, [](const Options& o) { return static_cast<std::int64_t>(o.sql_clients); },
@@ -196,9 +206,6 @@ std::vector<NamedOption> GeneralOptions() {
       DeadOption(),
       SyncOption(),
       TurnoverOption(),
-      ApplyThreadsOption(),
-      RUTILE_SIM_TIME("apply-delay-us", "how long a follower may delay applying entries", 0,
-                      cluster.replica.follower_apply_delay),
       RUTILE_SIM_NUMBER("replicas", "initial number of replicas", 3, cluster.replicas),
       RUTILE_SIM_TIME("split-interval-us", "mean time between split attempts; 0 disables them", 0,
                       splits.interval),
@@ -207,6 +214,7 @@ std::vector<NamedOption> GeneralOptions() {
       RUTILE_SIM_NUMBER("moves", "additional membership changes and leader transfers", 0,
                         faults.reconfigurations),
       RUTILE_SIM_NUMBER("disk-faults", "additional transient disk faults", 0, faults.disk_faults),
+      RUTILE_SIM_NUMBER("disk-probes", "idle nodes test their disks", 0, cluster.probes_disks),
       RUTILE_SIM_NUMBER("lacks", "additional no-descriptors faults", 0, faults.descriptor_faults),
       RUTILE_SIM_NUMBER("bad-blocks", "additional bad blocks on one node", 0, faults.bad_blocks),
       RUTILE_SIM_TIME("faulty-us", "length of the fault phase", 20'000'000, faulty_time),
@@ -266,6 +274,7 @@ std::vector<NamedOption> GeneralOptions() {
 const std::vector<NamedOption>& NamedOptions() {
   static const auto* const options = [] {
     auto* const all = new std::vector<NamedOption>(GeneralOptions());
+    for (const NamedOption& option : ApplyOptions()) all->push_back(option);
     for (const NamedOption& option : TransactionOptions()) all->push_back(option);
     for (const NamedOption& option : FeedOptions()) all->push_back(option);
     return all;

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+
 namespace rutile::sim {
 namespace {
 
@@ -210,7 +212,7 @@ void DrawResourceExhaustion(std::uint64_t seed, SimulationOptions* options) {
   options->faults.descriptor_faults = OneOf<std::size_t>(random, {0, 0, 1, 4});
 }
 
-// Draws options that matter only if the run is given change feed consumers.
+// Draws options that matter only if the run has change feed consumers.
 void DrawFeeds(std::uint64_t seed, SimulationOptions* options) {
   SeededRandom random(seed ^ 0xFEED5u);
   // In a round of 10 ms, a region sends at most 1/16 of the memory limit. The small limit lets it
@@ -222,6 +224,39 @@ void DrawFeeds(std::uint64_t seed, SimulationOptions* options) {
   options->cluster.feed_memory_bytes = OneOf<std::size_t>(random, {small, 256 << 20});
   options->feeds.gc_ttl = OneOf(random, {Duration(), Seconds(5), Seconds(600)});
   options->feeds.fault_interval = OneOf(random, {Seconds(2), Seconds(10), Seconds(30)});
+}
+
+// Draws how entries are applied. Five runs in eight have all of production's settings.
+void DrawApply(std::uint64_t seed, Cluster::Options* options) {
+  SeededRandom random(seed ^ 0xA991Fu);
+  store::ReplicaOptions& replica = options->replica;
+  options->apply_threads = OneOf<std::size_t>(random, {1, 2, 4});
+  if (random.Below(8) < 5) {
+    const store::ReplicaOptions defaults;
+    options->has_blocking_executors = true;
+    replica.follower_apply_delay = kProductionApplyDelay;
+    replica.apply_before_durable = defaults.apply_before_durable;
+    replica.max_apply_batch_bytes = defaults.max_apply_batch_bytes;
+    return;
+  }
+  options->has_blocking_executors = random.OneIn(2);
+  replica.follower_apply_delay =
+      OneOf(random, {Duration(), Milliseconds(1), kProductionApplyDelay, Milliseconds(200)});
+}
+
+// Draws the optional workloads and faults independently, so that every combination occurs.
+void DrawFeatures(std::uint64_t seed, SimulationOptions* options) {
+  SeededRandom random(seed ^ 0xFEA7u);
+  const auto draw = [&](std::string_view name, std::initializer_list<std::int64_t> values) {
+    const Status status = SetOption(name, OneOf(random, values), options);
+    RUTILE_CHECK(status.ok(), status.ToString());
+  };
+  draw("sql-clients", {0, 0, 0, 0, 1, 2});
+  draw("ingest-ssts", {0, 1, 1});
+  draw("feed-clients", {0, 0, 0, 0, 2, 3});
+  draw("raw-history", {0, 0, 1});
+  draw("disk-faults", {0, 0, 0, 4});
+  draw("disk-probes", {0, 1, 1});
 }
 
 }  // namespace
@@ -258,6 +293,8 @@ SimulationOptions DrawOptions(std::uint64_t seed, std::function<void(const std::
   DrawResourceExhaustion(seed, &options);
   DrawSplits(seed, &options.splits);
   DrawFeeds(seed, &options);
+  DrawApply(seed, &options.cluster);
+  DrawFeatures(seed, &options);
   // Bad blocks need an expendable node: a single replica would lose the data that it cannot read.
   SeededRandom blocks(seed ^ 0xB10C4u);
   if (!options.faults.expendable.empty())
@@ -298,6 +335,14 @@ std::string Describe(const SimulationOptions& options) {
           : std::string("no GC"),
       options.compactions.interval > Duration() ? ", compactions" : "", options.splits.max_regions,
       options.buggify_percent, options.cluster.replica.hibernate_regions ? ", hibernation" : "");
+  text += fmt::format(
+      "; {} apply threads, apply delay {} us, {} SQL clients{}, {} feed consumers{}, {} more disk "
+      "faults",
+      options.cluster.apply_threads, ToMicroseconds(options.cluster.replica.follower_apply_delay),
+      options.sql_clients,
+      options.sql_clients > 0 && options.cluster.has_import_executors ? ", ingestion" : "",
+      options.feeds.clients, options.cluster.keeps_raw_history ? ", raw history" : "",
+      options.faults.disk_faults);
   return text;
 }
 

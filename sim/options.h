@@ -26,16 +26,18 @@ namespace rutile::sim {
 class SimulationObserver;
 struct TraceEvent;
 
+// How long the followers of a real node delay apply; see server::ServerOptions.
+inline constexpr Duration kProductionApplyDelay = Milliseconds(50);
+
 // Everything that a run depends on besides its seed.
 struct SimulationOptions {
   Cluster::Options cluster = {};
   RegisterWorkload::Options registers = {};
   TimestampWorkload::Options timestamps = {};
   TransactionWorkload::Options transactions = {};
-  // The number of clients in SqlWorkload. No seed draws any, so a run has them only on request.
-  // They need `transactions.keys_are_rows`.
+  // The number of clients in SqlWorkload. They need `transactions.keys_are_rows`.
   std::size_t sql_clients = 0;
-  FeedWorkload::Options feeds = {};  // No seed draws any consumers.
+  FeedWorkload::Options feeds = {};
   GcWorkload::Options gc = {};
   Compactions::Options compactions = {};
   Splits::Options splits = {};

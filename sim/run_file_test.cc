@@ -56,7 +56,7 @@ TEST(RunFile, ErrorsNameTheLine) {
 TEST(RunFile, DiskFaultsSettingAddsDiskFaults) {
   std::set<Fault> kinds;
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {
-    const FaultScript drawn = ScriptOf(seed, DrawOptions(seed));
+    const FaultScript drawn = ScriptOf(seed, DrawOptionsWith(seed, {{"disk-faults", 0}}).value());
     FaultScript more = ScriptOf(seed, DrawOptionsWith(seed, {{"disk-faults", 3}}).value());
     for (const TimedFault& fault : drawn) {
       const auto found = std::find(more.begin(), more.end(), fault);

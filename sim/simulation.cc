@@ -91,12 +91,10 @@ std::set<bool> FeedSupportOf(Cluster& cluster) {
 
 // Delays the imports of a run with change feeds. A leader that does not know the cluster version of
 // change feeds yet gives an import no timestamp, so no watch can report it.
-void StartOnceFeedsAreSupported(World& world, Cluster& cluster, SqlWorkload& sql,
-                                Duration deadline) {
-  if (FeedSupportOf(cluster) == std::set{true} || world.Now() >= deadline) return sql.Start();
-  world.After(Milliseconds(100), [&world, &cluster, &sql, deadline] {
-    StartOnceFeedsAreSupported(world, cluster, sql, deadline);
-  });
+void ImportOnceFeedsAreSupported(World& world, Cluster& cluster, SqlWorkload& sql) {
+  if (FeedSupportOf(cluster) == std::set{true}) return sql.StartImports();
+  world.After(Milliseconds(100),
+              [&world, &cluster, &sql] { ImportOnceFeedsAreSupported(world, cluster, sql); });
 }
 
 }  // namespace
@@ -128,6 +126,7 @@ Simulation::Simulation(std::uint64_t seed, SimulationOptions options)
                                    options_.faults.expendable.end());
   expendable.insert(options_.dead.begin(), options_.dead.end());
   nemesis_.changer().SetExpendable(expendable);
+  nemesis_.SetExpendable(options_.faults.expendable);
   auto oracle = std::make_unique<CoreOracle>();
   oracle_ = oracle.get();
   Observe(std::move(oracle));
@@ -196,10 +195,9 @@ void Simulation::RunFaultPhase() {
   registers_.Start();
   timestamps_.Start();
   transactions_.Start();
-  if (sql_ && feeds_) {
-    StartOnceFeedsAreSupported(world_, cluster_, *sql_, options_.faulty_time + Seconds(20));
-  } else if (sql_) {
-    sql_->Start();
+  if (sql_) {
+    sql_->StartQueries();
+    feeds_ ? ImportOnceFeedsAreSupported(world_, cluster_, *sql_) : sql_->StartImports();
   }
   if (feeds_) feeds_->Start();
   gc_.Start();

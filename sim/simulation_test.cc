@@ -2,7 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <cstdlib>
+#include <set>
 
 #include "sim/trace/trace_checker.h"
 
@@ -45,6 +47,28 @@ TEST(Simulation, SwarmOfFaults) {
   EXPECT_GT(states, Scaled(1000));
   EXPECT_GT(facts, Scaled(100'000));
   EXPECT_GT(trace_events, Scaled(20'000));
+}
+
+TEST(Simulation, SeedsCombineAllFeaturesAndMostApplyAsProductionDoes) {
+  constexpr std::uint64_t kSeeds = 4000;
+  std::set<std::array<bool, 6>> combinations;
+  std::uint64_t as_production = 0;
+  for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
+    const SimulationOptions options = DrawOptions(seed);
+    const Cluster::Options& cluster = options.cluster;
+    const store::ReplicaOptions& replica = cluster.replica;
+    if (!cluster.has_blocking_executors || !replica.apply_before_durable ||
+        replica.follower_apply_delay != kProductionApplyDelay ||
+        replica.max_apply_batch_bytes != store::ReplicaOptions().max_apply_batch_bytes) {
+      continue;
+    }
+    ++as_production;
+    combinations.insert({options.sql_clients > 0, cluster.has_import_executors,
+                         options.feeds.clients > 0, cluster.keeps_raw_history,
+                         options.faults.disk_faults > 0, cluster.apply_threads > 1});
+  }
+  EXPECT_GT(as_production, kSeeds / 2);
+  EXPECT_EQ(combinations.size(), 64u);
 }
 
 TEST(Simulation, QueriesAndImportsRunDuringFaultsAndAreDeterministic) {

@@ -107,6 +107,17 @@ std::optional<LogId> AppliedOf(const engine::Snapshot& snapshot, RegionId group)
   return applied.ok() ? std::optional(applied.value()) : std::nullopt;
 }
 
+// Returns whether the region has several voters, none of them on a `lost` node.
+bool CanRepair(const store::Region& region, const std::set<std::size_t>& lost) {
+  std::size_t voters = 0;
+  for (const store::Peer& peer : region.peers) {
+    if (peer.role == store::PeerRole::kLearner) continue;
+    if (lost.contains(peer.store.value() - 1)) return false;
+    ++voters;
+  }
+  return voters > 1;
+}
+
 }  // namespace
 
 Monitor::Monitor(World& world, Cluster& cluster, Duration interval, Duration notice)
@@ -249,23 +260,23 @@ void Monitor::CompareState(std::size_t node, const store::Region& region,
 
 void Monitor::OnStatus(std::size_t node, std::uint64_t boot, const store::ReplicaStatus& status) {
   const RegionId group = status.region.id;
-  const std::string replica = fmt::format("node {} group {}", node + 1, ToString(group));
-  if (!status.poisoned.empty()) ReportProblem(replica + " is poisoned: " + status.poisoned);
+  const auto replica = [&] { return fmt::format("node {} group {}", node + 1, ToString(group)); };
+  if (!status.poisoned.empty()) ReportProblem(replica() + " is poisoned: " + status.poisoned);
   if (status.role == raft::Role::kLeader) {
     const auto [leader, is_new] = leaders_.try_emplace({group, status.term}, status.self);
     if (!is_new && leader->second != status.self) {
-      ReportProblem(replica + ": peers " + ToString(leader->second) + " and " +
+      ReportProblem(replica() + ": peers " + ToString(leader->second) + " and " +
                     ToString(status.self) + " both lead in term " + ToString(status.term));
     }
   }
   if (status.applied > status.committed || status.committed > status.last) {
-    ReportProblem(replica + ": applied " + ToString(status.applied) + ", committed " +
+    ReportProblem(replica() + ": applied " + ToString(status.applied) + ", committed " +
                   ToString(status.committed) + ", last " + ToString(status.last));
   }
   auto& [known_boot, committed] = committed_[{group, status.self}];
   // A replica that is being rebuilt starts out empty.
   if (known_boot == boot && status.committed < committed && !status.region.IsUninitialized()) {
-    ReportProblem(replica + ": committed went back from " + ToString(committed) + " to " +
+    ReportProblem(replica() + ": committed went back from " + ToString(committed) + " to " +
                   ToString(status.committed));
   }
   known_boot = boot;
@@ -350,10 +361,8 @@ void Monitor::CheckOrphanedData(std::size_t node, const engine::Snapshot& snapsh
 bool Monitor::HasConverged(const std::set<std::size_t>& lost) {
   Poll();
   const std::map<RegionId, store::Region> newest = NewestDescriptors();
-  const bool can_repair = lost.empty() && std::ranges::all_of(newest, [](const auto& one) {
-                            return std::ranges::count(one.second.peers, store::PeerRole::kVoter,
-                                                      &store::Peer::role) > 2;
-                          });
+  const bool can_repair =
+      std::ranges::all_of(newest, [&](const auto& one) { return CanRepair(one.second, lost); });
   std::vector<store::Region> all;
   for (const auto& [id, region] : newest) {
     if (!MembersAgree(region, lost, can_repair)) return false;

@@ -158,7 +158,9 @@ store::Store::Executors Cluster::NewExecutors(std::size_t node) {
   executors.regions = {&host.NewExecutor("region-1"), &host.NewExecutor("region-2")};
   for (std::size_t i = 0; i < options_.apply_threads; ++i) {
     executors.apply.push_back(&host.NewExecutor("apply"));
-    if (options_.apply_threads > 1) executors.blocking.push_back(&host.NewExecutor("blocking"));
+  }
+  if (options_.has_blocking_executors || options_.apply_threads > 1) {
+    executors.blocking = {&host.NewExecutor("blocking"), &host.NewExecutor("blocking")};
   }
   for (std::size_t i = 0; i < LogStreamCount(node); ++i) {
     executors.log.push_back(&host.NewExecutor(i == 0 ? "log" : fmt::format("log-{}", i)));

@@ -54,8 +54,10 @@ class Cluster {
     // The balancer is disabled by default; a MembershipChanger moves replicas instead.
     schedule::Balancer::Options balance = {.plan_interval = {}};
     txn::MemoryLocks::Options memory_locks = {};
-    // With more than one, a node also gets as many executors for the blocking steps of apply.
     std::size_t apply_threads = 1;
+    // Whether the blocking steps of apply have their own executors, as in production. A node with
+    // several apply threads always has them.
+    bool has_blocking_executors = false;
     std::size_t log_streams = 1;
     // Whether each restart changes the number of log streams, between one and log_streams.
     bool log_streams_change = false;
@@ -103,6 +105,8 @@ class Cluster {
   // Damages an SST around one of the engine's records. `choice` selects the record and the kind of
   // damage.
   void DamageRecord(std::size_t node, std::size_t choice);
+  // If the node has damaged SSTs that it has not dropped, kills it and makes them readable again.
+  void RestoreSsts(std::size_t node);
   // Returns the number of damaged SSTs and lost ranges that are not repaired yet.
   std::size_t unrepaired_damage(std::size_t node) const;
   // Cuts the power during the `changes`-th modification of the disk from now.

@@ -45,6 +45,12 @@ void Cluster::DamageRecord(std::size_t node, std::size_t choice) {
                    .scrub_steps = static_cast<int>(random.Below(2))});
 }
 
+void Cluster::RestoreSsts(std::size_t node) {
+  if (processes_[node].damage->empty()) return;
+  Kill(node);
+  processes_[node].damage->clear();
+}
+
 std::size_t Cluster::unrepaired_damage(std::size_t node) const {
   const Process& process = processes_[node];
   return process.damage->size() +

@@ -100,7 +100,14 @@ void Nemesis::ResolveAndInject(const TimedFault& fault) {
   });
 }
 
+bool Nemesis::MayLose(std::set<std::size_t> nodes) const {
+  nodes.insert(lost_.begin(), lost_.end());
+  return !std::ranges::includes(expendable_, nodes) || redundancy_.SurvivesLossOf(nodes);
+}
+
 void Nemesis::Inject(const TimedFault& fault) {
+  const bool loses_node = fault.fault == Fault::kBitRot || fault.fault == Fault::kDiskLost;
+  if (loses_node && !MayLose({fault.node})) return;
   ++counts_[static_cast<std::size_t>(fault.fault)];
   if (observer_) observer_(&fault);
   switch (fault.fault) {
@@ -516,11 +523,14 @@ void Nemesis::Stop(const std::vector<std::size_t>& dead) {
       disk.FailNext(one, 0);
     }
   }
-  for (const std::size_t node : dead) {
-    lost_.insert(node);
-    dead_.insert(node);
-    cluster_.Kill(node);
+  if (MayLose({dead.begin(), dead.end()})) {
+    for (const std::size_t node : dead) {
+      lost_.insert(node);
+      dead_.insert(node);
+      cluster_.Kill(node);
+    }
   }
+  if (count(Fault::kBadBlock) > 0) redundancy_.ProtectLastCopies();
   if (observer_) observer_(nullptr);
 }
 

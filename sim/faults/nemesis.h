@@ -16,6 +16,7 @@
 #include "sim/cluster/cluster.h"
 #include "sim/faults/fault_script.h"
 #include "sim/faults/membership_changer.h"
+#include "sim/faults/redundancy.h"
 
 namespace rutile::sim {
 
@@ -36,6 +37,11 @@ class Nemesis {
   // It receives null when all faults have ended.
   void SetObserver(std::function<void(const TimedFault*)> observer) {
     observer_ = std::move(observer);
+  }
+  // Names the nodes that the seed has chosen for permanent faults. Such a node is spared while a
+  // region needs it for a majority, unless the run also loses other nodes on request.
+  void SetExpendable(const std::vector<std::size_t>& nodes) {
+    expendable_ = {nodes.begin(), nodes.end()};
   }
   void Start();
   // Ends all faults permanently and restarts the nodes that are down. A fault that is already
@@ -68,6 +74,8 @@ class Nemesis {
 
   // Injects the fault, after finding the current leader if the fault targets it.
   void ResolveAndInject(const TimedFault& fault);
+  // Returns whether `nodes` may be lost, in addition to those that already are.
+  bool MayLose(std::set<std::size_t> nodes) const;
   void Inject(const TimedFault& fault);
   void InjectNetworkFault(const TimedFault& fault);
   void InjectProcessFault(const TimedFault& fault);
@@ -106,6 +114,8 @@ class Nemesis {
   std::set<Path> held_;  // Links that currently hold back all messages.
   std::set<std::size_t> lost_;
   std::set<std::size_t> dead_;  // The subset of lost_ that is never restarted.
+  std::set<std::size_t> expendable_;
+  Redundancy redundancy_{world_, cluster_};
   MembershipChanger changer_;
   bool stopped_ = false;
 };

@@ -38,16 +38,13 @@ std::string NameOf(const ::testing::TestParamInfo<std::filesystem::path>& info) 
 
 class ScenarioFiles : public ::testing::TestWithParam<std::filesystem::path> {};
 
-TEST_P(ScenarioFiles, Passes) {
+TEST_P(ScenarioFiles, PassesAndIsDeterministic) {
   const std::string text = ReadFile(GetParam());
-  const ScenarioOutcome outcome = RunScenario(GetParam().filename().string(), text);
+  const std::string name = GetParam().filename().string();
+  const ScenarioOutcome outcome = RunScenario(name, text);
   EXPECT_TRUE(outcome.status.ok()) << outcome.transcript << outcome.status.ToString();
-}
-
-// The same text produces the same transcript, so that a failure can be reproduced.
-TEST_P(ScenarioFiles, IsDeterministic) {
-  const std::string text = ReadFile(GetParam());
-  EXPECT_EQ(RunScenario("a", text).transcript, RunScenario("a", text).transcript);
+  // The same text produces the same transcript, so that a failure can be reproduced.
+  EXPECT_EQ(RunScenario(name, text).transcript, outcome.transcript);
 }
 
 INSTANTIATE_TEST_SUITE_P(All, ScenarioFiles, ::testing::ValuesIn(AllFiles()), NameOf);

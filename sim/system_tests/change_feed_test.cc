@@ -1,5 +1,5 @@
-// Tests change feeds against the commands that bypass the transaction protocol: range deletions and
-// flashback. The randomized workloads issue neither.
+// Tests change feeds on whole nodes: exact orders of events, and the commands that the randomized
+// workloads do not issue, which are range deletions and flashback.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -27,7 +27,7 @@ using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 using ::testing::UnorderedElementsAre;
 
-// Describes the events of one registration, and reads them without delay.
+// Describes the events of one registration, and reads them without delay unless it is stalled.
 struct FeedRecorder final : feed::Sink {
   void Deliver(std::vector<feed::Event> batch) override {
     for (const feed::Event& event : batch) {
@@ -35,6 +35,7 @@ struct FeedRecorder final : feed::Sink {
         for (const feed::Row& row : rows->rows) {
           EXPECT_GT(row.commit_ts, resolved_ts);
           events.push_back(row.key + "=" + row.value.value_or("deleted"));
+          old_values.push_back(row.old_value.value_or("none"));
         }
       } else if (const auto* bulk = std::get_if<feed::Bulk>(&event)) {
         events.push_back("delete " + bulk->range.lower + ".." + bulk->range.upper);
@@ -44,25 +45,35 @@ struct FeedRecorder final : feed::Sink {
         events.emplace_back("ended");
       }
     }
-    feeds->OnDrained(id);
+    if (!is_stalled) feeds->OnDrained(id);
   }
   void Disconnect(std::vector<feed::Event> /*events*/, Status reason) override {
-    ADD_FAILURE() << reason.ToString();
+    EXPECT_TRUE(is_stalled) << reason.ToString();
+    events.emplace_back("ended");
   }
   bool has_ended() const { return !events.empty() && events.back() == "ended"; }
 
   feed::Feeds* feeds = nullptr;
   feed::ConsumerId id = {};
   std::vector<std::string> events = {};
+  std::vector<std::string> old_values = {};
+  bool is_stalled = false;
   mvcc::Timestamp resolved_ts = {};
 };
 
 // Three nodes with one user region. The seed also selects the replica that serves the feeds.
 class WatchedCluster {
  public:
+  static constexpr std::size_t kMemoryBytes = 64 << 10;
+
   explicit WatchedCluster(std::uint64_t seed)
       : world_(seed),
-        cluster_(world_, {.machines = std::vector<Machine::Options>(3), .has_feed_executor = true}),
+        cluster_(world_, {.machines = std::vector<Machine::Options>(3),
+                          .replica = {.kept_log_entries = 0},
+                          .wal = {.segment_bytes = 1 << 16},
+                          .has_feed_executor = true,
+                          .feed_memory_bytes = kMemoryBytes,
+                          .gc = {.safe_point_delay = {}}}),
         watched_node_(seed % 3) {
     for (std::size_t i = 0; i < cluster_.size(); ++i) cluster_.Start(i);
     RUTILE_CHECK(world_.RunUntil([this] { return IsReady(); }, Seconds(60)));
@@ -96,6 +107,40 @@ class WatchedCluster {
                            Seconds(5));
   }
   void RunFor(Duration time) { world_.RunFor(time); }
+
+  // These choose the node that serves the following watches.
+  void UseLeader() { watched_node_ = leader_; }
+  void UseFollower() {
+    watched_node_ = (leader_ + 1) % 3;
+    if (cluster_.node(watched_node_)->placement().IsLeader()) watched_node_ = (leader_ + 2) % 3;
+  }
+  // Pauses or resumes an executor of the watched node.
+  void SetPaused(const std::string& name, bool is_paused) {
+    for (const auto& executor : cluster_.machine(watched_node_).executors()) {
+      if (executor->name() == name) is_paused ? executor->Pause() : executor->Resume();
+    }
+  }
+  // Writes a key that reaches the watched follower only in a snapshot.
+  void PutBySnapshot(const std::string& key, const std::string& value) {
+    cluster_.network().Cut(cluster_.store(leader_), cluster_.store(watched_node_));
+    Put(key, value);
+    EXPECT_TRUE(cluster_.node(leader_)->Flush().ok());
+    RunFor(Seconds(3));
+    cluster_.network().HealAll();
+  }
+  // Starts a 1PC transaction without waiting for it.
+  void BeginOnePhasePut(const std::string& key, const std::string& value) {
+    txn::PrewriteRequest request{.primary = key, .start_ts = Now(), .try_one_pc = true};
+    request.mutations.push_back({.key = key, .value = value});
+    cluster_.requests(leader_).Post([this, request] {
+      cluster_.node(leader_)->txn().Prewrite(kHeader, request, [](const auto&) {});
+    });
+  }
+  void RaiseSafePoint() {
+    cluster_.AnyPlacement()->Execute(placement::RaiseGcSafePoint{Now().value()},
+                                     [](const auto&) {});
+    RunFor(Seconds(30));
+  }
 
   // Returns the start timestamp of the transaction.
   mvcc::Timestamp Prewrite(const std::string& key, const std::string& value) {
@@ -153,7 +198,7 @@ class WatchedCluster {
 
   World world_;
   Cluster cluster_;
-  const std::size_t watched_node_;
+  std::size_t watched_node_;
   std::size_t leader_ = 0;
   std::uint64_t version_ = 0;
 };
@@ -214,6 +259,73 @@ TEST(ChangeFeedTest, AFlashbackHoldsTheResolvedTimestampBackUntilItsRowsAreDeliv
     EXPECT_THAT(cluster.Watch(request.start_ts)->events,
                 UnorderedElementsAre("a=old", "b=deleted"));
   }
+}
+
+TEST(ChangeFeedTest, TheScanGivesEveryVersionWithItsOldValue) {
+  WatchedCluster cluster(1);
+  const mvcc::Timestamp checkpoint = cluster.Now();
+  cluster.Put("k", "1");
+  cluster.Call(&kv::TxnKv::Rollback,
+               txn::RollbackRequest{.keys = {"k"}, .start_ts = cluster.Now()});
+  cluster.Put("k", "2");
+  cluster.RunFor(Seconds(1));
+  const auto watch = cluster.Watch(checkpoint);
+  EXPECT_THAT(watch->events, UnorderedElementsAre("k=1", "k=2"));
+  EXPECT_THAT(watch->old_values, UnorderedElementsAre("none", "1"));
+}
+
+TEST(ChangeFeedTest, AFollowerResolvesOnlyWhatItHasApplied) {
+  WatchedCluster cluster(1);
+  cluster.UseFollower();
+  const auto watch = cluster.Watch(cluster.Now());
+  cluster.SetPaused("log", true);
+  cluster.Put("k", "1");
+  EXPECT_FALSE(cluster.CatchUp(*watch));
+  cluster.SetPaused("log", false);
+  EXPECT_TRUE(cluster.CatchUp(*watch));
+  EXPECT_THAT(watch->events, ElementsAre("k=1"));
+}
+
+TEST(ChangeFeedTest, AnUnappliedOnePhaseCommitHoldsTheResolvedTimestampBack) {
+  WatchedCluster cluster(1);
+  cluster.UseLeader();
+  const auto watch = cluster.Watch(cluster.Now());
+  cluster.Put("a", "1");
+  cluster.BeginOnePhasePut("k", "2");
+  cluster.SetPaused("apply", true);
+  cluster.RunFor(Milliseconds(1500));
+  cluster.SetPaused("apply", false);
+  EXPECT_TRUE(cluster.CatchUp(*watch));
+  EXPECT_THAT(watch->events, ElementsAre("a=1", "k=2"));
+}
+
+TEST(ChangeFeedTest, ASnapshotEndsTheRegistration) {
+  WatchedCluster cluster(1);
+  cluster.UseFollower();
+  const auto watch = cluster.Watch(cluster.Now());
+  cluster.PutBySnapshot("k", "1");
+  EXPECT_TRUE(cluster.CatchUp(*watch));
+  EXPECT_THAT(watch->events, ElementsAre("ended"));
+}
+
+TEST(ChangeFeedTest, AStalledConsumerIsDisconnectedAtTheMemoryLimit) {
+  WatchedCluster cluster(1);
+  const auto watch = cluster.Watch(cluster.Now());
+  watch->is_stalled = true;
+  for (int i = 0; i < 50; ++i) {
+    cluster.Put("k" + std::to_string(i), std::string(WatchedCluster::kMemoryBytes / 32, 'v'));
+    cluster.RunFor(Milliseconds(20));
+  }
+  EXPECT_TRUE(cluster.CatchUp(*watch));
+  EXPECT_TRUE(watch->has_ended());
+}
+
+TEST(ChangeFeedTest, ACheckpointBelowTheSafePointIsRefused) {
+  WatchedCluster cluster(1);
+  const mvcc::Timestamp checkpoint = cluster.Now();
+  for (const char* value : {"1", "2", "3"}) cluster.Put("k", value);
+  cluster.RaiseSafePoint();
+  EXPECT_THAT(cluster.Watch(checkpoint)->events, ElementsAre("ended"));
 }
 
 }  // namespace

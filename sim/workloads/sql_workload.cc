@@ -57,10 +57,11 @@ void SqlWorkload::Connect(Duration timeout) {
       network_.Connector([](StoreId) {}), network_.clock(), random_, network_.executor());
 }
 
-void SqlWorkload::Start() {
+void SqlWorkload::StartQueries() {
   for (std::size_t i = 0; i < clients_; ++i) Schedule(&SqlWorkload::BeginQuery);
-  Schedule(&SqlWorkload::BeginImport);
 }
+
+void SqlWorkload::StartImports() { Schedule(&SqlWorkload::BeginImport); }
 
 void SqlWorkload::RelaxTimeouts() { Connect(kRelaxedSqlTimeout); }
 

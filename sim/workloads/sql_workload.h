@@ -43,7 +43,8 @@ class SqlWorkload {
   SqlWorkload(World& world, Cluster& cluster, std::size_t clients,
               const TransactionWorkload::Options& like);
 
-  void Start();
+  void StartQueries();
+  void StartImports();
   // Switches to timeouts that suffice for any cluster whose nodes are up.
   void RelaxTimeouts();
   // Starts no more queries and imports. Those in flight run to their end.

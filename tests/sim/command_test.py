@@ -123,6 +123,21 @@ class SimCommand(unittest.TestCase):
                     open_calls[process] = event  # It must not call again.
         self.assertGreater(len(events), 100)
 
+    def test_seeds_file_gives_a_seed_its_settings(self):
+        seeds = self.folder / 'seeds'
+        seeds.write_text('5 nodes=3 dead=3  # Two of three nodes never come back.\n3\n')
+        code, text, _ = sim('--seeds-file', str(seeds), '--set', 'faulty-us=3000000')
+        self.assertEqual(code, 1)
+        self.assertIn('repeat: rutile sim --seed 5 --set nodes=3 --set dead=3 --set faulty-us=3000000', text)
+        self.assertIn('2 seeds, 1 failed', text)
+
+    def test_cover_counts_scenarios_and_fails_if_a_probe_is_missed(self):
+        scenario = ROOT / 'tests/scenarios/two-nodes-with-a-damaged-shared-sst.scenario'
+        code, text, _ = sim('--cover', str(scenario), '--probes')
+        self.assertEqual(code, 1)
+        self.assertRegex(text, r' [1-9]\d*  store: a damaged replica is rebuilt')
+        self.assertRegex(text, r'coverage FAILED: \d+ probes were never reached')
+
     def test_many_seeds_are_counted(self):
         code, text, _ = sim('--seeds', '100..103', '--jobs', '2', '--set', 'faulty-us=2000000')
         self.assertEqual(code, 0, text)

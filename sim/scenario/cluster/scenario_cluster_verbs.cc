@@ -48,6 +48,11 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
     return ReadNumber(words, 1, &replica.snapshot_chunk_bytes);
   if (words.Accept("founders")) return ReadNumber(words, 1, &options_.founders);
   if (words.Accept("replicas")) return ReadNumber(words, 1, &options_.replicas);
+  if (words.Accept("apply-threads")) {
+    RUTILE_RETURN_IF_ERROR(ReadNumber(words, 1, &options_.apply_threads));
+    if (options_.apply_threads <= 16) return {};
+    return ScenarioWords::Mismatch("at most 16", std::to_string(options_.apply_threads));
+  }
   if (words.Accept("balance")) return ReadBalance(words);
   if (words.Accept("look-every")) {
     RUTILE_ASSIGN_OR_RETURN(monitor_interval_, words.Span());
@@ -55,6 +60,8 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
   } else if (words.Accept("import-ttl")) {
     RUTILE_ASSIGN_OR_RETURN(options_.imports.ttl, words.Span());
     options_.has_import_executors = true;
+  } else if (words.Accept("apply-delay")) {
+    RUTILE_ASSIGN_OR_RETURN(replica.follower_apply_delay, words.Span());
   } else if (words.Accept("awake")) {
     replica.hibernate_regions = false;
   } else if (words.Accept("probe")) {
@@ -69,7 +76,8 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
     return words.Expected(
         "seed N, no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
         "max-segments N, keep-entries N, snapshot-part-bytes N, founders N, replicas N, awake, "
-        "probe, look-every SPAN, import-ttl SPAN or balance dead-after SPAN");
+        "probe, apply-threads N, apply-delay SPAN, look-every SPAN, import-ttl SPAN or balance "
+        "dead-after SPAN");
   }
   return {};
 }
@@ -82,7 +90,7 @@ void ClusterLevel::AddClusterVerbs() {
           "others can join), replicas N, awake (idle regions do not hibernate), probe (idle nodes "
           "test their disks), look-every SPAN (time between invariant checks), import-ttl SPAN "
           "(how long staged SSTs are kept; needed for them), balance dead-after SPAN (enables "
-          "repair and rebalancing)",
+          "repair and rebalancing), apply-threads N, apply-delay SPAN (of followers)",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_RETURN_IF_ERROR(ParseNodeNames(words));
             while (!words.done()) RUTILE_RETURN_IF_ERROR(ReadOption(words));

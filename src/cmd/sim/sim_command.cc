@@ -6,6 +6,7 @@
 #include <fstream>
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,7 @@ struct SimFlags {
   std::string out = "failure.sim";
   std::vector<std::string> settings;
   std::vector<std::string> scenarios;
+  std::vector<std::string> cover;
   double time_seconds = 0;
   std::size_t jobs = 1;
   std::uint64_t twice_every = 50;
@@ -63,28 +65,6 @@ Status ParseSeeds(const std::string& text, SeedBatch* batch) {
   return {};
 }
 
-// Reads one seed per line. A '#' starts a comment.
-Result<std::vector<std::uint64_t>> ReadSeeds(const std::string& path) {
-  RUTILE_ASSIGN_OR_RETURN(const std::string text, posix::ReadText(path));
-  std::vector<std::uint64_t> seeds;
-  std::size_t number = 0;
-  for (std::size_t begin = 0; begin < text.size();) {
-    ++number;
-    const std::size_t end = std::min(text.find('\n', begin), text.size());
-    std::string line = text.substr(begin, end - begin);
-    begin = end + 1;
-    line.resize(std::min(line.find('#'), line.size()));
-    line.resize(line.find_last_not_of(" \t\r") + 1);
-    if (line.empty()) continue;
-    const Result<std::uint64_t> seed = sim::ParseSeed(line);
-    if (!seed.ok()) {
-      return Invalid(fmt::format("{}:{}: {}", path, number, seed.status().message()));
-    }
-    seeds.push_back(seed.value());
-  }
-  return seeds;
-}
-
 Result<SimSettings> ParseSettings(const std::vector<std::string>& texts) {
   SimSettings settings;
   for (const std::string& text : texts) {
@@ -93,6 +73,33 @@ Result<SimSettings> ParseSettings(const std::vector<std::string>& texts) {
   }
   RUTILE_RETURN_IF_ERROR(sim::DrawOptionsWith(0, settings).status());
   return settings;
+}
+
+// Parses a line of a seeds file: a seed, and then any settings for it. A '#' starts a comment.
+Status ParseSeedLine(const std::string& line, SeedBatch* batch) {
+  std::istringstream words(line.substr(0, line.find('#')));
+  std::string word;
+  if (!(words >> word)) return {};
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t seed, sim::ParseSeed(word));
+  std::vector<std::string> texts;
+  while (words >> word) texts.push_back(word);
+  RUTILE_ASSIGN_OR_RETURN(const SimSettings settings, ParseSettings(texts));
+  if (batch->seed_settings.try_emplace(seed, settings).first->second != settings) {
+    return Invalid(fmt::format("seed {} is already listed with other settings", seed));
+  }
+  batch->given.push_back(seed);
+  return {};
+}
+
+Status ReadSeeds(const std::string& path, SeedBatch* batch) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string text, posix::ReadText(path));
+  std::istringstream lines(text);
+  std::size_t number = 1;
+  for (std::string line; std::getline(lines, line); ++number) {
+    const Status status = ParseSeedLine(line, batch);
+    if (!status.ok()) return Invalid(fmt::format("{}:{}: {}", path, number, status.message()));
+  }
+  return {};
 }
 
 Duration SecondsOf(double seconds) { return Microseconds(std::llround(seconds * 1e6)); }
@@ -152,6 +159,7 @@ Result<int> RunScript(const SimFlags& flags, const SimSettings& settings) {
 Result<int> RunSeeds(const SimFlags& flags, const SimSettings& settings) {
   SeedBatch batch{.settings = settings,
                   .jobs = flags.jobs,
+                  .requires_all_probes = !flags.cover.empty(),
                   .print_probes = flags.probes,
                   .twice_every = flags.twice_every};
   // Start at a seed that has not been tried before: the current time in microseconds, which leaves
@@ -159,12 +167,13 @@ Result<int> RunSeeds(const SimFlags& flags, const SimSettings& settings) {
   batch.first = posix::PosixClock().WallMillis() * 1000;
   if (!flags.seeds.empty()) RUTILE_RETURN_IF_ERROR(ParseSeeds(flags.seeds, &batch));
   if (!flags.seeds_file.empty()) {
-    RUTILE_ASSIGN_OR_RETURN(batch.given, ReadSeeds(flags.seeds_file));
+    RUTILE_RETURN_IF_ERROR(ReadSeeds(flags.seeds_file, &batch));
     std::printf("%zu seeds of %s\n", batch.given.size(), flags.seeds_file.c_str());
   }
   if (flags.time_seconds > 0) {
     batch.time = Milliseconds(static_cast<std::int64_t>(flags.time_seconds * 1000));
   }
+  if (const int code = PlayScenarios(flags.cover, {}); code != kExitOk) return code;
   if (batch.count > 0 || batch.time) {
     std::printf("seeds from %llu on\n", static_cast<unsigned long long>(batch.first));
   }
@@ -210,7 +219,8 @@ Result<int> Dispatch(const SimFlags& flags) {
   if (flags.speed) return MeasureSpeed();
   if (!flags.seed.empty()) return RunSeed(flags, settings);
   if (!flags.script.empty()) return RunScript(flags, settings);
-  const bool is_batch = !flags.seeds.empty() || !flags.seeds_file.empty() || flags.time_seconds > 0;
+  const bool is_batch = !flags.seeds.empty() || !flags.seeds_file.empty() ||
+                        flags.time_seconds > 0 || !flags.cover.empty();
   return is_batch ? RunSeeds(flags, settings) : GuidedRun();
 }
 
@@ -271,6 +281,9 @@ void AddSim(CLI::App& app, int* exit_code) {
   command->add_flag("--list", flags->list,
                     "List the scenarios in --scenario (default: tests/scenarios)");
   command->add_flag("--verbs", flags->verbs, "Describe the scenario language");
+  CLI::Option* cover = command->add_option(
+      "--cover", flags->cover, "Run these scenarios before the seeds; fail if a probe is missed");
+  cover->excludes(seed)->excludes(script)->excludes(scenario);
   svg->needs(scenario);
   scenario->excludes(seed)->excludes(script)->excludes(seeds);
   seed->excludes(script)->excludes(seeds);

@@ -96,8 +96,15 @@ SimReport RunInSubprocess(const RunFile& run) {
   return result;
 }
 
+SimSettings SettingsOf(std::uint64_t seed, const SeedBatch& batch) {
+  const auto own = batch.seed_settings.find(seed);
+  SimSettings settings = own == batch.seed_settings.end() ? SimSettings() : own->second;
+  settings.insert(settings.end(), batch.settings.begin(), batch.settings.end());
+  return settings;
+}
+
 SimReport RunSeed(std::uint64_t seed, const SeedBatch& batch) {
-  const auto options = sim::DrawOptionsWith(seed, batch.settings);
+  const auto options = sim::DrawOptionsWith(seed, SettingsOf(seed, batch));
   if (!options.ok()) return {.seed = seed, .violations = {options.status().ToString()}};
   SimReport report = RunSimulation({.seed = seed}, options.value());
   if (batch.twice_every > 0 && seed % batch.twice_every == 0) {
@@ -217,6 +224,7 @@ int RunSeedBatch(const SeedBatch& batch) {
   const posix::PosixClock clock;
   const Instant begin = clock.Now();
   SimTotals totals;
+  if (batch.requires_all_probes) totals.AddProbesOfThisProcess();
   SimJobs jobs(batch.jobs, [&](std::uint64_t seed) { return RunSeed(seed, batch); });
   std::size_t given = 0;
   std::uint64_t fresh = 0;
@@ -231,7 +239,9 @@ int RunSeedBatch(const SeedBatch& batch) {
   jobs.RunAll(next, [&](const SimReport& report) {
     totals.Add(report);
     ++done;
-    if (!report.violations.empty()) PrintReport(report, ReproCommand(report.seed, batch.settings));
+    if (!report.violations.empty()) {
+      PrintReport(report, ReproCommand(report.seed, SettingsOf(report.seed, batch)));
+    }
     if (clock.Now() - last_report < Seconds(30)) return;
     last_report = clock.Now();
     std::printf("after %.0f s: %llu seeds, %llu failed\n", ToSeconds(last_report - begin),
@@ -240,6 +250,10 @@ int RunSeedBatch(const SeedBatch& batch) {
   });
   totals.Print(clock.Now() - begin, batch.jobs);
   if (batch.print_probes) totals.PrintProbes();
+  if (batch.requires_all_probes && totals.CountUnreachedProbes() > 0) {
+    std::printf("coverage FAILED: %zu probes were never reached\n", totals.CountUnreachedProbes());
+    return kExitFailed;
+  }
   return totals.failed() == 0 ? kExitOk : kExitFailed;
 }
 

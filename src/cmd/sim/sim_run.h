@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -29,7 +30,11 @@ struct SeedBatch {
   // No consecutive seed starts after this much wall-clock time.
   std::optional<Duration> time = {};
   SimSettings settings = {};
+  // The settings of single seeds. `settings` overrides them.
+  std::map<std::uint64_t, SimSettings> seed_settings = {};
   std::size_t jobs = 1;
+  // Fails the batch unless every probe was reached, by its seeds or earlier in this process.
+  bool requires_all_probes = false;
   bool print_probes = false;  // Prints the hit count of each probe at the end.
   // Seeds that are multiples of this run twice, to check determinism. Zero disables the check.
   std::uint64_t twice_every = 50;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/diagnostics/probe.h"
 #include "sim/faults/fault_script.h"
 
 namespace rutile::cmd {
@@ -17,6 +18,15 @@ void SimTotals::Add(const SimReport& report) {
   service_.Update(report.service, report.seed);
   settled_.Update(report.settled, report.seed);
   recovery_.Update(report.recovery, report.seed);
+}
+
+void SimTotals::AddProbesOfThisProcess() {
+  for (const Probe* probe : Probe::All()) probes_[probe->name()] += probe->hits();
+}
+
+std::size_t SimTotals::CountUnreachedProbes() const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(probes_, [](const auto& probe) { return probe.second == 0; }));
 }
 
 void SimTotals::Print(Duration elapsed, std::size_t jobs) const {
@@ -43,12 +53,10 @@ void SimTotals::Print(Duration elapsed, std::size_t jobs) const {
     if (!faults_.contains(std::string(kind.name))) missing += " " + std::string(kind.name);
   }
   if (!missing.empty()) std::printf("  %-22s%s\n", "never came", missing.c_str());
-  const auto never = [](const auto& probe) { return probe.second == 0; };
-  std::printf("  %-22s %12zu of %zu\n", "probes reached",
-              probes_.size() - static_cast<std::size_t>(std::ranges::count_if(probes_, never)),
+  std::printf("  %-22s %12zu of %zu\n", "probes reached", probes_.size() - CountUnreachedProbes(),
               probes_.size());
   for (const auto& probe : probes_) {
-    if (never(probe)) std::printf("  %-22s %s\n", "never reached", probe.first.c_str());
+    if (probe.second == 0) std::printf("  %-22s %s\n", "never reached", probe.first.c_str());
   }
   const auto longest = [](const char* what, const Longest& time) {
     std::printf("  %-22s %10.2f s (seed %llu)\n", what, ToSeconds(time.time),

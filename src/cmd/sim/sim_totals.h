@@ -14,6 +14,9 @@ namespace rutile::cmd {
 class SimTotals {
  public:
   void Add(const SimReport& report);
+  // Adds the hits of the scenarios that this process has run.
+  void AddProbesOfThisProcess();
+  std::size_t CountUnreachedProbes() const;
   // Prints the seeds, simulated hours, operations, faults by kind, unreached probes and the longest
   // recoveries. `elapsed` is the wall-clock time of the whole batch.
   void Print(Duration elapsed, std::size_t jobs) const;

@@ -1,0 +1,96 @@
+#include "sim/faults/redundancy.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "codec/keys.h"
+#include "placement/cluster/replacement.h"
+#include "store/store.h"
+
+namespace rutile::sim {
+namespace {
+
+constexpr Duration kLastCopyPollInterval = Seconds(10);
+
+// Returns `region` after each learner on a `lost` store has replaced a surviving voter. That change
+// may already be in a log, where it takes effect before any descriptor shows it.
+store::Region AfterWorstPromotions(store::Region region, const std::set<StoreId>& lost) {
+  for (store::Peer& learner : region.peers) {
+    if (learner.role != store::PeerRole::kLearner || !lost.contains(learner.store)) continue;
+    const auto voter = std::ranges::find_if(region.peers, [&](const store::Peer& peer) {
+      return peer.role == store::PeerRole::kVoter && !lost.contains(peer.store);
+    });
+    if (voter != region.peers.end()) std::swap(learner.role, voter->role);
+  }
+  return region;
+}
+
+}  // namespace
+
+Redundancy::Redundancy(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {
+  cluster_.AddWriteObserver(
+      [this](std::size_t, const engine::WriteBatch& batch) { OnWrite(batch); });
+}
+
+void Redundancy::OnWrite(const engine::WriteBatch& batch) {
+  for (const engine::WriteBatch::Change& change : batch.changes()) {
+    if (change.family != engine::ColumnFamily::kMeta ||
+        change.kind != engine::WriteBatch::Kind::kPut ||
+        codec::RegionOfDescriptorKey(change.key).IsZero()) {
+      continue;
+    }
+    store::Region region = store::DecodeRegion(change.value).value();
+    store::Region& known = regions_[region.id];
+    if (region.epoch.conf_version >= known.epoch.conf_version) known = std::move(region);
+  }
+}
+
+bool Redundancy::SurvivesLossOf(const std::set<std::size_t>& nodes) const {
+  std::set<StoreId> lost, live;
+  for (std::size_t i = 0; i < cluster_.size(); ++i) {
+    (nodes.contains(i) ? lost : live).insert(cluster_.store(i));
+  }
+  std::vector<store::Region> regions;
+  regions.reserve(regions_.size());
+  for (const auto& [id, region] : regions_) regions.push_back(AfterWorstPromotions(region, lost));
+  return placement::CheckMajoritiesWithout(regions, lost, live).ok();
+}
+
+// A voter on an undamaged node is a copy if it can catch up without a snapshot.
+bool Redundancy::HasIntactCopy(const Replicas& replicas) const {
+  const store::ReplicaStatus* newest = &replicas.begin()->second;
+  Index compacted;
+  for (const auto& [node, replica] : replicas) {
+    compacted = std::max(compacted, replica.base);
+    if (replica.applied > newest->applied) newest = &replica;
+  }
+  return std::ranges::any_of(replicas, [&](const auto& one) {
+    const store::ReplicaStatus& replica = one.second;
+    const store::Peer* peer = newest->region.FindPeer(replica.self);
+    return peer != nullptr && peer->role != store::PeerRole::kLearner &&
+           replica.committed >= compacted && cluster_.unrepaired_damage(one.first) == 0;
+  });
+}
+
+void Redundancy::ProtectLastCopies() {
+  const std::set<RegionId> before = std::exchange(endangered_, {});
+  for (const auto& [id, replicas] : std::exchange(polled_, {})) {
+    if (HasIntactCopy(replicas)) continue;
+    endangered_.insert(id);
+    if (!before.contains(id)) continue;
+    for (const auto& [node, replica] : replicas) cluster_.RestoreSsts(node);
+  }
+  for (std::size_t i = 0; i < cluster_.size(); ++i) {
+    if (!cluster_.is_up(i)) continue;
+    cluster_.node(i)->store().CollectStatus([this, i](const auto& replicas) {
+      for (const store::ReplicaStatus& replica : replicas) {
+        const store::Region& region = replica.region;
+        if (region.id < store::kFirstUserRegion || region.IsUninitialized()) continue;
+        polled_[region.id][i] = replica;
+      }
+    });
+  }
+  world_.After(kLastCopyPollInterval, [this] { ProtectLastCopies(); });
+}
+
+}  // namespace rutile::sim

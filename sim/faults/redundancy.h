@@ -1,0 +1,48 @@
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "base/ids.h"
+#include "env/sim/world.h"
+#include "sim/cluster/cluster.h"
+#include "store/region/region.h"
+#include "store/replica/replica_status.h"
+
+namespace rutile::sim {
+
+// Keeps permanent faults within what replication can survive: every region retains a majority of
+// its voters, and one readable copy of its data. The fault script cannot ensure that, because it is
+// drawn before replicas move or fall behind.
+//
+// Not thread-safe: used on the simulation thread.
+class Redundancy {
+ public:
+  // Must be created before any node starts, and must outlive the world's events.
+  Redundancy(World& world, Cluster& cluster);
+
+  // Returns whether every region keeps a majority if all of `nodes` are lost.
+  bool SurvivesLossOf(const std::set<std::size_t>& nodes) const;
+  // From now on, makes damaged SSTs readable again if they hold the last copy of a region. SSTs
+  // that a node has dropped stay lost.
+  void ProtectLastCopies();
+
+ private:
+  using Replicas = std::map<std::size_t, store::ReplicaStatus>;  // Of one region, by node.
+
+  void OnWrite(const engine::WriteBatch& batch);
+  bool HasIntactCopy(const Replicas& replicas) const;
+
+  World& world_;
+  Cluster& cluster_;
+  // The newest descriptor that any node has written, even if that node is down now.
+  std::map<RegionId, store::Region> regions_;
+  // The responses to the last poll of ProtectLastCopies().
+  std::map<RegionId, Replicas> polled_;
+  // The regions that had no intact copy at the poll before that.
+  std::set<RegionId> endangered_;
+};
+
+}  // namespace rutile::sim
