@@ -15,7 +15,11 @@
 #include <utility>
 #include <vector>
 
+#include "engine/memory/damaged_engine.h"
+#include "engine/memory/memory_engine.h"
 #include "engine/testing/engines.h"
+#include "env/sim/sim_files.h"
+#include "env/sim/world.h"
 #include "mvcc/backward_scanner.h"
 #include "mvcc/keys.h"
 #include "mvcc/reader.h"
@@ -461,6 +465,28 @@ TEST(Mvcc, AFewVersionsAreSteppedOverBackwards) {
   EXPECT_EQ(100u, ShowAll(scanner).size());
   // One move per record, and one initial seek in each of the two column families.
   EXPECT_EQ(300 + 2, counting.moves());
+}
+
+TEST(MvccDamage, AnUnreadableVersionIsAnErrorAndNotAMissingKey) {
+  sim::World world(1);
+  sim::SimFileSystem files(world);
+  const auto damage = std::make_shared<engine::DamagedSsts>();
+  const auto damaged =
+      engine::WithDamagedSsts(engine::OpenMemoryEngine(files, "kv").value(), damage).value();
+  const std::string key = VersionKey("k", Timestamp(2));
+  engine::WriteBatch batch;
+  batch.Put(ColumnFamily::kWrite, key,
+            EncodeWrite({.kind = Write::Kind::kPut, .start_ts = Timestamp(1), .short_value = "v"}));
+  ASSERT_TRUE(damaged->Write(batch).ok());
+  damage->push_back({.family = ColumnFamily::kWrite, .first = key, .last = key, .bad_key = key});
+  const auto snapshot = damaged->GetSnapshot();
+  const View view = {.at = Timestamp(3)};
+  EXPECT_EQ(Reader(*snapshot).Get("k", view).status().code(), Code::kCorruption);
+  EXPECT_EQ(Reader(*snapshot).NewestRecord("k", view.at).status().code(), Code::kCorruption);
+  for (const bool reverse : {false, true}) {
+    EXPECT_EQ(NewScanner(*snapshot, {.view = view}, reverse)->Next().status().code(),
+              Code::kCorruption);
+  }
 }
 
 }  // namespace

@@ -100,7 +100,8 @@ TEST(RegionCache, ConcurrentFailuresOfAPeerSwitchOnlyOnce) {
 TEST(RegionCache, ARouteIsInvalidatedAfterAllPeersFail) {
   RegionCache cache;
   cache.Put(MakeRoute(1, "", "", 1, 1));
-  while (const auto used = cache.Find("a")) cache.SwitchPeer(*used, std::nullopt);
+  for (int peer = 0; peer < 2; ++peer) cache.SwitchPeer(cache.Find("a").value(), std::nullopt);
+  EXPECT_FALSE(cache.Find("a"));
   cache.Put(MakeRoute(1, "", "", 1, 1));
   EXPECT_TRUE(cache.Find("a"));
 }
