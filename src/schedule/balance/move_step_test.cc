@@ -75,5 +75,9 @@ TEST_F(MoveStepTest, AnUnderReplicatedRegionNeedsNeitherLearnersNorVotersThatAre
   EXPECT_EQ(Next(ReplaceBy4(2), {1, 2, 3}, {4}), "promote 4, remove 2");
 }
 
+TEST_F(MoveStepTest, AMoveEndsIfItsPeerIdHasBeenOvertaken) {
+  EXPECT_EQ(Next(ReplaceBy4(2), {1, 2, 3}, {5}), "done");
+}
+
 }  // namespace
 }  // namespace rutile::schedule

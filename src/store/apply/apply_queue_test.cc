@@ -659,6 +659,26 @@ TEST_F(ApplyQueueTest, ASoleReplicaSkipsACommandWhoseStepFindsDamage) {
   EXPECT_THAT(Data(), ElementsAre("1=a", "3=c"));
 }
 
+TEST_F(ApplyQueueTest, AReplicaWithPeersStopsAtACommandWhoseStepFindsDamage) {
+  AddStep("step", Status(Code::kCorruption, "bad"));
+  Push({"a", "slow", "c"});
+  Run();
+  EXPECT_THAT(events_, ::testing::Contains(HasSubstr("stuck")));
+  EXPECT_THAT(Data(), ElementsAre("1=a"));
+}
+
+TEST_F(ApplyQueueTest, AViewIsTakenAtExactlyItsIndexOrNotAtAll) {
+  std::vector<LogId> views;
+  const auto record = [&](const AppliedView&) { views.push_back(AppliedInEngine()); };
+  queue_->PushViewRequest(Index(2), record);
+  Push({"a", "b", "c"});
+  Run();
+  queue_->PushViewRequest(Index(2), record);
+  Push({"d"});
+  Run();
+  EXPECT_THAT(views, ElementsAre(Id(2)));
+}
+
 TEST_F(ApplyQueueTest, AStepDoesNotRunAfterItsOwnerIsGone) {
   blocking_.Pause();
   AddStep("step");

@@ -65,5 +65,17 @@ TEST_F(LeaseTrackerTest, PromisesOfAQuorumExtendTheLeaseUntilTheLeaderStepsDown)
   EXPECT_EQ(nullptr, lease_.quorum());
 }
 
+TEST_F(LeaseTrackerTest, AFollowerDoesNotVoteWhileItsPromiseLasts) {
+  ReceiveStoreHeartbeat(2);
+  ASSERT_NE(0u, Promise());
+  Wait(Seconds(5));  // The last Raft heartbeat no longer binds the follower.
+  const raft::Message request = From(3, raft::MessageType::kVote, Term(2));
+  RecordEffects(raft_.Step(Now(), request));
+  EXPECT_EQ(Term(1), raft_.term());
+  lease_.ReleaseIfExpired(Now(), raft_);
+  RecordEffects(raft_.Step(Now(), request));
+  EXPECT_EQ(Term(2), raft_.term());
+}
+
 }  // namespace
 }  // namespace rutile::store
