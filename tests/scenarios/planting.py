@@ -145,7 +145,7 @@ class Planter:
         binary = folder / pathlib.Path(self.target).name
         words = shlex.split(self.link)
         words[words.index('-o') + 1] = str(binary)
-        first = next(i for i, word in enumerate(words) if word.endswith('.o'))
+        first = next(i for i, word in enumerate(words) if word.endswith(('.a', '.o')))
         words[first:first] = [*objects, '-s', '-Wl,--allow-multiple-definition']  # The first definition wins.
         subprocess.run(words, cwd=self.build, check=True)
         return binary, None
