@@ -10,7 +10,7 @@ add_test(NAME sim_scenarios COMMAND rutile sim --scenario ${PROJECT_SOURCE_DIR}/
 # Each seed chooses its own features.
 add_test(NAME sim_seeds COMMAND rutile sim --seeds 1..12)
 add_test(NAME sim_seeds_regression COMMAND rutile sim --seeds-file ${CMAKE_CURRENT_SOURCE_DIR}/seeds)
-set_tests_properties(sim_seeds_regression PROPERTIES LABELS soak)
+set_tests_properties(sim_seeds_regression PROPERTIES LABELS extended COST 100)
 
 # Checks that the diagrams in the documentation match their scenarios.
 add_test(NAME sim_pictures
