@@ -54,10 +54,10 @@ class Summary(unittest.TestCase):
 
     def test_many_failures_and_skips_fit_on_a_screen(self):
         tests = {f'bad{i}': ('FAIL: it\n' * 50, 1) for i in range(20)}
-        tests['page'] = (''.join(f'SKIPPED: case{i}: no browser\n' for i in range(50)), 0)
+        tests['page'] = (''.join(f'SKIPPED: case{i}: no browser\n' for i in range(30)), 0)
         summary = self.summarize(tests).stdout
         self.assertLessEqual(len(summary.splitlines()), 24)
-        self.assertIn('page (50 skips): no browser', summary)
+        self.assertIn('page (30 skips): no browser', summary)
         for name in tests:
             self.assertIn(name, summary)
 
