@@ -25,12 +25,8 @@ void PutBigEndian64(std::string* out, std::uint64_t value) {
 }
 
 void PutVarint(std::string* out, std::uint64_t value) {
-  if (value < 0x80) return out->push_back(static_cast<char>(value));
-  char bytes[kMaxVarintBytes];
-  std::size_t size = 0;
-  for (; value >= 0x80; value >>= 7) bytes[size++] = static_cast<char>(value | 0x80);
-  bytes[size++] = static_cast<char>(value);
-  out->append(bytes, size);
+  for (; value >= 0x80; value >>= 7) out->push_back(static_cast<char>(value | 0x80));
+  out->push_back(static_cast<char>(value));
 }
 
 void PutBytes(std::string* out, std::string_view bytes) {
