@@ -2,7 +2,8 @@
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
-#include <google/protobuf/stubs/strutil.h>
+#include <google/protobuf/text_format.h>
+#include <google/protobuf/wrappers.pb.h>
 
 #include <algorithm>
 #include <initializer_list>
@@ -117,8 +118,13 @@ RequirementTable BuildRequirementTable() {
 
 std::string Quoted(const std::string& key) {
   constexpr std::size_t kMaxShownBytes = 64;
-  return "\"" + google::protobuf::CEscape(key.substr(0, kMaxShownBytes)) +
-         (key.size() > kMaxShownBytes ? "\"..." : "\"");
+  google::protobuf::BytesValue shown;
+  shown.set_value(key.substr(0, kMaxShownBytes));
+  std::string quoted;
+  google::protobuf::TextFormat::PrintFieldValueToString(shown, shown.GetDescriptor()->field(0),
+                                                        /*index=*/-1, &quoted);
+  if (key.size() > kMaxShownBytes) quoted += "...";
+  return quoted;
 }
 
 // Checks a user's right on every key and range in a request, using protobuf reflection. All

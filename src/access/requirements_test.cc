@@ -180,7 +180,7 @@ TEST(Requirements, NoBytesFieldEscapesTheCheck) {
   int checked = 0;
   for (int i = 0; i < service.method_count(); ++i) {
     const Requirement requirement =
-        RequirementFor("/tikvpb.Tikv/" + service.method(i)->name(), nullptr);
+        RequirementFor("/tikvpb.Tikv/" + std::string(service.method(i)->name()), nullptr);
     if (requirement.kind != Requirement::Kind::kKeys) continue;
     const Message& prototype = *google::protobuf::MessageFactory::generated_factory()->GetPrototype(
         service.method(i)->input_type());
