@@ -2,6 +2,7 @@
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
+#include <google/protobuf/text_format.h>
 
 #include <memory>
 
@@ -45,7 +46,13 @@ std::string AuditText(const google::protobuf::Message& request) {
       RemoveS3Secrets(storage->mutable_s3());
     }
   }
-  return (copy == nullptr ? request : *copy).ShortDebugString();
+  // Newer versions of protobuf put a random marker into the result of ShortDebugString().
+  google::protobuf::TextFormat::Printer printer;
+  printer.SetSingleLineMode(true);
+  std::string text;
+  if (!printer.PrintToString(copy == nullptr ? request : *copy, &text)) return "(unprintable)";
+  if (text.ends_with(' ')) text.pop_back();
+  return text;
 }
 
 }  // namespace rutile::access

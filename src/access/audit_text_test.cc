@@ -35,7 +35,7 @@ TEST(AuditText, LeavesOutTheFieldsOfUnsupportedStorage) {
   ::backup::BackupRequest request;
   ::backup::GCS* const gcs = request.mutable_storage_backend()->mutable_gcs();
   ::backup::GCS::GetReflection()->MutableUnknownFields(gcs)->AddLengthDelimited(6, "SECRET");
-  ASSERT_THAT(request.ShortDebugString(), ::testing::HasSubstr("SECRET"));
+  ASSERT_THAT(request.SerializeAsString(), ::testing::HasSubstr("SECRET"));
   EXPECT_EQ("storage_backend { gcs { } }", AuditText(request));
 }
 
