@@ -30,7 +30,7 @@ class Redundancy {
   void ProtectLastCopies();
 
  private:
-  using Replicas = std::map<std::size_t, store::ReplicaStatus>;  // Of one region, by node.
+  using Replicas = std::map<std::size_t, store::ReplicaStatus>;  // The key is the node.
 
   void OnWrite(const engine::WriteBatch& batch);
   bool HasIntactCopy(const Replicas& replicas) const;
