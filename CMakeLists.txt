@@ -37,6 +37,9 @@ endif()
 enable_testing()
 find_package(GTest REQUIRED)
 find_package(fmt REQUIRED)
+# The system's Python starts ten times as fast as the shim of a version manager.
+find_program(Python3_EXECUTABLE python3 HINTS /usr/bin)
+find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 
 include(cmake/rutile_library.cmake)
 include(cmake/allocator.cmake)
@@ -62,12 +65,11 @@ add_subdirectory(tests/tidb)
 include(cmake/package.cmake)
 include(cmake/program.cmake)
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 foreach(tool tidy tidy_test clang_tidy_test soak_test test_report_test)
   add_test(NAME ${tool} COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/${tool}.py
            WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 endforeach()
-set_tests_properties(clang_tidy_test PROPERTIES SKIP_RETURN_CODE 77)
+set_tests_properties(clang_tidy_test PROPERTIES SKIP_RETURN_CODE 77 LABELS extended)
 add_test(NAME install_deps COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/portability/install_deps_test.py)
 add_test(NAME fan_out COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/fan_out.py ${PROJECT_BINARY_DIR})
 add_test(NAME reference

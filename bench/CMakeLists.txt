@@ -15,7 +15,6 @@ if(RUTILE_SANITIZE)
   target_link_options(bench_test PRIVATE -Wl,-z,norelro)
 endif()
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME comparison_test COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/comparison_test.py)
 
 # The Raft core alone, for bench/compare-cores and bench/count-instructions.

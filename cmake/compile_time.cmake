@@ -6,8 +6,8 @@
 # USES selects the precompiled header. It always has the standard library. `gtest` adds GoogleTest, `protobuf` adds
 # protobuf's runtime, and `proto` adds TiKV's and PD's messages. Other names add nothing.
 
-# The amount of source text in a unity unit. Larger units shorten a full build, and lengthen the build after an edit.
-set(RUTILE_UNITY_BYTES 170000)
+# Larger units shorten a full build, and lengthen the build after an edit.
+set(RUTILE_UNITY_BYTES 170000 CACHE STRING "The amount of source text in a unity unit")
 
 # Divides the sources of `target` into the fewest units that have RUTILE_UNITY_BYTES on average.
 function(rutile_size_unity_units target)

@@ -56,7 +56,6 @@ if(TARGET re2::re2)
   set_target_properties(re2::re2 PROPERTIES INTERFACE_COMPILE_OPTIONS "")
 endif()
 
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME proto_wire
          COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/proto/check_wire.py
                  --protoc $<TARGET_FILE:protobuf::protoc>

@@ -131,14 +131,10 @@ function(rutile_test module)
   endif()
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LIBS" ${ARGN})
   list(TRANSFORM ARG_DEPS PREPEND rutile_ OUTPUT_VARIABLE deps)
-  rutile_optimization(${module} optimization)
-  if(NOT RUTILE_SANITIZE)
-    # Optimizing test code costs far more compile time than it saves when the tests run.
-    set(optimization -O0)
-  endif()
   add_executable(${module}_test ${ARG_SOURCES})
   target_link_libraries(${module}_test PRIVATE ${deps} ${ARG_LIBS} rutile_options rutile_warnings
                         fmt::fmt GTest::gmock GTest::gtest_main)
-  rutile_compile(${module}_test OPTIMIZATION ${optimization} USES gtest ${ARG_DEPS})
+  # Optimizing test code costs far more compile time than it saves when the tests run.
+  rutile_compile(${module}_test OPTIMIZATION -O0 USES gtest ${ARG_DEPS})
   rutile_labelled_test(${module} ${module}_test)
 endfunction()
