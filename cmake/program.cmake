@@ -4,8 +4,11 @@
 #   scripts/package                                                  a .deb and a tar archive
 
 # The tar archive bundles libraries and their dependencies. Use RPATH, because RUNPATH does not apply to
-# indirect dependencies.
-set_target_properties(rutile PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/rutile")
+# indirect dependencies. The build uses the same path: CMake would otherwise reserve its space with empty entries,
+# which make the binary load libraries from the current directory.
+set_target_properties(rutile PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/rutile" BUILD_WITH_INSTALL_RPATH ON
+                      INSTALL_RPATH_USE_LINK_PATH ON)
+set_property(TARGET rutile APPEND PROPERTY INSTALL_RPATH ${CMAKE_BUILD_RPATH})
 target_link_options(rutile PRIVATE -Wl,--disable-new-dtags)
 install(TARGETS rutile RUNTIME COMPONENT program)
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
