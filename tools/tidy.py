@@ -38,8 +38,8 @@ LAYERS = {
     'client_grpc': {'base', 'client', 'env', 'transport_h2'},
     'external': {'base', 'env', 'crypto'},
     'backup': {'base', 'codec', 'env', 'crypto', 'pairs', 'client', 'client_grpc', 'external', 'proto'},
-    'copy': {'base', 'codec', 'env', 'crypto', 'client', 'client_grpc', 'backup', 'proto'},
-    'access': {'base', 'codec', 'proto'},
+    'copy': {'base', 'codec', 'env', 'crypto', 'client', 'client_grpc', 'backup', 'proto', 'transport'},
+    'access': {'base', 'codec', 'proto', 'transport'},
     'monitoring': {'base', 'codec', 'codec_crc32c', 'env', 'proto'},
     'node': BELOW_NODE,
     'rpc_http': {'base', 'env', 'transport_h2'},
@@ -127,6 +127,8 @@ BANNED = (
     Rule('simulated', r'(?i)\bif \(.*(simulat|is_sim\b)', 'the code must not know where it runs', ('sim/', 'src/env/sim/')),
     Rule('json', r'(?<!\])(\.|->)dump\(|\b[Jj]son::parse\(', 'use DumpJson or ParseJson (base/json.h)',
          ('src/base/json.h',), tests=False),
+    Rule('debug string', r'\bShortDebugString\(', 'use MessageLine (transport/message_text.h)', ('bench/',),
+         tests=False),
     Rule('namespace', r'\busing namespace (?!std::\w*literals\b)', 'name what you use'),
     Rule('unfinished', r'\b(TODO|FIXME|XXX|HACK)\b', 'finish it'),
 )
@@ -267,19 +269,25 @@ def check_source(path, text, header=''):
     if path.suffix == '.h' and '#pragma once' not in text:
         yield 1, 'no #pragma once'
     yield from check_includes(path, lines)
+    # One search of the whole file is much faster than one for each line.
+    distinct = '\n'.join({line.strip() for line in code})
+    rules = [(rule, pattern) for rule, pattern in BANNED_PATTERNS
+             if not is_allowed(path, rule.allowed) and (rule.tests or not is_test(path))
+             and pattern.search(text if rule.name in IN_COMMENTS else distinct)]
+    has_history = any(word in text.lower() for word in ('issue', 'agent', 'session', 'ai-', 'ai '))
     for i, (line, bare) in enumerate(zip(lines, code), 1):
         if len(line) > LINE_MAX:
             yield i, f'{len(line)} columns, {LINE_MAX} at most'
-        for rule, pattern in BANNED_PATTERNS:
+        for rule, pattern in rules:
             found = pattern.search(line if rule.name in IN_COMMENTS else bare)
-            if not found or is_allowed(path, rule.allowed) or (is_test(path) and not rule.tests):
+            if not found:
                 continue
             if rule.name == 'unordered' and 'Looked up only' in '\n'.join(lines[max(0, i - 4):i]):
                 continue
             yield i, f'{found[0].strip()} is banned: {rule.why}'
         if room in PURE and not is_test(path) and re.search(r'\b(float|double)\b', bare):
             yield i, 'no floating point where replicas must agree'
-        if HISTORY.search(line):
+        if has_history and HISTORY.search(line):
             yield i, 'the project speaks of itself only'
     bare = '\n'.join(code)
     if not is_allowed(path, REAL):

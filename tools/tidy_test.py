@@ -103,6 +103,7 @@ class TidyTest(unittest.TestCase):
         'console': ('std::cout << 1;', 'RUTILE_LOG'),
         'simulated': ('if (env.IsSimulated()) Skip();', 'must not know'),
         'json': ('json.dump(2);', 'use DumpJson'),
+        'debug string': ('auto text = error.ShortDebugString();', 'use MessageLine'),
         'namespace': ('using namespace std;', 'name what you use'),
         'unfinished': ('// TODO: the rest', 'finish it'),
     }

@@ -4,7 +4,7 @@ rutile_library(access
     policy.cc
     policy_change.cc
     requirements.cc
-  DEPS base codec proto)
+  DEPS base codec proto transport)
 
 rutile_test(access
   SOURCES audit_text_test.cc policy_test.cc requirements_test.cc

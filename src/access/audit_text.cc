@@ -2,11 +2,11 @@
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
-#include <google/protobuf/text_format.h>
 
 #include <memory>
 
 #include "proto/brpb.pb.h"
+#include "transport/message_text.h"
 
 namespace rutile::access {
 namespace {
@@ -46,13 +46,7 @@ std::string AuditText(const google::protobuf::Message& request) {
       RemoveS3Secrets(storage->mutable_s3());
     }
   }
-  // Newer versions of protobuf put a random marker into the result of ShortDebugString().
-  google::protobuf::TextFormat::Printer printer;
-  printer.SetSingleLineMode(true);
-  std::string text;
-  if (!printer.PrintToString(copy == nullptr ? request : *copy, &text)) return "(unprintable)";
-  if (text.ends_with(' ')) text.pop_back();
-  return text;
+  return transport::MessageLine(copy == nullptr ? request : *copy);
 }
 
 }  // namespace rutile::access

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "proto/kvrpcpb.pb.h"
+#include "transport/message_text.h"
 
 namespace rutile::client {
 
@@ -96,7 +97,7 @@ TxnError ErrorOf(const kvrpcpb::KeyError& error) {
     return {.code = TxnCode::kRolledBack, .message = error.abort()};
   }
   if (!error.abort().empty()) return {.code = TxnCode::kRefused, .message = error.abort()};
-  return {.code = TxnCode::kInternal, .message = error.ShortDebugString()};
+  return {.code = TxnCode::kInternal, .message = transport::MessageLine(error)};
 }
 
 TxnError KeyExists(std::string key) {

@@ -17,7 +17,7 @@ rutile_library(copy
     session.cc
     state.cc
     txn_side.cc
-  DEPS base codec env crypto client client_grpc backup proto)
+  DEPS base codec env crypto client client_grpc backup proto transport)
 
 # These tests need no cluster. Whole copies are tested in tests/cluster/test_copy_command.py
 # and test_copy_follow.py.

@@ -11,6 +11,7 @@
 #include "client/await.h"
 #include "client/raw/raw_core.h"
 #include "copy/expiry.h"
+#include "transport/message_text.h"
 
 namespace rutile::copy {
 namespace {
@@ -105,7 +106,7 @@ Result<ClusterSide::KvPairs> RawSide::ScanRegion(const KeyRange& range, std::uin
   for (const kvrpcpb::KvPair& pair : response.kvs()) {
     if (!pair.has_error()) continue;
     const std::string& abort = pair.error().abort();
-    return client::StoreError(abort.empty() ? pair.error().ShortDebugString() : abort);
+    return client::StoreError(abort.empty() ? transport::MessageLine(pair.error()) : abort);
   }
   return std::move(*response.mutable_kvs());
 }

@@ -10,6 +10,7 @@
 #include "env/posix/posix_clock.h"
 #include "proto/coprocessor.pb.h"
 #include "proto/tipb.pb.h"
+#include "transport/message_text.h"
 
 namespace rutile::copy {
 namespace {
@@ -92,8 +93,9 @@ Result<ClusterSide::KvPairs> TxnSide::ScanRegion(const KeyRange& range, std::uin
       if (!pair.has_error()) continue;
       const kvrpcpb::KeyError& error = pair.error();
       if (!error.has_locked()) {
-        return error.abort().empty() ? Status(Code::kFailedPrecondition, error.ShortDebugString())
-                                     : Status(Code::kInvalidArgument, error.abort());
+        return error.abort().empty()
+                   ? Status(Code::kFailedPrecondition, transport::MessageLine(error))
+                   : Status(Code::kInvalidArgument, error.abort());
       }
       locks.push_back(error.locked());
     }

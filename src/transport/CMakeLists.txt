@@ -2,8 +2,8 @@ find_package(Nghttp2 REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
 find_package(ZLIB REQUIRED)
 
-# The interfaces of calls and streams, which simulated nodes implement too. Headers only.
-rutile_library(transport DEPS base)
+# The interfaces of calls and streams, which simulated nodes implement too.
+rutile_library(transport SOURCES message_text.cc DEPS base LIBS protobuf::libprotobuf)
 rutile_install(transport IN client CLIENT tls_files.h unary_channel.h)
 
 # gRPC over HTTP/2 with TLS: the code that both ends of a connection share, and the calling end.

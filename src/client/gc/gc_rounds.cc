@@ -13,6 +13,7 @@
 #include "client/txn/txn_core.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/pdpb.pb.h"
+#include "transport/message_text.h"
 
 namespace rutile::client {
 namespace {
@@ -111,7 +112,7 @@ class Round : public std::enable_shared_from_this<Round> {
     if (page.error().has_locked()) return RetryScan(key, deadline);
     if (page.has_error()) {
       return FailAt(key, Status(Code::kInternal, "region " + ToString(route.region) + ": " +
-                                                     page.error().ShortDebugString()));
+                                                     transport::MessageLine(page.error())));
     }
     if (result_.regions == 0 || route.region != region_) ++result_.regions;
     region_ = route.region;

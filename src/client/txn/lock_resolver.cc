@@ -9,6 +9,7 @@
 #include "client/txn/secondaries.h"
 #include "codec/memcomparable.h"
 #include "proto/kvrpcpb.pb.h"
+#include "transport/message_text.h"
 
 namespace rutile::client {
 namespace {
@@ -25,7 +26,7 @@ bool IsExpired(Timestamp start_ts, std::uint64_t ttl_ms, Timestamp now) {
 std::string DescribeError(const kvrpcpb::KeyError& error) {
   if (!error.abort().empty()) return error.abort();
   if (!error.retryable().empty()) return error.retryable();
-  return error.ShortDebugString();
+  return transport::MessageLine(error);
 }
 
 // One call of ResolveLocks(). It groups the locks by transaction and handles the transactions

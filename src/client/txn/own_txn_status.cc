@@ -5,6 +5,7 @@
 #include "base/diagnostics/probe.h"
 #include "client/txn/secondaries.h"
 #include "proto/kvrpcpb.pb.h"
+#include "transport/message_text.h"
 
 namespace rutile::client {
 namespace {
@@ -41,7 +42,7 @@ class OwnStatusCheck : public std::enable_shared_from_this<OwnStatusCheck> {
   void OnStatus(const kvrpcpb::CheckTxnStatusResponse& status) {
     if (status.has_error()) {
       return done_(Status(Code::kInternal, "checking the status of this transaction: " +
-                                               status.error().ShortDebugString()));
+                                               transport::MessageLine(status.error())));
     }
     if (!status.has_lock_info()) return Conclude(Timestamp(status.commit_version()));
     const kvrpcpb::LockInfo& lock = status.lock_info();

@@ -8,6 +8,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "proto/kvrpcpb.pb.h"
+#include "transport/message_text.h"
 
 namespace rutile::client {
 namespace {
@@ -45,7 +46,7 @@ class SecondariesCheck : public std::enable_shared_from_this<SecondariesCheck> {
     if (!reply.ok() || reply.value().has_error()) {
       status_ = reply.ok()
                     ? Status(Code::kInternal, "checking the secondary locks of an async commit: " +
-                                                  reply.value().error().ShortDebugString())
+                                                  transport::MessageLine(reply.value().error()))
                     : reply.status();
       return;
     }

@@ -11,6 +11,7 @@
 #include "client/txn/lock_resolver.h"
 #include "client/txn/own_txn_status.h"
 #include "proto/kvrpcpb.pb.h"
+#include "transport/message_text.h"
 
 namespace rutile::client {
 namespace {
@@ -302,7 +303,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
       return Fail(ErrorOf(reply.status()));  // No attempt can have been executed.
     }
     // An attempt may have been executed, or may still be.
-    FailUndetermined(reply.ok() ? reply.value().error().ShortDebugString()
+    FailUndetermined(reply.ok() ? transport::MessageLine(reply.value().error())
                                 : reply.status().ToString());
   }
 

@@ -5,6 +5,7 @@
 
 #include "client/txn/lock_resolver.h"
 #include "proto/kvrpcpb.pb.h"
+#include "transport/message_text.h"
 
 namespace rutile::client {
 namespace {
@@ -53,7 +54,7 @@ class Read {
       return {.code = TxnCode::kRolledBack, .message = error.retryable()};
     }
     return {.code = TxnCode::kInternal,
-            .message = "unexpected error from a read: " + error.ShortDebugString()};
+            .message = "unexpected error from a read: " + transport::MessageLine(error)};
   }
 
   const std::shared_ptr<TxnCore> core_;

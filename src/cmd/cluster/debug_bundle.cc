@@ -17,6 +17,7 @@
 #include "monitoring/events/query.h"
 #include "proto/rutile/node.pb.h"
 #include "proto/rutile/operator.pb.h"
+#include "transport/message_text.h"
 
 namespace rutile::cmd {
 namespace {
@@ -86,7 +87,7 @@ Result<BundleFiles> CollectAll(BundleFlags flags) {
   RUTILE_RETURN_IF_ERROR(
       Collect<GetSettingsResponse>(*session, flags, "/rutile.Operator/GetSettings", "", &files,
                                    [](const GetSettingsResponse& response, const auto& add) {
-                                     add("settings.txt", response.DebugString());
+                                     add("settings.txt", transport::MessageText(response));
                                    }));
   DiagnoseRequest diagnose;
   diagnose.set_profile_seconds(flags.profile_seconds);
