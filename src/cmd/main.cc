@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -17,29 +18,42 @@
 namespace rutile::cmd {
 namespace {
 
-void AddCommands(CLI::App& app, int* exit_code) {
-  AddServe(app, exit_code);
-  AddPlayground(app, exit_code);
-  AddKeyCommands(app, exit_code);
-  AddWatch(app, exit_code);
-  AddKeyspace(app, exit_code);
-  AddTxn(app, exit_code);
-  AddGc(app, exit_code);
-  AddStatus(app, exit_code);
-  AddNode(app, exit_code);
-  AddRecover(app, exit_code);
-  AddRegion(app, exit_code);
-  AddBackup(app, exit_code);
-  AddCopy(app, exit_code);
-  AddAccess(app, exit_code);
-  AddConfig(app, exit_code);
-  AddEvents(app, exit_code);
-  AddDoctor(app, exit_code);
-  AddDebugBundle(app, exit_code);
-  AddTidbSql(app, exit_code);
-  AddWal(app, exit_code);
-  AddBench(app, exit_code);
-  AddSim(app, exit_code);
+struct CommandGroup {
+  void (*add)(CLI::App& app, int* exit_code);
+  std::vector<std::string_view> names;
+};
+
+// Adds the group of the command `first_word`, or all commands if no group lists that name. Adding
+// them all takes longer than most commands run.
+void AddCommands(CLI::App& app, std::string_view first_word, int* exit_code) {
+  const CommandGroup groups[] = {
+      {AddServe, {"serve"}},
+      {AddPlayground, {"playground"}},
+      {AddKeyCommands, {"put", "get", "delete", "delete-range", "scan", "batch-put", "cas"}},
+      {AddWatch, {"watch"}},
+      {AddKeyspace, {"keyspace"}},
+      {AddTxn, {"txn"}},
+      {AddGc, {"gc"}},
+      {AddStatus, {"status"}},
+      {AddNode, {"node"}},
+      {AddRecover, {"recover"}},
+      {AddRegion, {"region"}},
+      {AddBackup, {"backup"}},
+      {AddCopy, {"copy"}},
+      {AddAccess, {"access"}},
+      {AddConfig, {"config"}},
+      {AddEvents, {"events"}},
+      {AddDoctor, {"doctor"}},
+      {AddDebugBundle, {"debug-bundle"}},
+      {AddTidbSql, {"tidb-sql"}},
+      {AddWal, {"wal"}},
+      {AddBench, {"bench"}},
+      {AddSim, {"sim"}},
+  };
+  for (const CommandGroup& group : groups) {
+    if (std::ranges::count(group.names, first_word) > 0) return group.add(app, exit_code);
+  }
+  for (const CommandGroup& group : groups) group.add(app, exit_code);
 }
 
 // Flushes stdout. A command whose output could not be written has failed.
@@ -103,16 +117,14 @@ int Main(std::vector<std::string> words) {
   app.fallthrough(false);
   int exit_code = kExitOk;
   CommandInfo root;
-  AddCommands(app, &exit_code);
+  const std::string first = words.empty() ? "" : words.front();
+  AddCommands(app, first, &exit_code);
   AddHelpCommands(app, &root, &exit_code);
-  app.get_subcommand("delete")->alias("del");
-  app.get_subcommand("recover")->alias("unsafe-recover");
   ApplyConventions(app);
   root = DescribeCommands(app);
 
   // Two hidden commands take a command line. The completion scripts call `__complete`, and
   // `__parse` checks a command line without running it, for the test of the examples.
-  const std::string first = words.empty() ? "" : words.front();
   if (first == "__complete" || first == "__parse") words.erase(words.begin());
   if (first == "__complete") return PrintAndFinish(Complete(root, std::move(words)));
   if (first == "__parse") app.parse_complete_callback([] { throw CLI::Success(); });

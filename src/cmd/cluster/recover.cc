@@ -58,6 +58,7 @@ void AddRecover(CLI::App& app, int* exit_code) {
   CLI::App* command = app.add_subcommand(
       "recover",
       "Force regions that lost their quorum back into service (unsafe: may lose writes)");
+  command->alias("unsafe-recover");
   const auto flags = std::make_shared<RecoverFlags>();
   flags->client.AddTo(*command);
   command->add_option("NODE", flags->lost, "Names of all permanently lost nodes")->required();

@@ -255,6 +255,7 @@ void AddKeyCommands(CLI::App& app, int* exit_code) {
 
   flags = make();
   command = Add(app, "delete", "Delete a key", flags, DoDelete, exit_code);
+  command->alias("del");
   AddKey(command, *flags);
 
   flags = make();
