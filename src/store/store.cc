@@ -68,14 +68,6 @@ Store::Store(Options options, Deps deps, std::unique_ptr<wal::LogStreams> logs, 
       log_memory_(options_.replica.log_memory_bytes) {
   auto boundaries = std::make_shared<RegionBoundaries>();
   deps_.engine.SetBoundaries(boundaries);
-  const auto evict = [this](std::uint64_t age, bool for_followers) {
-    registry_->ForEach([=](const std::shared_ptr<Replica>& replica) {
-      if (replica->log_hint().cached_bytes > 0) {
-        replica->EvictLog({.age = age, .for_followers = for_followers});
-      }
-    });
-  };
-  EvictLogsUnderPressure(log_memory_, deps_.executors.regions, evict);
   logs_->Start(
       deps_.executors.log, deps_.clock, options_.log_writer,
       [this](const Status& status) { OnFailure(status); }, observer_.on_log_batch);
@@ -161,6 +153,16 @@ Result<std::unique_ptr<Store>> Store::Open(Options options, Deps deps,
 }
 
 void Store::Start() {
+  // Eviction begins only now, because its tasks would outlive a store that fails to open.
+  const auto evict = [this](std::uint64_t age, bool for_followers) {
+    registry_->ForEach([=](const std::shared_ptr<Replica>& replica) {
+      if (replica->log_hint().cached_bytes > 0) {
+        replica->EvictLog({.age = age, .for_followers = for_followers});
+      }
+    });
+  };
+  EvictLogsUnderPressure(log_memory_, deps_.executors.regions, evict);
+  log_memory_.EndEviction();  // Repeats the request that recovery may have made.
   repair_->Start();
   deps_.transport.Start([this](StoreId from, std::string_view bytes) { Receive(from, bytes); });
   registry_->Start();

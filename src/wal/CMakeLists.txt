@@ -41,3 +41,6 @@ rutile_test(wal
     testing/rig.cc
     wal_test.cc
   DEPS wal)
+if(RUTILE_SANITIZE)
+  target_compile_definitions(wal_test PRIVATE RUTILE_SANITIZED)
+endif()

@@ -88,6 +88,8 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     pending_bytes_ = 0;
   }
 
+  void AwaitRunningTask() { MutexLock lock(task_mutex_); }
+
  private:
   struct Pending {
     RegionWrite write = {};
@@ -96,9 +98,15 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     std::size_t bytes = 0;
   };
 
-  void Schedule() {
-    executor_.Post([self = shared_from_this()] { self->Run(); });
+  template <void (Queue::*Step)()>
+  Task AsTask() {
+    return [self = shared_from_this()] {
+      MutexLock running(self->task_mutex_);
+      (*self.*Step)();
+    };
   }
+
+  void Schedule() { executor_.Post(AsTask<&Queue::Run>()); }
 
   // Writes and syncs one batch of the pending writes, up to max_batch_bytes.
   void Run() {
@@ -199,7 +207,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     }
     RUTILE_SOMETIMES(!compactions.empty(), "wal: compactions overtake writes that wait for space");
     if (Status reclaimed = ReclaimSpace(compactions); !reclaimed.ok()) return Fail(reclaimed);
-    executor_.PostAfter(kSpaceRetryInterval, [self = shared_from_this()] { self->Run(); });
+    executor_.PostAfter(kSpaceRetryInterval, AsTask<&Queue::Run>());
   }
 
   // Writes the waiting compactions, and then purges the segments that they release.
@@ -239,8 +247,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     // While the node rejects writes, there may be no further batch to notice that space is
     // available again, so poll for it.
     if (lacks_space && !std::exchange(prefill_armed_, true)) {
-      executor_.PostAfter(kSpaceRetryInterval,
-                          [self = shared_from_this()] { self->RetryPrefill(); });
+      executor_.PostAfter(kSpaceRetryInterval, AsTask<&Queue::RetryPrefill>());
     }
     return true;
   }
@@ -256,7 +263,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
 
   void PrefillAndSchedulePurge() {
     if (!Prefill() || std::exchange(purge_armed_, true)) return;
-    executor_.PostAfter(options_.purge_interval, [self = shared_from_this()] { self->Purge(); });
+    executor_.PostAfter(options_.purge_interval, AsTask<&Queue::Purge>());
   }
 
   void Purge() {
@@ -273,7 +280,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     // Rewritten data fills segments too. Keep preparing the next one so that no write waits for it.
     if (!Prefill()) return;
     purge_armed_ = true;
-    auto again = [self = shared_from_this()] { self->Purge(); };
+    auto again = AsTask<&Queue::Purge>();
     if (lacks_space) return executor_.PostAfter(kSpaceRetryInterval, std::move(again));
     executor_.Post(std::move(again));  // Writes that arrived meanwhile run first.
   }
@@ -296,6 +303,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
   bool purge_armed_ = false;    // A Purge() is scheduled.
   bool prefill_armed_ = false;  // A RetryPrefill() is scheduled.
 
+  Mutex task_mutex_;  // Each task holds it. It is acquired before `mutex_`.
   mutable Mutex mutex_;
   std::deque<Pending> pending_ GUARDED_BY(mutex_);
   std::size_t pending_bytes_ GUARDED_BY(mutex_) = 0;
@@ -311,7 +319,10 @@ LogWriter::LogWriter(Wal& wal, Executor& log_executor, const Clock& clock, const
     : queue_(std::make_shared<Queue>(wal, log_executor, clock, options, std::move(on_failure),
                                      std::move(on_batch))) {}
 
-LogWriter::~LogWriter() { queue_->Close(); }
+LogWriter::~LogWriter() {
+  queue_->Close();
+  queue_->AwaitRunningTask();
+}
 
 void LogWriter::Submit(RegionWrite write, Task done) {
   queue_->Submit(std::move(write), std::move(done));

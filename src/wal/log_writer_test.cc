@@ -202,5 +202,22 @@ TEST_F(LogWriterTest, TasksMayOutliveTheWriter) {
   EXPECT_TRUE(done.empty());
 }
 
+// A store that fails to open destroys its log while the log executor runs.
+TEST_F(LogWriterTest, TheDestructorWaitsForTheBatchInProgress) {
+  posix::ThreadExecutor thread("log");
+  const posix::PosixClock real_clock;
+  std::promise<void> entered, destroyed;
+  writer = std::make_unique<LogWriter>(*rig.opened.wal, thread, real_clock, LogWriter::Options(),
+                                       nullptr);
+  writer->Submit(MakeAppend(1, {}, 1, 1), [&entered, future = destroyed.get_future()] {
+    entered.set_value();
+    EXPECT_EQ(future.wait_for(Milliseconds(100)), std::future_status::timeout);
+  });
+  entered.get_future().wait();
+  writer.reset();
+  destroyed.set_value();
+  thread.Shutdown();
+}
+
 }  // namespace
 }  // namespace rutile::wal

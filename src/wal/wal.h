@@ -178,8 +178,8 @@ class Wal {
 // Compactions overtake the waiting writes, because they free space. Any other error is permanent:
 // OnFailure runs, and no further write is made or completed.
 //
-// Tasks on the executor may outlive the writer. Either the Wal must live as long as the executor
-// runs, or the writer must be destroyed on the executor.
+// Tasks on the executor may outlive the writer and the Wal. The destructor waits for the one that
+// is running, so the writer's own callbacks must not destroy it.
 //
 // All methods are safe from any thread. Writes of one region reach the disk in submission order.
 class LogWriter {

@@ -39,8 +39,8 @@ class LogMemory {
   explicit LogMemory(std::size_t limit_bytes);
 
   // Sets the callback that requests an eviction. It runs on the thread that needs memory, so it
-  // should only post a task. It does not run again before EndEviction(). Set it before any other
-  // call.
+  // should only post a task. It does not run again before EndEviction(). Set it before another
+  // thread uses the object.
   void SetOnPressure(Task on_pressure) { on_pressure_ = std::move(on_pressure); }
 
   // Reserves memory for a write of `payload_bytes`. If memory is full, it returns nullopt and

@@ -258,5 +258,26 @@ TEST_F(LogPressure, EvictionMakesSpaceForARejectedWrite) {
   EXPECT_LE(Used(leader), 3 * kValue);
 }
 
+TEST_F(LogPressure, AStoreThatFailsToOpenLeavesNoTaskBehind) {
+  Begin(2);
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t follower = (leader + 1) % kStores;
+  Process& process = processes_[follower];
+  process.apply->Pause();
+  PutMany(leader, 0, 4 * kValue);
+  world_.RunFor(Seconds(1));
+  engine::WriteBatch damage;
+  damage.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(RegionOf(1)), "");
+  ASSERT_TRUE(process.engine->Write(damage).ok() && process.engine->Flush().ok());
+  Kill(follower);
+
+  // The first region's entries exceed the limit before recovery fails at the second region.
+  options_.log_memory_bytes = kValue;
+  ASSERT_FALSE(TryStart(follower).ok());
+  for (const auto& executor : process.machine->executors()) {
+    EXPECT_EQ(executor->queued(), 0U) << executor->name();
+  }
+}
+
 }  // namespace
 }  // namespace rutile::store

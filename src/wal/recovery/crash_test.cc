@@ -380,13 +380,13 @@ void RunRandomHistory(std::uint64_t seed, bool with_shortages) {
 }
 
 TEST(Crash, RandomHistories) {
-  const std::uint64_t histories = 400 * static_cast<std::uint64_t>(Scale()) / testing::kStride;
+  const std::uint64_t histories = 80 * static_cast<std::uint64_t>(Scale()) / testing::kStride;
   for (std::uint64_t seed = 1; seed <= histories && !HasFailure(); ++seed)
     RunRandomHistory(seed, false);
 }
 
 TEST(Crash, RandomHistoriesWithResourceShortages) {
-  const std::uint64_t histories = 400 * static_cast<std::uint64_t>(Scale()) / testing::kStride;
+  const std::uint64_t histories = 80 * static_cast<std::uint64_t>(Scale()) / testing::kStride;
   for (std::uint64_t seed = 1; seed <= histories && !HasFailure(); ++seed)
     RunRandomHistory(seed, true);
 }

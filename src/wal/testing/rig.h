@@ -16,7 +16,7 @@ namespace rutile::wal::testing {
 
 // Exhaustive tests run every kStride-th case. Sanitizer builds run fewer cases, because they look
 // for other errors and are up to 40 times slower.
-#if defined(__SANITIZE_THREAD__) || defined(__SANITIZE_ADDRESS__)
+#if defined(RUTILE_SANITIZED)
 constexpr std::size_t kStride = 13;
 #else
 constexpr std::size_t kStride = 1;
