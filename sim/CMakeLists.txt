@@ -148,7 +148,10 @@ rutile_test(scenarios
 # same seeds and scenarios through the faster `rutile` binary.
 set(slow_cases Simulation.*:Membership.*AtEveryStep:Seeds/Balance.*)
 set(slowest_cases Simulation.SwarmOfFaults:Seeds/Balance.SplitRegionsAreScattered*)
-set_tests_properties(sim PROPERTIES ENVIRONMENT GTEST_FILTER=-${slow_cases})
+foreach(repetition RANGE 2 7)
+  string(APPEND slowest_cases :Seeds/*/${repetition})
+endforeach()
+set_tests_properties(sim PROPERTIES ENVIRONMENT GTEST_FILTER=-${slow_cases}:${slowest_cases})
 set_tests_properties(scenarios PROPERTIES ENVIRONMENT GTEST_FILTER=-All/ScenarioFiles.*)
 add_test(NAME sim_slow_cases COMMAND sim_test --gtest_filter=${slow_cases}-${slowest_cases})
 add_test(NAME sim_slowest_cases COMMAND sim_test --gtest_filter=${slowest_cases})
@@ -157,6 +160,5 @@ set_tests_properties(sim_slow_cases PROPERTIES LABELS "world;extended")
 set_tests_properties(sim_slowest_cases scenarios_twice PROPERTIES LABELS "world;soak")
 
 # Planted bugs prove that the scenarios can fail. This test checks that their patches still apply.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME planted_fit
          COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/scenarios/plant --fit)

@@ -43,7 +43,7 @@ LinkOptions DrawNetwork(Random& random) {
 
 // Draws the size limits. Small limits exercise code that is rarely reached otherwise.
 void DrawLimits(Random& random, Cluster::Options* options) {
-  options->wal.segment_bytes = OneOf<std::uint64_t>(random, {8192, 32'768, 1 << 20});
+  options->wal.segment_bytes = OneOf<std::uint64_t>(random, {8192, 32'768, 128 << 10});
   options->wal.max_segments = OneOf(random, {3, 6});
   options->wal.spare_segments = OneOf(random, {0, 2});
   store::ReplicaOptions& replica = options->replica;

@@ -130,6 +130,7 @@ Simulation::Simulation(std::uint64_t seed, SimulationOptions options)
   auto oracle = std::make_unique<CoreOracle>();
   oracle_ = oracle.get();
   Observe(std::move(oracle));
+  monitor_.LeaveRaftToOracle();
   for (const auto& make : options_.observers) Observe(make());
 }
 

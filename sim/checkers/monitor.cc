@@ -157,6 +157,7 @@ void Monitor::Poll() {
       ReportProblem(fmt::format(
           "SM: the consistency check on node {} has found replicas that differ", i + 1));
     }
+    if (!checks_raft_) continue;
     cluster_.node(i)->store().CollectStatus(
         [this, i, poll = polls_,
          boot = cluster_.machine(i).boots()](const std::vector<store::ReplicaStatus>& replicas) {
@@ -261,7 +262,9 @@ void Monitor::CompareState(std::size_t node, const store::Region& region,
 void Monitor::OnStatus(std::size_t node, std::uint64_t boot, const store::ReplicaStatus& status) {
   const RegionId group = status.region.id;
   const auto replica = [&] { return fmt::format("node {} group {}", node + 1, ToString(group)); };
-  if (!status.poisoned.empty()) ReportProblem(replica() + " is poisoned: " + status.poisoned);
+  if (!status.poisoned.empty() && !poisoned_.contains(status.self)) {
+    ReportProblem(replica() + " is poisoned: " + status.poisoned);
+  }
   if (status.role == raft::Role::kLeader) {
     const auto [leader, is_new] = leaders_.try_emplace({group, status.term}, status.self);
     if (!is_new && leader->second != status.self) {
@@ -274,8 +277,9 @@ void Monitor::OnStatus(std::size_t node, std::uint64_t boot, const store::Replic
                   ToString(status.committed) + ", last " + ToString(status.last));
   }
   auto& [known_boot, committed] = committed_[{group, status.self}];
-  // A replica that is being rebuilt starts out empty.
-  if (known_boot == boot && status.committed < committed && !status.region.IsUninitialized()) {
+  // A replica that is being rebuilt starts out empty, and may then get an old snapshot.
+  const bool is_rebuilt = status.region.IsUninitialized() || status.impaired_until;
+  if (known_boot == boot && status.committed < committed && !is_rebuilt) {
     ReportProblem(replica() + ": committed went back from " + ToString(committed) + " to " +
                   ToString(status.committed));
   }

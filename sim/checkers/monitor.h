@@ -35,6 +35,11 @@ class Monitor {
   Monitor(World& world, Cluster& cluster, Duration interval, Duration notice = {});
 
   void Start();
+  // Stops polling the replicas' Raft status, which is expensive. Call it if a CoreOracle watches
+  // the cluster, because that checks the same invariants after every step.
+  void LeaveRaftToOracle() { checks_raft_ = false; }
+  // Announces that a test poisons this replica on purpose.
+  void ExpectPoisoned(PeerId peer) { poisoned_.insert(peer); }
   // Marks the node as permanently lost, so that it is not checked again. Also forgets the leaders
   // and states seen so far, because unsafe recovery may continue the groups with a different
   // history.
@@ -90,6 +95,8 @@ class Monitor {
   // The last applied entry seen, by group and node.
   std::map<std::pair<RegionId, std::size_t>, LogId> applied_;
   std::set<std::size_t> lost_;
+  std::set<PeerId> poisoned_;
+  bool checks_raft_ = true;
   std::uint64_t polls_ = 0;
   // The newest poll for which each node has returned its replica status.
   std::map<std::size_t, std::uint64_t> last_answered_poll_;

@@ -72,7 +72,8 @@ void GroupOracle::OnProgress(const raft::CoreView& view, PeerId peer, Index matc
 
 void GroupOracle::OnFinish(const raft::CoreView& view, const raft::Effects& effects) {
   Replica& replica = At(view.id);
-  if (!effects.poisoned.empty()) return;  // The core has stopped, and Monitor reports it.
+  if (!effects.poisoned.empty())
+    return ReportProblem("X1", view.id, "is poisoned: " + effects.poisoned);
   if (effects.install) ApplySnapshotInstall(replica, view, *effects.install);
   if (effects.write) ApplyWrite(replica, view, *effects.write);
   replica.term = view.term;

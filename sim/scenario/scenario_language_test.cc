@@ -129,6 +129,8 @@ TEST(ScenarioLanguage, HeadersAreChecked) {
   EXPECT_THAT(Message("what: a\nend: soon\n" + rest), HasSubstr("expected 'end: as it is'"));
   EXPECT_THAT(Message("what: a\nmuseum: a\nbug: a\noracle: a\nlevel: moon\ncluster A\n"),
               HasSubstr("found 'level: moon'"));
+  EXPECT_THAT(Message("what: a\nreaches: raft: a cold read fails\n" + rest),
+              HasSubstr("'raft: a cold read fails' was not reached"));
   EXPECT_THAT(MessageOf(""), HasSubstr("has no statements"));
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/diagnostics/probe.h"
 #include "sim/scenario/cluster/scenario_cluster.h"
 #include "sim/scenario/core/scenario_core.h"
 
@@ -42,6 +43,13 @@ std::string Indent(const std::string& lines) {
   return text;
 }
 
+std::uint64_t HitsOfProbe(const std::string& name) {
+  for (const Probe* probe : Probe::All()) {
+    if (probe->name() == name) return probe->hits();
+  }
+  return 0;
+}
+
 // Compiles all statements of one scenario, runs them in order, and checks for invariant violations
 // after each.
 class ScenarioRunner {
@@ -50,6 +58,8 @@ class ScenarioRunner {
       : scenario_(scenario), level_(level) {}
 
   ScenarioOutcome Run(bool with_timeline) {
+    const std::string probe = scenario_.Header("reaches");
+    const std::uint64_t hits = HitsOfProbe(probe);
     outcome_.status = CompileAll();
     if (with_timeline && outcome_.status.ok()) BeginTimeline();
     for (const Step& step : steps_) {
@@ -62,6 +72,10 @@ class ScenarioRunner {
       outcome_.transcript += "end\n";
       if (recorder_ != nullptr) recorder_->OnNote("end: all faults are over");
       outcome_.status = CheckStatement(level_.Converge(), scenario_.lines.back().number);
+    }
+    if (outcome_.status.ok() && !probe.empty() && HitsOfProbe(probe) == hits) {
+      outcome_.status = {Code::kInternal,
+                         scenario_.file + ": the probe '" + probe + "' was not reached"};
     }
     if (recorder_ != nullptr) outcome_.timeline = recorder_->Take();
     return std::move(outcome_);

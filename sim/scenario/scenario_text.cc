@@ -16,9 +16,9 @@ struct HeaderRule {
   bool required;
 };
 constexpr std::array kHeaders = {
-    HeaderRule{"what", true},   HeaderRule{"museum", true}, HeaderRule{"bug", true},
-    HeaderRule{"oracle", true}, HeaderRule{"level", true},  HeaderRule{"fails-with", false},
-    HeaderRule{"end", false},
+    HeaderRule{"what", true},   HeaderRule{"museum", true},   HeaderRule{"bug", true},
+    HeaderRule{"oracle", true}, HeaderRule{"level", true},    HeaderRule{"fails-with", false},
+    HeaderRule{"end", false},   HeaderRule{"reaches", false},
 };
 
 bool IsBlank(char c) { return c == ' ' || c == '\t' || c == '\r'; }

@@ -107,7 +107,7 @@ Placement::Placement(Options options, store::Store& store, StateMachine& machine
                                                   .clock = clock,
                                                   .executor = control_}),
       version_raiser_(group_, membership_, store_tracker_, proposer_, clock),
-      tso_(group_, leadership_, clock_sync_, clock),
+      tso_(group_, leadership_, clock_sync_, clock, control_),
       timestamp_relay_(TimestampRelayDeps(store)),
       lessor_(group_, leadership_, relay_, clock),
       watchers_(executors.requests) {

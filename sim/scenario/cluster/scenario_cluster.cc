@@ -279,6 +279,7 @@ Status ClusterLevel::RunUntil(const ScenarioCondition& condition) {
 }
 
 Status ClusterLevel::Converge() {
+  RUTILE_RETURN_IF_ERROR(Open());
   cluster_->network().HealAll();
   for (std::size_t node : AllNodes()) {
     if (NonMembers().contains(node - 1)) continue;

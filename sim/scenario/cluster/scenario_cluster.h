@@ -109,6 +109,9 @@ class ClusterLevel final : public ScenarioLevel {
   Status RequireUp(std::size_t node);
   std::vector<std::size_t> AllNodes() const;
 
+  // --- Damage (scenario_cluster_damage.cc).
+  Status Poison(std::size_t node);
+
   // --- Ingestion of SSTs (scenario_cluster_imports.cc).
   void AddImportVerbs();
   Status Stage(std::size_t node, const std::string& key, const std::string& value);

@@ -1,10 +1,12 @@
-// The verbs that damage a node's engine.
+// The verbs that damage a node's engine or replica.
 
 #include <string>
 
 #include "codec/keys.h"
 #include "sim/scenario/cluster/scenario_cluster.h"
 #include "sim/scenario/scenario_words.h"
+#include "store/peer_message.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {
@@ -28,7 +30,32 @@ Result<engine::DamagedSst> ReadDamagedSst(ScenarioWords& words) {
 
 }  // namespace
 
+Status ClusterLevel::Poison(std::size_t node) {
+  RUTILE_RETURN_IF_ERROR(RequireUp(node));
+  const auto victim = cluster_->node(node - 1)->store().GetLeaseState(kRegion);
+  if (!victim) return Failure(NameOf(node) + " has no replica");
+  for (const store::Peer& peer : victim->region->peers) {
+    const std::size_t sender = peer.store.value() - 1;
+    if (peer.id == victim->self || peer.id == victim->leader || !cluster_->is_up(sender)) continue;
+    monitor_->ExpectPoisoned(victim->self);
+    const raft::Message forged{.type = raft::MessageType::kHeartbeat,
+                               .from = peer.id,
+                               .to = victim->self,
+                               .term = victim->term};
+    cluster_->machine(sender).transport().Send(cluster_->store(node - 1),
+                                               Encode(store::RaftEnvelope{kRegion, forged}));
+    return {};
+  }
+  return Failure("no other follower is up");
+}
+
 void ClusterLevel::AddDamageVerbs() {
+  AddVerb("poison", "NODE",
+          "poisons the node's replica with a forged heartbeat from a second leader of its term",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+            return MakeAction([=, this] { return Poison(node); });
+          });
   AddVerb("bad-sst", "NODE from \"KEY\" to \"KEY\" [at \"KEY\"] [level0]",
           "damages an SST that covers these keys: in the data block of the `at` key, or else in "
           "its footer",

@@ -60,7 +60,10 @@ void ReferenceModel::BeforeMessage(const Message& message) {
     const LogId prev = message.slice.prev;
     const bool follows = prev.index < node.base.index || Contains(node, prev) ||
                          prev.index < raft.tail().base().index;
-    if (message.term >= raft.term() && follows) AppendSlice(node, message.slice);
+    // No node of a scenario is a witness.
+    const bool has_data =
+        std::ranges::count(message.slice.entries, EntryType::kStripped, &Entry::type) == 0;
+    if (message.term >= raft.term() && follows && has_data) AppendSlice(node, message.slice);
   } else if (message.type == MessageType::kSnapshot) {
     const LogId at = message.snapshot->id;
     const bool is_accepted = message.term > raft.term() ||

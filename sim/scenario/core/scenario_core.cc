@@ -438,6 +438,7 @@ std::string CoreLevel::DescribeDifference(const std::vector<std::size_t>& nodes,
 }
 
 Status CoreLevel::Converge() {
+  RUTILE_RETURN_IF_ERROR(Open());
   cut_.clear();
   held_.clear();
   paused_.clear();

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "raft/state/witness.h"
 #include "sim/scenario/core/scenario_core.h"
 
 namespace rutile::sim {
@@ -336,23 +337,28 @@ void CoreLevel::AddMessageVerbs() {
   handle("duplicate", "delivers copies of matching messages now; the originals stay in the network",
          MessageAction::kCopy);
   handle("drop", "drops matching messages from the network", MessageAction::kDrop);
-  AddVerb("resend", "A->B after N [to N] [commit N]",
-          "makes the leader A send entries of its log to B again",
-          [this](ScenarioWords& words) -> Result<ScenarioAction> {
-            RUTILE_ASSIGN_OR_RETURN(const auto link, words.Link());
-            RUTILE_RETURN_IF_ERROR(words.Require("after"));
-            RUTILE_ASSIGN_OR_RETURN(const std::uint64_t after, words.Number());
-            std::optional<std::uint64_t> until;
-            std::optional<std::uint64_t> commit;
-            if (words.Accept("to")) {
-              RUTILE_ASSIGN_OR_RETURN(until, words.Number());
-            }
-            if (words.Accept("commit")) {
-              RUTILE_ASSIGN_OR_RETURN(commit, words.Number());
-            }
-            return MakeAction(
-                [=, this] { return Resend(link.first, link.second, after, until, commit); });
-          });
+  AddVerb(
+      "resend", "A->B after N [to N] [commit N] [stripped]",
+      "makes the leader A send entries of its log to B again; with `stripped`, as for a witness",
+      [this](ScenarioWords& words) -> Result<ScenarioAction> {
+        RUTILE_ASSIGN_OR_RETURN(const auto link, words.Link());
+        RUTILE_RETURN_IF_ERROR(words.Require("after"));
+        RUTILE_ASSIGN_OR_RETURN(const std::uint64_t after, words.Number());
+        std::optional<std::uint64_t> until;
+        std::optional<std::uint64_t> commit;
+        if (words.Accept("to")) {
+          RUTILE_ASSIGN_OR_RETURN(until, words.Number());
+        }
+        if (words.Accept("commit")) {
+          RUTILE_ASSIGN_OR_RETURN(commit, words.Number());
+        }
+        const bool is_stripped = words.Accept("stripped");
+        return MakeAction([=, this] {
+          RUTILE_RETURN_IF_ERROR(Resend(link.first, link.second, after, until, commit));
+          if (is_stripped) raft::StripData(cluster_->network().back().slice);
+          return Status();
+        });
+      });
   AddVerb("unreachable", "A->B", "reports to A that B is unreachable",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const auto link, words.Link());

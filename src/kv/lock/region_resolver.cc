@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 
 namespace rutile::kv {
@@ -32,22 +33,23 @@ void RegionResolver::RollBackPessimistic(TxnKv& kv, const store::RequestHeader& 
 }
 
 void RegionResolver::ScanNextBatch() {
-  mvcc::LockScan scan{.lower = next_, .limit = kBatchLocks};
+  const std::size_t limit = RUTILE_BUGGIFY("buggify store: a batch of one lock") ? 1 : kBatchLocks;
+  mvcc::LockScan scan{.lower = next_, .limit = limit};
   for (const auto& [start, commit] : statuses_) scan.starts.insert(scan.starts.end(), start);
   kv_.ScanLocks(header_, std::move(scan),
-                [self = shared_from_this()](TxnReply<std::vector<mvcc::KeyIsLocked>> reply) {
+                [self = shared_from_this(), limit](TxnReply<std::vector<mvcc::KeyIsLocked>> reply) {
                   if (auto* error = std::get_if<store::RegionError>(&reply)) {
                     return self->done_(std::move(*error));
                   }
                   if (auto* status = std::get_if<Status>(&reply)) {
                     return self->done_(std::move(*status));
                   }
-                  self->OnLocks(std::get<std::vector<mvcc::KeyIsLocked>>(reply));
+                  self->OnLocks(std::get<std::vector<mvcc::KeyIsLocked>>(reply), limit);
                 });
 }
 
-void RegionResolver::OnLocks(const std::vector<mvcc::KeyIsLocked>& locks) {
-  at_end_ = locks.size() < kBatchLocks;
+void RegionResolver::OnLocks(const std::vector<mvcc::KeyIsLocked>& locks, std::size_t limit) {
+  at_end_ = locks.size() < limit;
   RUTILE_SOMETIMES(!at_end_, "store: resolving a region's locks takes more than one batch");
   if (!at_end_) next_ = locks.back().key + '\0';
   for (const mvcc::KeyIsLocked& locked : locks) {

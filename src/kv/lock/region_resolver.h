@@ -51,7 +51,7 @@ class RegionResolver : public std::enable_shared_from_this<RegionResolver> {
         done_(std::move(done)) {}
 
   void ScanNextBatch();
-  void OnLocks(const std::vector<mvcc::KeyIsLocked>& locks);
+  void OnLocks(const std::vector<mvcc::KeyIsLocked>& locks, std::size_t limit);
   void ResolveNext();
   void OnResolved(TxnReply<txn::Outcome> reply);
 

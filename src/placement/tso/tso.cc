@@ -8,12 +8,19 @@
 #include <utility>
 #include <variant>
 
+#include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
 #include "placement/command.h"
 #include "placement/tso/timestamp_lead.h"
 
 namespace rutile::placement {
+namespace {
+
+// It is long enough for the node to lose its leadership and regain it.
+constexpr Duration kInjectedGrantDelay = Seconds(4);
+
+}  // namespace
 
 void Tso::GetTimestamps(std::uint32_t count, TimestampDone done) {
   if (count == 0 || count > Timestamp::kMaxLogical) {
@@ -24,6 +31,14 @@ void Tso::GetTimestamps(std::uint32_t count, TimestampDone done) {
   leadership_.Confirm([this, count, done = std::move(done)](
                           const Result<Leadership::Confirmation>& leader) mutable {
     if (!leader.ok()) return done(leader.status());
+    // Two points make the stall rare enough for transactions to make progress.
+    if (RUTILE_BUGGIFY("buggify placement: a thread is preempted before it grants a timestamp") &&
+        RUTILE_BUGGIFY("buggify placement: the preemption outlasts the lease")) {
+      return executor_.PostAfter(kInjectedGrantDelay,
+                                 [this, leader, count, done = std::move(done)]() mutable {
+                                   Grant(leader.value(), count, std::move(done));
+                                 });
+    }
     Grant(leader.value(), count, std::move(done));
   });
 }

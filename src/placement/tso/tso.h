@@ -27,8 +27,13 @@ using TimestampDone = UniqueFunction<void(Result<Timestamp>)>;
 class Tso {
  public:
   // `clock` is the cluster clock. The references must outlive the object.
-  Tso(RaftGroup& group, const Leadership& leadership, ClockSync& clock_sync, const Clock& clock)
-      : group_(group), leadership_(leadership), clock_sync_(clock_sync), clock_(clock) {}
+  Tso(RaftGroup& group, const Leadership& leadership, ClockSync& clock_sync, const Clock& clock,
+      Executor& executor)
+      : group_(group),
+        leadership_(leadership),
+        clock_sync_(clock_sync),
+        clock_(clock),
+        executor_(executor) {}
 
   // Allocates `count` consecutive timestamps, higher than all that were granted before the call,
   // and passes the last to `done`. Fails with kUnavailable if this node is not the leader.
@@ -48,6 +53,7 @@ class Tso {
   const Leadership& leadership_;
   ClockSync& clock_sync_;
   const Clock& clock_;
+  Executor& executor_;
 
   // It is acquired before the mutex of `clock_sync_`.
   Mutex mutex_;

@@ -13,7 +13,7 @@ class TsoTest : public PlacementFixture {
     tso_.GetTimestamps(count, [this](Result<Timestamp> r) { results_.push_back(std::move(r)); });
   }
 
-  Tso tso_{group_, leadership_, clock_sync_, clock_};
+  Tso tso_{group_, leadership_, clock_sync_, clock_, executor_};
   std::vector<Result<Timestamp>> results_;
 };
 
