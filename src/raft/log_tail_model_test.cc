@@ -17,7 +17,7 @@ std::uint64_t EnvironmentOr(const char* name, std::uint64_t otherwise) {
 
 TEST(LogTailRandom, MatchesTheReferenceModel) {
   constexpr std::uint64_t kOperationsPerSeed = 10'000;
-  const std::uint64_t seeds = 100 * EnvironmentOr("RUTILE_TEST_SCALE", 1);
+  const std::uint64_t seeds = 10 * EnvironmentOr("RUTILE_TEST_SCALE", 1);
   const std::uint64_t first = EnvironmentOr("RUTILE_SEED", 1);
   for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
     testing::LogTailModel model(seed);

@@ -7,11 +7,13 @@ function(rutile_client_test name tier suite)
                        LABELS "${tier}")
 endfunction()
 
-foreach(suite wire raw txn feed etcd-3.5)
+foreach(suite wire raw feed etcd-3.5)
   rutile_client_test(clients_${suite} "" ${suite})
 endforeach()
+rutile_client_test(clients_txn "" txn --except TestMoneyIsNeitherMadeNorLostWhileLeadersDie)
+rutile_client_test(clients_txn_extended extended txn --only TestMoneyIsNeitherMadeNorLostWhileLeadersDie)
 rutile_client_test(clients_failover "" kill --only TestLeaderIsKilledUnderLoad)
-rutile_client_test(clients_kill "" kill --except TestLeaderIsKilledUnderLoad)
+rutile_client_test(clients_kill extended kill --except TestLeaderIsKilledUnderLoad)
 # This client needs other versions of most Go packages, which take minutes to compile.
 rutile_client_test(clients_etcd soak etcd)
 

@@ -35,6 +35,11 @@ scratch_root = None
 # The default ports and those of the fixtures in ../shared/compat lie between these ranges.
 _PORTS = (*range(15000, 20000), *range(25000, 31000))
 
+# Under nohup, or in a script's background, children would inherit that these are ignored. Handlers are not inherited.
+for _number in (signal.SIGHUP, signal.SIGINT):
+    if signal.getsignal(_number) == signal.SIG_IGN:
+        signal.signal(_number, lambda *_: None)
+
 
 def free_port():
     """A port that nobody listens on. Below those that the system hands to outgoing connections, so
@@ -250,6 +255,22 @@ class ClusterTest(unittest.TestCase):
 
     def serving(self, directory='data', *flags, **named):
         return self.node(directory, *flags, **named).start().await_listening()
+
+    def shared_address(self):
+        """Returns the address of a node with default settings and no raw keys, which the tests of a class share.
+
+        A test may only change its raw keys. Features have their own secrets in each test, and so their own node.
+        """
+        if enabled.names:
+            return self.serving().address
+        owner = type(self)
+        if '_shared_node' not in vars(owner):
+            scratch = owner.enterClassContext(tempfile.TemporaryDirectory(prefix='rutile-shared-', dir=scratch_root))
+            owner._shared_node = Node(os.path.join(scratch, 'data')).start()
+            owner.addClassCleanup(owner._shared_node.kill)
+        self._all_nodes += (owner._shared_node.await_listening(),)
+        self.assert_ok(run('delete-range', '', '', '--unbounded', at=owner._shared_node.address))
+        return owner._shared_node.address
 
     def cluster(self, *flags, names=('n1', 'n2', 'n3')):
         """Nodes that know each other, not started yet."""

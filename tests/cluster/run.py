@@ -19,7 +19,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 def memory_directory():
     """Returns a tmpfs with room for several tests, or None.
 
-    Each new node writes and syncs a log segment of 64 MiB, so tests that share a disk stall each other's nodes.
+    Nodes zero-fill and sync their log segments, so tests that share a disk stall each other's nodes.
     """
     if 'TMPDIR' in os.environ or not os.access('/dev/shm', os.W_OK):
         return None

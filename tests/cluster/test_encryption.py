@@ -148,7 +148,7 @@ class Encryption(ClusterTest):
         self.put(old, 0, 3000)
         new = self.serving('new', '--join', old.address, *self.key, name='n2')
         self.assert_ok(run('region', 'add-peer', '2', str(new.status()['store_id']), at=old.address))
-        self.assertGreater(new.status()['engine']['table_file_bytes'], 1 << 20)
+        wait_until('the ingestion', lambda: new.status()['engine']['table_file_bytes'] > 1 << 20)
         new.kill()
         self.assert_scrubbed_clean(new.start().await_listening())
         self.assert_ok(run('scan', *HEX, at=new.address), rows(0, 3000))

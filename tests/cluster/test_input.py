@@ -48,7 +48,7 @@ class KeysAndValues(ClusterTest):
                           'value is empty', 'allow-empty-values')
 
     def test_text_hex_and_escaped(self):
-        at = self.serving().address
+        at = self.shared_address()
         self.assert_ok(run('put', '00ff', '0a5c41', '--format', 'hex', at=at))
         self.assert_ok(run('get', r'\x00\xff', '--format', 'escaped', at=at), '\\x0a\\\\A\n')
         self.assert_ok(run('put', r'tab\x09', r'back\\slash', '--format', 'escaped', at=at))
@@ -73,7 +73,7 @@ class KeysAndValues(ClusterTest):
 
 class Commands(ClusterTest):
     def test_read_write_delete(self):
-        at = self.serving().address
+        at = self.shared_address()
         self.assert_error(run('get', 'k', at=at), 1, 'not found', 'k')
         self.assert_ok(run('put', 'k', 'v', at=at))
         self.assert_ok(run('get', 'k', at=at), 'v\n')
@@ -82,7 +82,7 @@ class Commands(ClusterTest):
         self.assert_ok(run('delete', 'k', at=at))  # What is not there can be deleted.
 
     def test_compare_and_swap(self):
-        at = self.serving().address
+        at = self.shared_address()
         self.assert_error(run('cas', 'k', 'new', '--expect', 'old', at=at), 1, 'absent')
         self.assert_error(run('get', 'k', at=at), 1, 'not found')
         self.assert_ok(run('cas', 'k', 'one', at=at), 'swapped\n')
@@ -91,7 +91,7 @@ class Commands(ClusterTest):
         self.assert_ok(run('get', 'k', at=at), 'two\n')
 
     def test_ranges(self):
-        at = self.serving().address
+        at = self.shared_address()
         pairs = ''.join(f'k{i}\tv{i}\n' for i in range(6))
         self.assert_ok(run('batch-put', at=at, stdin=pairs), '6 pairs written\n')
 
@@ -108,7 +108,7 @@ class Commands(ClusterTest):
         self.assert_ok(run('scan', '--key-only', at=at), 'k0\nk5\n')
 
     def test_a_variable_that_is_not_set_deletes_nothing(self):
-        at = self.serving().address
+        at = self.shared_address()
         self.assert_ok(run('batch-put', at=at, stdin='a 1\nb 2\nc 3\n'))
         for start, end in (('', ''), ('b', ''), ('', 'b')):
             with self.subTest(start=start, end=end):
@@ -132,14 +132,14 @@ class Commands(ClusterTest):
         self.assert_error(run('keyspace', 'create', ''), 2, 'NAME: is empty')
 
     def test_a_flag_wins_over_its_variable(self):
-        at, nobody = self.serving().address, f'127.0.0.1:{free_port()}'
+        at, nobody = self.shared_address(), f'127.0.0.1:{free_port()}'
         for command in (('put', 'k', 'v'), ('node', 'replicas', '1'), ('region', 'split', '2', '--at', 'm'),
                         ('backup', 'create', self.path('backups'))):
             with self.subTest(command=command):
                 self.assert_ok(run(*command, '--endpoint', at, at=nobody))
 
     def test_files_of_pairs_that_cannot_be_read(self):
-        at = self.serving().address
+        at = self.shared_address()
         self.assert_error(run('batch-put', self.path('absent'), at=at), 2,
                           self.path('absent'), 'cannot be read')
         self.assert_error(run('batch-put', self.scratch, at=at), 2, self.scratch, 'cannot be read')
@@ -154,7 +154,7 @@ class Commands(ClusterTest):
         self.assert_error(run('put', 'k', 'v', '--ttl', '-1', at=nobody), 2, '--ttl')
 
     def test_one_dead_endpoint_of_two_is_no_error(self):
-        at = f'127.0.0.1:{free_port()},{self.serving().address}'
+        at = f'127.0.0.1:{free_port()},{self.shared_address()}'
         self.assert_ok(run('put', 'k', 'v', at=at))
         self.assert_ok(run('get', 'k', at=at), 'v\n')
         self.assert_ok(run('get', 'k', at=at.replace(',', ', ')), 'v\n')

@@ -61,7 +61,7 @@ class Tree(ClusterTest):
 class Pairs(OutputTest):
     def setUp(self):
         super().setUp()
-        self.at = self.serving().address
+        self.at = self.shared_address()
 
     def binary(self, *arguments, stdin=b''):
         result = subprocess.run(harness.command(*arguments, '--endpoint', self.at), input=stdin, capture_output=True,

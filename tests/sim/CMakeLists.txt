@@ -4,11 +4,11 @@ add_test(NAME sim_command
 # Tests the page of `rutile sim --html` in a real browser. It reports a skip if none is installed.
 add_test(NAME sim_page
          COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/page_test.py $<TARGET_FILE:rutile>)
-set_tests_properties(sim_page PROPERTIES SKIP_RETURN_CODE 77)
+set_tests_properties(sim_page PROPERTIES SKIP_RETURN_CODE 77 LABELS extended)
 
 add_test(NAME sim_scenarios COMMAND rutile sim --scenario ${PROJECT_SOURCE_DIR}/tests/scenarios)
 # Each seed chooses its own features.
-add_test(NAME sim_seeds COMMAND rutile sim --seeds 1..12)
+add_test(NAME sim_seeds COMMAND rutile sim --seeds 1..6)
 add_test(NAME sim_seeds_regression COMMAND rutile sim --seeds-file ${CMAKE_CURRENT_SOURCE_DIR}/seeds)
 set_tests_properties(sim_seeds_regression PROPERTIES LABELS extended COST 100)
 

@@ -71,7 +71,8 @@ class SimCommand(unittest.TestCase):
 
     def test_failure_is_shortened_to_what_still_fails(self):
         # Two of three nodes never come back.
-        words = ('--seed', '5', '--set', 'nodes=3', '--set', 'dead=3', '--set', 'faulty-us=3000000')
+        words = ('--seed', '5', '--set', 'nodes=3', '--set', 'dead=3', '--set', 'faulty-us=3000000',
+                 '--set', 'clients=1', '--set', 'txn-clients=0', '--set', 'timestamp-clients=0')
         code, text, _ = sim(*words)
         self.assertEqual(code, 1)
         self.assertIn('repeat: rutile sim --seed 5 --set nodes=3 --set dead=3 --set faulty-us=3000000', text)

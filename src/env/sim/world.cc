@@ -14,7 +14,7 @@ bool World::Later(const Event& a, const Event& b) {
 void World::After(Duration delay, Task event) {
   RUTILE_CHECK(delay >= Duration(0));
   queue_.push_back({Now() + delay, next_sequence_++, std::move(event)});
-  std::push_heap(queue_.begin(), queue_.end(), Later);
+  std::push_heap(queue_.begin(), queue_.end(), [](auto& a, auto& b) { return Later(a, b); });
 }
 
 void World::ConsumeTime(Duration span) {
@@ -29,7 +29,7 @@ void World::ConsumeTime(Duration span) {
 bool World::Step() {
   RUTILE_CHECK(!in_event_, "an event must not run another");
   if (queue_.empty()) return false;
-  std::pop_heap(queue_.begin(), queue_.end(), Later);
+  std::pop_heap(queue_.begin(), queue_.end(), [](auto& a, auto& b) { return Later(a, b); });
   Event event = std::move(queue_.back());
   queue_.pop_back();
   now_ = event.at;

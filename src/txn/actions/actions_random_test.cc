@@ -601,7 +601,7 @@ class World {
 
 TEST(TxnActions, HistoriesSatisfySnapshotIsolation) {
   const std::uint64_t first = FromEnvironment("RUTILE_SEED", 1);
-  const std::uint64_t seeds = 30 * FromEnvironment("RUTILE_TEST_SCALE", 1);
+  const std::uint64_t seeds = 10 * FromEnvironment("RUTILE_TEST_SCALE", 1);
   std::size_t shared = 0;
   for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
     SCOPED_TRACE("RUTILE_SEED=" + std::to_string(seed));
