@@ -38,6 +38,7 @@ struct FeedRecorder final : feed::Sink {
           old_values.push_back(row.old_value.value_or("none"));
         }
       } else if (const auto* bulk = std::get_if<feed::Bulk>(&event)) {
+        EXPECT_GT(bulk->last_ts, resolved_ts);
         events.push_back("delete " + bulk->range.lower + ".." + bulk->range.upper);
       } else if (const auto* resolved = std::get_if<feed::Resolved>(&event)) {
         resolved_ts = resolved->ts;
@@ -88,6 +89,12 @@ class WatchedCluster {
 
   // Registers for all keys, and waits until the registration is current.
   std::shared_ptr<FeedRecorder> Watch(mvcc::Timestamp checkpoint, bool wants_bulk_changes = true) {
+    auto recorder = BeginWatch(checkpoint, wants_bulk_changes);
+    EXPECT_TRUE(CatchUp(*recorder));
+    return recorder;
+  }
+  std::shared_ptr<FeedRecorder> BeginWatch(mvcc::Timestamp checkpoint,
+                                           bool wants_bulk_changes = true) {
     auto recorder = std::make_shared<FeedRecorder>();
     cluster_.requests(watched_node_).Post([=, this] {
       recorder->feeds = &cluster_.node(watched_node_)->feeds();
@@ -97,7 +104,6 @@ class WatchedCluster {
                                                .checkpoint = checkpoint,
                                                .wants_bulk_changes = wants_bulk_changes});
     });
-    EXPECT_TRUE(CatchUp(*recorder));
     return recorder;
   }
   // Returns whether the registration ends or reaches a new timestamp within a few seconds.
@@ -136,6 +142,12 @@ class WatchedCluster {
       cluster_.node(leader_)->txn().Prewrite(kHeader, request, [](const auto&) {});
     });
   }
+  void BeginDeleteRange(const std::string& start, const std::string& end) {
+    cluster_.requests(leader_).Post([this, start, end] {
+      cluster_.node(leader_)->txn().DeleteRange(kHeader, start, end, /*notify_only=*/false,
+                                                [](const auto&) {});
+    });
+  }
   void RaiseSafePoint() {
     cluster_.AnyPlacement()->Execute(placement::RaiseGcSafePoint{Now().value()},
                                      [](const auto&) {});
@@ -143,8 +155,10 @@ class WatchedCluster {
   }
 
   // Returns the start timestamp of the transaction.
-  mvcc::Timestamp Prewrite(const std::string& key, const std::string& value) {
+  mvcc::Timestamp Prewrite(const std::string& key, const std::string& value,
+                           std::uint64_t source = 0) {
     txn::PrewriteRequest request{.primary = key, .start_ts = Now(), .ttl_ms = 60'000};
+    request.source = source;
     request.mutations.push_back({.key = key, .value = value});
     EXPECT_THAT(Call(&kv::TxnKv::Prewrite, request).outcome.errors, IsEmpty());
     return request.start_ts;
@@ -297,6 +311,45 @@ TEST(ChangeFeedTest, AnUnappliedOnePhaseCommitHoldsTheResolvedTimestampBack) {
   cluster.SetPaused("apply", false);
   EXPECT_TRUE(cluster.CatchUp(*watch));
   EXPECT_THAT(watch->events, ElementsAre("a=1", "k=2"));
+}
+
+TEST(ChangeFeedTest, AnUnappliedWriteWithATimestampHoldsTheResolvedTimestampBack) {
+  WatchedCluster cluster(1);
+  cluster.UseLeader();
+  const auto watch = cluster.Watch(cluster.Now());
+  cluster.BeginDeleteRange("a", "b");
+  cluster.SetPaused("apply", true);
+  cluster.RunFor(Milliseconds(1500));
+  cluster.SetPaused("apply", false);
+  EXPECT_TRUE(cluster.CatchUp(*watch));
+  EXPECT_THAT(watch->events, ElementsAre("delete a..b"));
+}
+
+TEST(ChangeFeedTest, ASlowScanGetsNoResolvedTimestampBeforeItsLastRow) {
+  constexpr std::size_t kRows = 40;
+  WatchedCluster cluster(1);
+  const mvcc::Timestamp checkpoint = cluster.Now();
+  for (std::size_t i = 0; i < kRows; ++i) {
+    cluster.Put("k" + std::to_string(i), std::string(WatchedCluster::kMemoryBytes / 32, 'v'));
+  }
+  cluster.RunFor(Seconds(1));
+  const auto watch = cluster.BeginWatch(checkpoint);
+  watch->is_stalled = true;
+  cluster.RunFor(Seconds(3));
+  ASSERT_LT(watch->events.size(), kRows);
+  watch->is_stalled = false;
+  watch->feeds->OnDrained(watch->id);
+  EXPECT_TRUE(cluster.CatchUp(*watch));
+  EXPECT_EQ(watch->events.size(), kRows);
+}
+
+TEST(ChangeFeedTest, TheScanSkipsImportedVersions) {
+  WatchedCluster cluster(1);
+  const mvcc::Timestamp checkpoint = cluster.Now();
+  cluster.Commit("imported", cluster.Prewrite("imported", "1", mvcc::kSourceImport));
+  cluster.Put("k", "2");
+  cluster.RunFor(Seconds(1));
+  EXPECT_THAT(cluster.Watch(checkpoint)->events, ElementsAre("k=2"));
 }
 
 TEST(ChangeFeedTest, ASnapshotEndsTheRegistration) {

@@ -90,6 +90,7 @@ rutile_test(kv
     raw/raw_kv_test.cc
     request_cost_test.cc
     split_keys_test.cc
+    timestamp/max_timestamp_sync_test.cc
     timestamp/max_ts_limit_test.cc
     timestamp/resolved_timestamps_test.cc
     timestamp/timestamp_verifier_test.cc

@@ -99,6 +99,15 @@ class MvccGc : public ::testing::Test {
   engine::testing::EngineUnderTest engine_{engine::testing::EngineKind::kMemory};
 };
 
+// The leader's compaction filter may have dropped a version that a follower still has.
+TEST_F(MvccGc, ADeletionIsRemovedWithOlderVersionsThatTheScanDidNotSee) {
+  Put("a", 20, Kind::kDelete);
+  const KeyGarbage found = Find(30).keys.at(0);
+  Put("a", 10, Kind::kPut, "would reappear");
+  Apply([&](engine::WriteBatch* batch) { RemoveGarbage(found, batch); });
+  EXPECT_EQ(CountOf(ColumnFamily::kWrite), 0U);
+}
+
 TEST_F(MvccGc, RemovesSupersededVersions) {
   Put("a", 10, Kind::kPut, "1");
   Put("a", 20, Kind::kPut);

@@ -113,18 +113,20 @@ void CoreLevel::AddLogVerbs() {
               return Status();
             });
           });
-  AddVerb("gc", "NODE to INDEX",
-          "flushes the state machine, then compacts the log as far as allowed",
+  AddVerb("gc", "NODE to INDEX [lazily]",
+          "flushes the state machine, then compacts the log as far as allowed; with `lazily` the "
+          "disk keeps the entries, so that a pending `fetch` still reads them",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             RUTILE_RETURN_IF_ERROR(words.Require("to"));
             RUTILE_ASSIGN_OR_RETURN(const std::uint64_t index, words.Number());
+            const bool is_lazy = words.Accept("lazily");
             return MakeAction([=, this] {
               RUTILE_RETURN_IF_ERROR(RequireUp(node));
               // The core decides how far it may compact; then the disk is compacted to match.
               cluster_->FlushMachine(node);
               cluster_->raft(node).CompactTo(Index(index));
-              cluster_->Compact(node, index);
+              if (!is_lazy) cluster_->Compact(node, index);
               AfterStep();
               return Status();
             });

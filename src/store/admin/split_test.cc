@@ -2,6 +2,7 @@
 
 #include "store/admin/split.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -11,6 +12,7 @@
 #include <variant>
 
 #include "codec/keys.h"
+#include "kv/region_metadata.h"
 #include "store/testing/simulated_stores.h"
 #include "wal/log_streams.h"
 
@@ -245,6 +247,53 @@ TEST_F(Split, EpochNotMatchListsAllResultingRegions) {
   for (const Region& descriptor : regions) {
     EXPECT_EQ(std::ranges::count(changed->current, descriptor), 1) << ToString(descriptor);
   }
+}
+
+TEST_F(Split, AWriteThatFollowsTheSplitInTheLogIsRejected) {
+  Begin(1);
+  const std::size_t leader = AwaitLeaderOf(0);
+  MustPut(regions_[0], "z");
+  processes_[leader].apply->Pause();
+  std::optional<SplitOutcome> split;
+  RequestSplit(leader, {"b"}, &split);
+  world_.RunFor(Milliseconds(50));
+  world_.After(Milliseconds(50), [&] { processes_[leader].apply->Resume(); });
+  const auto outcome = PutIn(regions_[0], "a");
+  ASSERT_TRUE(outcome && std::holds_alternative<RegionError>(*outcome));
+  EXPECT_TRUE(std::holds_alternative<EpochNotMatch>(std::get<RegionError>(*outcome)));
+  EXPECT_TRUE(world_.RunUntil([&] { return split.has_value(); }, Seconds(5)));
+  EXPECT_EQ(KeysOn(leader), std::set<std::string>{"z"});
+}
+
+TEST_F(Split, AnUnappliedMembershipChangePreventsASplit) {
+  Begin(1);
+  const std::size_t leader = AwaitLeaderOf(0);
+  MustPut(regions_[0], "a");
+  world_.RunFor(Seconds(1));
+  processes_[leader].apply->Pause();
+  store(leader).ChangeMembers(
+      {.region = RegionOf(0), .epoch = regions_[0].epoch},
+      {{MemberStep::Kind::kDemote, {.id = PeerOf(0, (leader + 1) % kStores)}}},
+      [](const ChangeOutcome&) {});
+  world_.RunFor(Milliseconds(50));
+  const SplitOutcome outcome = TrySplit(leader, {"b"});
+  ASSERT_TRUE(std::holds_alternative<Status>(outcome));
+  EXPECT_THAT(std::get<Status>(outcome).ToString(), ::testing::HasSubstr("a membership change"));
+}
+
+TEST_F(Split, AChildIsStoredWithAnAppliedPositionAndItsParentsSafePoint) {
+  Begin(1);
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::string metadata = kv::EncodeRegionMetadata({.safe_point = mvcc::Timestamp(7)});
+  engine::WriteBatch batch;
+  batch.Put(engine::ColumnFamily::kMeta, codec::SafePointKey(RegionOf(0)), metadata);
+  engine::KvEngine& engine = *processes_[leader].engine;
+  ASSERT_TRUE(engine.Write(batch).ok());
+  const RegionId child = SplitAt({"b"}).at(0).id;
+  ASSERT_NE(child, RegionOf(0));
+  EXPECT_EQ(engine.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(child)).value(), metadata);
+  EXPECT_EQ(engine.Get(engine::ColumnFamily::kMeta, codec::AppliedKey(child)).value(),
+            EncodeApplied(kInitialLogId));
 }
 
 TEST_F(Split, InvalidRequestsAreRejected) {

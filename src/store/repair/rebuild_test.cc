@@ -9,6 +9,7 @@
 
 #include "codec/keys.h"
 #include "kv/raw/raw_value.h"
+#include "store/peer_message.h"
 #include "store/testing/simulated_stores.h"
 
 namespace rutile::store {
@@ -95,6 +96,23 @@ TEST_F(Rebuild, ADamagedFollowerIsRebuilt) {
       << "still a member";
   PutSome(2);
   EXPECT_TRUE(BecomesIntact(follower));
+}
+
+TEST_F(Rebuild, ARebuiltReplicaKeepsItsVote) {
+  Begin(1);
+  PutSome(5);
+  const std::size_t leader = AwaitLeaderOf(0);
+  const auto stop_and_read_vote = [this](std::size_t i) {
+    Kill(i);
+    const auto log = wal::LogStreams::Open(processes_[i].machine->disk(), {});
+    return DecodeHardState(log.value().regions.at(RegionOf(0)).state).value().vote;
+  };
+  const std::size_t follower = (leader + 1) % kStores;
+  ASSERT_EQ(stop_and_read_vote(follower), PeerOf(0, leader));
+  ASSERT_TRUE(TryStart(follower).ok());
+  Damage(follower, 3);
+  ASSERT_TRUE(BecomesIntact(follower));
+  EXPECT_EQ(stop_and_read_vote(follower), PeerOf(0, leader));
 }
 
 TEST_F(Rebuild, ADamagedLeaderStepsDownFirst) {
