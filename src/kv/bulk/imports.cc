@@ -230,10 +230,12 @@ void Imports::Resolve(const std::vector<Choice>& choices, Ingestion& ingestion) 
     ingestion.ids.push_back(std::move(id));
   }
   if (disposable.empty() || !can_ingest_ssts()) return;
-  ingestion.done = [ingester = ingester_, region = ingestion.header.region,
+  // The ingester stores this callback, which must therefore not own it.
+  ingestion.done = [weak = std::weak_ptr(ingester_), region = ingestion.header.region,
                     disposable = std::move(disposable),
                     done = std::move(ingestion.done)](TxnReply<Ingested> reply) mutable {
-    if (EndsImport(reply)) ingester->Discard(region, disposable);
+    const auto ingester = weak.lock();
+    if (ingester && EndsImport(reply)) ingester->Discard(region, disposable);
     done(std::move(reply));
   };
 }
