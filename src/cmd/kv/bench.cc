@@ -19,8 +19,6 @@
 namespace rutile::cmd {
 namespace {
 
-using Json = nlohmann::json;
-
 struct BenchFlags {
   ClientFlags client = {};
   std::string target = "rutile";
@@ -36,7 +34,7 @@ struct BenchFlags {
 
 double Micros(Duration duration) { return static_cast<double>(duration.count()) / 1e3; }
 
-Json ToJson(const BenchFlags& flags, const bench::LoadReport& report) {
+nlohmann::json ToJson(const BenchFlags& flags, const bench::LoadReport& report) {
   const bench::Histogram& latency = report.latency;
   return {{"target", flags.target},
           {"api", flags.api},

@@ -18,8 +18,7 @@ constexpr Duration kIdentityTick = Seconds(1);
 IdentityGuard::IdentityGuard(const ClusterFinder& finder, node::Identity identity,
                              node::RunRecord record,
                              std::function<void(const Status&)> on_stale_copy)
-    : clock_(finder.clock),
-      logger_(finder.logger),
+    : logger_(finder.logger),
       identity_(std::move(identity)),
       on_stale_copy_(std::move(on_stale_copy)),
       runs_(finder.files, std::move(record), posix::RandomSeed()),

@@ -61,7 +61,6 @@ class IdentityGuard {
   void Describe(const IdentifyRequest& request, IdentifyResponse* response) const;
   node::StoreUse UseOf(StoreId store, std::uint64_t directory) const;
 
-  const Clock& clock_;
   Logger& logger_;
   const node::Identity identity_;
   const std::function<void(const Status&)> on_stale_copy_;
