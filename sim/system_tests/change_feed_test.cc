@@ -38,7 +38,6 @@ struct FeedRecorder final : feed::Sink {
           old_values.push_back(row.old_value.value_or("none"));
         }
       } else if (const auto* bulk = std::get_if<feed::Bulk>(&event)) {
-        EXPECT_GT(bulk->last_ts, resolved_ts);
         events.push_back("delete " + bulk->range.lower + ".." + bulk->range.upper);
       } else if (const auto* resolved = std::get_if<feed::Resolved>(&event)) {
         resolved_ts = resolved->ts;
@@ -319,7 +318,10 @@ TEST(ChangeFeedTest, AnUnappliedWriteWithATimestampHoldsTheResolvedTimestampBack
   const auto watch = cluster.Watch(cluster.Now());
   cluster.BeginDeleteRange("a", "b");
   cluster.SetPaused("apply", true);
+  cluster.RunFor(Milliseconds(50));
+  const mvcc::Timestamp after_the_write = cluster.Now();
   cluster.RunFor(Milliseconds(1500));
+  EXPECT_LT(watch->resolved_ts, after_the_write);
   cluster.SetPaused("apply", false);
   EXPECT_TRUE(cluster.CatchUp(*watch));
   EXPECT_THAT(watch->events, ElementsAre("delete a..b"));
