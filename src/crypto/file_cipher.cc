@@ -1,5 +1,6 @@
 #include "crypto/file_cipher.h"
 
+#include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
@@ -13,6 +14,10 @@
 
 namespace rutile::crypto {
 namespace {
+
+// RocksDB's threads use OpenSSL and end after its exit handler would have freed their state. The
+// option takes effect only before any other call.
+[[maybe_unused]] const int kOpensslStarted = ::OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
 
 constexpr std::size_t kBlockBytes = 16;
 
