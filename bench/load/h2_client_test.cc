@@ -189,13 +189,13 @@ TEST(H2Client, StreamCarriesMessagesBothWaysUntilClosed) {
 TEST(H2Client, TimersRunInDeadlineOrder) {
   H2Client client({});
   std::string order;
+  const Instant begin = client.Now();
   client.RunAfter(Milliseconds(4), [&] { order += 'c'; });
   client.RunAfter(Milliseconds(2), [&] {
     order += 'b';
     client.RunAfter(Duration(0), [&] { order += 'B'; });
   });
   client.RunAfter(Duration(0), [&] { order += 'a'; });
-  const Instant begin = client.Now();
   while (order.size() < 4) client.Poll(Seconds(1));
   EXPECT_GE(client.Now() - begin, Milliseconds(4));
   EXPECT_EQ(order.front(), 'a');
