@@ -190,14 +190,14 @@ TEST(H2Client, TimersRunInDeadlineOrder) {
   H2Client client({});
   std::string order;
   const Instant begin = client.Now();
-  client.RunAfter(Milliseconds(4), [&] { order += 'c'; });
-  client.RunAfter(Milliseconds(2), [&] {
+  client.RunAfter(Milliseconds(400), [&] { order += 'c'; });
+  client.RunAfter(Milliseconds(200), [&] {
     order += 'b';
     client.RunAfter(Duration(0), [&] { order += 'B'; });
   });
   client.RunAfter(Duration(0), [&] { order += 'a'; });
   while (order.size() < 4) client.Poll(Seconds(1));
-  EXPECT_GE(client.Now() - begin, Milliseconds(4));
+  EXPECT_GE(client.Now() - begin, Milliseconds(400));
   EXPECT_EQ(order.front(), 'a');
   EXPECT_LT(order.find('b'), order.find('B'));
   EXPECT_LT(order.find('b'), order.find('c'));
