@@ -24,7 +24,7 @@ struct CommandGroup {
 };
 
 // Adds the group of the command `first_word`, or all commands if no group lists that name. Adding
-// them all takes longer than most commands run.
+// them all takes a quarter of the start time.
 void AddCommands(CLI::App& app, std::string_view first_word, int* exit_code) {
   const CommandGroup groups[] = {
       {AddServe, {"serve"}},
