@@ -71,12 +71,16 @@ class BackupTest(ClusterTest):
         self.assert_ok(self.backup('restore', *flags, at=at))
         return at
 
-    def slow_backup(self, at):
-        """A process that has copied a part, and takes long for the rest."""
+    def start_backup(self, at, rate_mib):
         process = subprocess.Popen([harness.binary, 'backup', 'create', self.folder, '--endpoint', at, *SMALL_FILES,
-                                    '--rate-mib', '0.1'], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+                                    '--rate-mib', rate_mib], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
+        return process
+
+    def slow_backup(self, at):
+        """Returns a process that has saved some progress, and needs 10 seconds for each thousand rows."""
+        process = self.start_backup(at, '0.02')
 
         def has_copied():
             shown = self.backup('list', '--json').stdout
@@ -181,11 +185,14 @@ class Backups(BackupTest):
 
     def test_a_backup_outlives_the_node_that_it_reads_from(self):
         nodes = self.serving_cluster()
-        pairs = rows('row', 3000)
+        pairs = rows('row', 5000)
         self.put(endpoints(nodes), pairs)
-        process = self.slow_backup(endpoints(nodes))
-        next(node for node in nodes if any(replica['kind'] == 'keys' and replica['role'] == 'leader'
-                                           for replica in node.status()['replicas'])).kill()
+        process = self.start_backup(endpoints(nodes), '0.1')
+        # The backup must still run at the kill, so this waits neither for a command nor for saved progress.
+        manifest = pathlib.Path(self.folder, 'unfinished/manifest')
+        wait_until('a first file', lambda: manifest.exists() and any(pathlib.Path(self.folder).glob('data/*')))
+        source = json.loads(manifest.read_text().partition('\n')[2])['parts'][-1]['address']
+        next(node for node in nodes if node.address == source).kill()
         said = process.communicate(timeout=harness.PATIENCE_SECONDS)[1]
         self.assertEqual(process.returncode, 0, said)
         self.assertIn('from a new snapshot', said)

@@ -40,7 +40,7 @@ class Damage(SafetyTest):
 
     def test_a_resumed_backup_checks_what_it_had_copied(self):
         at = self.serving().address
-        self.put(at, rows('row', 4000))
+        self.put(at, rows('row', 10000))
         process = self.slow_backup(at)
         process.kill()
         process.wait()

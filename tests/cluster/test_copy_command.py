@@ -3,6 +3,7 @@ import json
 import os
 import random
 import re
+import signal
 import subprocess
 
 import harness
@@ -46,8 +47,8 @@ class CopyTest(ClusterTest):
         self.assertTrue(report['equal'])
         return report
 
-    def slow_copy(self, *flags):
-        """Starts a copy, and returns its process once it has recorded some progress."""
+    def suspended_copy(self, *flags):
+        """Starts a copy, and returns its process, suspended, once it has recorded some progress."""
         process = subprocess.Popen(harness.command(*self.arguments('--json', *SLOW, *flags)), text=True,
                                    stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.addCleanup(process.communicate)
@@ -59,11 +60,13 @@ class CopyTest(ClusterTest):
             with open(self.path(self.keys + '.state'), encoding='ascii') as state:
                 return state.read().count(' done\n') >= 2 or process.poll() is not None
         wait_until('progress', has_progress)
+        process.send_signal(signal.SIGSTOP)
         if process.poll() is not None:
             self.fail('the copy ended early: ' + process.stderr.read())
         return process
 
     def finish(self, process):
+        process.send_signal(signal.SIGCONT)
         stdout, stderr = process.communicate(timeout=harness.PATIENCE_SECONDS)
         return subprocess.CompletedProcess(process.args, process.returncode, stdout, stderr)
 
@@ -161,7 +164,7 @@ class Raw(CopyTest):
         self.start_pair()
         pairs = rows(1200)
         self.write(self.source, pairs)
-        process = self.slow_copy()
+        process = self.suspended_copy()
         self.write(self.source, {b'row00001': pairs[b'row00002'], b'row00002': pairs[b'row00001']})
         self.assert_error(self.finish(process), 1, '2 keys differ', "'row00001'", 'stop the writers')
         self.assertEqual(self.copied()['written_pairs'], 2)
@@ -170,7 +173,7 @@ class Raw(CopyTest):
         self.start_pair()
         pairs = rows(3000)
         self.write(self.source, pairs)
-        process = self.slow_copy()
+        process = self.suspended_copy()
         self.assert_error(self.copy(), 1, 'another `rutile copy`')
         process.kill()
         process.wait()
@@ -215,7 +218,7 @@ class Transactional(CopyTest):
         self.start_pair()
         pairs = rows(3000)
         self.write(self.source, pairs)
-        process = self.slow_copy()
+        process = self.suspended_copy()
         process.kill()
         process.wait()
         later = rows(3000, seed=1)
@@ -229,10 +232,11 @@ class Transactional(CopyTest):
 
     def test_the_safe_point_is_renewed_and_then_expires(self):
         self.start_pair()
-        self.write(self.source, rows(4000))
-        process = self.slow_copy('--safe-point-ttl', '2s')
+        self.write(self.source, rows(10000))
+        process = self.suspended_copy('--safe-point-ttl', '4s')
+        process.send_signal(signal.SIGCONT)
         with self.assertRaises(subprocess.TimeoutExpired):
-            process.wait(timeout=2)
+            process.wait(timeout=4)
         self.assertIsNotNone(self.gc_holder())
         process.kill()
         self.write(self.source, {b'row00000': b'later'})
@@ -244,7 +248,7 @@ class Transactional(CopyTest):
     def test_another_writer_of_the_destination_is_a_mismatch(self):
         self.start_pair()
         self.write(self.source, rows(1200))
-        process = self.slow_copy()
+        process = self.suspended_copy()
         self.write(self.destination, {b'row00001x': b'other'})
         self.assert_error(self.finish(process), 1, "'row00001x'", '--overwrite')
         self.assert_error(self.copy(), 1, 'since the last run')
@@ -275,7 +279,7 @@ class Clusters(CopyTest):
         self.source, self.destination = self.serving('source').address, endpoints(nodes)
         pairs = rows(1200)
         self.write(self.source, pairs)
-        process = self.slow_copy()
+        process = self.suspended_copy()
         for at in (self.source, nodes[0].address):
             wire.split_at(at, [f'row{i:05}' for i in range(55, 1200, 200)])
         region = json.loads(self.assert_ok(run('region', 'show', '--key', 'row01199', '--json',
