@@ -27,8 +27,8 @@ if(RUTILE_SANITIZE)
   target_link_options(rutile_options INTERFACE -fsanitize=${RUTILE_SANITIZE})
 endif()
 if(RUTILE_SANITIZE STREQUAL "thread")
-  # Tests check this macro, which g++ defines and clang 16 does not.
-  target_compile_definitions(rutile_options INTERFACE $<$<CXX_COMPILER_ID:Clang>:__SANITIZE_THREAD__=1>)
+  # The usual macro, __SANITIZE_THREAD__, would give protobuf's maps another layout than its library expects.
+  target_compile_definitions(rutile_options INTERFACE RUTILE_THREAD_SANITIZER)
 endif()
 add_library(rutile_warnings INTERFACE)
 target_compile_options(rutile_warnings INTERFACE

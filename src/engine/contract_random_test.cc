@@ -220,7 +220,7 @@ TEST_P(EngineRandom, AVersionCursorMatchesTheModel) {
 // cannot see. The suppression does not always match, because the sanitizer sometimes loses the
 // writer's stack.
 bool CanReadIteratorValue([[maybe_unused]] EngineKind kind) {
-#if defined(__SANITIZE_THREAD__)
+#if defined(RUTILE_THREAD_SANITIZER)
   return kind == EngineKind::kMemory;
 #else
   return true;

@@ -31,7 +31,7 @@
 #include "engine/rocks/rocks_sst_writer.h"
 #include "engine/rocks/rocks_status.h"
 
-#if defined(__SANITIZE_THREAD__)
+#if defined(RUTILE_THREAD_SANITIZER)
 // ThreadSanitizer cannot see the atomics of an uninstrumented library, and reports the accesses
 // that they order as races. Rutile's threads and callbacks are still checked wherever RocksDB is
 // not on the stack. Stacks inside zstd, whose contexts RocksDB shares, do not reach RocksDB.

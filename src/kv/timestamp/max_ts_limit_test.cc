@@ -33,7 +33,7 @@ class MaxTsLimitTest : public ::testing::Test {
   using Verdict = std::shared_ptr<std::string>;
 
   void SetUp() override {
-#ifdef __SANITIZE_THREAD__
+#ifdef RUTILE_THREAD_SANITIZER
     GTEST_SKIP() << "a simulated world has one thread";
 #endif
     machine_ =

@@ -30,7 +30,7 @@ class LeaderRelayTest : public ::testing::Test {
   };
 
   void SetUp() override {
-#ifdef __SANITIZE_THREAD__
+#ifdef RUTILE_THREAD_SANITIZER
     GTEST_SKIP() << "a simulated world has one thread";
 #endif
     machine_ =

@@ -23,7 +23,7 @@ class TimestampRelayTest : public ::testing::Test {
   };
 
   void SetUp() override {
-#ifdef __SANITIZE_THREAD__
+#ifdef RUTILE_THREAD_SANITIZER
     GTEST_SKIP() << "a simulated world has one thread";
 #endif
     machine_ =

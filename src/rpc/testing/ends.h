@@ -17,7 +17,7 @@ namespace rutile::rpc {
 enum class Ends { kOurs, kTheirServer, kTheirClient };
 
 // The thread sanitizer cannot see into a library that was built without it.
-#if defined(__SANITIZE_THREAD__)
+#if defined(RUTILE_THREAD_SANITIZER)
 inline const auto kAllEnds = ::testing::Values(Ends::kOurs);
 #else
 inline const auto kAllEnds = ::testing::Values(Ends::kOurs, Ends::kTheirServer, Ends::kTheirClient);

@@ -44,7 +44,7 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
   };
 
   void SetUp() override {
-#ifdef __SANITIZE_THREAD__
+#ifdef RUTILE_THREAD_SANITIZER
     GTEST_SKIP() << "a simulated world has one thread";
 #endif
   }
