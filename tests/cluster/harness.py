@@ -181,6 +181,17 @@ class Node:
                                  + self.output())
         return self
 
+    def await_log(self, text):
+        """A thread of its own writes the log, so a line can appear after the response that caused it."""
+        wait_until(f'{self.name} to log {text!r}', lambda: text in self.output() or not self.running())
+        if text not in self.output():
+            raise AssertionError(f'{self.name} ended with {self.process.returncode}:\n' + self.output())
+        return self
+
+    def await_serving(self):
+        """A founder whose peers are slow to start listens for a while before it serves."""
+        return self.await_log('node is serving').await_listening()
+
     def stop(self, how=signal.SIGTERM):
         """Sends the signal and returns the exit code."""
         if self.running():
@@ -281,7 +292,7 @@ class ClusterTest(unittest.TestCase):
 
     def serving_cluster(self, *flags, **named):
         nodes = [node.start() for node in self.cluster(*flags, **named)]
-        return [node.await_listening() for node in nodes]
+        return [node.await_serving() for node in nodes]
 
     def monitored_cluster(self):
         """Starts three nodes with status ports, and returns the nodes and the ports."""
@@ -290,7 +301,7 @@ class ClusterTest(unittest.TestCase):
         for node, port in zip(nodes, ports):
             node.flags += ('--status-listen', f'127.0.0.1:{port}')
             node.start()
-        return [node.await_listening() for node in nodes], ports
+        return [node.await_serving() for node in nodes], ports
 
     def file(self, name, text):
         """Writes it in one step, and returns its path."""
@@ -322,6 +333,14 @@ def await_ingestion(nodes):
     """Waits until a new cluster has raised its version to 6, from which it ingests SSTs."""
     for node in nodes:
         wait_until('the cluster version', lambda: (node.status() or {}).get('cluster_version', 0) >= 6)
+
+
+def await_leader(nodes):
+    """Returns a node that leads a region of user keys."""
+    def leads(node):
+        replicas = (node.status() or {}).get('replicas', ())
+        return any(one['kind'] == 'keys' and one['role'] == 'leader' for one in replicas)
+    return wait_until('a leader', lambda: next(filter(leads, nodes), None))
 
 
 def endpoints(nodes):

@@ -161,7 +161,7 @@ class OneNode(BackupTest):
         self.assertEqual(checksum_of_files(full), checksum(pairs))
         self.assertEqual({piece.api_version for piece in full}, {V2 if self.is_v2 else V1})
         self.assertRegex(page(port, '/metrics'), rb'\ntikv_backup_scan_kv_count\{cf="default"\} 10\n')
-        self.assertIn('BR backup started on this node', self.nodes[0].output())
+        self.nodes[0].await_log('BR backup started on this node')
 
         incremental = self.back_up(everything, start_version=first, end_version=second,
                                    cipher_info={'cipher_type': AES128_CTR, 'cipher_key': bytes(16)})
@@ -256,7 +256,7 @@ class OneNode(BackupTest):
                               (b'file', {'storage_backend': {'local': {'path': bytes(self.folder / 'file')}}})):
             errors = [piece for piece in self.call(**{'end_version': now, **values}) if piece.error]
             self.assert_stops_br(errors, words)
-        self.assertIn('BR backup failed on this node', self.nodes[0].output())
+        self.nodes[0].await_log('BR backup failed on this node')
 
 
 @without('tiny-regions')  # It sets the region size itself.

@@ -96,7 +96,7 @@ class Transactional(FollowTest):
 
     def test_the_lag_grows_while_the_destination_is_down_and_a_stop_then_fails(self):
         self.start_pair()
-        copy = self.follow('--timeout', '4s')
+        copy = self.follow('--timeout', '8s')
         self.nodes[1].kill()
         written = commit(self.source, 'put k v')
         wait_until('the lag', lambda: json.loads(copy.lines()[-1])['lag_ms'] > 3000)

@@ -123,7 +123,7 @@ class Encryption(ClusterTest):
         for _ in ('late', 'wiped'):
             self.assert_error(self.refused('--name', 'n3', *third.flags[:2], data='n3', listen=third.address), 1,
                               '--allow-unencrypted')
-            third.start().await_listening().kill()
+            third.start().await_serving().kill()
             shutil.rmtree(third.directory)
 
     def test_a_cluster_is_encrypted_by_a_node_that_takes_the_place_of_another(self):

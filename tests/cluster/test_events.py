@@ -7,7 +7,7 @@ import tarfile
 
 import harness
 from features import without
-from harness import ClusterTest, endpoints, run, wait_until
+from harness import ClusterTest, await_leader, endpoints, run, wait_until
 
 
 class Events(ClusterTest):
@@ -20,15 +20,11 @@ class Events(ClusterTest):
         return wait_until(f'an event with {fields}', lambda: [
             event for event in self.events(at, *flags) if fields.items() <= (event | event['details']).items()])
 
-    def leader(self, nodes):
-        return wait_until('a leader', lambda: next((node for node in nodes if any(
-            replica['kind'] == 'keys' and replica['role'] == 'leader' for replica in node.status()['replicas'])), None))
-
     @without('tiny-regions')
     def test_the_survivors_explain_the_death_of_a_leader(self):
         nodes = self.serving_cluster()
         self.assert_ok(run('put', 'k', 'v', at=endpoints(nodes)))
-        dead = self.leader(nodes)
+        dead = await_leader(nodes)
         survivors = [node for node in nodes if node is not dead]
         for node in survivors:
             self.await_event(node.address, node=dead.name, message='node is ready')
@@ -67,7 +63,7 @@ class Events(ClusterTest):
         self.assert_ok(run('put', 'k', 'private', at=at))
         split = json.loads(self.assert_ok(run('region', 'split', '2', '--at', 'm', '--json', at=at)).stdout)
         new_region, = set(split['regions']) - {2}
-        drained = self.leader(nodes)
+        drained = await_leader(nodes)
         self.assert_ok(run('node', 'drain', drained.name, at=at))
         self.assert_ok(run('backup', 'create', self.path('backup'), at=at))
         self.assertNotEqual(run('backup', 'restore', self.path('backup'), at=at).returncode, 0)  # It is not empty.

@@ -102,7 +102,7 @@ class Rounds(ClusterTest):
             node.flags = (*node.flags, '--status-listen', pages[node.name])
             node.start()
         for node in nodes:
-            node.await_listening()
+            node.await_serving()
         at = endpoints(nodes)
         start = self.begun(at)
         self.leave_locks(at, nodes[0].address, start, 1, 'a', 'b')
@@ -117,7 +117,7 @@ class Rounds(ClusterTest):
         wait_until('the safe point on all nodes', lambda: all(
             numbers(node.name)['tikv_gcworker_autogc_safe_point'] >= start for node in nodes))
         self.assertTrue(any(numbers(node.name)['rutile_gc_rounds_total{outcome="raised"}'] for node in nodes))
-        self.assertTrue(any('the safe point was raised' in node.output() for node in nodes))
+        wait_until('the log line', lambda: any('the safe point was raised' in node.output() for node in nodes))
         # And it ends, in the middle of a round or not.
         for node in nodes:
             self.assertEqual(node.stop(), 0, node.output())

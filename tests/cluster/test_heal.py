@@ -14,7 +14,7 @@ class Heal(ClusterTest):
         for node in self.nodes:
             node.start()
         for node in self.nodes:
-            node.await_listening()
+            node.await_serving()
         self.at = endpoints(self.nodes)
 
     def regions(self):
@@ -34,8 +34,7 @@ class Heal(ClusterTest):
         self.assert_ok(run('batch-put', '-', at=self.at, stdin=rows))
         for key in ('row0100', 'row0200', 'row0300'):
             self.assert_ok(run('region', 'split', '2', '--at', key, at=self.at))
-        before = self.regions()
-        self.assertEqual(len(before), 4)
+        before = wait_until('four regions with leaders', lambda: len(found := self.regions()) == 4 and found)
         victim = next(node for node in self.nodes if all(node.name in names for names in before.values()))
         victim.kill()
 

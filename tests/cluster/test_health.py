@@ -74,10 +74,10 @@ class Health(ClusterTest):
         nodes = self.start(self.cluster())
         at = endpoints(nodes)
         self.await_healthy(at)
-        self.assertIn(b'\nrutile_healthy 1\n', page(nodes[0].status_port, '/metrics'))
+        wait_until('the metric', lambda: b'\nrutile_healthy 1\n' in page(nodes[0].status_port, '/metrics'))
 
         self.assert_ok(run('node', 'replicas', '5', at=at))
-        self.assertEqual(exit_codes(at), {4})
+        wait_until('all commands to report it', lambda: exit_codes(at) == {4})
         self.assertIn('only 3 of 5 replicas', run('status', at=at).stdout)
         for node in nodes:
             wait_until('the metric', lambda: b'rutile_health_problems{kind="under_replicated"} 1\n'

@@ -1,6 +1,7 @@
 """Restores and imports that are large enough to be ingested as SSTs."""
 import pathlib
 import random
+import signal
 import subprocess
 
 import harness
@@ -91,8 +92,10 @@ class Restores(IngestionTest):
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.addCleanup(restore.kill)
         wait_until('an ingestion', lambda: self.ingestions(*nodes) > 1)
+        restore.send_signal(signal.SIGSTOP)  # It must not finish before the kill.
         leader = max(nodes, key=self.ingestions)
         leader.kill()
+        restore.send_signal(signal.SIGCONT)
         leader.start().await_listening()
         output = restore.communicate(timeout=harness.PATIENCE_SECONDS)[0]
         self.assertEqual(restore.returncode, 0, output)

@@ -18,7 +18,7 @@ class Join(ClusterTest):
         for node in self.nodes:
             node.start()
         for node in self.nodes:
-            node.await_listening()
+            node.await_serving()
         self.at = endpoints(self.nodes)
         self.rows = ''.join(f'row{i:04}\t{i}\n' for i in range(500))
         self.assert_ok(run('batch-put', '-', at=self.at, stdin=self.rows))
@@ -60,7 +60,7 @@ class Join(ClusterTest):
         removed = self.assert_ok(run('node', 'replace', old.name, 'n4', at=self.at))
         self.assertRegex(removed.stdout, r'n1: \d+ regions with .* left')
         self.assertEqual(set(self.listed()), {'n2', 'n3', 'n4'})
-        self.assertEqual(self.listed()['n4']['regions'], 4)
+        wait_until('n4 to have all regions', lambda: self.listed()['n4']['regions'] == 4)
         self.assert_all_there(new.address)
 
         # It stops by itself, and stays out.
@@ -114,10 +114,11 @@ class Join(ClusterTest):
         self.assert_error(run('node', 'remove', 'n7', at=self.at), 1, 'there is no node n7')
         self.assert_ok(run('node', 'drain', 'n1', at=self.at))
         self.assert_ok(run('node', 'drain', 'n2', at=self.at))
-        self.assertEqual([self.listed()[name]['leaders'] for name in ('n1', 'n2', 'n3')], [0, 0, 4])
+        wait_until('n3 to lead all regions',
+                   lambda: [self.listed()[name]['leaders'] for name in ('n1', 'n2', 'n3')] == [0, 0, 4])
         self.assert_error(run('node', 'drain', 'n3', at=self.at), 1, 'no other node')
         self.assert_ok(run('node', 'resume', 'n1', at=self.at))
-        self.assertEqual(self.listed()['n1']['state'], 'serving')
+        wait_until('n1 to serve', lambda: self.listed()['n1']['state'] == 'serving')
 
     def test_a_node_on_its_own_becomes_a_cluster(self):
         first = self.serving('first', name='a')

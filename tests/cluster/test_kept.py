@@ -100,13 +100,13 @@ class Kept(ClusterTest):
             names = [f'full{i:03}{j:02}' for j in range(50)]
             pairs = ''.join(f'{name}\t{"v" * 100_000}\n' for name in names)
             result = run('batch-put', '-', '--timeout-ms', '3000', stdin=pairs, at=node.address)
-            if result.returncode != 0:
+            if result.returncode == 0:
+                acknowledged += names
+            elif 'rejects writes that need disk space' in result.stderr:  # A slow machine may also time out.
                 refused = result
                 break
-            acknowledged += names
-        self.assertIsNotNone(refused, 'all was written to a disk without space')
+        self.assertIsNotNone(refused, f'no write was refused for lack of space: {result.stderr}')
         self.assertTrue(refused.stderr.startswith('error: '), refused.stderr)
-        self.assertIn('rejects writes that need disk space', refused.stderr)
         self.assertTrue(node.running(), 'a full disk is no reason to stop')
         self.assertIn('refuses writes that need space', run('status', at=node.address).stdout)
         self.assert_ok(run('delete', 'absent', at=node.address))

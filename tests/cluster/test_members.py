@@ -13,7 +13,7 @@ class Members(ClusterTest):
         for node in nodes:
             node.start()
         for node in nodes:
-            node.await_listening()
+            node.await_serving()
         self.at = endpoints(nodes)
         self.pairs = ''.join(f'key{i:04}\tvalue{i}\n' for i in range(300))
         self.assert_ok(run('batch-put', '-', stdin=self.pairs, at=self.at))

@@ -2,7 +2,7 @@
 import signal
 
 from features import without
-from harness import ClusterTest, endpoints, run, wait_until
+from harness import ClusterTest, await_leader, endpoints, run, wait_until
 
 
 class Reach(ClusterTest):
@@ -11,7 +11,7 @@ class Reach(ClusterTest):
         for node in nodes:
             node.start()
         for node in nodes:
-            node.await_listening()
+            node.await_serving()
         return nodes
 
     def start_with_a_key(self):
@@ -30,7 +30,7 @@ class Reach(ClusterTest):
             self.assert_ok(run('put', 'r', 'v', '--keyspace', 'k1', at=at))
             self.assertIn('k1', run('keyspace', 'list', at=at).stdout)
             self.assert_ok(run('gc', '--api-version', 'v2', at=at))
-            self.assert_ok(run('status', at=at))
+            wait_until('health', lambda: run('status', at=at).returncode == 0)
 
     def test_a_frozen_node_does_not_eat_the_time_of_the_others(self):
         nodes = self.start_with_a_key()
@@ -57,9 +57,7 @@ class Reach(ClusterTest):
 
     def test_a_swap_goes_on_when_the_leader_is_gone(self):
         nodes = self.start_with_a_key()
-        leads = [node for node in nodes
-                 if any(one['region'] == 2 and one['role'] == 'leader' for one in node.status()['replicas'])]
-        leads[0].kill()
+        await_leader(nodes).kill()
         # Nobody has taken it up there: it is no question what became of it.
         self.assert_ok(run('cas', 'k', 'w', '--expect', 'v', '--timeout-ms', '30000', at=endpoints(nodes)),
                        'swapped\n')

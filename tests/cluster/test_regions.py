@@ -24,7 +24,7 @@ class Regions(ClusterTest):
         for i in range(MANY):
             self.assert_ok(self.split(2, f'k{i:02}'))
 
-        status = self.assert_ok(run('status', at=self.at)).stdout
+        status = wait_until('health', lambda: (shown := run('status', at=self.at)).returncode == 0 and shown.stdout)
         self.assertLess(len(status.splitlines()), MANY)
         self.assertIn(f'{MANY + 2} regions', status)
         self.assertGreater(len(run('status', '--all', at=self.at).stdout.splitlines()), MANY)

@@ -48,7 +48,7 @@ class Repair(ClusterTest):
         self.assertRegex(verified.stdout, r'(?m)^lost-entries region 2 peer \d+: .* do: start the node')
         self.assertRegex(verified.stdout, r'(?m)^damaged: .*; 1 that a node starts with, 1 regions')
         node.start().await_listening()
-        self.assertIn('the disk has lost entries of a log', node.output())
+        node.await_log('the disk has lost entries of a log')
         wait_until('n2 to have it back', lambda: 'has recovered the log entries' in node.output())
         self.assertNotIn('impaired_until', str(node.status()['replicas']))
         for i in range(10):

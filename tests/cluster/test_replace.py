@@ -43,7 +43,7 @@ class Replace(ClusterTest):
         third.kill()
         self.assert_error(run('node', 'remove', 'n3', at=self.at), 1, 'rutile serve --name n3 --join')
         os.rename(third.directory, self.path('old-disk'))
-        third.start().await_listening()
+        third.start().await_serving()
         self.assertIn('replaces a store', third.output())
         self.assertNotIn('clock', third.output())
         report = json.loads(run('status', '--json', at=self.at).stdout)

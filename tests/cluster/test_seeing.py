@@ -7,7 +7,7 @@ import tarfile
 
 import harness
 from features import without
-from harness import ClusterTest, endpoints, free_port, page, run, wait_until
+from harness import ClusterTest, await_leader, endpoints, free_port, page, run, wait_until
 
 
 class Seeing(ClusterTest):
@@ -15,8 +15,7 @@ class Seeing(ClusterTest):
     def test_a_slow_request_is_logged_with_its_stages(self):
         nodes = self.serving_cluster('--slow-request-ms', '200', '--election-timeout-ms', '5000')
         self.assert_ok(run('put', 'k', 'v', '--timeout-ms', '60000', at=endpoints(nodes)))
-        leader = next(node for node in nodes if any(replica['kind'] == 'keys' and replica['role'] == 'leader'
-                                                    for replica in node.status()['replicas']))
+        leader = await_leader(nodes)
         followers = [node for node in nodes if node is not leader]
 
         def is_logged():  # The followers stand still for a while, with a write on its way to them.

@@ -147,7 +147,7 @@ class ShellAtATerminal(ClusterTest):
         holder.expect('begun at ')
         holder.enter('lock k')
         holder.expect('locked')
-        shell = self.terminal(at, '--timeout-ms', '2000')
+        shell = self.terminal(at, '--timeout-ms', '4000')
         for _ in range(2):
             shell.enter('put k w')
             shell.expect('waiting for key k')

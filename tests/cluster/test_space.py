@@ -3,7 +3,7 @@ import time
 
 import wire
 from features import without
-from harness import ClusterTest
+from harness import ClusterTest, wait_until
 
 REGION = 2
 DISK_FULL, NOT_ALLOWED, ALLOWED = 15, 0, 1  # Of errorpb.Error; of kvrpcpb.DiskFullOpt.
@@ -25,6 +25,7 @@ class FullDisk(ClusterTest):
     def test_what_ends_a_transaction_has_room(self):
         self.at = self.serving('data', '--disk-reserve-bytes', str(10**15)).address
         put, delete = wire.message((2, b'k'), (3, b'v')), wire.message((1, DELETE), (2, b'k'))
+        wait_until('a leader', lambda: not self.ask('RawGet', (2, b'k')))
         self.assertEqual(self.prewrite(put, NOT_ALLOWED), {DISK_FULL})
         self.assertEqual(self.prewrite(delete, NOT_ALLOWED), {DISK_FULL})
         self.assertEqual(self.prewrite(delete, ALLOWED), set())

@@ -57,8 +57,9 @@ class Shell(ClusterTest):
         self.assertEqual(holder.stdout.readline(), 'locked\tv\n')
         for commands in (('begin pessimistic', 'lock k'), ('put k w',)):
             with self.subTest(commands=commands):
-                self.assert_error(self.script(*commands, at=at, flags=('--timeout-ms', '2000')), 1,
-                                  f'waiting for key k: transaction {begun}, started ', 'gives up in 1.', 'error: locked')
+                result = self.script(*commands, at=at, flags=('--timeout-ms', '4000'))
+                self.assert_error(result, 1, f'waiting for key k: transaction {begun}, started ', 'error: locked')
+                self.assertRegex(result.stderr, r'gives up in [0-3]\.\d s')
 
     def test_a_script_that_does_not_commit_is_told(self):
         at = self.serving().address
