@@ -65,7 +65,8 @@ Pipeline::WorkRate Pipeline::WorkRateOf(const tipb::Executor& plan) {
       return {&ExecutorWork::selection, WeighExpressions(plan.selection().conditions())};
     case tipb::TypeLimit: return {&ExecutorWork::limit};
     case tipb::TypeTopN: {
-      const std::uint64_t heap_depth = std::bit_width(plan.topn().limit() / 2 | 1);
+      const auto heap_depth =
+          static_cast<std::uint64_t>(std::bit_width(plan.topn().limit() / 2 | 1));
       return {&ExecutorWork::top_n,
               heap_depth * static_cast<std::uint64_t>(plan.topn().order_by_size())};
     }

@@ -50,6 +50,9 @@ Status RegexpLimitError(const std::string& what) {
                                             "mysql.expr_pushdown_blacklist");
 }
 
+// Abseil can be built with a string view of its own, which RE2 then uses.
+re2::StringPiece ToStringPiece(StringRef text) { return {text.data(), text.size()}; }
+
 }  // namespace
 
 SqlError RegexpError(std::string_view reason) {
@@ -140,7 +143,7 @@ bool Regexp::MaySearch(std::size_t bytes) {
 bool Regexp::Matches(StringRef text) {
   const std::optional<StringRef> valid = RepairUtf8(context_, text);
   return valid && MaySearch(valid->size()) &&
-         program_->Match(*valid, 0, valid->size(), re2::RE2::UNANCHORED, nullptr, 0);
+         program_->Match(ToStringPiece(*valid), 0, valid->size(), re2::RE2::UNANCHORED, nullptr, 0);
 }
 
 // RE2 reports an unmatched group as a null pointer, so an empty text must not have one.
@@ -160,8 +163,9 @@ bool Regexp::Search::Advance(std::int64_t count) {
 bool Regexp::Search::FindNext() {
   std::array<re2::StringPiece, kMaxGroups> found;
   while (next_ <= searched_.size() && regexp_.MaySearch(searched_.size() - next_) &&
-         regexp_.program_->Match(searched_, next_, searched_.size(), re2::RE2::UNANCHORED,
-                                 found.data(), static_cast<int>(wanted_groups_))) {
+         regexp_.program_->Match(ToStringPiece(searched_), next_, searched_.size(),
+                                 re2::RE2::UNANCHORED, found.data(),
+                                 static_cast<int>(wanted_groups_))) {
     const auto end = static_cast<std::size_t>(found[0].data() - searched_.data()) + found[0].size();
     // RE2 works on bytes, so it finds \B inside of a character too.
     const bool splits_character = end < searched_.size() && (searched_[end] & 0xC0) == 0x80;
