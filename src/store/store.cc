@@ -477,8 +477,12 @@ void Store::Receive(StoreId from, std::string_view bytes) {
     if (replica == nullptr) return creator_->OnDescriptor(std::move(update->region));
     if (replica->self() == update->to) replica->OnRemoteRegion(std::move(update->region));
   } else if (const auto* damaged = std::get_if<RebuildQuery>(&message)) {
-    if (const auto replica = registry_->Find(damaged->region))
-      replica->OnRebuildQuery(from, *damaged);
+    const std::optional<LeaseState> state = GetLeaseState(damaged->region);
+    if (!state) return;
+    repair_->RunIfIntact(*state->region, [this, from, request = *damaged] {
+      if (const auto replica = registry_->Find(request.region))
+        replica->OnRebuildQuery(from, request);
+    });
   } else if (const auto* permit = std::get_if<RebuildPermit>(&message)) {
     const std::shared_ptr<Replica> replica = registry_->Find(permit->region);
     if (replica == nullptr || replica->self() != permit->peer) return;

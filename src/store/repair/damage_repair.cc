@@ -33,6 +33,12 @@ std::vector<KeyRange> UserKeysBetween(const std::string& begin, const std::strin
   return ranges;
 }
 
+// Returns whether any of the user keys `keys` may lie in the engine keys [begin, end).
+bool HasKeysBetween(const KeyRange& keys, const std::string& begin, const std::string& end) {
+  return std::ranges::any_of(UserKeysBetween(begin, end),
+                             [&](const KeyRange& range) { return !keys.Intersect(range).empty(); });
+}
+
 }  // namespace
 
 DamageRepair::DamageRepair(Deps deps) : deps_(std::move(deps)) {}
@@ -54,6 +60,21 @@ void DamageRepair::OnIntactCopy(RegionId region) {
   deps_.executor.Post([this, region] {
     confirmed_[region] = deps_.clock.Now();
     ScheduleAdvance();
+  });
+}
+
+void DamageRepair::RunIfIntact(const Region& region, Task task) {
+  if (region.id < kFirstUserRegion) return task();  // It has no user keys.
+  KeyRange keys{region.start_key, region.end_key};
+  deps_.executor.Post([this, keys = std::move(keys), task = std::move(task)]() mutable {
+    for (const engine::UnreadableRange& lost : deps_.engine.LostRanges()) {
+      if (HasKeysBetween(keys, lost.begin, lost.end)) return;
+    }
+    for (const engine::Damage& sst : ssts_) {
+      if (sst.family == engine::ColumnFamily::kMeta) continue;
+      if (HasKeysBetween(keys, sst.first, sst.last + '\0')) return;
+    }
+    task();
   });
 }
 

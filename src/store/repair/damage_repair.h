@@ -66,6 +66,9 @@ class DamageRepair {
   void OnDefect(RegionId region);
   // Reports that the region's leader has confirmed an intact copy. Called on any thread.
   void OnIntactCopy(RegionId region);
+  // Runs `task` unless known damage overlaps the region. A replica that has just been started or
+  // split off learns of its damage only at the next scrub step. Called on any thread.
+  void RunIfIntact(const Region& region, Task task);
 
   // Deletes the data of a stopped replica, then runs `done`. Waits for current readers, and until
   // the damaged SSTs that block the deletion are dropped.
