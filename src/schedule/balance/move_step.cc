@@ -13,12 +13,12 @@ const store::Peer* LeaderOf(const Route& route) {
   return route.leader ? route.region.FindPeer(route.leader->id) : nullptr;
 }
 
-// Returns a voter other than `excluded`, preferably on a `live` store, or zero if there is none.
-PeerId OtherVoter(const store::Region& region, PeerId excluded, const std::set<StoreId>& live) {
+// Returns a voter other than `excluded` on one of `stores`, or zero if there is none.
+PeerId OtherVoter(const store::Region& region, PeerId excluded, const std::set<StoreId>& stores) {
   PeerId other;
   for (const store::Peer& peer : region.peers) {
     if (peer.id == excluded || peer.role != store::PeerRole::kVoter) continue;
-    if (other == PeerId() || live.contains(peer.store)) other = peer.id;
+    if (stores.contains(peer.store)) other = peer.id;
   }
   return other;
 }
@@ -64,11 +64,11 @@ std::optional<OperatorStep> NextStep(const Route& route, const Move& move,
   if (from != nullptr && IsStillNeeded(region, *from, move.to, nodes)) from = nullptr;
   if (from != nullptr && from->id == leader->id) {
     op.leader = OtherVoter(region, from->id, nodes.live);
+    if (op.leader == PeerId() && !is_learner) op.leader = OtherVoter(region, from->id, nodes.up);
     if (op.leader != PeerId()) {
       op.changes.clear();
     } else if (op.changes.empty()) {
-      // The other voters were removed after this replica was found to be surplus, so a new plan is
-      // needed.
+      // The other voters were removed or have gone down, so a new plan is needed.
       *is_done = true;
       return std::nullopt;
     }  // Otherwise the learner is promoted first, and a later step transfers leadership to it.

@@ -32,7 +32,7 @@ class MoveStepTest : public ::testing::Test {
     bool is_done = false;
     const std::optional<OperatorStep> step = NextStep(route, move, stores_, &is_done);
     if (!step) return is_done ? "done" : "wait";
-    std::string text = step->leader.IsZero() ? "" : "transfer";
+    std::string text = step->leader.IsZero() ? "" : "transfer to " + ToString(step->leader);
     for (const store::MemberStep& change : step->changes) {
       text += (text.empty() ? "" : ", ") + ToString(change);
     }
@@ -53,7 +53,7 @@ TEST_F(MoveStepTest, AReplicaIsRemovedInTheStepThatPromotesItsSuccessor) {
   EXPECT_EQ(Next(ReplaceBy4(2), {1, 2, 3}), "learner 4 on store 4");
   EXPECT_EQ(Next(ReplaceBy4(2), {1, 2, 3}, {4}), "promote 4, remove 2");
   EXPECT_EQ(Next(ReplaceBy4(2), {1, 3, 4}), "done");
-  EXPECT_EQ(Next(ReplaceBy4(1), {1, 2, 3}, {4}), "transfer");
+  EXPECT_EQ(Next(ReplaceBy4(1), {1, 2, 3}, {4}), "transfer to 3");
 }
 
 TEST_F(MoveStepTest, AMoveOnlyAddsIfTheRegionHasLostAVoterMeanwhile) {
@@ -73,6 +73,20 @@ TEST_F(MoveStepTest, AnUnderReplicatedRegionNeedsNeitherLearnersNorVotersThatAre
   EXPECT_EQ(Next(Remove(4), {1, 2, 3}, {4}), "remove 4");
   stores_.up.erase(StoreId(2));
   EXPECT_EQ(Next(ReplaceBy4(2), {1, 2, 3}, {4}), "promote 4, remove 2");
+}
+
+TEST_F(MoveStepTest, LeadershipGoesToTheNewReplicaIfNoOtherVoterIsInService) {
+  stores_.live = {StoreId(1), StoreId(4)};
+  EXPECT_EQ(Next(ReplaceBy4(1), {1, 2, 3}, {4}), "promote 4");
+  EXPECT_EQ(Next(ReplaceBy4(1), {1, 2, 3, 4}), "transfer to 4");
+}
+
+TEST_F(MoveStepTest, LeadershipNeverGoesToAStoreThatIsDown) {
+  stores_.live = {StoreId(1)};
+  stores_.up = {StoreId(1), StoreId(3)};
+  EXPECT_EQ(Next(Remove(1), {1, 2, 3, 4}), "transfer to 3");
+  stores_.up = stores_.live;
+  EXPECT_EQ(Next(Remove(1), {1, 2, 3, 4}), "done");
 }
 
 TEST_F(MoveStepTest, AMoveEndsIfItsPeerIdHasBeenOvertaken) {
