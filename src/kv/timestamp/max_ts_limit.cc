@@ -56,7 +56,9 @@ TimestampSource MaxTsLimit::ObservedSource() {
   return [this](TimestampDone done) {
     source_([this, done = std::move(done)](Result<mvcc::Timestamp> fresh) mutable {
       if (fresh.ok()) Observe(fresh.value());
-      done(std::move(fresh));
+      // The source responds on threads that must not read the engine, such as the control thread.
+      executor_.Post(
+          [done = std::move(done), fresh = std::move(fresh)]() mutable { done(std::move(fresh)); });
     });
   };
 }

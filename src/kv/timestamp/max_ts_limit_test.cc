@@ -76,6 +76,15 @@ class MaxTsLimitTest : public ::testing::Test {
   std::unique_ptr<MaxTsLimit> limit_;
 };
 
+TEST_F(MaxTsLimitTest, AnObservedTimestampIsNotDeliveredOnTheOraclesThread) {
+  bool is_delivered = false;
+  limit_->ObservedSource()([&](const Result<Timestamp>&) { is_delivered = true; });
+  requests_.front()(At(0));
+  EXPECT_FALSE(is_delivered);
+  world_.RunFor(Milliseconds(10));
+  EXPECT_TRUE(is_delivered);
+}
+
 TEST_F(MaxTsLimitTest, TheLimitIsExactlyTheDriftAboveTheOracle) {
   const Verdict at_limit = Verify(At(60));
   AnswerWith(At(0));
