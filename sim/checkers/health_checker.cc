@@ -20,6 +20,10 @@ std::string NoLeaderFor(const std::string& key) {
   return "the key \"" + Printable(key) + "\" has no leader";
 }
 
+std::string TooFewReplicasOf(RegionId region) {
+  return "region " + ToString(region) + " has too few working replicas";
+}
+
 std::string NodeLabel(std::size_t node) { return fmt::format("node {}", node + 1); }
 
 // Returns the first key that none of the leaders serves.
@@ -39,7 +43,8 @@ std::optional<std::string> FirstKeyWithoutLeader(std::vector<store::LeaseState> 
 
 }  // namespace
 
-// Reports the elections that one process wins. Only that process's store calls it.
+// Reports the elections and membership changes of one process's leaders. Only that process's store
+// calls it.
 class HealthChecker::ElectionWatcher final : public store::StoreWatcher {
  public:
   ElectionWatcher(HealthChecker& checker, const store::Store& store)
@@ -82,6 +87,11 @@ void HealthChecker::OnLeader(const store::Region& region) {
     defects_.erase(kNoPlacementLeader);
   } else if (leaderless_key_ && region.Contains(*leaderless_key_)) {
     defects_.erase(NoLeaderFor(*leaderless_key_));
+  }
+  const placement::Placement* placement = cluster_.AnyPlacement();
+  if (placement != nullptr &&
+      node::RegionLayout::Of(region, {}).voters.size() >= placement->replicas()) {
+    defects_.erase(TooFewReplicasOf(region.id));
   }
 }
 
@@ -220,7 +230,7 @@ void HealthChecker::CheckReplicas(const store::LeaseState& leader, std::uint64_t
   }
   // These are separate defects, because the nodes need time to notice each of them.
   if (voters < wanted) {
-    defects->insert("region " + ToString(region.id) + " has too few working replicas");
+    defects->insert(TooFewReplicasOf(region.id));
   } else if (working < wanted) {
     defects->insert("region " + ToString(region.id) + " has too few voters that work");
   }

@@ -58,7 +58,7 @@ class HealthChecker {
   class ElectionWatcher;
 
   void WatchElections();
-  // Ends the outage of the region's keys, even if the leader is gone again before the next poll.
+  // Ends the region's outage or lack of voters, even if that recurs before the next poll.
   void OnLeader(const store::Region& region);
   void Poll();
   bool IsMember(std::size_t node);

@@ -335,6 +335,7 @@ bool Monitor::MembersAgree(const store::Region& region, const std::set<std::size
     const bool is_damaged = cluster_.unrepaired_damage(i) > 0;
     if (is_damaged && !can_repair) continue;
     if (is_damaged) return not_yet(name + " has damaged data");
+    if (!lease->has_consistent_data) return not_yet(name + " is replacing its data");
     if (!first) first = applied->second;
     if (applied->second != *first) {
       return not_yet(name + " is at " + ToString(applied->second) + ", others at " +
