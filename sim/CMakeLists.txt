@@ -81,6 +81,7 @@ rutile_library(sim
     scenario/cluster/scenario_cluster_recovery.cc
     scenario/cluster/scenario_cluster_regions.cc
     scenario/cluster/scenario_cluster_scale.cc
+    scenario/cluster/scenario_cluster_transactions.cc
     scenario/cluster/scenario_cluster_verbs.cc
     scenario/core/reference_model.cc
     scenario/core/scenario_core.cc

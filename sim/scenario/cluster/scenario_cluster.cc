@@ -28,6 +28,7 @@ ClusterLevel::ClusterLevel() {
   AddDiskVerbs();
   AddDamageVerbs();
   AddImportVerbs();
+  AddTransactionVerbs();
   AddSpaceVerbs();
   AddProcessVerbs();
   AddTimeVerbs();

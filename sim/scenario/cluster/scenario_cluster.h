@@ -119,6 +119,12 @@ class ClusterLevel final : public ScenarioLevel {
                 const std::string& name);
   std::vector<std::string> StagedFilesOf(std::size_t node);
 
+  // --- Transactions (scenario_cluster_transactions.cc).
+  struct TxnSession;
+  void AddTransactionVerbs();
+  Status CommitInOnePhase(std::size_t node, const std::vector<std::string>& keys,
+                          const std::string& name);
+
   // --- Adding and removing nodes (scenario_cluster_nodes.cc).
   Status Join(std::size_t node);
   Status ReadBalance(ScenarioWords& words);
@@ -176,6 +182,7 @@ class ClusterLevel final : public ScenarioLevel {
   std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<Monitor> monitor_;
   std::unique_ptr<RegisterWorkload> hot_spot_;
+  std::vector<std::shared_ptr<TxnSession>> sessions_;
   std::set<std::size_t> lost_;  // Counted from 0.
   std::unique_ptr<RecoveryOperator> recovery_;
 };

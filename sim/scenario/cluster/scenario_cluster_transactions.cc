@@ -1,0 +1,64 @@
+// The verb that commits a transaction through the client library.
+
+#include "client/txn_client.h"
+#include "sim/cluster/client_network.h"
+#include "sim/scenario/cluster/scenario_cluster.h"
+#include "sim/scenario/scenario_words.h"
+
+namespace rutile::sim {
+
+// A client with one transaction.
+struct ClusterLevel::TxnSession {
+  TxnSession(World& world, Cluster& cluster, std::size_t node)
+      : random(world.NewRandom()),
+        network(world, cluster, Milliseconds(1)),
+        txn_client({.endpoints = network.Endpoints(node - 1)}, network.Connector([](StoreId) {}),
+                   network.clock(), random, network.executor()) {}
+
+  SeededRandom random;
+  ClientNetwork network;
+  client::TxnClient txn_client;
+  std::shared_ptr<client::Transaction> transaction;
+};
+
+void ClusterLevel::AddTransactionVerbs() {
+  AddVerb(
+      "commit-1pc", "NODE \"KEY\"... as NAME",
+      "makes a client of the node write the keys in a transaction that tries 1PC, without waiting",
+      [this](ScenarioWords& words) -> Result<ScenarioAction> {
+        RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+        std::vector<std::string> keys;
+        do {
+          RUTILE_ASSIGN_OR_RETURN(keys.emplace_back(), words.QuotedString());
+        } while (!words.Accept("as"));
+        RUTILE_ASSIGN_OR_RETURN(const std::string name, words.Word("a name"));
+        return MakeAction([=, this] { return CommitInOnePhase(node, keys, name); });
+      });
+}
+
+Status ClusterLevel::CommitInOnePhase(std::size_t node, const std::vector<std::string>& keys,
+                                      const std::string& name) {
+  RUTILE_ASSIGN_OR_RETURN(
+      const std::size_t index,
+      RecordCall(node, "transaction " + name, {.kind = RegisterCall::Kind::kPut, .value = name}));
+  named_calls_[name] = index;
+  const auto complete = [this, index](const auto& result) {
+    const auto* error = std::get_if<client::TxnError>(&result);
+    if (error == nullptr) return CompleteCall(index, "ok", std::nullopt);
+    const bool is_unknown = error->code == client::TxnCode::kUndetermined;
+    CompleteCall(index, (is_unknown ? "unknown: " : "refused: ") + ToString(*error), std::nullopt);
+  };
+  TxnSession* const session =
+      sessions_.emplace_back(std::make_shared<TxnSession>(*world_, *cluster_, node)).get();
+  session->network.executor().Post([=] {
+    session->txn_client.Begin({.use_async_commit = false}, [=](const auto& begun) {
+      if (begun.index() != 0) return complete(begun);
+      session->transaction = std::get<0>(begun);
+      for (const std::string& key : keys) session->transaction->Put(key, name);
+      session->transaction->Commit(complete);
+    });
+  });
+  return {};
+}
+
+}  // namespace rutile::sim
