@@ -31,21 +31,31 @@ bool KeepsCaseInGbk(std::uint32_t code_point, std::uint32_t mapped) {
          std::ranges::count(kExceptions, code_point) == 0;
 }
 
-// In GB18030, TiDB follows MySQL for the characters that existed in Unicode 13.
-bool HasMysqlCaseInGb18030(std::uint32_t code_point) {
+// TiDB knows the characters of this Unicode version, while the system's ICU may know later ones.
+constexpr int kTidbUnicodeVersion = 15;
+// In GB18030, TiDB follows MySQL for the characters of this Unicode version.
+constexpr int kMysqlGb18030UnicodeVersion = 13;
+
+// Returns the major version of Unicode that added the character, or zero if it is unassigned.
+int UnicodeVersionOf(std::uint32_t code_point) {
   std::array<std::uint8_t, U_MAX_VERSION_LENGTH> version = {};
   u_charAge(static_cast<UChar32>(code_point), version.data());
-  return version[0] <= 13;
+  return version[0];
 }
 
 // `unicode` is Unicode's simple case mapping, and `gb18030` is MySQL's for that character set.
 std::uint32_t MapCase(Charset charset, std::uint32_t code_point, UChar32 (*unicode)(UChar32),
                       std::span<const tables::Run> gb18030) {
-  const auto mapped = static_cast<std::uint32_t>(unicode(static_cast<UChar32>(code_point)));
+  auto mapped = static_cast<std::uint32_t>(unicode(static_cast<UChar32>(code_point)));
+  if (mapped != code_point &&
+      std::max(UnicodeVersionOf(code_point), UnicodeVersionOf(mapped)) > kTidbUnicodeVersion) {
+    mapped = code_point;
+  }
   if (charset == Charset::kGbk && mapped != code_point && KeepsCaseInGbk(code_point, mapped)) {
     return code_point;
   }
-  if (charset != Charset::kGb18030 || !HasMysqlCaseInGb18030(code_point)) return mapped;
+  if (charset != Charset::kGb18030 || UnicodeVersionOf(code_point) > kMysqlGb18030UnicodeVersion)
+    return mapped;
   const auto run = std::ranges::lower_bound(gb18030, code_point, {}, &tables::Run::last);
   return run != gb18030.end() && run->Contains(code_point) ? run->ValueOf(code_point) : code_point;
 }

@@ -24,13 +24,17 @@ constexpr std::uint32_t kEuroSign = 0x20AC;
 struct Exchange {
   std::uint32_t private_use;  // It had the two-byte code before.
   std::uint32_t standard;
+  std::uint32_t four_byte_code;
 };
 
 constexpr auto kExchanges = std::to_array<Exchange>({
-    {0xE7C7, 0x1E3F}, {0xE78D, 0xFE10}, {0xE78E, 0xFE12}, {0xE78F, 0xFE11}, {0xE790, 0xFE13},
-    {0xE791, 0xFE14}, {0xE792, 0xFE15}, {0xE793, 0xFE16}, {0xE794, 0xFE17}, {0xE795, 0xFE18},
-    {0xE796, 0xFE19}, {0xE81E, 0x9FB4}, {0xE826, 0x9FB5}, {0xE82B, 0x9FB6}, {0xE82C, 0x9FB7},
-    {0xE832, 0x9FB8}, {0xE843, 0x9FB9}, {0xE854, 0x9FBA}, {0xE864, 0x9FBB},
+    {0xE7C7, 0x1E3F, 0x8135F437}, {0xE78D, 0xFE10, 0x84318236}, {0xE78E, 0xFE12, 0x84318238},
+    {0xE78F, 0xFE11, 0x84318237}, {0xE790, 0xFE13, 0x84318239}, {0xE791, 0xFE14, 0x84318330},
+    {0xE792, 0xFE15, 0x84318331}, {0xE793, 0xFE16, 0x84318332}, {0xE794, 0xFE17, 0x84318333},
+    {0xE795, 0xFE18, 0x84318334}, {0xE796, 0xFE19, 0x84318335}, {0xE81E, 0x9FB4, 0x82359037},
+    {0xE826, 0x9FB5, 0x82359038}, {0xE82B, 0x9FB6, 0x82359039}, {0xE82C, 0x9FB7, 0x82359130},
+    {0xE832, 0x9FB8, 0x82359131}, {0xE843, 0x9FB9, 0x82359132}, {0xE854, 0x9FBA, 0x82359133},
+    {0xE864, 0x9FBB, 0x82359134},
 });
 
 GbCode CodeOfBytes(std::string_view bytes) {
@@ -87,11 +91,10 @@ GbMapping BuildGbMapping() {
     RUTILE_CHECK(U_SUCCESS(error));  // ICU's data is part of the program.
     mapping.codes[code_point] = CodeOfBytes({bytes.data(), static_cast<std::size_t>(size)});
   }
-  // The edition that ICU implements depends on its version.
-  for (const auto& [private_use, standard] : kExchanges) {
-    if (mapping.codes[private_use].size() == 2) {
-      std::swap(mapping.codes[private_use], mapping.codes[standard]);
-    }
+  // Depending on its version, ICU gives the two-byte code to either character, or to both.
+  for (const auto& [private_use, standard, four_byte_code] : kExchanges) {
+    const GbCode code = std::exchange(mapping.codes[private_use], GbCode{four_byte_code});
+    if (code.size() == 2) mapping.codes[standard] = code;
   }
   for (std::uint32_t code_point = 0x80; code_point < kFirstSupplementary; ++code_point) {
     const GbCode code = mapping.codes[code_point];
