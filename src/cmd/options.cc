@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -35,6 +36,13 @@ void RejectEmptyOptions(CLI::App& command) {
   }
 }
 
+void ReadFromEnv(CLI::Option& option, const std::string& variable) {
+  option.envname(variable);
+  // Newer versions of CLI11 ignore a variable that is invalid, but they report an invalid default.
+  const char* const value = std::getenv(variable.c_str());
+  if (value != nullptr && *value != '\0') option.default_str(value)->force_callback();
+}
+
 }  // namespace
 
 void ApplyConventions(CLI::App& command) {
@@ -58,7 +66,7 @@ void ReadEnvOnlyIfSelected(CLI::App& command) {
     option->envname("");
   }
   command.preparse_callback([variables = std::move(variables)](std::size_t /*remaining_args*/) {
-    for (const auto& [option, name] : variables) option->envname(name);
+    for (const auto& [option, name] : variables) ReadFromEnv(*option, name);
   });
   for (CLI::App* subcommand : command.get_subcommands([](CLI::App*) { return true; })) {
     ReadEnvOnlyIfSelected(*subcommand);
