@@ -8,6 +8,7 @@
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/table.h>
 
+#include <algorithm>
 #include <bit>
 #include <cstdint>
 #include <cstdlib>
@@ -92,11 +93,13 @@ void ExpectSstHolds(std::string_view file, const SstPairs& pairs, Random& random
 }
 
 // Returns an SST that RocksDB wrote with the given options.
-std::string RocksSst(const rocksdb::BlockBasedTableOptions& table,
+std::string RocksSst(rocksdb::BlockBasedTableOptions table,
                      const std::function<void(rocksdb::SstFileWriter&)>& fill,
                      rocksdb::Options options = {}) {
   const std::unique_ptr<rocksdb::Env> env(rocksdb::NewMemEnv(rocksdb::Env::Default()));
   options.env = env.get();
+  // The default of a newer RocksDB is a format that no backup has.
+  table.format_version = std::min(table.format_version, 5U);
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   rocksdb::SstFileWriter writer(rocksdb::EnvOptions(), options);
   EXPECT_TRUE(writer.Open("/a.sst").ok());
