@@ -178,5 +178,13 @@ TEST(ResourceShortage, ASegmentNameIsDurableBeforeItsBatchesEvenAfterARestart) {
   EXPECT_EQ(rig.opened.regions.at(RegionId(1)).last, Id(last.index.value() + 1, 1));
 }
 
+TEST(ResourceShortage, TheLogOpensWithSlightlyLessSpaceThanASpareTakes) {
+  Rig rig;
+  rig.options.segment_bytes = std::uint64_t{8} << 20;
+  rig.files.SetCapacity(rig.options.segment_bytes - (std::uint64_t{64} << 10));
+  ASSERT_TRUE(rig.Open().ok());
+  EXPECT_TRUE(rig.Write({testing::MakeAppend(1, testing::Id(0, 0), 1, 1)}).ok());
+}
+
 }  // namespace
 }  // namespace rutile::wal

@@ -152,7 +152,9 @@ Status SegmentFiles::Prepare(std::uint64_t bytes) {
     if (filling_) AbandonFilling();
     RUTILE_RETURN_IF_ERROR(StartFilling(bytes, bytes));
   }
-  if (!filling_) RUTILE_RETURN_IF_ERROR(StartFilling(bytes, options_.segment_bytes));
+  // A node on a full disk starts by removing a spare, and its engine takes a little of that space.
+  const std::uint64_t needed = std::max(bytes, options_.segment_bytes / 16 * 15);
+  if (!filling_) RUTILE_RETURN_IF_ERROR(StartFilling(bytes, needed));
   if (const std::uint64_t end = std::max(bytes, filling_->filled); end < filling_->bytes) {
     // Release the space that was reserved for the rest of the file.
     RUTILE_RETURN_IF_ERROR(filling_->file->Truncate(filling_->filled));
