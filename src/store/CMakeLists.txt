@@ -51,6 +51,7 @@ rutile_library(store
     repair/damage_repair.cc
     repair/log_repair.cc
     repair/rebuild_state.cc
+    repair/region_scrubber.cc
     repair/store_fence.cc
     repair/unsafe_recovery.cc
     replica/admission.cc
@@ -114,6 +115,7 @@ rutile_test(store
     repair/log_repair_test.cc
     repair/rebuild_state_test.cc
     repair/rebuild_test.cc
+    repair/region_scrubber_test.cc
     repair/store_fence_test.cc
     replica/admission_test.cc
     replica/parked_requests_test.cc

@@ -478,8 +478,8 @@ void Store::Receive(StoreId from, std::string_view bytes) {
     if (replica->self() == update->to) replica->OnRemoteRegion(std::move(update->region));
   } else if (const auto* damaged = std::get_if<RebuildQuery>(&message)) {
     const std::optional<LeaseState> state = GetLeaseState(damaged->region);
-    if (!state) return;
-    repair_->RunIfIntact(*state->region, [this, from, request = *damaged] {
+    if (!state || !state->is_leader) return;
+    repair_->RunIfIntact(state->region, [this, from, request = *damaged] {
       if (const auto replica = registry_->Find(request.region))
         replica->OnRebuildQuery(from, request);
     });

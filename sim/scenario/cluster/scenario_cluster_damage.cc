@@ -1,5 +1,6 @@
 // The verbs that damage a node's engine or replica.
 
+#include <limits>
 #include <string>
 
 #include "codec/keys.h"
@@ -11,7 +12,7 @@
 namespace rutile::sim {
 namespace {
 
-// Parses the arguments: from "KEY" to "KEY" [at "KEY"] [level0]
+// Parses the arguments: from "KEY" to "KEY" [at "KEY"] [level0] [latent]
 Result<engine::DamagedSst> ReadDamagedSst(ScenarioWords& words) {
   RUTILE_RETURN_IF_ERROR(words.Require("from"));
   RUTILE_ASSIGN_OR_RETURN(const std::string first, words.QuotedString());
@@ -25,6 +26,7 @@ Result<engine::DamagedSst> ReadDamagedSst(ScenarioWords& words) {
     sst.bad_key = codec::DataKey(bad);
   }
   sst.is_level0 = words.Accept("level0");
+  if (words.Accept("latent")) sst.scrub_steps = std::numeric_limits<int>::max();
   return sst;
 }
 
@@ -56,9 +58,9 @@ void ClusterLevel::AddDamageVerbs() {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             return MakeAction([=, this] { return Poison(node); });
           });
-  AddVerb("bad-sst", "NODE from \"KEY\" to \"KEY\" [at \"KEY\"] [level0]",
+  AddVerb("bad-sst", "NODE from \"KEY\" to \"KEY\" [at \"KEY\"] [level0] [latent]",
           "damages an SST that covers these keys: in the data block of the `at` key, or else in "
-          "its footer",
+          "its footer. Only a read finds latent damage",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             RUTILE_ASSIGN_OR_RETURN(const engine::DamagedSst sst, ReadDamagedSst(words));

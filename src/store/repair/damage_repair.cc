@@ -39,9 +39,26 @@ bool HasKeysBetween(const KeyRange& keys, const std::string& begin, const std::s
                              [&](const KeyRange& range) { return !keys.Intersect(range).empty(); });
 }
 
+// Returns the ranges of the engine that hold the data and the raw history of the region's keys.
+std::vector<DataRange> UserDataOf(const Region& region) {
+  std::vector<DataRange> ranges;
+  for (const engine::ColumnFamily family : engine::kAllColumnFamilies) {
+    if (family == engine::ColumnFamily::kMeta) continue;
+    ranges.push_back({family, codec::DataKey(region.start_key), codec::DataEndKey(region.end_key)});
+  }
+  ranges.push_back({engine::ColumnFamily::kWrite, codec::RawHistoryStartKey(region.start_key),
+                    codec::RawHistoryEndKey(region.end_key)});
+  return ranges;
+}
+
 }  // namespace
 
-DamageRepair::DamageRepair(Deps deps) : deps_(std::move(deps)) {}
+DamageRepair::DamageRepair(Deps deps)
+    : deps_(std::move(deps)),
+      scrubber_({.engine = deps_.engine,
+                 .executor = deps_.executor,
+                 .clock = deps_.clock,
+                 .on_failed_read = [this] { FindDamage(); }}) {}
 
 void DamageRepair::Start() {
   ReserveUnownedRanges();
@@ -63,10 +80,12 @@ void DamageRepair::OnIntactCopy(RegionId region) {
   });
 }
 
-void DamageRepair::RunIfIntact(const Region& region, Task task) {
-  if (region.id < kFirstUserRegion) return task();  // It has no user keys.
-  KeyRange keys{region.start_key, region.end_key};
-  deps_.executor.Post([this, keys = std::move(keys), task = std::move(task)]() mutable {
+void DamageRepair::RunIfIntact(std::shared_ptr<const Region> region, Task task) {
+  if (region->id < kFirstUserRegion) return task();  // It has no user keys.
+  deps_.executor.Post([this, region = std::move(region), task = std::move(task)]() mutable {
+    if (!scrubber_.EnsureScrubbed(*region, UserDataOf(*region))) return;
+    // A replica that has just been started or split off does not know of its damage yet.
+    const KeyRange keys{region->start_key, region->end_key};
     for (const engine::UnreadableRange& lost : deps_.engine.LostRanges()) {
       if (HasKeysBetween(keys, lost.begin, lost.end)) return;
     }
@@ -112,6 +131,7 @@ std::vector<std::string> DamageRepair::Describe() const {
 
 void DamageRepair::Scrub() {
   deps_.executor.PostAfter(kScrubInterval, [this] { Scrub(); });
+  scrubber_.Expire();
   FindDamage();
   Advance();
 }
@@ -193,18 +213,11 @@ void DamageRepair::ReserveUnownedRanges() {
   });
   for (const Region& gap : reserved) {
     RUTILE_SOMETIMES(true, "store: a lost range has keys that belong to no replica");
-    Deletion deletion{.since = deps_.engine.WrittenSequence(), .done = [this, id = gap.id] {
-                        deps_.with_regions([id](RegionMap& regions) { regions.Release(id); });
-                      }};
-    for (const engine::ColumnFamily family : engine::kAllColumnFamilies) {
-      if (family == engine::ColumnFamily::kMeta) continue;
-      deletion.ranges.push_back(
-          {family, codec::DataKey(gap.start_key), codec::DataEndKey(gap.end_key)});
-    }
-    deletion.ranges.push_back({engine::ColumnFamily::kWrite,
-                               codec::RawHistoryStartKey(gap.start_key),
-                               codec::RawHistoryEndKey(gap.end_key)});
-    deletions_.push_back(std::move(deletion));
+    deletions_.push_back({.ranges = UserDataOf(gap),
+                          .since = deps_.engine.WrittenSequence(),
+                          .done = [this, id = gap.id] {
+                            deps_.with_regions([id](RegionMap& regions) { regions.Release(id); });
+                          }});
   }
 }
 

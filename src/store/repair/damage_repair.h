@@ -5,6 +5,7 @@
 #include <limits>
 #include <list>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -20,6 +21,7 @@
 #include "store/apply/state_machine.h"
 #include "store/region/region_map.h"
 #include "store/repair/data_state.h"
+#include "store/repair/region_scrubber.h"
 
 namespace rutile::store {
 
@@ -66,9 +68,9 @@ class DamageRepair {
   void OnDefect(RegionId region);
   // Reports that the region's leader has confirmed an intact copy. Called on any thread.
   void OnIntactCopy(RegionId region);
-  // Runs `task` unless known damage overlaps the region. A replica that has just been started or
-  // split off learns of its damage only at the next scrub step. Called on any thread.
-  void RunIfIntact(const Region& region, Task task);
+  // Runs `task` if the region has been read in full and no damage overlaps it. The first call only
+  // starts that read, so the caller must ask again. Called on any thread.
+  void RunIfIntact(std::shared_ptr<const Region> region, Task task);
 
   // Deletes the data of a stopped replica, then runs `done`. Waits for current readers, and until
   // the damaged SSTs that block the deletion are dropped.
@@ -105,6 +107,7 @@ class DamageRepair {
   std::vector<RegionId> OwnersOf(const std::string& begin, const std::string& end) const;
 
   const Deps deps_;
+  RegionScrubber scrubber_;
   std::vector<engine::Damage> ssts_;  // The damaged SSTs that the engine last reported.
   // When each region's leader last confirmed an intact copy.
   std::map<RegionId, Instant> confirmed_;
