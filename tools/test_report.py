@@ -22,7 +22,8 @@ from xml.etree import ElementTree
 SKIP_LINE = re.compile(r'^SKIPPED: (\S+): (.*)$', re.M)
 GTEST_CASE = re.compile(r'^\[ RUN      \] (\S+)\n(.*?)^\[ +(OK|FAILED|SKIPPED) +\] ', re.M | re.S)
 GTEST_REASON = re.compile(r': Skipped\n(.*)', re.S)
-FAILURE_LINE = re.compile(r'PROBLEM|FAILED|FAIL:|ERROR:|[Ee]rror:|: Failure$|check failed|SUMMARY: ')
+GTEST_FAILURE = re.compile(r': Failure(\n(?!\[|.*: Failure$).+)+', re.M)
+FAILURE_LINE = re.compile(r'PROBLEM|FAILED|FAIL:|ERROR:|[Ee]rror:|: Failure\b|check failed|SUMMARY: ')
 # These limits keep the summary on one screen. ctest has printed the whole output of each failed test before it.
 MAX_DETAILED_FAILURES = 3
 MAX_FAILURE_LINES = 4
@@ -59,7 +60,8 @@ def parse(junit: str) -> Report:
             reason = re.sub(r'(?i)^skipped: ', '', lines[-1]) if lines else 'no reason given'
             skips = skips or [f'{name}: {reason}']
         else:  # ctest also calls a test "skipped" when its executable is missing.
-            telling = [line for line in lines if FAILURE_LINE.search(line)]
+            joined = GTEST_FAILURE.sub(lambda failure: ' '.join(failure[0].split()), output)
+            telling = list(dict.fromkeys(filter(FAILURE_LINE.search, joined.splitlines())))
             report.failures[name] = telling[:MAX_FAILURE_LINES] or lines[-MAX_FAILURE_LINES:]
         report.skips += skips
     return report

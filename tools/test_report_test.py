@@ -52,6 +52,11 @@ class Summary(unittest.TestCase):
         self.assertIn('FAILED bad\n    FAIL: 1 != 2\n', result.stdout)
         self.assertIn('tests: 1 passed, 2 failed, 0 skipped', result.stdout)
 
+    def test_a_failed_expectation_is_shown_once_with_its_values(self):
+        output = 'a.cc:7: Failure\nValue of: x\n  Actual: false\n' * 9 + '[  FAILED  ] A.B\n'
+        self.assertIn('FAILED unit\n    a.cc:7: Failure Value of: x Actual: false\n    [  FAILED  ] A.B\n',
+                      self.summarize({'unit': (output, 1)}).stdout)
+
     def test_many_failures_and_skips_fit_on_a_screen(self):
         tests = {f'bad{i}': ('FAIL: it\n' * 50, 1) for i in range(20)}
         tests['page'] = (''.join(f'SKIPPED: case{i}: no browser\n' for i in range(30)), 0)
