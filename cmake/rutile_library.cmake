@@ -21,6 +21,9 @@ target_compile_definitions(rutile_options INTERFACE
 target_compile_options(rutile_options INTERFACE $<BUILD_INTERFACE:-fno-omit-frame-pointer>)
 # Fused multiply-adds would make the coprocessor round reals differently from TiDB.
 target_compile_options(rutile_options INTERFACE $<BUILD_INTERFACE:-ffp-contract=off>)
+# By default, g++ spends up to a tenth of its time on garbage collection.
+target_compile_options(rutile_options INTERFACE
+  $<BUILD_INTERFACE:$<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=700000>>)
 target_link_libraries(rutile_options INTERFACE Threads::Threads)
 if(RUTILE_SANITIZE)
   target_compile_options(rutile_options INTERFACE -fsanitize=${RUTILE_SANITIZE} -fno-sanitize-recover=all)
@@ -49,11 +52,13 @@ if(NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
 endif()
 # Sets `variable` to the optimization flags of a module. A sanitized build optimizes only the CPU-intensive
 # modules, because optimizing the rest would dominate the build time. A fuzzing build optimizes everything,
-# because a fuzzer runs for a fixed time.
+# because a fuzzer runs for a fixed time. The release build optimizes less in the modules that serve no requests.
 function(rutile_optimization module variable)
   set(${variable} "" PARENT_SCOPE)
   if(RUTILE_SANITIZE AND NOT RUTILE_FUZZ AND NOT module MATCHES "^(base|codec|raft|wal|engine|mvcc)")
     set(${variable} -O0 PARENT_SCOPE)
+  elseif(CMAKE_BUILD_TYPE STREQUAL "Release" AND module MATCHES "^(cmd|monitoring|recovery|sim(_.*)?)$")
+    set(${variable} -O1 PARENT_SCOPE)
   endif()
 endfunction()
 

@@ -87,9 +87,11 @@ add_executable(rutile
   wal/wal_dump.cc
   wal/wal_stats.cc
   wal/wal_transfer.cc)
+# The first copy of a template instantiation wins, so the modules that serve requests precede the less optimized ones.
 target_link_libraries(rutile PRIVATE
-  rutile_backup rutile_br rutile_cop rutile_copy rutile_load rutile_sim rutile_server rutile_node
-  rutile_client rutile_client_grpc
+  rutile_base rutile_env rutile_raft rutile_wal rutile_engine rutile_mvcc rutile_txn rutile_cop rutile_store rutile_kv
+  rutile_feed rutile_placement rutile_proto rutile_transport_h2 rutile_rpc_services rutile_rpc rutile_node rutile_server
+  rutile_client rutile_client_grpc rutile_backup rutile_br rutile_copy rutile_load rutile_sim
   rutile_options rutile_warnings CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT})
 rutile_optimization(cmd optimization)
 rutile_compile(rutile OPTIMIZATION ${optimization} USES proto)
