@@ -102,6 +102,17 @@ std::shared_ptr<const TraceConf> ConfOfLast(const raft::CoreView& view) {
 
 }  // namespace
 
+void TraceRecorder::Emit(const TraceEvent& event) {
+  if (challenged_leader_) return held_.push_back(event);
+  sink_(event);
+}
+
+void TraceRecorder::EmitSend(TraceEvent event, const TraceMessage& message) {
+  event.name = SendEventName(message.type);
+  event.message = message;
+  Emit(event);
+}
+
 void TraceRecorder::EmitConfChange(const raft::CoreView& view, TraceName next) {
   Replica& replica = replicas_[view.id];
   std::shared_ptr<const TraceConf>& known = replica.conf;
@@ -164,6 +175,9 @@ void TraceRecorder::OnInput(const raft::CoreView& view, const raft::CoreInput& i
   // Skip the messages that the core drops without handling them.
   const raft::Message& message = *input.message;
   if (message.to != view.id || message.from == view.id || message.from.IsZero()) return;
+  if (view.role == raft::Role::kLeader && message.term > view.term) {
+    challenged_leader_ = MakeEvent(view, TraceName::kSendAppendEntriesRequest);
+  }
   if (auto received = MessageOf(message)) {
     TraceEvent event = MakeEvent(view, ReceiveEventName(received->type));
     event.message = *received;
@@ -216,16 +230,21 @@ void TraceRecorder::OnChange(const raft::CoreView& view, raft::CoreChange change
 }
 
 void TraceRecorder::OnFinish(const raft::CoreView& view, const raft::Effects& effects) {
+  auto message = effects.messages.begin();
+  if (const std::optional<TraceEvent> leader = std::exchange(challenged_leader_, {})) {
+    for (; message != effects.messages.end() && message->term < view.term; ++message) {
+      if (const auto sent = MessageOf(*message)) EmitSend(*leader, *sent);
+    }
+    for (const TraceEvent& event : std::exchange(held_, {})) Emit(event);
+  }
   Replica& replica = replicas_[view.id];
   EmitReady(view);
   if (effects.write && effects.write->hard_state) {
     replica.pending_states.emplace_back(effects.write->log.mark.write, *effects.write->hard_state);
   }
-  for (const raft::Message& message : effects.messages) {
-    if (auto sent = MessageOf(message)) {
-      TraceEvent event = MakeEvent(view, SendEventName(sent->type));
-      event.message = *sent;
-      Emit(event);
+  for (; message != effects.messages.end(); ++message) {
+    if (const auto sent = MessageOf(*message)) {
+      EmitSend(MakeEvent(view, SendEventName(sent->type)), *sent);
     }
   }
 }

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "raft/observer.h"
 #include "sim/trace/trace_event.h"
@@ -49,13 +50,20 @@ class TraceRecorder final : public raft::Observer {
   // event that will follow.
   void EmitConfChange(const raft::CoreView& view, TraceName next);
   TraceEvent MakeEvent(const raft::CoreView& view, TraceName name);
-  void Emit(const TraceEvent& event) { sink_(event); }
+  void Emit(const TraceEvent& event);
+  // Emits the sending of `message` by a node in the state of `event`.
+  void EmitSend(TraceEvent event, const TraceMessage& message);
   void EmitReady(const raft::CoreView& view);
   void EmitToSelf(const raft::CoreView& view, TraceMessageType type, Index index);
 
   const RegionId group_;
   const Sink sink_;
   std::map<PeerId, Replica> replicas_;
+  // A hibernated leader sends heartbeats before it handles the message that wakes it, but we see
+  // them only at the end of the call. If that message has a higher term, the events of the call are
+  // held back, and the heartbeats are emitted first, in this state.
+  std::optional<TraceEvent> challenged_leader_;
+  std::vector<TraceEvent> held_;
 };
 
 }  // namespace rutile::sim

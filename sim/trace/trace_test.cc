@@ -181,6 +181,31 @@ TEST(Trace, ErrorsNameTheInvalidLine) {
   EXPECT_THAT(without("[[\"1\",\"2\",\"3\"],[]]", "[]"), HasSubstr("event.conf is"));
 }
 
+TEST(Trace, HibernatedLeaderSendsHeartbeatsBeforeItIsDeposed) {
+  std::vector<TraceEvent> events;
+  TraceRecorder recorder(RegionId(2), [&](const TraceEvent& event) { events.push_back(event); });
+  raft::testing::TestCluster::Setup setup{.options = raft::testing::SmallOptions()};
+  setup.options.observer = &recorder;
+  setup.options.quiet = true;
+  raft::testing::TestCluster cluster(setup);
+  for (const std::size_t follower : {2u, 3u}) {
+    cluster.SetLive(1, follower, true);
+    cluster.SetLive(follower, 1, true);
+  }
+  cluster.Elect(1);
+  cluster.TickAll(3 * raft::testing::kElectionTicks);
+  cluster.Isolate(1);
+  for (const std::size_t follower : {2u, 3u}) cluster.SetLive(follower, 1, false);
+  cluster.TickAll(6 * raft::testing::kElectionTicks);
+  ASSERT_TRUE(cluster.raft(1).is_hibernated());
+
+  cluster.Heal();
+  for (const std::size_t follower : {2u, 3u}) cluster.SetLive(follower, 1, true);
+  cluster.TickAll(3);
+  ASSERT_EQ(cluster.raft(1).role(), raft::Role::kFollower);
+  EXPECT_THAT(FindViolation(events), IsEmpty());
+}
+
 TEST(Trace, MessageMembersAreRequired) {
   std::vector<TraceEvent> events = GoodTrace();
   const auto has_message = [](const TraceEvent& event) { return event.message.has_value(); };
