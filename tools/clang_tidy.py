@@ -2,12 +2,14 @@
 """Runs clang-tidy on the given files, except those for which a clean result is cached.
 
     tools/clang_tidy.py [--all | --newest N | FILE...] [--deep] [--build DIR] [--cache DIR] [--jobs N]
+                        [--precompile HEADER,...]
 
 --all selects every source under src/, sim/ and bench/ except tests and their doubles, and --newest the N of them that
 changed last. With --deep, the static analyzer follows more calls and paths, at many times the cost. The exit code is 1 if
 there is a finding, or if no target builds a file.
 
-The files of one target are checked as one unity unit, because most of the time goes into their common headers.
+The files of one target are checked as one unity unit, because most of the time goes into their common headers. The
+library headers that --precompile names are parsed only once for all units.
 
 Only clean results are cached. The key is a digest of clang-tidy's version, arguments and configuration, the compiler
 command, and the contents of every file that the preprocessor opens for the unit, including the system's headers.
@@ -72,15 +74,40 @@ class Files:
         return known
 
 
+class PrecompiledHeader:
+    """Library headers that are compiled when the first unit needs them."""
+
+    FLAGS = ['-std=c++20', '-O0', '-fPIC', '-ffp-contract=off', '-D_GLIBCXX_ASSERTIONS']  # Each unit must match these.
+
+    def __init__(self, build: pathlib.Path, headers: list[str]) -> None:
+        self._build, self._headers = build, headers
+        self._lock = threading.Lock()
+        self._compiled = False
+
+    def linter_arguments(self) -> list[str]:
+        if not self._headers:
+            return []
+        source = self._build / 'clang-tidy/libraries.h'
+        output = source.with_suffix('.pch')
+        with self._lock:
+            if not self._compiled:
+                source.write_text(''.join(f'#include <{header}>\n' for header in self._headers))
+                subprocess.run([COMPILER, *self.FLAGS, '-w', '-isystem', self._build / 'generated',
+                                '-fpch-instantiate-templates', '-x', 'c++-header', source, '-o', output], check=True)
+                self._compiled = True
+        return [f'--extra-arg={argument}' for argument in (*self.FLAGS, '-include-pch', output)]
+
+
 class Linter:
-    def __init__(self, root, build, cache, deep=False):
+    def __init__(self, root, build, cache, deep=False, precompile=()):
         self.root, self.build, self.cache = root, build, cache
+        self.precompiled = PrecompiledHeader(build, precompile)
         self.commands = {}  # The directory and the compiler command of each unit.
         self.arguments = ['-p', str(build / 'clang-tidy'), '--quiet', '--extra-arg=-Wno-unknown-warning-option']
         if not deep:
             self.arguments += ['--extra-arg=' + argument for argument in SHALLOW]
         self.files = Files()
-        self.constants = [self._relative(' '.join(self.arguments)), self._version(),
+        self.constants = [self._relative(' '.join(self.arguments)), self._version(), *precompile,
                           *self._configurations()]
         cache.mkdir(parents=True, exist_ok=True)
 
@@ -156,7 +183,8 @@ class Linter:
         if marker and marker.exists():
             marker.touch()
             return '', False
-        done = subprocess.run([LINTER, *self.arguments, path], capture_output=True, text=True)
+        done = subprocess.run([LINTER, *self.arguments, *self.precompiled.linter_arguments(), path],
+                              capture_output=True, text=True)
         if done.returncode == 0 and not done.stdout.strip():
             # The same digest after the run as before it: nobody edited what was read meanwhile.
             if marker and self.key(path, Files()) == key:
@@ -213,9 +241,11 @@ def main():
     parser.add_argument('--build', type=pathlib.Path)
     parser.add_argument('--cache', type=pathlib.Path, default=default_cache())
     parser.add_argument('--jobs', type=int, default=os.cpu_count())
+    parser.add_argument('--precompile', type=lambda text: text.split(','), default=[])
     arguments = parser.parse_args()
     root = arguments.root.resolve()
-    linter = Linter(root, (arguments.build or root / 'build/clang').resolve(), arguments.cache, arguments.deep)
+    linter = Linter(root, (arguments.build or root / 'build/clang').resolve(), arguments.cache, arguments.deep,
+                    arguments.precompile)
     every = arguments.all or arguments.newest is not None
     paths = product(root) if every else [path.resolve() for path in arguments.files]
     if arguments.newest is not None:

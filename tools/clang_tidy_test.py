@@ -66,8 +66,8 @@ class ClangTidyTest(unittest.TestCase):
              'command': ' '.join(['c++', *flags, '-o', f'CMakeFiles/lib.dir/{source.name}.o', '-c', str(source)])}
             for source in (self.root / 'src').glob('*.cc')]))
 
-    def run_on(self, *paths, deep=False):
-        linter = clang_tidy.Linter(self.root, self.root / 'build', self.root / 'cache', deep)
+    def run_on(self, *paths, deep=False, precompile=()):
+        linter = clang_tidy.Linter(self.root, self.root / 'build', self.root / 'cache', deep, precompile)
         with redirect_stdout(io.StringIO()) as out:
             bad, ran = clang_tidy.run(linter, paths or [self.source], 1)
         return bad, ran, out.getvalue()
@@ -82,7 +82,7 @@ class ClangTidyTest(unittest.TestCase):
                  self.plant('src/b.cc', 'int B(int* p) { return p ? 0 : *p; }')]
         self.plant('src/exempt.cc', 'int* C() { return 0; }')
         self.build()
-        bad, ran, said = self.run_on(*files)
+        bad, ran, said = self.run_on(*files, precompile=['cstddef'])
         self.assertEqual((bad, ran), (1, 1))
         self.assertRegex(said, r'src/a.cc:1:.*modernize-use-nullptr')
         self.assertRegex(said, r'src/b.cc:1:.*clang-analyzer-core.NullDereference')
