@@ -4,7 +4,8 @@
 #   rutile_compile(<target> [OPTIMIZATION -O<level>] [USES name ...])
 #
 # USES selects the precompiled header. It always has the standard library. `gtest` adds GoogleTest, `protobuf` adds
-# protobuf's runtime, and `proto` adds TiKV's and PD's messages. Other names add nothing.
+# protobuf's runtime, and `proto` adds TiKV's and PD's messages. With OPTIMIZATION, `sim` or `proto node` also adds
+# JSON and the headers of a whole node. Other names add nothing.
 
 # Larger units shorten a full build, and lengthen the build after an edit.
 set(RUTILE_UNITY_BYTES 170000 CACHE STRING "The amount of source text in a unity unit")
@@ -22,7 +23,7 @@ function(rutile_size_unity_units target)
   endforeach()
   set(unit_bytes ${RUTILE_UNITY_BYTES})
   # Each unit of these targets spends many seconds on the headers of a whole node, of JSON or of CLI11.
-  if(CMAKE_BUILD_TYPE STREQUAL "Release" AND target MATCHES "^rutile(_sim|_server|_rpc|_rpc_services)?$")
+  if(CMAKE_BUILD_TYPE STREQUAL "Release" AND target MATCHES "^rutile_(cmd|sim|server|rpc|rpc_services)$")
     math(EXPR unit_bytes "2 * ${unit_bytes}")
   endif()
   math(EXPR units "${bytes} / ${unit_bytes} + 1")
@@ -33,7 +34,13 @@ endfunction()
 # Sets `variable` to the target that precompiles the headers for `uses`, and defines it on the first call. Each
 # optimization level has its own, because compilers require the levels to match.
 function(rutile_precompiled_header variable optimization uses)
+  set(whole_node "")
+  if(optimization AND (sim IN_LIST uses OR (node IN_LIST uses AND proto IN_LIST uses)))
+    set(whole_node proto node)
+  endif()
   list(FILTER uses INCLUDE REGEX "^(gtest|protobuf|proto)$")
+  list(APPEND uses ${whole_node})
+  list(REMOVE_DUPLICATES uses)
   string(JOIN _ name rutile_pch${optimization} ${uses})
   set(${variable} ${name} PARENT_SCOPE)
   if(TARGET ${name})
@@ -64,6 +71,10 @@ function(rutile_precompiled_header variable optimization uses)
   if(proto IN_LIST uses)
     target_link_libraries(${name} PRIVATE rutile_proto)
     target_precompile_headers(${name} PRIVATE <proto/kvrpcpb.pb.h> <proto/pdpb.pb.h>)
+  endif()
+  if(whole_node)
+    target_link_libraries(${name} PRIVATE fmt::fmt)
+    target_precompile_headers(${name} PRIVATE <nlohmann/json.hpp> <node/node.h>)
   endif()
 endfunction()
 

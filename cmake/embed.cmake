@@ -56,7 +56,7 @@ function(rutile_embed_table variable namespace table)
     DEPENDS ${files} "${PROJECT_SOURCE_DIR}/cmake/embed.cmake"
     VERBATIM)
   # Editing an embedded file then recompiles no other code.
-  set_source_files_properties("${output}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  set_source_files_properties("${output}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
   set(${variable} "${output}" PARENT_SCOPE)
 endfunction()
 

@@ -52,12 +52,13 @@ if(NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
 endif()
 # Sets `variable` to the optimization flags of a module. A sanitized build optimizes only the CPU-intensive
 # modules, because optimizing the rest would dominate the build time. A fuzzing build optimizes everything,
-# because a fuzzer runs for a fixed time. The release build optimizes less in the modules that serve no requests.
+# because a fuzzer runs for a fixed time. The release build optimizes less in the modules that are off the data path.
 function(rutile_optimization module variable)
   set(${variable} "" PARENT_SCOPE)
   if(RUTILE_SANITIZE AND NOT RUTILE_FUZZ AND NOT module MATCHES "^(base|codec|raft|wal|engine|mvcc)")
     set(${variable} -O0 PARENT_SCOPE)
-  elseif(CMAKE_BUILD_TYPE STREQUAL "Release" AND module MATCHES "^(cmd|monitoring|recovery|sim(_.*)?)$")
+  elseif(CMAKE_BUILD_TYPE STREQUAL "Release" AND
+         module MATCHES "^(cmd|external|node|raft_testing|recovery|rpc|schedule|server|sim(_.*)?)$")
     set(${variable} -O1 PARENT_SCOPE)
   endif()
 endfunction()

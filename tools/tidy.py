@@ -46,7 +46,7 @@ LAYERS = {
     'rpc_services': {'base', 'codec', 'env', 'mvcc', 'txn', 'cop', 'store', 'kv', 'feed', 'placement', 'proto',
                      'transport'},
     'rpc': BELOW_NODE | {'access', 'client', 'cop', 'node', 'proto', 'rpc_http', 'rpc_services', 'transport',
-                         'transport_h2', 'monitoring'},
+                         'transport_h2', 'monitoring', 'rpc_server'},
     'br': BELOW_NODE | {'external', 'node', 'proto', 'rpc_services', 'transport'},
     'recovery': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services'},
     'server': BELOW_NODE | {'access', 'client', 'node', 'proto', 'recovery', 'rpc', 'rpc_http', 'rpc_services',

@@ -2,7 +2,7 @@ find_package(CLI11 REQUIRED)
 find_library(LIBEDIT edit REQUIRED)
 find_package(nlohmann_json REQUIRED)
 
-add_executable(rutile
+rutile_library(cmd SOURCES
   address_url.cc
   admin/access_command.cc
   admin/config_command.cc
@@ -86,15 +86,16 @@ add_executable(rutile
   wal/wal_command.cc
   wal/wal_dump.cc
   wal/wal_stats.cc
-  wal/wal_transfer.cc)
-# The first copy of a template instantiation wins, so the modules that serve requests precede the less optimized ones.
-target_link_libraries(rutile PRIVATE
-  rutile_base rutile_env rutile_raft rutile_wal rutile_engine rutile_mvcc rutile_txn rutile_cop rutile_store rutile_kv
-  rutile_feed rutile_placement rutile_proto rutile_transport_h2 rutile_rpc_services rutile_rpc rutile_node rutile_server
-  rutile_client rutile_client_grpc rutile_backup rutile_br rutile_copy rutile_load rutile_sim
-  rutile_options rutile_warnings CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT})
-rutile_optimization(cmd optimization)
-rutile_compile(rutile OPTIMIZATION ${optimization} USES proto)
+  wal/wal_transfer.cc
+  DEPS backup br client client_grpc cop copy node proto server sim
+  LIBS rutile_load CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT})
+
+# The first copy of a template instantiation wins, so the modules on the data path precede the less optimized ones.
+add_executable(rutile)
+set(modules base codec env crypto raft wal engine mvcc txn cop store kv feed placement proto transport
+            transport_h2 access rpc_services rpc_server client client_grpc backup br copy load cmd)
+list(TRANSFORM modules PREPEND rutile_)
+target_link_libraries(rutile PRIVATE ${modules})
 rutile_allocator(rutile)
 rutile_record_commit(rutile)
 

@@ -75,6 +75,23 @@ rutile_library(rpc_services
     services/unsupported_calls.cc
   DEPS base codec env mvcc txn cop store kv feed placement proto transport)
 
+# The gRPC server and the transport between peers.
+rutile_library(rpc_server
+  SOURCES
+    peer/peer_transport.cc
+    server/connection_limit.cc
+    server/element_count.cc
+    server/forwarder.cc
+    server/guard.cc
+    server/h2_http_exchange.cc
+    server/h2_server.cc
+    server/health.cc
+    server/listener.cc
+    server/server_connection.cc
+    server/waiting_server.cc
+  DEPS base env crypto access proto rpc_http rpc_services transport transport_h2
+  LIBS Nghttp2::nghttp2)
+
 # The static files of the web console, with its chart library from Debian's libjs-dygraphs.
 find_file(RUTILE_DYGRAPHS dygraph.min.js PATHS /usr/share/javascript/dygraphs REQUIRED)
 file(GLOB_RECURSE console_files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/console/page
@@ -128,25 +145,14 @@ rutile_library(rpc
     pd_api/route_advice.cc
     pd_api/statistics_calls.cc
     pd_api/store_caller.cc
-    peer/peer_transport.cc
-    server/connection_limit.cc
-    server/element_count.cc
-    server/forwarder.cc
-    server/guard.cc
-    server/h2_http_exchange.cc
-    server/h2_server.cc
-    server/health.cc
-    server/listener.cc
-    server/server_connection.cc
-    server/waiting_server.cc
     status/backup_metrics.cc
     status/feed_metrics.cc
     status/gc_reporter.cc
     status/http_status.cc
     status/node_metrics.cc
   DEPS base codec env crypto pairs raft wal engine store kv feed placement schedule client access node proto rpc_http transport transport_h2
-       rpc_services monitoring
-  LIBS Nghttp2::nghttp2 nlohmann_json::nlohmann_json)
+       rpc_server rpc_services monitoring
+  LIBS nlohmann_json::nlohmann_json)
 
 rutile_test(rpc
   SOURCES
