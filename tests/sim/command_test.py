@@ -37,6 +37,9 @@ class SimCommand(unittest.TestCase):
         for words, expected in (
                 (('--seed', '1x'), "expected a seed (a number from 0 to 2^64 - 1), found '1x'"),
                 (('--seeds', '9..2'), 'expected A..B with A at most B'),
+                (('--seeds', '0'), 'no seed is selected'),
+                (('--seeds-file', '/dev/null'), 'no seed is selected'),
+                (('--seed', '1', '--history', '/none/h.edn'), '/none/h.edn: cannot be written'),
                 (('--seeds', 'a..2'), "found 'a'"),
                 (('--seed', '1', '--set', 'speed=1'), "unknown option 'speed', expected one of:\n  nodes: "),
                 (('--seed', '1', '--set', 'nodes=0'), '0 is out of range'),
@@ -100,8 +103,8 @@ class SimCommand(unittest.TestCase):
         first = page.read_text()
         sim(*words, '--html', str(page))
         self.assertEqual(page.read_text(), first)
-        code, text, _ = sim(*words, '--html', '/none/page.html')
-        self.assertEqual(code, 1)
+        code, _, text = sim(*words, '--html', '/none/page.html')
+        self.assertEqual(code, 2)
         self.assertIn('/none/page.html: cannot be written', text)
 
     def test_histories_are_what_others_read(self):

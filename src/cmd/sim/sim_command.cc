@@ -117,6 +117,11 @@ Result<int> RunOne(const SimFlags& flags, const sim::RunFile& run, sim::Simulati
     return kExitOk;
   }
   if (flags.minimize) return MinimizeRun(run, flags.out);
+  for (const std::string& path : {flags.history, flags.html, flags.trace}) {
+    if (!path.empty() && !std::ofstream(path, std::ios::app)) {
+      return Invalid(path + ": cannot be written");
+    }
+  }
   if (flags.log) {
     options.cluster.log_level = LogLevel::kInfo;
     options.cluster.log = [](const std::string& line) { std::printf("%s\n", line.c_str()); };
@@ -172,6 +177,9 @@ Result<int> RunSeeds(const SimFlags& flags, const SimSettings& settings) {
   }
   if (flags.time_seconds > 0) {
     batch.time = Milliseconds(static_cast<std::int64_t>(flags.time_seconds * 1000));
+  }
+  if (batch.count == 0 && !batch.time && batch.given.empty() && flags.cover.empty()) {
+    return Invalid("no seed is selected: use --seed N for one seed, or --seeds N for N new ones");
   }
   if (const int code = PlayScenarios(flags.cover, {}); code != kExitOk) return code;
   if (batch.count > 0 || batch.time) {
