@@ -58,6 +58,9 @@ class History:
         """Returns a Unix time, or 0 if the job has never completed."""
         return self._jobs.get(job.name, {}).get('completed_at', 0)
 
+    def has_failed(self, job: Job) -> bool:
+        return bool(self._jobs.get(job.name, {}).get('failed'))
+
     def expected_seconds(self, job: Job) -> float:
         return self._jobs.get(job.name, {}).get('seconds', job.minutes * 60)
 
@@ -69,6 +72,7 @@ class History:
         entry = self._jobs.setdefault(job.name, {})
         if outcome.verdict in (Verdict.PASSED, Verdict.FAILED):
             entry['completed_at'] = now
+            entry['failed'] = outcome.verdict is Verdict.FAILED
         if not job.repeats and outcome.verdict is Verdict.PASSED:
             entry['seconds'] = outcome.seconds
         if not job.repeats and outcome.verdict is Verdict.UNFINISHED:
@@ -95,8 +99,7 @@ class Soak:
         ordered = self.history.longest_waiting_first(self.jobs)
         for position, job in enumerate(ordered):
             left = end - self.clock()
-            needed = MIN_TURN_SECONDS if job.repeats else self.history.expected_seconds(job)
-            if left < (1 if self.is_named else needed):
+            if left < (1 if self.is_named else self._needed_seconds(job)):
                 continue
             share = left / (len(ordered) - position) if self.is_named else left
             if self._turn(job, max(share, MIN_TURN_SECONDS), left) and job.repeats:
@@ -105,6 +108,9 @@ class Soak:
             job = again.popleft()
             if self._turn(job, left, left):
                 again.append(job)
+
+    def _needed_seconds(self, job: Job) -> float:
+        return MIN_TURN_SECONDS if job.repeats else self.history.expected_seconds(job)
 
     def _turn(self, job: Job, share: float, left: float) -> bool:
         self.outcomes.append(Outcome(job, Verdict.UNFINISHED, detail='it was interrupted'))  # Until it returns.
@@ -119,7 +125,7 @@ class Soak:
         if turns:
             result = dataclasses.replace(turns[-1], seconds=sum(turn.seconds for turn in turns))
         else:
-            minutes = math.ceil(self.history.expected_seconds(job) / 60)
+            minutes = math.ceil(self._needed_seconds(job) / 60)
             result = Outcome(job, Verdict.NOT_STARTED, detail=f'it needs about {minutes} min')
         if self.is_named and result.verdict in (Verdict.SKIPPED, Verdict.NOT_STARTED):
             return Outcome(job, Verdict.FAILED, result.seconds, f'it was requested but could not run: {result.detail}')

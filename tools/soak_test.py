@@ -69,6 +69,12 @@ class Scheduler(unittest.TestCase):
         self.assertEqual(self.soak([A], 30, is_named=True)[1], 1)
         self.assertEqual(History(self.path).completed_at(A), 0)
 
+    def test_a_failure_is_remembered_until_the_job_passes(self):
+        for verdict, has_failed in ((Verdict.FAILED, True), (Verdict.SKIPPED, True), (Verdict.PASSED, False)):
+            self.verdicts = {A: verdict}
+            self.soak([A], 30)
+            self.assertEqual(History(self.path).has_failed(A), has_failed)
+
     def test_a_named_job_fails_if_no_time_is_left_for_it(self):
         self.assertEqual(self.soak([A, B], 10, is_named=True),
                          ('soak: 1 passed, 1 failed, 0 skipped, 0 unfinished, 0 not started', 1))
@@ -107,7 +113,7 @@ class Commands(unittest.TestCase):
         self.assertIs(self.execute('test {seconds} = 60').verdict, Verdict.PASSED)
         self.assertIs(self.execute('no-such-program').verdict, Verdict.FAILED)
         skipped = self.execute('echo starting; echo needs root; exit 77')
-        self.assertEqual((skipped.verdict, skipped.detail), (Verdict.SKIPPED, 'needs root'))
+        self.assertEqual((skipped.verdict, skipped.detail.partition('  # ')[0]), (Verdict.SKIPPED, 'needs root'))
 
     def test_a_command_that_is_stopped_does_not_pass(self):
         self.assertIs(self.execute('trap "exit 0" TERM; sleep 600 & wait', 0.1).verdict, Verdict.UNFINISHED)
