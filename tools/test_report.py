@@ -54,7 +54,9 @@ def parse(junit: str) -> Report:
         lines = output.strip().splitlines()
         skips = [f'{name}/{case}: {reason or "no reason given"}' for case, reason in skipped_cases(output)]
         not_run = test.find('skipped')
-        if test.attrib['status'] == 'run':
+        if '[==========] Running 0 tests ' in output:
+            report.failures[name] = ['no case matches its filter; check GTEST_FILTER']
+        elif test.attrib['status'] == 'run':
             report.passed += 1
         elif not_run is not None and not_run.attrib['message'].startswith('SKIP_RETURN_CODE'):
             reason = re.sub(r'(?i)^skipped: ', '', lines[-1]) if lines else 'no reason given'
@@ -91,7 +93,11 @@ def main() -> int:
     parser.add_argument('junit_file', type=pathlib.Path)
     parser.add_argument('--allowed-skips', type=pathlib.Path)
     arguments = parser.parse_args()
+    if not arguments.junit_file.exists():
+        sys.exit('error: ctest has run no test; see its message above')
     report = parse(arguments.junit_file.read_text(encoding='utf-8', errors='replace'))
+    if report == Report():
+        sys.exit('error: no test matches the selection; `scripts/test all -N` lists the tests')
     forbidden = unexpected(report.skips, arguments.allowed_skips.read_text()) if arguments.allowed_skips else []
 
     print('Skipped tests:' if report.skips else 'No test was skipped.')
@@ -107,7 +113,7 @@ def main() -> int:
     if forbidden:
         print(f'error: {len(forbidden)} skips are unexpected. Install what they need, or list them in tests/ci-skips.')
     print(f'tests: {report.passed} passed, {len(report.failures)} failed, {len(report.skips)} skipped')
-    if report.failures or forbidden or not (report.passed or report.skips):
+    if report.failures or forbidden:
         return 1
     return 0 if report.passed else 77
 

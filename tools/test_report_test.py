@@ -71,6 +71,8 @@ class Summary(unittest.TestCase):
 
     def test_a_run_without_tests_fails(self):
         self.assertEqual(self.summarize({}).returncode, 1)
+        filtered = self.summarize({'unit': ('[==========] Running 0 tests from 0 test suites.\n', 0)})
+        self.assertIn('tests: 0 passed, 1 failed', filtered.stdout)
 
 
 if __name__ == '__main__':
