@@ -6,6 +6,7 @@ import math
 import pathlib
 import random
 import runpy
+import subprocess
 import tempfile
 import unittest
 
@@ -113,7 +114,14 @@ class Commands(unittest.TestCase):
         self.assertIs(self.execute('test {seconds} = 60').verdict, Verdict.PASSED)
         self.assertIs(self.execute('no-such-program').verdict, Verdict.FAILED)
         skipped = self.execute('echo starting; echo needs root; exit 77')
-        self.assertEqual((skipped.verdict, skipped.detail.partition('  # ')[0]), (Verdict.SKIPPED, 'needs root'))
+        self.assertEqual(skipped.verdict, Verdict.SKIPPED)
+        self.assertRegex(skipped.detail, r'^needs root  # /.+/job\.log$')
+
+    def test_a_stopped_job_leaves_no_background_process(self):
+        with tempfile.TemporaryDirectory() as scratch:
+            log = pathlib.Path(scratch) / 'log'
+            self.assertIsNone(SCRIPT['run_command'](f'flock {log} sleep 20 & wait', log, 0.5))
+            self.assertEqual(subprocess.call(['flock', '--timeout', '10', log, 'true']), 0)
 
     def test_a_command_that_is_stopped_does_not_pass(self):
         self.assertIs(self.execute('trap "exit 0" TERM; sleep 600 & wait', 0.1).verdict, Verdict.UNFINISHED)
