@@ -27,7 +27,14 @@ foreach(proto IN LISTS RUTILE_PROTOS)
     DEPENDS ${RUTILE_PROTOS}
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
     VERBATIM)
-  list(APPEND generated_sources ${outputs})
+  # Messages that are off the data path are optimized less. They come last, so that the linker prefers the others'
+  # copies of shared templates.
+  if(stem MATCHES "/(cdcpb|coprocessor|exec_details|feed|kvrpcpb|metapb|pdpb|tikvpb|tipb)$")
+    list(PREPEND generated_sources ${outputs})
+  else()
+    list(APPEND generated_sources ${outputs})
+    set_source_files_properties(${outputs} PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:-Og>)
+  endif()
 endforeach()
 
 add_library(rutile_proto STATIC ${generated_sources})
