@@ -177,7 +177,8 @@ HealthChecker::Defects HealthChecker::FindDefects() {
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (!IsMember(i)) continue;
     if (!cluster_.is_up(i)) {
-      defects.insert(NodeLabel(i) + " is down");
+      // The count tells two outages apart, even if no poll saw the node up between them.
+      defects.insert(fmt::format("{} is down after run {}", NodeLabel(i), cluster_.times_up(i)));
       continue;
     }
     const store::Store& store = cluster_.node(i)->store();
@@ -208,11 +209,13 @@ void HealthChecker::CheckReplicas(const store::LeaseState& leader, std::uint64_t
   const store::Region& region = *leader.region;
   std::uint64_t voters = 0;
   std::uint64_t working = 0;
+  std::uint64_t ended_runs = 0;  // It changes if a voter was up only between two polls.
   for (const store::Peer& peer : region.peers) {
     if (peer.role != store::PeerRole::kVoter && peer.role != store::PeerRole::kIncomingVoter)
       continue;
     ++voters;
     const std::size_t node = peer.store.value() - 1;
+    if (!cluster_.is_up(node)) ended_runs += cluster_.times_up(node);
     if (!cluster_.is_up(node) || !IsMember(node)) continue;
     const std::optional<store::LeaseState> state =
         cluster_.node(node)->store().GetLeaseState(region.id);
@@ -232,7 +235,8 @@ void HealthChecker::CheckReplicas(const store::LeaseState& leader, std::uint64_t
   if (voters < wanted) {
     defects->insert(TooFewReplicasOf(region.id));
   } else if (working < wanted) {
-    defects->insert("region " + ToString(region.id) + " has too few voters that work");
+    defects->insert(fmt::format("region {} has too few voters that work ({} ended runs)",
+                                region.id.value(), ended_runs));
   }
 }
 

@@ -228,6 +228,7 @@ Status Cluster::Open(std::size_t index) {
     if (!started.machine->is_running() || started.machine->boots() != boot) return;
     started.machine->Resume();
     started.node = std::move(started.recovered);
+    ++started.times_up;
     started.services = std::make_shared<Services>(*started.node);
     started.node->Start();
   });

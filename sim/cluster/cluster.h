@@ -120,6 +120,8 @@ class Cluster {
   // Returns null while the node is down or recovering.
   node::Node* node(std::size_t node);
   bool is_up(std::size_t node) const { return processes_[node].node != nullptr; }
+  // Returns how often the node has come up. A start whose recovery does not finish is not counted.
+  std::uint64_t times_up(std::size_t node) const { return processes_[node].times_up; }
   // Returns the executor that handles client requests, which stands for a server's RPC threads. The
   // node must be up.
   Executor& requests(std::size_t node) { return *processes_[node].requests; }
@@ -165,6 +167,7 @@ class Cluster {
     Executor* requests = nullptr;
     bool may_fail = false;  // See ExpectFailure().
     // The following fields survive restarts.
+    std::uint64_t times_up = 0;
     bool has_joined = false;
     bool was_removed = false;
   };

@@ -216,6 +216,20 @@ TEST_F(ReportedHealth, TheCheckerDetectsAProblemThatOutlastsAllFaults) {
   EXPECT_THAT(checker.problems(), Contains(HasSubstr("a false alarm")));
 }
 
+TEST_F(ReportedHealth, TheCheckerSeesANodeThatComesAndGoesBetweenTwoPolls) {
+  HealthChecker checker(world_, cluster_, [](std::size_t) { return node::Health(); });
+  checker.Start();
+  cluster_.Kill(2);
+  world_.RunFor(HealthChecker::kMaxDelay - Seconds(1));
+  cluster_.Start(2);
+  ASSERT_TRUE(world_.RunUntil([this] { return cluster_.is_up(2); }, Milliseconds(200)));
+  cluster_.Kill(2);
+  world_.RunFor(HealthChecker::kMaxDelay - Seconds(1));
+  EXPECT_THAT(checker.problems(), IsEmpty());
+  world_.RunFor(Seconds(2));
+  EXPECT_THAT(checker.problems(), Contains(HasSubstr("node 3 is down")));
+}
+
 TEST_F(ReportedHealth, TheCheckerSeesALeaderThatComesAndGoesBetweenTwoPolls) {
   HealthChecker checker(world_, cluster_, [](std::size_t) { return node::Health(); });
   checker.Start();
