@@ -122,6 +122,7 @@ class ClusterLevel final : public ScenarioLevel {
   // --- Transactions (scenario_cluster_transactions.cc).
   struct TxnSession;
   void AddTransactionVerbs();
+  Status RaiseSafePoint();
   Status CommitInOnePhase(std::size_t node, const std::vector<std::string>& keys,
                           const std::string& name);
 
@@ -182,8 +183,8 @@ class ClusterLevel final : public ScenarioLevel {
   std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<Monitor> monitor_;
   std::unique_ptr<RegisterWorkload> hot_spot_;
-  std::vector<std::shared_ptr<TxnSession>> sessions_;
-  std::set<std::size_t> lost_;  // Counted from 0.
+  std::vector<std::shared_ptr<void>> clients_;  // They must outlive the world's events.
+  std::set<std::size_t> lost_;                  // Counted from 0.
   std::unique_ptr<RecoveryOperator> recovery_;
 };
 

@@ -1,9 +1,10 @@
-// The verb that commits a transaction through the client library.
+// The verbs that commit transactions and run GC through the client library.
 
 #include "client/txn_client.h"
 #include "sim/cluster/client_network.h"
 #include "sim/scenario/cluster/scenario_cluster.h"
 #include "sim/scenario/scenario_words.h"
+#include "sim/workloads/gc_workload.h"
 
 namespace rutile::sim {
 
@@ -34,6 +35,21 @@ void ClusterLevel::AddTransactionVerbs() {
         RUTILE_ASSIGN_OR_RETURN(const std::string name, words.Word("a name"));
         return MakeAction([=, this] { return CommitInOnePhase(node, keys, name); });
       });
+  AddVerb("gc", "", "raises the GC safe point to the present",
+          [this](ScenarioWords&) -> Result<ScenarioAction> {
+            return MakeAction([this] { return RaiseSafePoint(); });
+          });
+}
+
+Status ClusterLevel::RaiseSafePoint() {
+  const auto gc = std::make_shared<GcWorkload>(
+      *world_, *cluster_,
+      GcWorkload::Options{.interval = Milliseconds(10), .life = Milliseconds(1)});
+  clients_.push_back(gc);
+  gc->Start();
+  const bool is_raised = world_->RunUntil([&] { return gc->raised() > 0; }, StatementTimeout());
+  gc->Stop();
+  return is_raised ? Status() : Status(Code::kUnavailable, "no round of GC has finished");
 }
 
 Status ClusterLevel::CommitInOnePhase(std::size_t node, const std::vector<std::string>& keys,
@@ -48,8 +64,9 @@ Status ClusterLevel::CommitInOnePhase(std::size_t node, const std::vector<std::s
     const bool is_unknown = error->code == client::TxnCode::kUndetermined;
     CompleteCall(index, (is_unknown ? "unknown: " : "refused: ") + ToString(*error), std::nullopt);
   };
-  TxnSession* const session =
-      sessions_.emplace_back(std::make_shared<TxnSession>(*world_, *cluster_, node)).get();
+  const auto owner = std::make_shared<TxnSession>(*world_, *cluster_, node);
+  clients_.push_back(owner);
+  TxnSession* const session = owner.get();
   session->network.executor().Post([=] {
     session->txn_client.Begin({.use_async_commit = false}, [=](const auto& begun) {
       if (begun.index() != 0) return complete(begun);
