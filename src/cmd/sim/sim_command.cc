@@ -259,8 +259,11 @@ void AddSim(CLI::App& app, int* exit_code) {
   command->add_flag("--probes", flags->probes,
                     "Print how often each probe (a rare code path) was reached");
   command->add_option("--set", flags->settings, "Override a random setting, as NAME=NUMBER");
-  command->add_flag("--minimize", flags->minimize, "Reduce a failing run to a minimal script");
-  command->add_option("--out", flags->out, "Output file of --minimize")->capture_default_str();
+  CLI::Option* minimize =
+      command->add_flag("--minimize", flags->minimize, "Reduce a failing run to a minimal script");
+  command->add_option("--out", flags->out, "Output file of --minimize")
+      ->capture_default_str()
+      ->needs(minimize);
   command->add_flag("--print-script", flags->print_script, "Print the run in --script format");
   command->add_flag("--log", flags->log, "Print node logs, or a scenario's events");
   command->add_option(
