@@ -68,8 +68,8 @@ class DamageRepair {
   void OnDefect(RegionId region);
   // Reports that the region's leader has confirmed an intact copy. Called on any thread.
   void OnIntactCopy(RegionId region);
-  // Runs `task` if the region has been read in full and no damage overlaps it. The first call only
-  // starts that read, so the caller must ask again. Called on any thread.
+  // Runs `task` if the region has been scrubbed and no damage overlaps it. The first call only
+  // starts the scrub, so the caller must ask again. Called on any thread.
   void RunIfIntact(std::shared_ptr<const Region> region, Task task);
 
   // Deletes the data of a stopped replica, then runs `done`. Waits for current readers, and until

@@ -17,7 +17,8 @@
 namespace rutile::store {
 
 // Reads whole regions on request, so that the engine finds their damage now instead of in its next
-// scrub pass. It reads one region at a time, in short steps.
+// scrub pass. It reads one region at a time, in short steps. A failed read ends the scrub of its
+// range, because no iterator gets past the damage.
 //
 // Not thread-safe: used on `Deps::executor`.
 class RegionScrubber {
