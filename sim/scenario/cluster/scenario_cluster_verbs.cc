@@ -32,6 +32,7 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
   store::ReplicaOptions& replica = options_.replica;
   if (words.Accept("seed")) return ReadNumber(words, 0, &seed_);
   if (words.Accept("window")) return ReadNumber(words, 1, &replica.max_inflight_messages);
+  if (words.Accept("backlog-bytes")) return ReadNumber(words, 1, &replica.max_backlog_bytes);
   if (words.Accept("max-segments")) return ReadNumber(words, 2, &options_.wal.max_segments);
   if (words.Accept("segment-bytes")) {
     RUTILE_RETURN_IF_ERROR(ReadNumber(words, 8192, &options_.wal.segment_bytes));
@@ -76,26 +77,27 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
     return words.Expected(
         "seed N, no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
         "max-segments N, keep-entries N, snapshot-part-bytes N, founders N, replicas N, awake, "
-        "probe, apply-threads N, apply-delay SPAN, look-every SPAN, import-ttl SPAN or balance "
-        "dead-after SPAN");
+        "probe, apply-threads N, backlog-bytes N, apply-delay SPAN, look-every SPAN, import-ttl "
+        "SPAN or balance dead-after SPAN");
   }
   return {};
 }
 
 void ClusterLevel::AddClusterVerbs() {
-  AddVerb("cluster", "NODES [OPTION...]",
-          "names the nodes (capital letters, or N1..50) and starts them. Options: seed N, "
-          "no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
-          "max-segments N, keep-entries N, snapshot-part-bytes N, founders N (initial nodes; the "
-          "others can join), replicas N, awake (idle regions do not hibernate), probe (idle nodes "
-          "test their disks), look-every SPAN (time between invariant checks), import-ttl SPAN "
-          "(how long staged SSTs are kept; needed for them), balance dead-after SPAN (enables "
-          "repair and rebalancing), apply-threads N, apply-delay SPAN (of followers)",
-          [this](ScenarioWords& words) -> Result<ScenarioAction> {
-            RUTILE_RETURN_IF_ERROR(ParseNodeNames(words));
-            while (!words.done()) RUTILE_RETURN_IF_ERROR(ReadOption(words));
-            return MakeAction([] {});
-          });
+  AddVerb(
+      "cluster", "NODES [OPTION...]",
+      "names the nodes (capital letters, or N1..50) and starts them. Options: seed N, "
+      "no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
+      "max-segments N, keep-entries N, snapshot-part-bytes N, founders N (initial nodes; the "
+      "others can join), replicas N, awake (idle regions do not hibernate), probe (idle nodes "
+      "test their disks), look-every SPAN (time between invariant checks), import-ttl SPAN "
+      "(how long staged SSTs are kept; needed for them), balance dead-after SPAN (enables "
+      "repair and rebalancing), apply-threads N, backlog-bytes N, apply-delay SPAN (of followers)",
+      [this](ScenarioWords& words) -> Result<ScenarioAction> {
+        RUTILE_RETURN_IF_ERROR(ParseNodeNames(words));
+        while (!words.done()) RUTILE_RETURN_IF_ERROR(ReadOption(words));
+        return MakeAction([] {});
+      });
 }
 
 void ClusterLevel::AddClientVerbs() {

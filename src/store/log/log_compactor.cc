@@ -10,6 +10,8 @@ namespace {
 // With this limit, a follower accepts entries only when it has persisted and applied all earlier
 // ones. So it always makes progress, one batch at a time.
 constexpr std::size_t kThrottledBacklogBytes = 1;
+// With this limit, only the leader's inflight window slows it down.
+constexpr std::size_t kUnlimitedBacklogBytes = SIZE_MAX / 2;
 
 }  // namespace
 
@@ -49,14 +51,19 @@ std::optional<std::size_t> LogCompactor::BytesToKeep(const LogEviction& eviction
   return tail.BytesBetween(to, tail.last().index);
 }
 
-std::optional<raft::Limits> LogCompactor::UpdateThrottle(bool is_memory_scarce,
+std::optional<raft::Limits> LogCompactor::UpdateThrottle(bool is_memory_scarce, bool is_apply_stuck,
                                                          const raft::Raft& raft,
                                                          const ReplicaOptions& options) {
-  const bool throttle = is_memory_scarce && !raft.is_leader();
-  if (std::exchange(is_throttled_, throttle) == throttle) return std::nullopt;
-  RUTILE_SOMETIMES(throttle, "store: a follower throttles its leader under memory pressure");
+  std::optional<std::size_t> limit;
+  if (is_memory_scarce && !raft.is_leader()) limit = kThrottledBacklogBytes;
+  // A stuck apply drops its entries, but they count as backlog forever. The rebuild may wait for a
+  // commit, and a new leader commits nothing without an entry of its own term.
+  if (is_apply_stuck && raft.tail().last().term < raft.term()) limit = kUnlimitedBacklogBytes;
+  if (std::exchange(backlog_limit_, limit) == limit) return std::nullopt;
+  RUTILE_SOMETIMES(limit == kThrottledBacklogBytes,
+                   "store: a follower throttles its leader under memory pressure");
   raft::Limits limits = raft.limits();
-  limits.max_backlog_bytes = throttle ? kThrottledBacklogBytes : options.max_backlog_bytes;
+  limits.max_backlog_bytes = limit.value_or(options.max_backlog_bytes);
   return limits;
 }
 

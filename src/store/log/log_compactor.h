@@ -58,8 +58,8 @@ class LogCompactor {
   std::optional<std::size_t> BytesToKeep(const LogEviction& eviction, const raft::Raft& raft) const;
   // Returns new limits for the core if a follower must start or stop throttling its leader. A
   // leader is not throttled here, but where writes are admitted.
-  std::optional<raft::Limits> UpdateThrottle(bool is_memory_scarce, const raft::Raft& raft,
-                                             const ReplicaOptions& options);
+  std::optional<raft::Limits> UpdateThrottle(bool is_memory_scarce, bool is_apply_stuck,
+                                             const raft::Raft& raft, const ReplicaOptions& options);
 
  private:
   // The arguments of OnApplied() that the engine has not flushed yet, in increasing order.
@@ -67,7 +67,7 @@ class LogCompactor {
   Index flushed_;  // The engine keeps the entries up to here across a crash. It never decreases.
   Instant next_run_ = {};
   LogAges ages_;
-  bool is_throttled_ = false;
+  std::optional<std::size_t> backlog_limit_;  // If set, it overrides max_backlog_bytes.
 };
 
 }  // namespace rutile::store

@@ -45,11 +45,11 @@ TEST_F(LogCompactorTest, EvictionSparesWhatAFollowerNeedsUnlessToldOtherwise) {
 }
 
 TEST_F(LogCompactorTest, OnlyAFollowerThrottlesWhenMemoryIsScarce) {
-  EXPECT_EQ(1u, compactor_.UpdateThrottle(true, raft_, options_).value().max_backlog_bytes);
-  EXPECT_FALSE(compactor_.UpdateThrottle(true, raft_, options_));
+  EXPECT_EQ(1u, compactor_.UpdateThrottle(true, false, raft_, options_).value().max_backlog_bytes);
+  EXPECT_FALSE(compactor_.UpdateThrottle(true, false, raft_, options_));
   Lead();
   EXPECT_EQ(options_.max_backlog_bytes,
-            compactor_.UpdateThrottle(true, raft_, options_).value().max_backlog_bytes);
+            compactor_.UpdateThrottle(true, false, raft_, options_).value().max_backlog_bytes);
 }
 
 }  // namespace

@@ -191,7 +191,8 @@ void Replica::SyncLiveness(bool force) {
 // This runs whenever entries arrive, and on every tick. A hibernated replica has no backlog.
 void Replica::CheckLogMemory() {
   if (teardown_.is_stopped()) return;
-  if (const auto limits = compactor_.UpdateThrottle(deps_.log_memory.scarce(), raft_, options_)) {
+  if (const auto limits = compactor_.UpdateThrottle(deps_.log_memory.scarce(),
+                                                    rebuild_.is_apply_stuck(), raft_, options_)) {
     Handle(raft_.SetLimits(deps_.clock.Now(), *limits));
   }
 }
