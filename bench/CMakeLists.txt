@@ -8,7 +8,7 @@ rutile_library(load
 
 rutile_test(bench
   SOURCES load/h2_client_test.cc load/histogram_test.cc load/runner_test.cc load/workload_test.cc
-  DEPS base load proto rpc)
+  DEPS base load proto api_admin)
 if(RUTILE_SANITIZE)
   # mold 1.10 starts this binary's RELRO segment before the page that contains it, and the loader rejects
   # that.
@@ -23,7 +23,7 @@ target_link_libraries(rutile_core_driver PRIVATE rutile_raft rutile_options ruti
 
 # Whole requests on three nodes, for bench/count-instructions.
 add_executable(rutile_request_driver request/request_driver.cc)
-target_link_libraries(rutile_request_driver PRIVATE rutile_node rutile_rpc_services rutile_engine rutile_env
+target_link_libraries(rutile_request_driver PRIVATE rutile_node rutile_api rutile_engine rutile_env
                       rutile_proto fmt::fmt rutile_options rutile_warnings)
 rutile_allocator(rutile_request_driver)
 

@@ -23,7 +23,7 @@ function(rutile_size_unity_units target)
   endforeach()
   set(unit_bytes ${RUTILE_UNITY_BYTES})
   # Each unit of these targets spends many seconds on the headers of a whole node, of JSON or of CLI11.
-  if(CMAKE_BUILD_TYPE STREQUAL "Release" AND target MATCHES "^rutile_(cmd|sim|server|rpc|rpc_services)$")
+  if(CMAKE_BUILD_TYPE STREQUAL "Release" AND target MATCHES "^rutile_(cmd|sim|server|api|api_admin)$")
     math(EXPR unit_bytes "2 * ${unit_bytes}")
   endif()
   math(EXPR units "${bytes} / ${unit_bytes} + 1")

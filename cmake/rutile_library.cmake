@@ -58,7 +58,8 @@ function(rutile_optimization module variable)
   if(RUTILE_SANITIZE AND NOT RUTILE_FUZZ AND NOT module MATCHES "^(base|codec|raft|wal|engine|mvcc)")
     set(${variable} -O0 PARENT_SCOPE)
   elseif(CMAKE_BUILD_TYPE STREQUAL "Release" AND
-         module MATCHES "^(cmd|external|node|raft_testing|recovery|rpc|schedule|server|sim(_.*)?)$")
+         module MATCHES "^(api_admin|cmd|config|console|external_storage|monitoring_status|node)$|\
+^(raft_testing|recovery|schedule|server|sim(_.*)?|transfer_formats)$")
     set(${variable} -O1 PARENT_SCOPE)
   endif()
 endfunction()

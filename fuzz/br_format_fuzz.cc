@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
+#include "api/br/format/raw_record.h"
+#include "api/br/format/write_record.h"
 #include "base/check.h"
-#include "br/format/raw_record.h"
-#include "br/format/write_record.h"
 #include "fuzz/input.h"
 #include "mvcc/records.h"
 

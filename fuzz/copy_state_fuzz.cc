@@ -6,8 +6,8 @@
 
 #include "base/check.h"
 #include "codec/crc64.h"
-#include "copy/state.h"
 #include "fuzz/input.h"
+#include "transfer/copy/state.h"
 
 namespace rutile::fuzz {
 namespace {

@@ -6,13 +6,13 @@
 #include <string>
 #include <utility>
 
+#include "api/etcd/etcd_convert.h"
 #include "base/check.h"
 #include "codec/keys.h"
 #include "fuzz/input.h"
 #include "placement/command_limits.h"
 #include "placement/etcd/apply.h"
 #include "proto/etcd.pb.h"
-#include "rpc/services/etcd/etcd_convert.h"
 
 namespace rutile::fuzz {
 namespace {

@@ -2,11 +2,11 @@
 
 #include <string_view>
 
+#include "api/cdc/request_conversion.h"
 #include "base/check.h"
 #include "codec/memcomparable.h"
 #include "fuzz/input.h"
 #include "proto/cdcpb.pb.h"
-#include "rpc/services/cdc/request_conversion.h"
 
 namespace rutile::fuzz {
 namespace {

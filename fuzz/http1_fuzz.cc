@@ -9,9 +9,9 @@
 
 #include "base/check.h"
 #include "fuzz/input.h"
-#include "rpc/http/content_coding.h"
-#include "rpc/http/http1_codec.h"
-#include "rpc/http/router.h"
+#include "transport/http/content_coding.h"
+#include "transport/http/http1_codec.h"
+#include "transport/http/router.h"
 
 namespace rutile::fuzz {
 namespace {

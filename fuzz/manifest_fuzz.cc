@@ -12,13 +12,13 @@
 #include <utility>
 #include <vector>
 
-#include "backup/ranges.h"
-#include "backup/repository/layers.h"
-#include "backup/repository/prune.h"
-#include "backup/repository/repository.h"
 #include "base/check.h"
 #include "crypto/digest.h"
 #include "fuzz/input.h"
+#include "job/ranges.h"
+#include "transfer/repository/layers.h"
+#include "transfer/repository/prune.h"
+#include "transfer/repository/repository.h"
 
 namespace rutile::fuzz {
 namespace {

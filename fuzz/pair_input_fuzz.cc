@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "base/check.h"
-#include "cmd/kv/pair_csv.h"
-#include "cmd/kv/pair_json.h"
-#include "cmd/kv/pair_lines.h"
 #include "fuzz/input.h"
+#include "transfer/formats/pair_csv.h"
+#include "transfer/formats/pair_json.h"
+#include "transfer/formats/pair_lines.h"
 
 namespace rutile::fuzz {
 namespace {

@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
+#include "api/pd_http/pd_json.h"
+#include "api/pd_http/pd_requests.h"
 #include "base/check.h"
 #include "fuzz/input.h"
-#include "rpc/pd_api/pd_json.h"
-#include "rpc/pd_api/pd_requests.h"
 
 namespace rutile::fuzz {
 namespace {

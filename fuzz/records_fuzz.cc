@@ -3,8 +3,8 @@
 
 #include <string_view>
 
-#include "backup/repository/layers.h"
-#include "br/format/write_record.h"
+#include "api/br/format/write_record.h"
+#include "codec/pair_list.h"
 #include "fuzz/input.h"
 #include "kv/changes/history_metadata.h"
 #include "kv/changes/raw_history.h"
@@ -19,7 +19,6 @@
 #include "mvcc/records.h"
 #include "node/health/health_json.h"
 #include "node/health/health_report.h"
-#include "pairs/pair_list.h"
 #include "placement/cluster/region_report.h"
 #include "placement/cluster/store_heartbeat.h"
 #include "placement/etcd/commands.h"
@@ -33,6 +32,7 @@
 #include "store/admin/merge.h"
 #include "store/admin/split.h"
 #include "store/region/tombstone.h"
+#include "transfer/repository/layers.h"
 #include "wal/region_copy.h"
 
 namespace rutile::fuzz {

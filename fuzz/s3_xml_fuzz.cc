@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-#include "external/s3/xml.h"
+#include "external_storage/s3/xml.h"
 #include "fuzz/input.h"
 
 namespace rutile::fuzz {

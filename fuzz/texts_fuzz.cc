@@ -3,20 +3,20 @@
 
 #include <string>
 
-#include "backup/repository/repository.h"
+#include "api/br/allowed_storage.h"
+#include "api/pd_http/pd_requests.h"
 #include "base/host_port.h"
 #include "base/units.h"
-#include "br/allowed_storage.h"
 #include "codec/api_version.h"
+#include "console/api/keys.h"
 #include "crypto/keyring.h"
-#include "external/s3/http.h"
-#include "external/s3/profiles.h"
-#include "external/s3/testing/fake_system.h"
+#include "external_storage/s3/http.h"
+#include "external_storage/s3/profiles.h"
+#include "external_storage/s3/testing/fake_system.h"
 #include "fuzz/input.h"
 #include "node/bootstrap/cluster_spec.h"
-#include "rpc/console/api/keys.h"
-#include "rpc/http/message.h"
-#include "rpc/pd_api/pd_requests.h"
+#include "transfer/repository/repository.h"
+#include "transport/http/message.h"
 
 namespace rutile::fuzz {
 namespace {

@@ -107,7 +107,7 @@ rutile_library(sim
     workloads/transaction_records.cc
     workloads/transaction_workload.cc
   DEPS base codec env raft raft_testing wal engine mvcc cop store kv feed placement client node proto
-       rpc_services transport sim_oracle sim_picture recovery)
+       api transport sim_oracle sim_picture recovery)
 
 rutile_test(sim
   SOURCES

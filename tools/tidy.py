@@ -12,15 +12,17 @@ import class_size
 
 # Room -> the rooms that it may include. Adding an arrow is an architectural decision: do it in its
 # own commit, and say why. The DEPS in src/*/CMakeLists.txt must stay within these.
-BELOW_NODE = {'base', 'codec', 'codec_crc32c', 'env', 'crypto', 'pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn',
+BELOW_NODE = {'base', 'codec', 'codec_crc32c', 'env', 'crypto', 'codec_pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn',
               'store', 'kv', 'feed', 'placement', 'schedule'}
+SERVICES = BELOW_NODE | {'api', 'node', 'proto', 'rpc_dispatch', 'transport'}
+PORTS = {'access', 'rpc', 'transport_h2', 'transport_http'}
 LAYERS = {
     'base': set(),
     'codec': {'base'},
     'codec_crc32c': set(),
     'env': {'base'},
     'crypto': {'base', 'codec', 'codec_crc32c', 'env'},
-    'pairs': {'base', 'codec'},
+    'codec_pairs': {'base', 'codec'},
     'raft': {'base'},
     'wal': {'base', 'codec', 'codec_crc32c', 'env'},
     'engine': {'base', 'codec', 'env', 'crypto'},
@@ -28,7 +30,7 @@ LAYERS = {
     'txn': {'base', 'codec', 'engine', 'mvcc'},
     'cop': {'base', 'codec', 'env', 'crypto', 'engine', 'mvcc', 'proto'},
     'store': {'base', 'codec', 'codec_crc32c', 'env', 'raft', 'wal', 'engine'},
-    'kv': {'base', 'codec', 'env', 'pairs', 'engine', 'mvcc', 'txn', 'store'},
+    'kv': {'base', 'codec', 'env', 'codec_pairs', 'engine', 'mvcc', 'txn', 'store'},
     'feed': {'base', 'codec', 'env', 'engine', 'mvcc', 'txn', 'store', 'kv'},
     'placement': {'base', 'codec', 'env', 'raft', 'engine', 'store'},
     'schedule': {'base', 'codec', 'env', 'engine', 'store', 'kv', 'placement'},
@@ -36,28 +38,33 @@ LAYERS = {
     'transport_h2': {'base', 'env', 'proto', 'transport'},
     'client': {'base', 'codec', 'env', 'proto', 'transport'},
     'client_grpc': {'base', 'client', 'env', 'transport_h2'},
-    'external': {'base', 'env', 'crypto'},
-    'backup': {'base', 'codec', 'env', 'crypto', 'pairs', 'client', 'client_grpc', 'external', 'proto'},
-    'copy': {'base', 'codec', 'env', 'crypto', 'client', 'client_grpc', 'backup', 'proto', 'transport'},
+    'transport_http': {'base', 'env', 'transport_h2'},
+    'external_storage': {'base', 'env', 'crypto'},
+    'job': {'base', 'codec', 'codec_pairs', 'env', 'crypto', 'client', 'client_grpc', 'proto', 'transport'},
+    'transfer': {'base', 'codec', 'codec_pairs', 'env', 'crypto', 'client', 'client_grpc', 'external_storage', 'job',
+                 'proto', 'transport'},
+    'transfer_formats': {'base', 'cop', 'env'},
     'access': {'base', 'codec', 'proto', 'transport'},
     'monitoring': {'base', 'codec', 'codec_crc32c', 'env', 'proto'},
     'node': BELOW_NODE,
-    'rpc_http': {'base', 'env', 'transport_h2'},
-    'rpc_services': {'base', 'codec', 'env', 'mvcc', 'txn', 'cop', 'store', 'kv', 'feed', 'placement', 'proto',
-                     'transport'},
-    'rpc': BELOW_NODE | {'access', 'client', 'cop', 'node', 'proto', 'rpc_http', 'rpc_services', 'transport',
-                         'transport_h2', 'monitoring', 'rpc_server'},
-    'br': BELOW_NODE | {'external', 'node', 'proto', 'rpc_services', 'transport'},
-    'recovery': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services'},
-    'server': BELOW_NODE | {'access', 'client', 'node', 'proto', 'recovery', 'rpc', 'rpc_http', 'rpc_services',
-                            'transport', 'transport_h2', 'monitoring', 'br'},
-    'cmd': BELOW_NODE | {'access', 'backup', 'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services',
-                         'transport', 'transport_h2', 'bench', 'sim', 'recovery', 'server', 'monitoring', 'br',
-                         'external', 'copy'},
-    'sim': BELOW_NODE | {'client', 'cop', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle',
-                         'sim_picture', 'recovery', 'transport'},
-    'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services', 'testing',
-                           'transport_h2'},
+    'rpc_dispatch': {'base', 'env', 'proto', 'transport'},
+    'rpc': {'base', 'codec', 'env', 'crypto', 'access', 'proto', 'rpc_dispatch', 'transport', 'transport_h2',
+            'transport_http'},
+    'api': {'base', 'codec', 'env', 'mvcc', 'txn', 'cop', 'store', 'kv', 'feed', 'placement', 'proto', 'rpc_dispatch',
+            'transport'},
+    'api_admin': SERVICES | PORTS | {'client', 'monitoring'},
+    'api_br': SERVICES | {'external_storage'},
+    'monitoring_status': SERVICES | PORTS | {'api_admin', 'client'},
+    'console': SERVICES | PORTS | {'api_admin', 'client', 'monitoring', 'monitoring_status'},
+    'recovery': SERVICES | {'client'},
+    'config': {'base', 'placement'},
+    'server': SERVICES | PORTS | {'api_admin', 'api_br', 'client', 'config', 'console', 'monitoring',
+                                  'monitoring_status', 'recovery'},
+    'cmd': SERVICES | PORTS | {'api_admin', 'api_br', 'bench', 'client', 'client_grpc', 'config', 'cop',
+                               'external_storage', 'job', 'monitoring', 'recovery', 'server', 'sim', 'transfer',
+                               'transfer_formats'},
+    'sim': SERVICES | {'client', 'cop', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture', 'recovery'},
+    'bench': SERVICES | {'client', 'client_grpc', 'cop', 'rpc', 'testing', 'transport_h2'},
     'testing': set(),
 }
 
@@ -76,16 +83,20 @@ DOUBLE = re.compile(r'env/sim/.*|.*testing[/.].*')
 
 # Where the machine is touched for real, or another's library is wrapped that touches it. All else
 # runs in the simulated world too, where one seed must give one run.
-REAL = ('src/env/posix/', 'src/rpc/', 'src/transport/h2/', 'src/server/', 'src/cmd/', 'src/engine/rocks/', 'src/backup/', 'bench/',
-        'src/rpc/http/', 'src/external/', 'src/br/', 'src/copy/', 'tests/', 'fuzz/')
+REAL = ('src/env/posix/', 'src/rpc/', 'src/transport/h2/', 'src/transport/http/', 'src/server/', 'src/cmd/',
+        'src/engine/rocks/', 'src/api/admin/', 'src/api/br/', 'src/api/pd_http/', 'src/monitoring/status/',
+        'src/console/', 'src/external_storage/', 'src/job/', 'src/transfer/', 'src/transfer/formats/', 'bench/',
+        'tests/', 'fuzz/')
 MACHINE = re.compile(r'thread|future|condition_variable|semaphore|latch|barrier|stop_token|random|ctime|time\.h'
                      r'|fstream|filesystem|csignal|signal\.h|sys/.*|unistd\.h|fcntl\.h|poll\.h|dirent\.h|pthread\.h'
                      r'|sched\.h|netdb\.h|netinet/.*|arpa/.*|net/.*')
 MACHINE_ALLOWED = REAL + ('src/base/mutex.h', 'src/testing/', 'fuzz/')
 # Rooms of their own inside another, by how their paths begin.
-INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/rpc/services/': 'rpc_services',
-               'src/rpc/http/': 'rpc_http', 'src/transport/h2/': 'transport_h2',
-               'src/codec/crc32c.': 'codec_crc32c'}
+INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/rpc/dispatch/': 'rpc_dispatch',
+               'src/transport/http/': 'transport_http', 'src/transport/h2/': 'transport_h2',
+               'src/codec/crc32c.': 'codec_crc32c', 'src/codec/pair_list.': 'codec_pairs',
+               'src/api/admin/': 'api_admin', 'src/api/pd_http/': 'api_admin', 'src/api/br/': 'api_br',
+               'src/monitoring/status/': 'monitoring_status', 'src/transfer/formats/': 'transfer_formats'}
 
 
 class Rule(NamedTuple):
@@ -227,7 +238,7 @@ def check_includes(path, lines):
         if path.suffix == '.h' and not is_test(path):
             if HEAVY.fullmatch(named) and room != 'cmd':
                 yield i, f'<{named}> is too heavy for a header'
-            if FOREIGN.fullmatch(named) and room != 'rpc' and path.name != 'rocks_compat.h':
+            if FOREIGN.fullmatch(named) and room not in ('console', 'rpc') and path.name != 'rocks_compat.h':
                 yield i, f'{named} belongs into a .cc file'
 
 

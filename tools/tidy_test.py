@@ -187,7 +187,7 @@ class TidyTest(unittest.TestCase):
 
     def test_headers_of_the_machine_stay_out_of_what_is_simulated(self):
         for named in ('<thread>', '<condition_variable>', '<sys/socket.h>', '<unistd.h>', '<fstream>', '<random>'):
-            for room, count in (('store', 1), ('env/sim', 1), ('engine/rocks', 0), ('rpc', 0), ('rpc/services', 1),
+            for room, count in (('store', 1), ('env/sim', 1), ('engine/rocks', 0), ('rpc', 0), ('rpc/dispatch', 1),
                                 ('cmd', 0)):
                 with self.subTest(room=room, named=named):
                     top = room.split('/')[0]
@@ -248,19 +248,19 @@ class TidyTest(unittest.TestCase):
         self.plant('sim/CMakeLists.txt', 'rutile_library(sim SOURCES a.cc)\n')
         self.plant('sim/a.cc', '#include "rpc/server/h2_server.h"\n')
         self.assert_finds('sim/ may not include rpc/')
-        self.plant('sim/a.cc', '#include "rpc/services/methods.h"\n')
+        self.plant('sim/a.cc', '#include "rpc/dispatch/methods.h"\n')
         self.assertEqual(self.found(), [])
-        self.plant('src/rpc/services/a.cc', '#include "rpc/server/h2_server.h"\n')
-        self.plant('src/rpc/CMakeLists.txt', 'rutile_library(rpc_services SOURCES services/a.cc)\n')
-        self.assert_finds('rpc_services/ may not include rpc/')
-        self.plant('src/rpc/services/a.cc', '#include "transport/h2/h2_channel.h"\n')
-        self.assert_finds('rpc_services/ may not include transport_h2/')
+        self.plant('src/api/a.cc', '#include "rpc/server/h2_server.h"\n')
+        self.plant('src/api/CMakeLists.txt', 'rutile_library(api SOURCES a.cc)\n')
+        self.assert_finds('api/ may not include rpc/')
+        self.plant('src/api/a.cc', '#include "transport/h2/h2_channel.h"\n')
+        self.assert_finds('api/ may not include transport_h2/')
 
     def test_the_wire_of_clients_has_nothing_of_a_store(self):
         self.plant('src/transport/CMakeLists.txt', 'rutile_library(transport_h2 SOURCES h2/a.cc)\n')
         self.plant('src/transport/h2/a.cc', '#include "transport/channel.h"\n')
         self.assertEqual(self.found(), [])
-        for named, room in {'rpc/services/methods.h': 'rpc_services', 'rpc/server/h2_server.h': 'rpc', 'store/store.h': 'store'}.items():
+        for named, room in {'rpc/dispatch/methods.h': 'rpc_dispatch', 'rpc/server/h2_server.h': 'rpc', 'store/store.h': 'store'}.items():
             self.plant('src/transport/h2/a.cc', f'#include "{named}"\n')
             self.assert_finds(f'transport_h2/ may not include {room}/')
 
@@ -287,7 +287,7 @@ class TidyTest(unittest.TestCase):
         self.assert_finds('no floating point')
 
     def test_production_includes_no_double(self):
-        for named in ('env/sim/world.h', 'raft/testing/test_cluster.h', 'rpc/testing/node_testing.h'):
+        for named in ('env/sim/world.h', 'raft/testing/test_cluster.h', 'api/testing/node_testing.h'):
             with self.subTest(named):
                 self.plant('src/node/a.cc', f'#include "{named}"\n')
                 self.plant('src/node/CMakeLists.txt', 'rutile_library(node SOURCES a.cc)\n')

@@ -23,6 +23,7 @@
 #include <variant>
 #include <vector>
 
+#include "api/tikv/batch_service.h"
 #include "base/check.h"
 #include "base/random.h"
 #include "engine/rocks/rocks_engine.h"
@@ -33,7 +34,6 @@
 #include "env/testing/temporary_directory.h"
 #include "node/node.h"
 #include "proto/tikvpb.pb.h"
-#include "rpc/services/tikv/batch_service.h"
 #include "store/store.h"
 
 namespace rutile::bench {

@@ -2,7 +2,7 @@
 
 #include <fmt/core.h>
 
-#include "rpc/services/txn/txn_safe_point.h"
+#include "api/txn/txn_safe_point.h"
 
 namespace rutile::sim {
 

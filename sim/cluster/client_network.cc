@@ -11,7 +11,7 @@
 #include "base/diagnostics/probe.h"
 #include "base/random.h"
 #include "base/time.h"
-#include "rpc/services/methods.h"
+#include "rpc/dispatch/methods.h"
 
 namespace rutile::sim {
 namespace {

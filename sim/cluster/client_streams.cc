@@ -10,7 +10,7 @@
 #include <variant>
 
 #include "base/check.h"
-#include "rpc/services/methods.h"
+#include "rpc/dispatch/methods.h"
 
 namespace rutile::sim {
 namespace {

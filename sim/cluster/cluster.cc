@@ -5,17 +5,17 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/cdc/change_data_service.h"
+#include "api/pd/placement_service.h"
+#include "api/tikv/import_service.h"
+#include "api/tikv/raw_service.h"
+#include "api/tikv/store_service.h"
+#include "api/txn/txn_service.h"
 #include "base/check.h"
 #include "engine/memory/memory_engine.h"
 #include "node/bootstrap/identity.h"
 #include "recovery/service.h"
-#include "rpc/services/cdc/change_data_service.h"
-#include "rpc/services/methods.h"
-#include "rpc/services/pd/placement_service.h"
-#include "rpc/services/tikv/import_service.h"
-#include "rpc/services/tikv/raw_service.h"
-#include "rpc/services/tikv/store_service.h"
-#include "rpc/services/txn/txn_service.h"
+#include "rpc/dispatch/methods.h"
 #include "sim/cluster/observed_engine.h"
 #include "store/store.h"
 

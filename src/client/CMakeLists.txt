@@ -62,4 +62,4 @@ rutile_test(client
 
 rutile_test(client_grpc
   SOURCES await_test.cc client_test.cc
-  DEPS base client_grpc engine env node rpc)
+  DEPS base client_grpc engine env node api_admin)

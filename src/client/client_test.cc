@@ -10,9 +10,9 @@
 #include <string>
 #include <utility>
 
+#include "api/pd/tso_stream.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/pdpb.pb.h"
-#include "rpc/services/pd/tso_stream.h"
 #include "rpc/testing/server_testing.h"
 
 namespace rutile::client {

@@ -49,13 +49,9 @@ rutile_library(cmd SOURCES
   help/suggest.cc
   kv/bench.cc
   kv/copy_pairs.cc
-  kv/csv.cc
   kv/key_commands.cc
   kv/line_editor.cc
   kv/lock_wait_reporter.cc
-  kv/pair_csv.cc
-  kv/pair_json.cc
-  kv/pair_lines.cc
   kv/progress.cc
   kv/shell_history.cc
   kv/ttl.cc
@@ -82,18 +78,17 @@ rutile_library(cmd SOURCES
   sim/sim_scenarios.cc
   sim/sim_totals.cc
   stop_signals.cc
-  text.cc
   wal/wal_command.cc
   wal/wal_dump.cc
   wal/wal_stats.cc
   wal/wal_transfer.cc
-  DEPS backup br client client_grpc cop copy node proto server sim
+  DEPS client client_grpc cop node proto server sim transfer transfer_formats
   LIBS rutile_load CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT})
 
 # The first copy of a template instantiation wins, so the modules on the data path precede the less optimized ones.
 add_executable(rutile)
 set(modules base codec env crypto raft wal engine mvcc txn cop store kv feed placement proto transport
-            transport_h2 access rpc_services rpc_server client client_grpc backup br copy load cmd)
+            transport_h2 access api rpc rpc_dispatch client client_grpc job transfer api_br load cmd)
 list(TRANSFORM modules PREPEND rutile_)
 target_link_libraries(rutile PRIVATE ${modules})
 rutile_allocator(rutile)
@@ -104,13 +99,9 @@ rutile_test(cmd
   SOURCES
     doctor/rules.cc
     doctor/rules_test.cc
-    kv/pair_json.cc
-    kv/pair_lines.cc
-    kv/pair_lines_test.cc
     kv/watch_printer.cc
     kv/watch_printer_test.cc
     kv/watch_progress.cc
     kv/watch_progress_test.cc
-    text.cc
-  DEPS base cop env proto
+  DEPS base env proto transfer_formats
   LIBS nlohmann_json::nlohmann_json)

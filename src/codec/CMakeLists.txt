@@ -15,6 +15,10 @@ if(PROJECT_IS_TOP_LEVEL)
   rutile_library(codec_crc32c
     SOURCES crc32c.cc
     LIBS ${ISAL})
+  find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
+  rutile_library(codec_pairs
+    SOURCES pair_list.cc
+    DEPS base codec)
 endif()
 
 rutile_test(codec
@@ -24,4 +28,5 @@ rutile_test(codec
     integers_test.cc
     keys_test.cc
     memcomparable_test.cc
-  DEPS base codec codec_crc32c)
+    pair_list_test.cc
+  DEPS base codec codec_crc32c codec_pairs)

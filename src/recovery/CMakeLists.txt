@@ -8,7 +8,7 @@ rutile_library(recovery
     steps.cc
     survey.cc
     survivors.cc
-  DEPS base codec raft store placement client node proto rpc_services)
+  DEPS base codec raft store placement client node proto api)
 
 rutile_test(recovery
   SOURCES

@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "node/node.h"
-#include "rpc/services/methods.h"
+#include "rpc/dispatch/methods.h"
 
 namespace rutile::recovery {
 

@@ -43,7 +43,6 @@ rutile_library(server
     server.cc
     server_threads.cc
     settings/node_settings.cc
-    settings/setting_range.cc
     settings/settings.cc
     sizing.cc
     storage/data_directory.cc
@@ -52,7 +51,7 @@ rutile_library(server
     storage/disk_space_wait.cc
     storage/storage.cc
   DEPS base codec codec_crc32c env crypto wal engine txn store kv placement schedule transport transport_h2 client
-       access monitoring node rpc_http rpc_services rpc br recovery proto
+       access monitoring node transport_http api rpc api_admin api_br monitoring_status console config recovery proto
   LIBS nlohmann_json::nlohmann_json ${PROFILER} ${RE2})
 
 # These tests need no running node. Whole servers are tested in tests/cluster.

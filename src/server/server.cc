@@ -6,16 +6,17 @@
 #include <utility>
 #include <vector>
 
+#include "api/txn/txn_safe_point.h"
 #include "base/exceptions.h"
 #include "base/random.h"
 #include "base/version.h"
+#include "config/gc_life.h"
+#include "console/api/api.h"
 #include "engine/rocks/rocks_engine.h"
 #include "env/posix/posix_clock.h"
+#include "monitoring/status/node_metrics.h"
 #include "node/node.h"
 #include "recovery/service.h"
-#include "rpc/console/api/api.h"
-#include "rpc/services/txn/txn_safe_point.h"
-#include "rpc/status/node_metrics.h"
 #include "server/bootstrap/changed_list.h"
 #include "server/bootstrap/election_timeout_file.h"
 #include "server/bootstrap/joining.h"
@@ -38,7 +39,6 @@
 #include "server/ports/status_port.h"
 #include "server/security/security.h"
 #include "server/server_threads.h"
-#include "server/settings/gc_life.h"
 #include "server/settings/node_settings.h"
 #include "server/storage/data_directory.h"
 #include "server/storage/storage.h"

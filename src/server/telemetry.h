@@ -2,16 +2,16 @@
 
 #include <string>
 
+#include "api/tikv/coprocessor_metrics.h"
 #include "base/diagnostics/log.h"
 #include "base/diagnostics/metrics.h"
 #include "env/env.h"
+#include "monitoring/status/gc_reporter.h"
+#include "monitoring/status/node_metrics.h"
+#include "rpc/dispatch/call_metrics.h"
+#include "rpc/dispatch/slow_requests.h"
+#include "rpc/dispatch/unsupported_calls.h"
 #include "rpc/server/connection_limit.h"
-#include "rpc/services/call_metrics.h"
-#include "rpc/services/slow_requests.h"
-#include "rpc/services/tikv/coprocessor_metrics.h"
-#include "rpc/services/unsupported_calls.h"
-#include "rpc/status/gc_reporter.h"
-#include "rpc/status/node_metrics.h"
 #include "server/events/event_log.h"
 #include "server/security/security.h"
 

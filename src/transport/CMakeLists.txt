@@ -34,3 +34,31 @@ rutile_test(transport
     h2/protocol_detector_test.cc
   DEPS base env proto transport_h2
   LIBS ZLIB::ZLIB)
+
+if(NOT PROJECT_IS_TOP_LEVEL)
+  return()
+endif()
+find_package(nlohmann_json REQUIRED)
+find_package(Boost 1.81 CONFIG REQUIRED)  # Only the header-only parser of Beast.
+
+# The HTTP stack of both ports. It knows no routes.
+rutile_library(transport_http
+  SOURCES
+    http/content_coding.cc
+    http/http1_codec.cc
+    http/http1_connection.cc
+    http/message.cc
+    http/router.cc
+    http/server.cc
+    http/worker_pool.cc
+  DEPS base env transport_h2
+  LIBS Boost::headers nlohmann_json::nlohmann_json ZLIB::ZLIB)
+set_source_files_properties(http/http1_codec.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+rutile_test(http
+  SOURCES
+    http/http1_codec_test.cc
+    http/router_test.cc
+    http/server_test.cc
+  DEPS base env transport_http
+  LIBS ZLIB::ZLIB)

@@ -1,7 +1,7 @@
 // The verbs that stage and ingest SSTs. Each import is one raw pair, and its id is the key.
 
+#include "codec/pair_list.h"
 #include "kv/ingest/ingest_files.h"
-#include "pairs/pair_list.h"
 #include "sim/scenario/cluster/scenario_cluster.h"
 #include "sim/scenario/scenario_words.h"
 

@@ -11,10 +11,10 @@
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
-#include "cmd/text.h"
 #include "crypto/digest.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/rutile/operator.pb.h"
+#include "transfer/formats/text.h"
 
 namespace rutile::cmd {
 namespace {

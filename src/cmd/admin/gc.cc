@@ -9,17 +9,17 @@
 #include <optional>
 #include <string>
 
+#include "api/txn/txn_safe_point.h"
 #include "base/random.h"
 #include "client/gc/gc_rounds.h"
 #include "cmd/client_session.h"
 #include "cmd/cluster/node_settings.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
+#include "config/gc_life.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_executor.h"
 #include "proto/meta_storagepb.pb.h"
-#include "rpc/services/txn/txn_safe_point.h"
-#include "server/settings/gc_life.h"
 
 namespace rutile::cmd {
 namespace {

@@ -10,22 +10,22 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "backup/create.h"
-#include "backup/log/log_backup.h"
-#include "backup/progress_records.h"
-#include "backup/ranges.h"
-#include "backup/repository/prune.h"
-#include "backup/repository/verify.h"
-#include "backup/restore.h"
 #include "base/json.h"
 #include "cmd/backup/backup_events.h"
 #include "cmd/backup/backup_text.h"
 #include "cmd/backup/log_backup_loop.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
-#include "cmd/text.h"
-#include "external/s3/storage.h"
+#include "external_storage/s3/storage.h"
+#include "job/ranges.h"
 #include "server/storage/data_encryption.h"
+#include "transfer/backup/create.h"
+#include "transfer/backup/progress_records.h"
+#include "transfer/formats/text.h"
+#include "transfer/log_backup/log_backup.h"
+#include "transfer/repository/prune.h"
+#include "transfer/repository/verify.h"
+#include "transfer/restore/restore.h"
 
 // jemalloc's control function. It is null in a binary without jemalloc.
 extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size, void* new_value,

@@ -13,9 +13,9 @@
 #include <regex>
 #include <utility>
 
-#include "backup/repository/catalog.h"
 #include "base/json.h"
 #include "cmd/commands.h"
+#include "transfer/repository/catalog.h"
 
 namespace rutile::cmd {
 namespace {

@@ -4,10 +4,10 @@
 #include <string>
 #include <string_view>
 
-#include "backup/repository/repository.h"
-#include "backup/restore.h"
-#include "backup/work.h"
 #include "base/status.h"
+#include "job/work.h"
+#include "transfer/repository/repository.h"
+#include "transfer/restore/restore.h"
 
 // Input parsing and output formatting for `rutile backup`.
 namespace rutile::cmd {

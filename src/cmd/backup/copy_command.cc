@@ -12,16 +12,16 @@
 #include <string_view>
 #include <vector>
 
-#include "backup/repository/repository.h"
 #include "cmd/address_url.h"
 #include "cmd/backup/backup_text.h"
 #include "cmd/backup/copy_follow.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
-#include "cmd/text.h"
-#include "copy/copy.h"
 #include "server/security/secrets.h"
+#include "transfer/copy/copy.h"
+#include "transfer/formats/text.h"
+#include "transfer/repository/repository.h"
 
 namespace rutile::cmd {
 namespace {

@@ -7,14 +7,14 @@
 #include <nlohmann/json.hpp>
 #include <string_view>
 
-#include "backup/repository/repository.h"
 #include "base/mutex.h"
 #include "cmd/backup/backup_text.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "cmd/stop_signals.h"
-#include "copy/follow/follow.h"
 #include "env/posix/posix_clock.h"
+#include "transfer/copy/follow/follow.h"
+#include "transfer/repository/repository.h"
 
 namespace rutile::cmd {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/status.h"
-#include "copy/copy.h"
+#include "transfer/copy/copy.h"
 
 // The parts of `rutile copy` for --follow and --status. See docs/operations/copy.md.
 namespace rutile::cmd {

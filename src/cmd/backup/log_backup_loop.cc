@@ -6,7 +6,7 @@
 #include <thread>
 #include <vector>
 
-#include "backup/progress_records.h"
+#include "transfer/backup/progress_records.h"
 
 namespace rutile::cmd {
 namespace {

@@ -6,13 +6,13 @@
 #include <string>
 #include <utility>
 
-#include "backup/cluster.h"
-#include "backup/log/log_backup.h"
-#include "backup/repository/repository.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "cmd/backup/client_files.h"
 #include "env/posix/posix_clock.h"
+#include "job/cluster.h"
+#include "transfer/log_backup/log_backup.h"
+#include "transfer/repository/repository.h"
 
 namespace rutile::cmd {
 

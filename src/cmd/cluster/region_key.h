@@ -7,7 +7,7 @@
 #include "base/key_range.h"
 #include "base/status.h"
 #include "cmd/client_session.h"
-#include "cmd/text.h"
+#include "transfer/formats/text.h"
 
 namespace CLI {
 class App;

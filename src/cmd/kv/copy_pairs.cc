@@ -13,11 +13,11 @@
 
 #include "client/await.h"
 #include "cmd/commands.h"
-#include "cmd/kv/pair_csv.h"
-#include "cmd/kv/pair_json.h"
-#include "cmd/kv/pair_lines.h"
 #include "cmd/kv/progress.h"
 #include "cmd/kv/ttl.h"
+#include "transfer/formats/pair_csv.h"
+#include "transfer/formats/pair_json.h"
+#include "transfer/formats/pair_lines.h"
 
 namespace rutile::cmd {
 namespace {

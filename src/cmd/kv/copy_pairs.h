@@ -4,7 +4,7 @@
 
 #include "base/status.h"
 #include "client/raw_client.h"
-#include "cmd/kv/pair_reader.h"
+#include "transfer/formats/pair_reader.h"
 
 namespace rutile::cmd {
 

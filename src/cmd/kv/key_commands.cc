@@ -11,8 +11,8 @@
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/kv/copy_pairs.h"
-#include "cmd/kv/pair_json.h"
-#include "cmd/text.h"
+#include "transfer/formats/pair_json.h"
+#include "transfer/formats/text.h"
 
 namespace rutile::cmd {
 namespace {

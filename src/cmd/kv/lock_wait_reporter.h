@@ -6,8 +6,8 @@
 #include <tuple>
 
 #include "client/txn_client.h"
-#include "cmd/text.h"
 #include "env/posix/posix_clock.h"
+#include "transfer/formats/text.h"
 
 namespace rutile::cmd {
 

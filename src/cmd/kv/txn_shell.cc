@@ -18,10 +18,10 @@
 #include "cmd/commands.h"
 #include "cmd/kv/line_editor.h"
 #include "cmd/kv/lock_wait_reporter.h"
-#include "cmd/kv/pair_lines.h"
 #include "cmd/kv/shell_history.h"
-#include "cmd/text.h"
 #include "env/posix/text_lines.h"
+#include "transfer/formats/pair_lines.h"
+#include "transfer/formats/text.h"
 
 namespace rutile::cmd {
 namespace {

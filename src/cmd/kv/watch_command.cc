@@ -25,9 +25,9 @@
 #include "cmd/kv/watch_printer.h"
 #include "cmd/kv/watch_progress.h"
 #include "cmd/stop_signals.h"
-#include "cmd/text.h"
-#include "copy/follow/blocking_watch.h"
 #include "env/posix/posix_clock.h"
+#include "transfer/copy/follow/blocking_watch.h"
+#include "transfer/formats/text.h"
 
 namespace rutile::cmd {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "base/json.h"
 #include "base/printable.h"
-#include "cmd/kv/pair_json.h"
+#include "transfer/formats/pair_json.h"
 
 namespace rutile::cmd {
 namespace {

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "client/watch.h"
-#include "cmd/text.h"
+#include "transfer/formats/text.h"
 
 namespace rutile::cmd {
 

@@ -10,10 +10,10 @@
 #include <string>
 #include <utility>
 
+#include "api/br/storage_policy.h"
 #include "base/host_port.h"
 #include "base/printable.h"
 #include "base/version.h"
-#include "br/storage_policy.h"
 #include "cmd/commands.h"
 #include "cmd/serve/commit.h"
 #include "cmd/serve/config_file.h"

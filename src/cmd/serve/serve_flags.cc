@@ -11,10 +11,10 @@
 #include "base/host_port.h"
 #include "cmd/address_url.h"
 #include "cmd/flag_units.h"
+#include "config/setting_range.h"
 #include "env/posix/cpu_limit.h"
 #include "env/posix/memory_limit.h"
 #include "server/bootstrap/own_cluster.h"
-#include "server/settings/setting_range.h"
 
 namespace rutile::cmd {
 namespace {

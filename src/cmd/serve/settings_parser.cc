@@ -7,8 +7,8 @@
 #include "cmd/flag_units.h"
 #include "cmd/options.h"
 #include "cmd/serve/serve_flags.h"
+#include "config/setting_range.h"
 #include "env/posix/memory_limit.h"
-#include "server/settings/setting_range.h"
 
 namespace rutile::cmd {
 namespace {

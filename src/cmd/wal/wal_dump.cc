@@ -8,9 +8,9 @@
 
 #include "base/json.h"
 #include "cmd/commands.h"
-#include "cmd/text.h"
 #include "cmd/wal/wal_flags.h"
 #include "store/peer_message.h"
+#include "transfer/formats/text.h"
 #include "wal/format/entry_block.h"
 #include "wal/recovery/recovery.h"
 

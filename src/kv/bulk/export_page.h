@@ -6,8 +6,8 @@
 #include <string>
 
 #include "base/key_range.h"
+#include "codec/pair_list.h"
 #include "mvcc/types.h"
-#include "pairs/pair_list.h"
 #include "store/region/region.h"
 
 namespace rutile::kv {

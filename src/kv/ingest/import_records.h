@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/status.h"
-#include "pairs/pair_list.h"
+#include "codec/pair_list.h"
 
 namespace rutile::kv {
 

@@ -11,7 +11,7 @@
 #include "base/random.h"
 #include "base/time.h"
 #include "env/env.h"
-#include "rpc/services/methods.h"
+#include "rpc/dispatch/methods.h"
 #include "transport/channel.h"
 
 namespace rutile::rpc {

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "rpc/http/server.h"
+#include "transport/http/server.h"
 
 namespace rutile::rpc {
 

@@ -3,8 +3,8 @@
 #include <string_view>
 
 #include "base/quota.h"
-#include "rpc/http/message.h"
 #include "rpc/server/server_connection.h"
+#include "transport/http/message.h"
 
 namespace rutile::rpc {
 

@@ -2,7 +2,7 @@
 
 #include <functional>
 
-#include "rpc/services/methods.h"
+#include "rpc/dispatch/methods.h"
 
 namespace rutile::rpc {
 

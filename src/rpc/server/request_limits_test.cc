@@ -12,9 +12,9 @@
 #include "base/exceptions.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/tikvpb.pb.h"
+#include "rpc/dispatch/fill_response.h"
 #include "rpc/server/element_count.h"
 #include "rpc/server/request_memory.h"
-#include "rpc/services/fill_response.h"
 #include "rpc/testing/raw_client.h"
 #include "rpc/testing/server_testing.h"
 

@@ -12,15 +12,15 @@
 #include "base/mutex.h"
 #include "base/printable.h"
 #include "env/posix/posix_clock.h"
-#include "rpc/http/server.h"
+#include "rpc/dispatch/call_metrics.h"
+#include "rpc/dispatch/slow_requests.h"
+#include "rpc/dispatch/unsupported_calls.h"
 #include "rpc/server/element_count.h"
 #include "rpc/server/guard.h"
 #include "rpc/server/h2_http_exchange.h"
-#include "rpc/services/call_metrics.h"
-#include "rpc/services/slow_requests.h"
-#include "rpc/services/unsupported_calls.h"
 #include "transport/h2/grpc_framing.h"
 #include "transport/h2/h2_sender.h"
+#include "transport/http/server.h"
 
 namespace rutile::rpc {
 

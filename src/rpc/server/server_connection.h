@@ -12,11 +12,11 @@
 
 #include "base/quota.h"
 #include "base/status.h"
+#include "rpc/dispatch/methods.h"
 #include "rpc/server/connection_limit.h"
 #include "rpc/server/forwarder.h"
 #include "rpc/server/request_memory.h"
 #include "rpc/server/server.h"
-#include "rpc/services/methods.h"
 #include "transport/h2/h2_connection.h"
 
 namespace rutile::rpc {

@@ -2,11 +2,11 @@
 
 #include <utility>
 
-#include "rpc/http/server.h"
 #include "rpc/server/h2_server.h"
 #include "rpc/server/health.h"
 #include "rpc/server/listener.h"
 #include "transport/h2/listen_address.h"
+#include "transport/http/server.h"
 
 namespace rutile::rpc {
 

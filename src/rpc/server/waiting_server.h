@@ -6,8 +6,8 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "env/posix/event_loop.h"
+#include "rpc/dispatch/methods.h"
 #include "rpc/server/server.h"
-#include "rpc/services/methods.h"
 
 namespace rutile::rpc {
 

@@ -3,8 +3,8 @@
 #include <memory>
 
 #include "base/status.h"
+#include "rpc/dispatch/methods.h"
 #include "rpc/server/server.h"
-#include "rpc/services/methods.h"
 
 namespace rutile::rpc {
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "env/env.h"
-#include "rpc/services/methods.h"
+#include "rpc/dispatch/methods.h"
 
 namespace rutile::server {
 

@@ -11,7 +11,7 @@
 #include "monitoring/events/journal.h"
 #include "monitoring/events/journal_file.h"
 #include "monitoring/events/recorder.h"
-#include "rpc/services/methods.h"
+#include "rpc/dispatch/methods.h"
 
 namespace rutile::node {
 class Node;

@@ -3,20 +3,20 @@
 #include <string_view>
 #include <vector>
 
-#include "br/services.h"
+#include "api/admin/access_calls.h"
+#include "api/admin/backup_calls.h"
+#include "api/admin/membership_calls.h"
+#include "api/admin/split_calls.h"
+#include "api/br/services.h"
+#include "api/cdc/change_data_service.h"
+#include "api/pd/resource_groups.h"
+#include "api/pd_http/pd_routes.h"
+#include "api/pd_http/statistics_calls.h"
 #include "client/routing/region_admin_client.h"
 #include "env/posix/posix_clock.h"
 #include "recovery/service.h"
-#include "rpc/admin/access_calls.h"
-#include "rpc/admin/backup_calls.h"
-#include "rpc/admin/membership_calls.h"
-#include "rpc/admin/split_calls.h"
-#include "rpc/pd_api/pd_routes.h"
-#include "rpc/pd_api/statistics_calls.h"
 #include "rpc/server/h2_server.h"
 #include "rpc/server/health.h"
-#include "rpc/services/cdc/change_data_service.h"
-#include "rpc/services/pd/resource_groups.h"
 #include "server/ports/console.h"
 
 namespace rutile::server {

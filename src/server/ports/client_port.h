@@ -6,23 +6,23 @@
 #include <string>
 #include <utility>
 
+#include "api/admin/node_service.h"
+#include "api/pd/placement_service.h"
+#include "api/tikv/batch_service.h"
+#include "api/tikv/import_service.h"
+#include "api/tikv/raw_service.h"
+#include "api/tikv/store_service.h"
+#include "api/txn/txn_service.h"
 #include "base/diagnostics/log.h"
 #include "base/status.h"
 #include "env/env.h"
-#include "rpc/admin/node_service.h"
-#include "rpc/http/server.h"
+#include "rpc/dispatch/methods.h"
 #include "rpc/server/server.h"
-#include "rpc/services/methods.h"
-#include "rpc/services/pd/placement_service.h"
-#include "rpc/services/tikv/batch_service.h"
-#include "rpc/services/tikv/import_service.h"
-#include "rpc/services/tikv/raw_service.h"
-#include "rpc/services/tikv/store_service.h"
-#include "rpc/services/txn/txn_service.h"
 #include "server/peers/membership.h"
 #include "server/ports/port_deps.h"
 #include "server/server_options.h"
 #include "server/server_threads.h"
+#include "transport/http/server.h"
 
 namespace rutile::server {
 

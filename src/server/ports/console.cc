@@ -3,8 +3,8 @@
 #include <fmt/core.h>
 
 #include "base/host_port.h"
-#include "rpc/console/assets.h"
-#include "rpc/console/login.h"
+#include "console/assets.h"
+#include "console/login.h"
 #include "server/ports/status_port.h"
 
 namespace rutile::server {

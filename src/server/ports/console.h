@@ -3,9 +3,9 @@
 #include <string>
 #include <string_view>
 
-#include "rpc/http/server.h"
 #include "server/ports/port_deps.h"
 #include "server/server_options.h"
+#include "transport/http/server.h"
 
 namespace rutile::server {
 

@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "rpc/console/api/api.h"
-#include "rpc/status/node_metrics.h"
+#include "console/api/api.h"
+#include "monitoring/status/node_metrics.h"
 #include "store/store.h"
 
 namespace rutile::server {

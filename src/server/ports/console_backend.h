@@ -1,9 +1,9 @@
 #pragma once
 
 #include "base/diagnostics/log.h"
+#include "console/api/sources.h"
 #include "env/env.h"
 #include "env/posix/thread_executor.h"
-#include "rpc/console/api/sources.h"
 #include "server/diagnostics/history_recorder.h"
 #include "server/ports/port_deps.h"
 #include "server/settings/node_settings.h"

@@ -7,7 +7,7 @@
 #include "base/version.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/read_file.h"
-#include "rpc/status/node_metrics.h"
+#include "monitoring/status/node_metrics.h"
 #include "server/diagnostics/host_facts.h"
 #include "server/ports/profiles.h"
 #include "transport/h2/certificate.h"

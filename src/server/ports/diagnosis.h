@@ -5,7 +5,7 @@
 
 #include "env/env.h"
 #include "proto/rutile/operator.pb.h"
-#include "rpc/services/methods.h"
+#include "rpc/dispatch/methods.h"
 #include "server/ports/port_deps.h"
 #include "server/server_options.h"
 

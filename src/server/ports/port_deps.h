@@ -3,9 +3,9 @@
 #include <atomic>
 #include <functional>
 
+#include "api/pd_http/pd_api.h"
 #include "client/channel.h"
 #include "node/node.h"
-#include "rpc/pd_api/pd_api.h"
 #include "server/security/security.h"
 #include "server/telemetry.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/status.h"
-#include "rpc/status/http_status.h"
+#include "monitoring/status/http_status.h"
 #include "server/ports/port_deps.h"
 
 namespace rutile::server {

@@ -9,8 +9,8 @@
 #include "base/mutex.h"
 #include "env/env.h"
 #include "placement/placement.h"
+#include "rpc/dispatch/methods.h"
 #include "rpc/server/guard.h"
-#include "rpc/services/methods.h"
 #include "server/settings/settings.h"
 
 namespace rutile {

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "config/setting_range.h"
 #include "env/posix/memory_limit.h"
-#include "server/settings/setting_range.h"
 
 namespace rutile::server {
 namespace {

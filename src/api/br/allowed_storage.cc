@@ -1,0 +1,202 @@
+#include "api/br/allowed_storage.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cctype>
+#include <cstddef>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "base/printable.h"
+#include "base/trim.h"
+#include "external_storage/paths.h"
+#include "external_storage/s3/http.h"
+
+namespace rutile::br {
+namespace {
+
+bool IsAlphanumericOr(std::string_view others, std::string_view text) {
+  return std::ranges::all_of(text, [others](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+           others.find(c) != std::string_view::npos;
+  });
+}
+
+std::string AsciiLowercase(std::string_view text) {
+  std::string lower(text);
+  for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return lower;
+}
+
+std::string_view WithoutOuterSlashes(std::string_view text) {
+  while (text.starts_with('/')) text.remove_prefix(1);
+  while (text.ends_with('/')) text.remove_suffix(1);
+  return text;
+}
+
+// Removes the text up to the first slash, and that slash, from `path`. Returns that text.
+std::string_view TakeFirstComponent(std::string_view* path) {
+  const std::string_view first = path->substr(0, path->find('/'));
+  path->remove_prefix(std::min(first.size() + 1, path->size()));
+  return first;
+}
+
+Result<std::string> NormalizeEndpoint(std::string_view endpoint) {
+  if (endpoint.empty()) return std::string();
+  const std::string text = AsciiLowercase(WithoutOuterSlashes(endpoint));
+  const std::size_t scheme_end = text.find("://");
+  if (scheme_end != std::string::npos && text.size() <= 2 * kMaxAddressBytes &&
+      IsAlphanumericOr("-_.:[]", text.substr(scheme_end + 3))) {
+    if (const auto url = external::s3::Url::Parse(text); url.ok()) {
+      return text.substr(0, scheme_end + 3) + url.value().Authority();
+    }
+  }
+  return Status(Code::kInvalidArgument,
+                "an S3 endpoint must be http://HOST[:PORT] or https://HOST[:PORT], without a user, "
+                "password, path or query");
+}
+
+Result<S3Location> ParseS3Entry(std::string_view entry) {
+  const std::size_t scheme_end = entry.find("://");
+  const std::string scheme = AsciiLowercase(entry.substr(0, scheme_end));
+  if (scheme_end == std::string_view::npos ||
+      (scheme != "s3" && scheme != "http" && scheme != "https")) {
+    return Status(Code::kInvalidArgument,
+                  "give an absolute directory, s3://BUCKET[/PREFIX] or "
+                  "http[s]://HOST[:PORT][/BUCKET[/PREFIX]]");
+  }
+  if (entry.find('?') != std::string_view::npos) {
+    return Status(Code::kInvalidArgument,
+                  "remove the part from '?' on; options and credentials come with each request");
+  }
+  std::string_view rest = entry.substr(scheme_end + 3);
+  std::string endpoint;
+  if (scheme != "s3") endpoint = scheme + "://" + std::string(TakeFirstComponent(&rest));
+  const std::string_view bucket = TakeFirstComponent(&rest);
+  if (bucket.empty() && (endpoint.empty() || !rest.empty())) {
+    return Status(Code::kInvalidArgument, "the name of the bucket is missing");
+  }
+  return S3Location::Normalize(endpoint, bucket, rest);
+}
+
+Status AddStorageEntry(std::string_view entry, AllowedStorage* allowed) {
+  if (entry.starts_with('/')) {
+    RUTILE_ASSIGN_OR_RETURN(std::string directory, NormalizeDirectory(entry));
+    allowed->directories.push_back(std::move(directory));
+  } else {
+    RUTILE_ASSIGN_OR_RETURN(S3Location location, ParseS3Entry(entry));
+    allowed->s3.push_back(std::move(location));
+  }
+  return {};
+}
+
+// Resolves the symbolic links in the part of `path` that exists and is accessible. The result has
+// the form that NormalizeDirectory() returns.
+std::string ResolvedDirectory(const std::filesystem::path& path) {
+  std::error_code error;
+  const std::filesystem::path absolute = std::filesystem::absolute(path, error);
+  const std::filesystem::path resolved = std::filesystem::weakly_canonical(absolute, error);
+  std::string text = (error ? absolute.lexically_normal() : resolved).string();
+  while (text.ends_with('/')) text.pop_back();
+  return text;
+}
+
+}  // namespace
+
+Result<S3Location> S3Location::Normalize(std::string_view endpoint, std::string_view bucket,
+                                         std::string_view prefix) {
+  RUTILE_ASSIGN_OR_RETURN(std::string normalized, NormalizeEndpoint(endpoint));
+  if (bucket.size() > kMaxLabelBytes || bucket.starts_with('.') ||
+      !IsAlphanumericOr("-_.", bucket)) {
+    return Status(Code::kInvalidArgument,
+                  "the name of a bucket must have up to 255 letters, digits, '-', '_' and '.', and "
+                  "must not begin with '.'");
+  }
+  RUTILE_RETURN_IF_ERROR(external::CheckPath(prefix));
+  return S3Location{.endpoint = std::move(normalized),
+                    .bucket = std::string(bucket),
+                    .prefix = std::string(WithoutOuterSlashes(prefix))};
+}
+
+std::string S3Location::ToString() const {
+  std::string text = endpoint.empty() ? "s3:/" : endpoint;
+  if (!bucket.empty()) text += "/" + bucket;
+  if (!prefix.empty()) text += "/" + Printable(prefix);
+  return text;
+}
+
+Result<std::string> NormalizeDirectory(std::string_view path) {
+  if (!path.starts_with('/')) {
+    return Status(Code::kInvalidArgument, "the path '" + Printable(path) + "' must be absolute");
+  }
+  std::string normalized;
+  while (!path.empty()) {
+    const std::string_view part = TakeFirstComponent(&path);
+    if (!part.empty() && part != ".") normalized.append("/").append(part);
+  }
+  RUTILE_RETURN_IF_ERROR(external::CheckPath(normalized));
+  return normalized;
+}
+
+Result<AllowedStorage> AllowedStorage::Parse(std::string_view setting) {
+  AllowedStorage allowed;
+  for (const std::string& part : external::NonEmptyParts(setting, ',')) {
+    const std::string_view entry = Trim(part);
+    if (Status status = AddStorageEntry(entry, &allowed); !status.ok()) {
+      // An invalid entry may be a URL with credentials.
+      const bool is_safe = entry.find_first_of("@?") == std::string_view::npos;
+      return std::move(status).WithContext(
+          is_safe ? "'" + Printable(entry) + "'"
+                  : fmt::format("entry {}", allowed.directories.size() + allowed.s3.size() + 1));
+    }
+  }
+  return allowed;
+}
+
+const std::string* AllowedStorage::FindDirectory(std::string_view path) const {
+  const std::string* found = nullptr;
+  for (const std::string& directory : directories) {
+    if (!external::PathBelow(directory, path)) continue;
+    if (found == nullptr || directory.size() > found->size()) found = &directory;
+  }
+  return found;
+}
+
+const S3Location* AllowedStorage::FindS3(const S3Location& location) const {
+  const S3Location* found = nullptr;
+  for (const S3Location& entry : s3) {
+    if (entry.endpoint != location.endpoint) continue;
+    if (entry.bucket == location.bucket && external::PathBelow(entry.prefix, location.prefix)) {
+      return &entry;
+    }
+    if (entry.bucket.empty()) found = &entry;
+  }
+  return found;
+}
+
+Status AllowedStorage::CheckOutsideOf(const std::string& data) const {
+  std::vector<std::string> owned = {ResolvedDirectory(data)};
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(data, error), end; !error && it != end;
+       it.increment(error)) {
+    if (std::error_code ignored; it->is_symlink(ignored)) {
+      owned.push_back(ResolvedDirectory(it->path()));
+    }
+  }
+  for (const std::string& directory : directories) {
+    const std::string listed = ResolvedDirectory(directory + "/");
+    for (const std::string& own : owned) {
+      if (!external::PathBelow(listed, own) && !external::PathBelow(own, listed)) continue;
+      return Status(
+          Code::kInvalidArgument,
+          fmt::format("'{}' overlaps the node's data directory at {}, which requests must not "
+                      "read or write; list a separate directory",
+                      directory.empty() ? "/" : Printable(directory), Printable(own)));
+    }
+  }
+  return {};
+}
+
+}  // namespace rutile::br

@@ -1,0 +1,40 @@
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "api/br/restore/download.h"
+#include "api/br/restore/download_queue.h"
+#include "api/br/services.h"
+#include "proto/import_sstpb.pb.h"
+
+namespace rutile::br {
+
+void RegisterRestoreCalls(const Deps& deps, rpc::Methods* methods) {
+  using import_sstpb::DownloadRequest;
+  using import_sstpb::DownloadResponse;
+  using import_sstpb::SetDownloadSpeedLimitRequest;
+  using import_sstpb::SetDownloadSpeedLimitResponse;
+  const auto queue = std::make_shared<DownloadQueue>(deps.workers, deps.clock, deps.is_serving);
+  methods->Handle<DownloadRequest, DownloadResponse>(
+      "/import_sstpb.ImportSST/Download",
+      [queue, shared = std::make_shared<const Deps>(deps)](
+          const DownloadRequest& request, DownloadResponse* response, rpc::Done done) {
+        const auto download =
+            std::make_shared<Download>(shared, request, response, std::move(done));
+        if (!download->Prepare()) return;
+        DownloadQueue::Job job{.expected_bytes = request.sst().length(),
+                               .run = [download] { return download->Run(); }};
+        if (queue->TryAdd(job)) return;
+        download->Fail(Status(Code::kResourceExhausted,
+                              std::to_string(DownloadQueue::kMaxWaiting) +
+                                  " downloads are already waiting; send fewer concurrently"));
+      });
+  methods->Handle<SetDownloadSpeedLimitRequest, SetDownloadSpeedLimitResponse>(
+      "/import_sstpb.ImportSST/SetDownloadSpeedLimit",
+      [queue](const SetDownloadSpeedLimitRequest& request,
+              SetDownloadSpeedLimitResponse* /*response*/, rpc::Done done) {
+        done(queue->SetLimit(request.task_id(), request.speed_limit(), request.ttl_seconds()));
+      });
+}
+
+}  // namespace rutile::br

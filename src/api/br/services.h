@@ -1,0 +1,36 @@
+#pragma once
+
+#include <atomic>
+#include <vector>
+
+#include "api/br/storage_policy.h"
+#include "api/common/request_validation.h"
+#include "base/diagnostics/log.h"
+#include "base/diagnostics/metrics.h"
+#include "env/env.h"
+#include "node/node.h"
+#include "rpc/dispatch/methods.h"
+
+// The calls with which BR, and TiDB's BACKUP and RESTORE statements, make a node write and read
+// backups in TiKV's format.
+namespace rutile::br {
+
+// The references and the executors outlive the server.
+struct Deps {
+  node::Node& node;
+  rpc::ServingConfig config;
+  StoragePolicy storage;
+  // These threads may block on the engine and on external storage.
+  std::vector<Executor*> workers;
+  // It becomes false when the node starts to stop. The stop waits for running tasks.
+  const std::atomic<bool>& is_serving;
+  const Clock& clock;
+  Logger& logger;
+};
+
+// Registers Backup/backup, and adds its metrics to `metrics`, which outlives the server.
+void RegisterBackupCall(const Deps& deps, MetricRegistry& metrics, rpc::Methods* methods);
+// Registers ImportSST/Download and ImportSST/SetDownloadSpeedLimit.
+void RegisterRestoreCalls(const Deps& deps, rpc::Methods* methods);
+
+}  // namespace rutile::br

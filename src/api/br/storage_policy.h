@@ -1,0 +1,48 @@
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+#include "external_storage/storage.h"
+#include "proto/brpb.pb.h"
+
+namespace rutile::external::s3 {
+class System;
+}  // namespace rutile::external::s3
+
+namespace rutile::br {
+
+// Decides which external storage a request may name, according to the `external-storage` setting.
+//
+// It is immutable, cheap to copy and thread-safe.
+class StoragePolicy {
+ public:
+  // Parses the setting, a comma-separated list. An empty one allows nothing.
+  static Result<StoragePolicy> Parse(std::string_view setting);
+  // The same, with another environment and network. `system` must outlive the policy and every
+  // storage that it opens.
+  static Result<StoragePolicy> Parse(std::string_view setting, const external::s3::System& system);
+
+  // Checks what Parse() cannot: that no directory overlaps the node's data directory, and that the
+  // node's AWS configuration is valid if the setting lists S3.
+  Status CheckOnNode(const std::string& data_directory) const;
+
+  // Returns a policy whose storages stop waiting for S3 once `is_wanted` is false. The flag must
+  // outlive them.
+  StoragePolicy CancelingUnless(const std::atomic<bool>& is_wanted) const;
+
+  // Opens the storage without blocking. Its Put() and Get() take a file name as BR spells it, with
+  // or without directories, and reject a name that escapes the storage. If the storage is not
+  // allowed, the error is kFailedPrecondition and names the setting. No error contains credentials.
+  // Get() fails for a file above 1 GiB.
+  Result<std::unique_ptr<external::Storage>> Open(const ::backup::StorageBackend& backend) const;
+
+ private:
+  struct Rules;
+  std::shared_ptr<const Rules> rules_;
+};
+
+}  // namespace rutile::br

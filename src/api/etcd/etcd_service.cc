@@ -1,0 +1,150 @@
+#include "api/etcd/etcd_service.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "api/etcd/etcd_convert.h"
+#include "api/etcd/etcd_lease.h"
+#include "api/etcd/etcd_watch.h"
+#include "placement/etcd/apply.h"
+#include "proto/etcd.pb.h"
+
+namespace rutile::rpc {
+namespace {
+
+namespace etcd = etcdserverpb;
+
+using placement::EtcdOutcome;
+using placement::Placement;
+using View = std::shared_ptr<const placement::State>;
+
+Result<EtcdOutcome> ReadFrom(const placement::State& state, const placement::EtcdTxn& txn) {
+  RUTILE_ASSIGN_OR_RETURN(EtcdOutcome outcome, placement::ReadTxn(state.etcd, txn));
+  RUTILE_RETURN_IF_ERROR(ToStatus(outcome.error));
+  return outcome;
+}
+
+// Runs a read-only transaction as a linearizable local read, and proposes any other. `done` gets
+// the outcome or an etcd error.
+void RunEtcdTxn(Placement& placement, placement::EtcdTxn txn,
+                UniqueFunction<void(Result<EtcdOutcome>)> done) {
+  if (!placement::IsReadOnly(txn)) {
+    return placement.Execute(placement::EtcdCommand(std::move(txn)),
+                             [done = std::move(done)](const Result<std::string>& result) mutable {
+                               done(ToOutcome(result));
+                             });
+  }
+  placement.CurrentView([txn = std::move(txn), done = std::move(done)](Result<View> view) mutable {
+    if (!view.ok()) return done(ToEtcdStatus(view.status()));
+    done(ReadFrom(*view.value(), txn));
+  });
+}
+
+// Runs one operation as a transaction and completes the call. `fill` puts the operation's result
+// into the response.
+template <class Response, class Operation, class Fill>
+void RunSingleOp(Placement& placement, Result<Operation> operation, Response* response, Done done,
+                 Fill fill) {
+  if (!operation.ok()) return done(operation.status());
+  RunEtcdTxn(
+      placement, SingleOpTxn(std::move(operation).value()),
+      [&placement, response, fill, done = std::move(done)](Result<EtcdOutcome> outcome) mutable {
+        if (!outcome.ok()) return done(outcome.status());
+        FillHeader(placement, outcome.value().revision, response->mutable_header());
+        fill(outcome.value().result.results.front());
+        done();
+      });
+}
+
+void Range(Placement& placement, const etcd::RangeRequest& request, etcd::RangeResponse* response,
+           Done done) {
+  Result<placement::EtcdRangeOp> read = ToRangeOp(request);
+  if (request.serializable() && read.ok()) {
+    // A serializable read uses this member's state, which may be stale.
+    const Result<EtcdOutcome> outcome =
+        ReadFrom(*placement.View(), SingleOpTxn(std::move(read).value()));
+    if (!outcome.ok()) return done(outcome.status());
+    FillHeader(placement, outcome.value().revision, response->mutable_header());
+    FillRange(request, outcome.value().result.results.front(), response);
+    return done();
+  }
+  RunSingleOp(placement, std::move(read), response, std::move(done),
+              [&request, response](const auto& result) { FillRange(request, result, response); });
+}
+
+void Txn(Placement& placement, const etcd::TxnRequest& request, etcd::TxnResponse* response,
+         Done done) {
+  Result<placement::EtcdTxn> txn = ToTxn(request);
+  if (!txn.ok()) return done(txn.status());
+  RunEtcdTxn(placement, std::move(txn).value(),
+             [&placement, &request, response,
+              done = std::move(done)](Result<EtcdOutcome> outcome) mutable {
+               if (!outcome.ok()) return done(outcome.status());
+               FillTxn(placement, outcome.value().revision, request, outcome.value().result,
+                       response);
+               done();
+             });
+}
+
+void Compact(Placement& placement, const etcd::CompactionRequest& request,
+             etcd::CompactionResponse* response, Done done) {
+  placement.Execute(
+      placement::EtcdCommand(placement::CompactHistory{.revision = request.revision()}),
+      [&placement, response, done = std::move(done)](const Result<std::string>& result) mutable {
+        const Result<EtcdOutcome> outcome = ToOutcome(result);
+        if (!outcome.ok()) return done(outcome.status());
+        FillHeader(placement, outcome.value().revision, response->mutable_header());
+        done();
+      });
+}
+
+void RegisterKv(Placement& placement, Methods* methods) {
+  methods->Handle<etcd::RangeRequest, etcd::RangeResponse>(
+      "/etcdserverpb.KV/Range", [&placement](const auto& request, auto* response, Done done) {
+        Range(placement, request, response, std::move(done));
+      });
+  methods->Handle<etcd::PutRequest, etcd::PutResponse>(
+      "/etcdserverpb.KV/Put", [&placement](const auto& request, auto* response, Done done) {
+        RunSingleOp(placement, ToPutOp(request), response, std::move(done),
+                    [response](const auto& result) { FillPut(result, response); });
+      });
+  methods->Handle<etcd::DeleteRangeRequest, etcd::DeleteRangeResponse>(
+      "/etcdserverpb.KV/DeleteRange", [&placement](const auto& request, auto* response, Done done) {
+        RunSingleOp(placement, ToDeleteOp(request), response, std::move(done),
+                    [response](const auto& result) { FillDelete(result, response); });
+      });
+  methods->Handle<etcd::TxnRequest, etcd::TxnResponse>(
+      "/etcdserverpb.KV/Txn", [&placement](const auto& request, auto* response, Done done) {
+        Txn(placement, request, response, std::move(done));
+      });
+  methods->Handle<etcd::CompactionRequest, etcd::CompactionResponse>(
+      "/etcdserverpb.KV/Compact", [&placement](const auto& request, auto* response, Done done) {
+        Compact(placement, request, response, std::move(done));
+      });
+}
+
+}  // namespace
+
+void RegisterEtcdCalls(Placement& placement, const Clock& clock, const std::string& scheme,
+                       Methods* methods) {
+  RegisterKv(placement, methods);
+  RegisterEtcdLeases(placement, methods);
+  RegisterEtcdWatches(placement, clock, methods);
+  methods->Handle<etcd::MemberListRequest, etcd::MemberListResponse>(
+      "/etcdserverpb.Cluster/MemberList",
+      [&placement, scheme](const etcd::MemberListRequest&, etcd::MemberListResponse* response,
+                           Done done) {
+        FillHeader(placement, placement.View()->etcd.revision(), response->mutable_header());
+        for (const placement::Member& member : placement.members()) {
+          etcd::Member* out = response->add_members();
+          out->set_id(member.store.value());
+          out->set_name(member.name);
+          out->add_peerurls(scheme + "://" + member.address);
+          out->add_clienturls(scheme + "://" + member.address);
+        }
+        done();
+      });
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,181 @@
+#include "api/pd/meta_storage_calls.h"
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "api/etcd/etcd_convert.h"
+#include "api/etcd/watch_sender.h"
+#include "api/pd/placement_call.h"
+#include "placement/etcd/apply.h"
+#include "placement/etcd/watch_feed.h"
+#include "proto/meta_storagepb.pb.h"
+
+namespace rutile::rpc {
+namespace {
+
+namespace meta = meta_storagepb;
+
+using placement::EtcdError;
+using placement::EtcdOutcome;
+using placement::Placement;
+
+// The size limit of one watch response, unless a single revision is larger.
+constexpr std::size_t kMetaResponseBytes = 1u << 20;
+
+void SetMetaError(EtcdError error, meta::ResponseHeader* header) {
+  header->mutable_error()->set_type(error == EtcdError::kCompacted ? meta::DATA_COMPACTED
+                                                                   : meta::UNKNOWN);
+  header->mutable_error()->set_message(std::string(ToStatus(error).message()));
+}
+
+// Puts the revision and any error into the header. Returns whether the operation succeeded.
+bool FillMetaHeader(const EtcdOutcome& outcome, meta::ResponseHeader* header) {
+  header->set_revision(outcome.revision);
+  if (outcome.error == EtcdError::kNone) return true;
+  SetMetaError(outcome.error, header);
+  return false;
+}
+
+Status Get(const meta::GetRequest& request, const placement::State& state,
+           meta::GetResponse* response) {
+  if (request.key().empty()) return Status(Code::kInvalidArgument, "key is not provided");
+  RUTILE_ASSIGN_OR_RETURN(
+      const EtcdOutcome outcome,
+      placement::ReadTxn(state.etcd, SingleOpTxn(placement::EtcdRangeOp{
+                                         .keys = {.key = request.key(), .end = request.range_end()},
+                                         .revision = request.revision(),
+                                         .limit = request.limit()})));
+  if (!FillMetaHeader(outcome, response->mutable_header())) return {};
+  const placement::EtcdOpResult& found = outcome.result.results.front();
+  for (const placement::EtcdKeyValuePtr& pair : found.kvs) FillPair(*pair, response->add_kvs());
+  response->set_more(found.more);
+  response->set_count(found.count);
+  return {};
+}
+
+// Executes a write and completes the call. `fill` puts the operation's result into the response.
+template <class Request, class Response, class Fill>
+void Write(Placement& placement, const Request& request, placement::EtcdOp operation,
+           Response* response, Done done, Fill fill) {
+  if (request.key().empty()) return done(Status(Code::kInvalidArgument, "key is not provided"));
+  if (Status size = CheckSize(request); !size.ok()) return done(std::move(size));
+  placement.Execute(
+      placement::EtcdCommand(SingleOpTxn(std::move(operation))),
+      [response, fill, done = std::move(done)](const Result<std::string>& result) mutable {
+        if (!result.ok()) return done(result.status());
+        const Result<EtcdOutcome> outcome = placement::DecodeEtcdOutcome(result.value());
+        if (!outcome.ok()) return done(outcome.status());
+        if (FillMetaHeader(outcome.value(), response->mutable_header())) {
+          fill(outcome.value().result.results.front());
+        }
+        done();
+      });
+}
+
+// The single watch of a MetaStorage Watch stream. Thread-safe.
+class MetaWatch final : public WatchSender {
+ public:
+  MetaWatch(Placement& placement, std::shared_ptr<transport::StreamSender> sender)
+      : WatchSender(placement, std::move(sender)) {}
+
+  // Starts the watch. Clients send only one request, and any later one is ignored.
+  void Begin(const meta::WatchRequest& request) {
+    Status status = CheckCluster(request.header().cluster_id(), placement().cluster());
+    if (status.ok()) status = CheckSize(request);
+    if (!status.ok()) return sender().Finish(status);
+    {
+      MutexLock lock(mutex_);
+      if (feed_) return;
+      const placement::Revision from = request.start_revision();
+      feed_.emplace(placement::WatchFeed::Options{
+          .keys = {.key = request.key().empty() ? std::string(1, '\0') : request.key(),
+                   .end = request.range_end()},
+          .from = from > 0 ? from : placement().View()->etcd.revision() + 1,
+          .prev_kv = request.prev_kv()});
+    }
+    Pump();
+  }
+
+ private:
+  std::unique_ptr<transport::Message> NextMessage(const placement::State& state) override
+      REQUIRES(mutex_) {
+    if (!feed_) return nullptr;
+    const placement::WatchFeed::Batch batch = feed_->Poll(state.etcd, kMetaResponseBytes);
+    if (batch.events.empty() && !batch.compacted) return nullptr;
+    auto response = std::make_unique<meta::WatchResponse>();
+    response->mutable_header()->set_cluster_id(placement().cluster().value());
+    response->mutable_header()->set_revision(batch.up_to);
+    if (batch.compacted) {
+      feed_.reset();
+      EndAfterThis(ToStatus(EtcdError::kCompacted));
+      SetMetaError(EtcdError::kCompacted, response->mutable_header());
+      response->set_compact_revision(state.etcd.compacted());
+    }
+    for (const placement::WatchEvent& event : batch.events) {
+      meta::Event* out = response->add_events();
+      out->set_type(event.kv->deleted ? meta::Event::DELETE : meta::Event::PUT);
+      FillPair(*event.kv, out->mutable_kv());
+      if (event.prev_kv != nullptr) FillPair(*event.prev_kv, out->mutable_prev_kv());
+    }
+    return response;
+  }
+
+  // It is empty before the request arrives and after the watched revision has been compacted.
+  std::optional<placement::WatchFeed> feed_ GUARDED_BY(mutex_);
+};
+
+// The handler of one MetaStorage Watch stream.
+class MetaWatchStream final : public transport::TypedStreamHandler<meta::WatchRequest> {
+ public:
+  explicit MetaWatchStream(std::shared_ptr<MetaWatch> watch) : watch_(std::move(watch)) {}
+
+  void OnTyped(const meta::WatchRequest& request) override { watch_->Begin(request); }
+  void OnDrained() override { watch_->OnDrained(); }
+  void OnClosed(const Status& /*status*/) override { watch_->Close(); }
+
+ private:
+  const std::shared_ptr<MetaWatch> watch_;
+};
+
+}  // namespace
+
+void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
+  const std::string service = "/meta_storagepb.MetaStorage/";
+  HandlePlacementCall<meta::GetRequest, meta::GetResponse>(
+      methods, placement.cluster(), service + "Get",
+      FromView<meta::GetRequest, meta::GetResponse>(placement, Get));
+  HandlePlacementCall<meta::PutRequest, meta::PutResponse>(
+      methods, placement.cluster(), service + "Put",
+      [&placement](const meta::PutRequest& request, meta::PutResponse* response, Done done) {
+        Write(placement, request,
+              placement::EtcdPutOp{.key = request.key(),
+                                   .value = request.value(),
+                                   .lease = request.lease(),
+                                   .prev_kv = request.prev_kv()},
+              response, std::move(done), [response](const placement::EtcdOpResult& result) {
+                for (const auto& pair : result.kvs) FillPair(*pair, response->mutable_prev_kv());
+              });
+      });
+  HandlePlacementCall<meta::DeleteRequest, meta::DeleteResponse>(
+      methods, placement.cluster(), service + "Delete",
+      [&placement](const meta::DeleteRequest& request, meta::DeleteResponse* response, Done done) {
+        Write(placement, request,
+              placement::EtcdDeleteOp{.keys = {.key = request.key(), .end = request.range_end()},
+                                      .prev_kv = request.prev_kv()},
+              response, std::move(done), [response](const placement::EtcdOpResult& result) {
+                response->set_deleted(result.count);
+                for (const auto& pair : result.kvs) FillPair(*pair, response->add_prev_kvs());
+              });
+      });
+  methods->HandleStream<meta::WatchRequest>(
+      service + "Watch",
+      [&placement](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
+        auto watch = std::make_shared<MetaWatch>(placement, std::move(sender));
+        placement.watchers().Add(watch);
+        return std::make_unique<MetaWatchStream>(std::move(watch));
+      });
+}
+
+}  // namespace rutile::rpc

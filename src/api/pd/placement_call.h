@@ -1,0 +1,65 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/ids.h"
+#include "base/status.h"
+#include "placement/placement.h"
+#include "proto/pdpb.pb.h"
+#include "rpc/dispatch/methods.h"
+
+namespace rutile::rpc {
+
+// Helpers that all calls of PD's protocol share.
+
+// Checks the cluster id of a request. Zero is accepted, because it means that the client does not
+// know the id yet.
+inline Status CheckCluster(std::uint64_t requested, ClusterId actual) {
+  if (requested == 0 || requested == actual.value()) return {};
+  return Status(Code::kFailedPrecondition, "mismatch cluster id, need " + ToString(actual) +
+                                               " but got " + std::to_string(requested));
+}
+
+// PD reports a rejected request in the response header, not as a gRPC error.
+template <class Response>
+void SetHeaderError(pdpb::ErrorType type, std::string message, Response* response) {
+  pdpb::Error* error = response->mutable_header()->mutable_error();
+  error->set_type(type);
+  error->set_message(std::move(message));
+}
+
+// Registers a unary call whose messages have PD headers. It rejects requests for another cluster
+// and puts the cluster id into every response, as clients require.
+template <class Request, class Response>
+void HandlePlacementCall(Methods* methods, ClusterId cluster, std::string name,
+                         std::function<void(const Request&, Response*, Done)> handler) {
+  methods->Handle<Request, Response>(
+      std::move(name), [cluster, handler = std::move(handler)](const Request& request,
+                                                               Response* response, Done done) {
+        Status status = CheckCluster(request.header().cluster_id(), cluster);
+        if (!status.ok()) return done(std::move(status));
+        response->mutable_header()->set_cluster_id(cluster.value());
+        handler(request, response, std::move(done));
+      });
+}
+
+// Returns a handler that runs `reader` as a linearizable read: the state includes every command
+// that was acknowledged before the call.
+template <class Request, class Response>
+std::function<void(const Request&, Response*, Done)> FromView(
+    placement::Placement& placement,
+    std::function<Status(const Request&, const placement::State&, Response*)> reader) {
+  return [&placement, reader = std::move(reader)](const Request& request, Response* response,
+                                                  Done done) {
+    placement.CurrentView([&request, response, reader, done = std::move(done)](
+                              Result<std::shared_ptr<const placement::State>> view) mutable {
+      if (!view.ok()) return done(view.status());
+      done(reader(request, *view.value(), response));
+    });
+  };
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,338 @@
+#include "api/pd/placement_service.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "api/common/convert.h"
+#include "api/etcd/etcd_service.h"
+#include "api/pd/global_config_calls.h"
+#include "api/pd/keyspace_calls.h"
+#include "api/pd/meta_storage_calls.h"
+#include "api/pd/placement_call.h"
+#include "api/pd/query_region.h"
+#include "api/pd/safe_point_calls.h"
+#include "api/pd/tso_stream.h"
+#include "proto/pdpb.pb.h"
+
+namespace rutile::rpc {
+namespace {
+
+using placement::Placement;
+using placement::Route;
+
+constexpr char kPdService[] = "/pdpb.PD/";
+
+void FillMember(const placement::Member& member, const std::string& scheme, pdpb::Member* out) {
+  out->set_name(member.name);
+  out->set_member_id(member.store.value());
+  out->add_peer_urls(scheme + "://" + member.address);
+  out->add_client_urls(scheme + "://" + member.address);
+}
+
+// Returns the time from which the stores' last heartbeats are counted back. BR skips a store whose
+// last heartbeat seems old by its own clock, and the cluster time lags for long after the wall
+// clocks were set forward. So this node's wall clock counts if it is ahead.
+std::uint64_t HeartbeatClockMillis(const std::vector<placement::StoreStatus>& stores, StoreId self,
+                                   const Clock& cluster_clock) {
+  std::uint64_t now_ms = cluster_clock.WallMillis();
+  for (const placement::StoreStatus& store : stores) {
+    if (store.info.id == self) now_ms = std::max(now_ms, store.heartbeat.wall_ms);
+  }
+  return now_ms;
+}
+
+void FillStore(const placement::StoreStatus& status, std::uint64_t now_ms, metapb::Store* out) {
+  out->set_id(status.info.id.value());
+  out->set_address(status.info.address);
+  out->set_peer_address(status.info.address);
+  out->set_version(status.info.version);
+  out->set_status_address(status.heartbeat.config_address());
+  const placement::ProcessInfo& process = status.heartbeat.process_info;
+  out->set_git_hash(process.commit);
+  out->set_start_timestamp(static_cast<std::int64_t>(process.started_ms / 1000));
+  // A disconnected store is still reported as up. Clients detect unreachable stores themselves.
+  ToProto(status.state, out);
+  if (!status.heartbeat.zone.empty()) {
+    metapb::StoreLabel* zone = out->add_labels();
+    zone->set_key("zone");
+    zone->set_value(status.heartbeat.zone);
+  }
+  if (status.heartbeat_age) {
+    const auto now = std::chrono::milliseconds(now_ms);
+    out->set_last_heartbeat((now - *status.heartbeat_age).count());
+  }
+}
+
+template <class Response>
+void FillRoute(const Route& route, Response* out) {
+  ToProto(route.region, out->mutable_region());
+  if (route.leader) ToProto(*route.leader, out->mutable_leader());
+}
+
+// Leaves the response empty if the route is unknown, which makes clients retry.
+void FillRouteIfKnown(const std::optional<Route>& route, pdpb::GetRegionResponse* response) {
+  if (route) FillRoute(*route, response);
+}
+
+Status CheckRange(const std::string& start, const std::string& end) {
+  if (end.empty() || start <= end) return {};
+  return Status(Code::kInvalidArgument, "the range's end key is less than its start key");
+}
+
+// Returns zero for no limit.
+std::size_t ToScanLimit(std::int32_t requested) {
+  return requested > 0 ? static_cast<std::size_t>(requested) : 0;
+}
+
+void ScanRegions(const Placement& placement, const pdpb::ScanRegionsRequest& request,
+                 pdpb::ScanRegionsResponse* response, Done done) {
+  Status status = CheckRange(request.start_key(), request.end_key());
+  if (!status.ok()) return done(std::move(status));
+  for (const Route& route : placement.regions().ScanRoutes(request.start_key(), request.end_key(),
+                                                           ToScanLimit(request.limit()))) {
+    pdpb::Region* region = response->add_regions();
+    FillRoute(route, region);
+    *response->add_region_metas() = region->region();
+    *response->add_leaders() = region->leader();
+  }
+  done();
+}
+
+// Returns whether `routes`, which are sorted and overlap the range, cover it without a gap.
+bool CoversRange(const std::vector<Route>& routes, std::string_view start, std::string_view end) {
+  std::string_view covered = start;
+  for (const Route& route : routes) {
+    if (route.region.start_key > covered) return false;
+    if (route.region.end_key.empty()) return true;
+    covered = route.region.end_key;
+  }
+  return !end.empty() && covered >= end;
+}
+
+void BatchScanRegions(const Placement& placement, const pdpb::BatchScanRegionsRequest& request,
+                      pdpb::BatchScanRegionsResponse* response, Done done) {
+  const std::size_t limit = ToScanLimit(request.limit());
+  // Ranges may overlap, so a small request can name all regions many times.
+  constexpr std::size_t kMaxBytes = std::size_t{128} << 20;
+  constexpr std::size_t kRouteBytes = 512;  // A route in the response, without its keys.
+  std::size_t bytes = 0;
+  // The id of the last region added. A region that overlaps two consecutive ranges is returned
+  // once.
+  std::uint64_t last = 0;
+  for (const pdpb::KeyRange& range : request.ranges()) {
+    Status status = CheckRange(range.start_key(), range.end_key());
+    if (!status.ok()) return done(std::move(status));
+    const auto found = static_cast<std::size_t>(response->regions_size());
+    if (limit != 0 && found >= limit) break;
+    // Scan one extra route, because the first may repeat the last region of the previous range.
+    const std::size_t wanted = limit == 0 ? 0 : limit - found + 1;
+    const std::vector<Route> routes =
+        placement.regions().ScanRoutes(range.start_key(), range.end_key(), wanted);
+    if (request.contain_all_key_range() && (wanted == 0 || routes.size() < wanted) &&
+        !CoversRange(routes, range.start_key(), range.end_key())) {
+      response->clear_regions();
+      pdpb::Error* error = response->mutable_header()->mutable_error();
+      error->set_type(pdpb::REGIONS_NOT_CONTAIN_ALL_KEY_RANGE);
+      error->set_message("the known regions do not cover the whole key range");
+      return done();
+    }
+    for (const Route& route : routes) {
+      if (route.region.id.value() == last) continue;
+      if (limit != 0 && static_cast<std::size_t>(response->regions_size()) == limit) break;
+      last = route.region.id.value();
+      bytes += kRouteBytes + route.region.start_key.size() + route.region.end_key.size();
+      if (bytes > kMaxBytes) {
+        return done(
+            Status(Code::kInvalidArgument,
+                   fmt::format("the regions of these ranges take more than {} bytes; set a limit",
+                               kMaxBytes)));
+      }
+      FillRoute(route, response->add_regions());
+    }
+  }
+  done();
+}
+
+void GetMembers(const Placement& placement, const std::string& scheme,
+                pdpb::GetMembersResponse* response) {
+  // Clients find the leader among the members by comparing all fields, so both must be filled
+  // identically.
+  for (const placement::Member& member : placement.members()) {
+    FillMember(member, scheme, response->add_members());
+  }
+  const std::optional<placement::Member> leader = placement.Leader();
+  if (!leader) {
+    // The Rust and Python clients panic if a response has neither a leader nor an error.
+    return SetHeaderError(pdpb::UNKNOWN, std::string(placement.NotLeader().message()), response);
+  }
+  FillMember(*leader, scheme, response->mutable_leader());
+  *response->mutable_etcd_leader() = response->leader();
+}
+
+void AllocateIds(Placement& placement, std::uint32_t count, pdpb::AllocIDResponse* response,
+                 Done done) {
+  placement.NewIds(
+      count, [count, response, done = std::move(done)](const Result<std::uint64_t>& first) mutable {
+        if (!first.ok()) return done(first.status());
+        response->set_id(first.value() + count - 1);
+        response->set_count(count);
+        done();
+      });
+}
+
+}  // namespace
+
+void PlacementService::Register(Methods* methods) {
+  RegisterMembers(methods);
+  RegisterIds(methods);
+  RegisterStores(methods);
+  RegisterRoutes(methods);
+  RegisterSafePointCalls(placement_, clock_, methods);
+  RegisterEtcdCalls(placement_, clock_, scheme_, methods);
+  RegisterKeyspaceCalls(placement_, clock_, methods);
+  RegisterMetaStorageCalls(placement_, methods);
+  RegisterGlobalConfigCalls(placement_, methods);
+}
+
+void PlacementService::RegisterMembers(Methods* methods) {
+  const ClusterId cluster = placement_.cluster();
+  const std::string service = kPdService;
+  HandlePlacementCall<pdpb::GetMembersRequest, pdpb::GetMembersResponse>(
+      methods, cluster, service + "GetMembers", [this](const auto&, auto* response, Done done) {
+        GetMembers(placement_, scheme_, response);
+        done();
+      });
+  HandlePlacementCall<pdpb::GetClusterInfoRequest, pdpb::GetClusterInfoResponse>(
+      methods, cluster, service + "GetClusterInfo", [](const auto&, auto* response, Done done) {
+        response->add_servicemodes(pdpb::PD_SVC_MODE);
+        done();
+      });
+  HandlePlacementCall<pdpb::GetClusterConfigRequest, pdpb::GetClusterConfigResponse>(
+      methods, cluster, service + "GetClusterConfig",
+      [this](const auto&, auto* response, Done done) {
+        response->mutable_cluster()->set_id(placement_.cluster().value());
+        response->mutable_cluster()->set_max_peer_count(
+            static_cast<std::uint32_t>(placement_.replicas()));
+        done();
+      });
+  // A Rutile cluster is bootstrapped from the moment it is created.
+  HandlePlacementCall<pdpb::IsBootstrappedRequest, pdpb::IsBootstrappedResponse>(
+      methods, cluster, service + "IsBootstrapped", [](const auto&, auto* response, Done done) {
+        response->set_bootstrapped(true);
+        done();
+      });
+  HandlePlacementCall<pdpb::BootstrapRequest, pdpb::BootstrapResponse>(
+      methods, cluster, service + "Bootstrap", [](const auto&, auto* response, Done done) {
+        pdpb::Error* error = response->mutable_header()->mutable_error();
+        error->set_type(pdpb::ALREADY_BOOTSTRAPPED);
+        error->set_message("cluster is already bootstrapped");
+        done();
+      });
+}
+
+void PlacementService::RegisterIds(Methods* methods) {
+  const ClusterId cluster = placement_.cluster();
+  const std::string service = kPdService;
+  methods->HandleStream<pdpb::TsoRequest>(
+      service + "Tso", [this](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
+        return NewTsoStream(
+            [this](std::uint32_t count, placement::TimestampDone done) {
+              placement_.tso().GetTimestamps(count, std::move(done));
+            },
+            placement_.cluster(), std::move(sender), {.clock = &clock_, .histogram = tso_time_});
+      });
+  HandlePlacementCall<pdpb::GetMinTSRequest, pdpb::GetMinTSResponse>(
+      methods, cluster, service + "GetMinTS", [this](const auto&, auto* response, Done done) {
+        placement_.tso().GetTimestamps(
+            1, [response, done = std::move(done)](Result<placement::Timestamp> result) mutable {
+              if (!result.ok()) return done(result.status());
+              response->mutable_timestamp()->set_physical(
+                  static_cast<std::int64_t>(result.value().physical_ms));
+              response->mutable_timestamp()->set_logical(
+                  static_cast<std::int64_t>(result.value().logical));
+              done();
+            });
+      });
+  HandlePlacementCall<pdpb::AllocIDRequest, pdpb::AllocIDResponse>(
+      methods, cluster, service + "AllocID",
+      [this](const pdpb::AllocIDRequest& request, auto* response, Done done) {
+        AllocateIds(placement_, request.count() == 0 ? 1 : request.count(), response,
+                    std::move(done));
+      });
+}
+
+void PlacementService::RegisterStores(Methods* methods) {
+  const ClusterId cluster = placement_.cluster();
+  const std::string service = kPdService;
+  HandlePlacementCall<pdpb::GetStoreRequest, pdpb::GetStoreResponse>(
+      methods, cluster, service + "GetStore",
+      [this](const pdpb::GetStoreRequest& request, auto* response, Done done) {
+        const auto stores = placement_.Stores(/*with_tombstones=*/true);
+        for (const placement::StoreStatus& store : stores) {
+          if (store.info.id.value() != request.store_id()) continue;
+          FillStore(store, HeartbeatClockMillis(stores, placement_.self(), clock_),
+                    response->mutable_store());
+          return done();
+        }
+        // Clients recognize a removed store by this message. It is a gRPC error, because some
+        // clients treat a response without a store as malformed.
+        done(Status(Code::kNotFound,
+                    fmt::format("invalid store ID {}, not found", request.store_id())));
+      });
+  HandlePlacementCall<pdpb::GetAllStoresRequest, pdpb::GetAllStoresResponse>(
+      methods, cluster, service + "GetAllStores",
+      [this](const pdpb::GetAllStoresRequest& request, auto* response, Done done) {
+        const bool with_tombstones = !request.exclude_tombstone_stores();
+        const auto stores = placement_.Stores(with_tombstones);
+        const std::uint64_t now_ms = HeartbeatClockMillis(stores, placement_.self(), clock_);
+        for (const placement::StoreStatus& store : stores) {
+          FillStore(store, now_ms, response->add_stores());
+        }
+        done();
+      });
+}
+
+void PlacementService::RegisterRoutes(Methods* methods) {
+  const ClusterId cluster = placement_.cluster();
+  const std::string service = kPdService;
+  HandlePlacementCall<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
+      methods, cluster, service + "GetRegion",
+      [this](const pdpb::GetRegionRequest& request, auto* response, Done done) {
+        FillRouteIfKnown(placement_.regions().FindRoute(request.region_key()), response);
+        done();
+      });
+  HandlePlacementCall<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
+      methods, cluster, service + "GetPrevRegion",
+      [this](const pdpb::GetRegionRequest& request, auto* response, Done done) {
+        FillRouteIfKnown(placement_.regions().FindRouteBefore(request.region_key()), response);
+        done();
+      });
+  HandlePlacementCall<pdpb::GetRegionByIDRequest, pdpb::GetRegionResponse>(
+      methods, cluster, service + "GetRegionByID",
+      [this](const pdpb::GetRegionByIDRequest& request, auto* response, Done done) {
+        FillRouteIfKnown(placement_.regions().FindRoute(RegionId(request.region_id())), response);
+        done();
+      });
+  methods->HandleStream<pdpb::QueryRegionRequest>(
+      service + "QueryRegion",
+      [this](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
+        return NewQueryRegionStream(placement_, std::move(sender));
+      });
+  HandlePlacementCall<pdpb::ScanRegionsRequest, pdpb::ScanRegionsResponse>(
+      methods, cluster, service + "ScanRegions",
+      [this](const pdpb::ScanRegionsRequest& request, auto* response, Done done) {
+        ScanRegions(placement_, request, response, std::move(done));
+      });
+  HandlePlacementCall<pdpb::BatchScanRegionsRequest, pdpb::BatchScanRegionsResponse>(
+      methods, cluster, service + "BatchScanRegions",
+      [this](const pdpb::BatchScanRegionsRequest& request, auto* response, Done done) {
+        BatchScanRegions(placement_, request, response, std::move(done));
+      });
+}
+
+}  // namespace rutile::rpc

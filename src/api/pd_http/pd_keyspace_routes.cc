@@ -1,0 +1,45 @@
+// PD's routes that create and read a keyspace.
+
+#include <string>
+#include <utility>
+
+#include "api/pd_http/pd_json.h"
+#include "api/pd_http/pd_requests.h"
+#include "api/pd_http/pd_routes.h"
+
+namespace rutile::rpc {
+namespace {
+
+Result<HttpResponse> PostKeyspace(node::Node& node, const HttpRequest& request) {
+  using Kind = placement::KeyspaceOutcome::Kind;
+  RUTILE_ASSIGN_OR_RETURN(const NewKeyspace keyspace, ParseNewKeyspace(request.body));
+  const placement::CreateKeyspace command{.name = keyspace.name,
+                                          .config = keyspace.config,
+                                          .now_seconds = node.cluster_clock().WallMillis() / 1000};
+  RUTILE_ASSIGN_OR_RETURN(const std::string result, AwaitCommand(node.placement(), command));
+  RUTILE_ASSIGN_OR_RETURN(const auto outcome, placement::DecodeKeyspaceOutcome(result));
+  if (outcome.kind == Kind::kDone) return HttpResponse{.body = PdKeyspace(outcome.keyspace)};
+  return HttpMessage(400, outcome.kind == Kind::kExists
+                              ? "keyspace already exists: " + keyspace.name
+                              : "all keyspace IDs are in use");
+}
+
+Result<HttpResponse> GetKeyspaceByName(node::Node& node, const std::string& name) {
+  RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
+  const placement::Keyspace* keyspace = FindKeyspace(state->keyspaces, name);
+  if (keyspace == nullptr) return HttpMessage(404, "keyspace does not exist: " + name);
+  return HttpResponse{.body = PdKeyspace(*keyspace)};
+}
+
+}  // namespace
+
+void AddPdKeyspaceRoutes(PdApi& api, node::Node& node) {
+  api.ClientChange("POST", "/pd/api/v2/keyspaces", "/rutile.Node/CreateKeyspace",
+                   [&node](const HttpRequest& request) { return PostKeyspace(node, request); });
+  api.Get(
+      "/pd/api/v2/keyspaces/{}",
+      [&node](const HttpRequest& request) { return GetKeyspaceByName(node, request.captures[0]); },
+      RouteCost::kBlocking);
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,102 @@
+#include "api/pd_http/pd_routes.h"
+
+#include <functional>
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "api/pd_http/route_advice.h"
+#include "base/json.h"
+#include "rpc/dispatch/unsupported_calls.h"
+
+namespace rutile::rpc {
+namespace {
+
+// Handles every request that matches no route, on both ports.
+HttpResponse HandleUnknownRoute(UnsupportedCalls* unsupported, const HttpRequest& request) {
+  const std::string route = request.method + " " + std::string(request.path());
+  const bool is_pd = request.path().starts_with("/pd/");
+  if (is_pd && unsupported != nullptr)
+    unsupported->Record(UnsupportedCalls::Protocol::kHttp, route);
+  // TiDB, TiUP and tidb-operator take a 404 from PD to mean that their change was made. They report
+  // a 400, and do not retry it.
+  const bool is_change = is_pd && !request.is_read();
+  // pd-ctl hides the message of a 404 for a scheduler's configuration.
+  const bool is_scheduler = request.path().starts_with("/pd/api/v1/scheduler-config/");
+  const std::string advice(AdviceForRoute(request.path()));
+  return HttpMessage(
+      is_change || is_scheduler ? 400 : 404,
+      "Rutile does not serve " + route + (advice.empty() ? " on this port" : ": " + advice));
+}
+
+void AddClusterRoutes(PdApi& api, node::Node& node) {
+  const auto constant = [&api](std::string_view pattern, const std::string& body) {
+    api.Get(
+        pattern, [body](const HttpRequest&) { return HttpResponse{.body = body}; },
+        RouteCost::kInstant);
+  };
+  const std::string version = "v" + std::string(node::kReportedVersion);
+  constant("ping", "");
+  // A node serves requests only after its cluster has been bootstrapped.
+  constant("cluster/status", R"({"is_initialized":true,"replication_status":""})");
+  constant("version", DumpJson(nlohmann::json{{"version", version}}));
+  constant("config/cluster-version", DumpJson(nlohmann::json(node::kReportedVersion)));
+
+  placement::Placement& placement = node.placement();
+  api.Get(
+      "status",
+      [&placement, version](const HttpRequest&) {
+        const placement::ProcessInfo process = placement.heartbeats().process_info();
+        return HttpResponse{
+            .body = DumpJson(nlohmann::json{{"version", version},
+                                            {"git_hash", process.commit},
+                                            {"start_timestamp", process.started_ms / 1000},
+                                            {"kernel_type", "Classic"}})};
+      },
+      RouteCost::kInstant);
+  api.Get("cluster", [&placement](const HttpRequest&) {
+    const nlohmann::json cluster = {{"id", placement.cluster().value()},
+                                    {"max_peer_count", placement.replicas()}};
+    return HttpResponse{.body = DumpJson(cluster)};
+  });
+  // TiDB asks for these whenever it lists the cluster. Like PD without microservices, there are
+  // none.
+  api.Get(
+      "/pd/api/v2/ms/members/{}",
+      [](const HttpRequest&) {
+        return HttpMessage(404, "Rutile has no microservices; `rutile status` lists the nodes");
+      },
+      RouteCost::kInstant);
+}
+
+}  // namespace
+
+HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
+  HttpService service;
+  service.fallback = std::bind_front(HandleUnknownRoute, options.unsupported);
+  if (Guard* guard = options.guard) {
+    // The read routes expose the same information as this gRPC method and similar ones, so they
+    // need the same rights.
+    service.authenticate = [guard](const HttpRequest& request) {
+      return AuthorizeHttp(*guard, request, "/pdpb.PD/GetAllStores");
+    };
+  }
+  PdApi api(service.router, options);
+  AddClusterRoutes(api, node);
+  AddPdConfigRoutes(api, node);
+  const auto stores = std::make_shared<StoreCaller>(node, options.connect);
+  AddPdNodeRoutes(api, stores);
+  AddPdOperatorRoutes(api, stores);
+  AddPdSafePointRoutes(api, node);
+  AddPdTimestampRoutes(api, node);
+  AddPdPauseRoutes(api, node);
+  AddPdRegionRoutes(api, stores);
+  AddPdRegionCheckRoutes(api, stores);
+  AddPdHotRoutes(api, stores);
+  AddPdResolvedTsRoutes(api, stores);
+  AddPdRuleRoutes(api, stores);
+  AddPdAffinityRoutes(api, node);
+  AddPdKeyspaceRoutes(api, node);
+  return service;
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,524 @@
+#include "api/tikv/batch_service.h"
+
+#include <fmt/core.h>
+#include <google/protobuf/io/coded_stream.h>
+#include <google/protobuf/unknown_field_set.h>
+#include <google/protobuf/wire_format_lite.h>
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "api/tikv/batch_responses.h"
+#include "base/exceptions.h"
+#include "proto/tikvpb.pb.h"
+
+namespace rutile::rpc {
+namespace {
+
+using google::protobuf::internal::WireFormatLite;
+using tikvpb::BatchCommandsRequest;
+using CommandResponse = BatchResponses::Response;
+
+constexpr char kBatchCommands[] = "/tikvpb.Tikv/BatchCommands";
+
+// Returns the call name for a request type, such as "RawGet" for RawGetRequest.
+std::string_view CallNameOf(const google::protobuf::Descriptor& request) {
+  const std::string_view name = request.name();
+  return name == "Request" ? "Coprocessor" : name.substr(0, name.rfind("Request"));
+}
+
+// Returns the number of the first field within the field that `bytes` begins with. Returns 0 unless
+// that outer field has the number `outer`.
+int PeekNestedField(std::string_view bytes, int outer) {
+  google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
+                                            static_cast<int>(bytes.size()));
+  std::uint64_t size = 0;
+  if (WireFormatLite::GetTagFieldNumber(in.ReadTag()) != outer || !in.ReadVarint64(&size)) return 0;
+  return WireFormatLite::GetTagFieldNumber(in.ReadTag());
+}
+
+template <class Response>
+void RecordCommand(CallRecorder& recorder, Duration time, const Response& response) {
+  recorder.Record(grpc_code::kOk, time, ErrorsOf(response));
+}
+
+// Records a raw scan, whose response is already encoded. It is decoded only if it begins with a
+// region error or with a pair that carries an error, and then it has no other pairs.
+void RecordCommand(CallRecorder& recorder, Duration time, const std::string& encoded) {
+  using Scan = kvrpcpb::RawScanResponse;
+  const bool has_error =
+      PeekNestedField(encoded, Scan::kRegionErrorFieldNumber) != 0 ||
+      PeekNestedField(encoded, Scan::kKvsFieldNumber) == kvrpcpb::KvPair::kErrorFieldNumber;
+  Scan response;
+  if (has_error && !response.ParseFromString(encoded)) response.Clear();
+  RecordCommand(recorder, time, response);
+}
+
+// Returns the initial estimate for the size of a read's response. Returns 0 for other commands,
+// whose responses are small.
+std::size_t EstimateResponseBytes(const BatchCommandsRequest::Request& request) {
+  using Request = BatchCommandsRequest::Request;
+  constexpr std::size_t kPointReadBytes = std::size_t{4} << 10;
+  constexpr std::size_t kScanBytes = std::size_t{1} << 20;
+  switch (request.cmd_case()) {
+    case Request::kGet:
+    case Request::kRawGet:
+    case Request::kCoprocessor:
+    case Request::kBatchGet:
+    case Request::kRawBatchGet:
+    case Request::kBufferBatchGet: return kPointReadBytes;
+    case Request::kScan:
+    case Request::kScanLock:
+    case Request::kRawScan:
+    case Request::kRawBatchScan: return kScanBytes;
+    default: return 0;
+  }
+}
+
+// Adds the field of a command to `response`, as bytes that the handler serializes itself.
+template <int kCommand>
+std::string* AddEncodedPayload(CommandResponse* response) {
+  return response->GetReflection()->MutableUnknownFields(response)->AddLengthDelimited(kCommand);
+}
+
+// Returns a name such as "/tikvpb.Tikv/BatchCommands/GC". An undeclared command has its number.
+std::string BatchCommandName(int command) {
+  const auto* field = BatchCommandsRequest::Request::descriptor()->FindFieldByNumber(command);
+  return std::string(kBatchCommands) + "/" +
+         (field == nullptr ? std::to_string(command) : std::string(field->name()));
+}
+
+// The response of a command in progress. If an exception destroys it before it is sent, the client
+// gets an undetermined result, and the other commands of the stream are not affected.
+class PendingResponse {
+ public:
+  PendingResponse(std::shared_ptr<BatchResponses> responses,
+                  BatchResponses::Destination destination, const BatchResponses::Charge& charge)
+      : responses_(std::move(responses)), destination_(std::move(destination)), charge_(charge) {}
+  PendingResponse(PendingResponse&&) noexcept = default;
+  PendingResponse& operator=(PendingResponse&&) = delete;
+  ~PendingResponse() {
+    if (response_ == nullptr || !IsUnwinding()) return;
+    responses_->Add(
+        destination_,
+        UndeterminedResponse(CommandNumber(*response_),
+                             "the command was interrupted by an exception; see the node's log"),
+        charge_);
+  }
+
+  CommandResponse* response() { return response_.get(); }
+  void Send() { responses_->Add(destination_, std::move(response_), charge_); }
+
+ private:
+  std::shared_ptr<BatchResponses> responses_;
+  BatchResponses::Destination destination_;
+  BatchResponses::Charge charge_;
+  // It is null once the response is sent.
+  std::unique_ptr<CommandResponse> response_ = std::make_unique<CommandResponse>();
+};
+
+// The handler of one BatchCommands stream. It starts writes as soon as they arrive, and defers
+// reads until there is memory for their responses. A large message arrives in parts, with its
+// request ids last.
+//
+// The server passes it one message or part at a time. OnDrained() may run concurrently, and uses
+// only the thread-safe BatchResponses.
+class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequest>,
+                          public transport::PartialMessageHandler {
+ public:
+  BatchStream(RawService& raw, TxnService& txn, StoreService& store,
+              std::shared_ptr<transport::StreamSender> sender, std::shared_ptr<BatchQuotas> quotas,
+              const BatchLimits& limits, SlowRequests* slow, UnsupportedCalls* unsupported,
+              std::span<CallRecorder* const> recorders)
+      : raw_(raw),
+        txn_(txn),
+        store_(store),
+        limits_(limits),
+        slow_(slow),
+        unsupported_(unsupported),
+        recorders_(recorders),
+        caller_(sender->caller()),
+        quotas_(std::move(quotas)),
+        responses_(std::make_shared<BatchResponses>(sender, store, quotas_, limits)),
+        sender_(std::move(sender)) {}
+
+  void OnTyped(const BatchCommandsRequest& batch) override {
+    if (!CheckIds(static_cast<std::size_t>(batch.requests_size()),
+                  static_cast<std::size_t>(batch.request_ids_size()))) {
+      return;
+    }
+    responses_->Cork();
+    for (int i = 0; i < batch.requests_size(); ++i) {
+      Accept(batch.requests(i), {.id = batch.request_ids(i)});
+    }
+    responses_->Uncork();
+  }
+  void OnDrained() override { responses_->OnDrained(); }
+  void OnHalfClosed() override { responses_->OnHalfClosed(); }
+  void OnClosed(const Status& /*status*/) override { responses_->Close(); }
+
+  transport::PartialMessageHandler* partial_handler() override { return this; }
+  void OnPart(const transport::Message& message) override;
+  void OnLargeField(std::string_view head, std::size_t bytes) override;
+  void OnPartsEnd() override;
+  bool ProcessPending() override;
+
+ private:
+  using Request = BatchCommandsRequest::Request;
+  using Destination = BatchResponses::Destination;
+
+  struct DeferredRead {
+    Request request;
+    Destination destination;
+    QuotaCharge charge;
+  };
+
+  // Ends the stream unless there is one id for each request, because the responses could not be
+  // matched otherwise. Returns whether the counts agree.
+  bool CheckIds(std::size_t requests, std::size_t ids);
+  // Ends the stream and returns false if the message that is arriving in parts has too many
+  // commands or IDs.
+  bool CheckMessageSize(std::size_t commands);
+  // Returns the destination for the next command of a message that arrives in parts.
+  Destination NextDestination();
+  // Returns whether `more` bytes of reads may be deferred in addition to `held`. The node-wide
+  // limit does not apply if `held` is zero.
+  bool CanDefer(std::size_t held, std::size_t more) const {
+    return held + more <= limits_.deferred &&
+           (held == 0 || quotas_->deferred.used_bytes() < quotas_->deferred.limit_bytes());
+  }
+  // Checks access, and then starts the command or defers it.
+  void Accept(const Request& request, Destination destination);
+  void Start(const Request& request, Destination destination, std::size_t bytes);
+  void Reject(int command, const Destination& destination, const std::string& why);
+  // Returns null if the command is not recorded.
+  CallRecorder* RecorderOf(int command) const {
+    const auto index = static_cast<std::size_t>(command);
+    return index < recorders_.size() ? recorders_[index] : nullptr;
+  }
+  void RecordRejection(int command, int code) const {
+    if (CallRecorder* recorder = RecorderOf(command)) recorder->RecordRejection(code);
+  }
+  // Each of these starts the command and returns true if it belongs to that service.
+  bool DispatchRaw(const Request& request, Destination& destination,
+                   const BatchResponses::Charge& charge);
+  bool DispatchTxn(const Request& request, Destination& destination,
+                   const BatchResponses::Charge& charge);
+  bool DispatchStore(const Request& request, Destination& destination,
+                     const BatchResponses::Charge& charge);
+
+  // Invokes a service method and always returns true. `member` returns the field of the response
+  // that the method fills. `more` holds extra arguments, which follow the callback.
+  template <class Service, class Handle, class In, class Member, class... More>
+  bool Call(int command, Service& service, Handle call, const In& request, Member member,
+            Destination& destination, const BatchResponses::Charge& charge, const More&... more) {
+    static const std::string_view name = CallNameOf(*In::descriptor());
+    // An exception destroys the pending response, which notifies the client.
+    static_cast<void>(CatchExceptions("starting a command of BatchCommands", [&] {
+      PendingResponse pending(responses_, std::move(destination), charge);
+      auto* response = std::invoke(member, pending.response());
+      const std::shared_ptr<RequestTrace> trace = slow_ == nullptr ? nullptr : slow_->Begin();
+      const RequestTrace::Scope scope(trace);
+      (service.*call)(
+          request, response,
+          [pending = std::move(pending), slow = slow_, recorder = RecorderOf(command), response,
+           trace]() mutable {
+            const Duration time = trace ? slow->End(*trace, name) : Duration();
+            if (recorder != nullptr) RecordCommand(*recorder, time, *response);
+            pending.Send();
+          },
+          more...);
+    }));
+    return true;
+  }
+
+  RawService& raw_;
+  TxnService& txn_;
+  StoreService& store_;
+  const BatchLimits limits_;
+  SlowRequests* const slow_;
+  UnsupportedCalls* const unsupported_;
+  const std::span<CallRecorder* const> recorders_;
+  const std::shared_ptr<const transport::Caller> caller_;
+  const std::shared_ptr<BatchQuotas> quotas_;
+  const std::shared_ptr<BatchResponses> responses_;
+  const std::shared_ptr<transport::StreamSender> sender_;
+  std::deque<DeferredRead> deferred_;
+  std::size_t deferred_bytes_ = 0;
+  // The message that is arriving in parts, or null if there is none.
+  std::shared_ptr<BatchResponses::PartialMessage> partial_;
+  std::size_t partial_commands_ = 0;    // The commands of `partial_` received so far.
+  std::size_t partial_ids_ = 0;         // The ids of `partial_` received so far.
+  std::size_t partial_read_bytes_ = 0;  // The size of its reads, which are all deferred.
+  bool has_ended_ = false;              // A message was too large, and the rest of it is ignored.
+};
+
+bool BatchStream::CheckIds(std::size_t requests, std::size_t ids) {
+  if (requests == ids) return true;
+  sender_->Finish(Status(Code::kInvalidArgument,
+                         fmt::format("BatchCommands: {} requests with {} ids", requests, ids)));
+  return false;
+}
+
+bool BatchStream::CheckMessageSize(std::size_t commands) {
+  if (commands > limits_.message_commands && !std::exchange(has_ended_, true)) {
+    sender_->Finish(
+        Status(Code::kResourceExhausted,
+               fmt::format("BatchCommands: a message has more than {} commands; send fewer at once",
+                           limits_.message_commands)));
+  }
+  return !has_ended_;
+}
+
+BatchStream::Destination BatchStream::NextDestination() {
+  if (partial_ == nullptr) partial_ = std::make_shared<BatchResponses::PartialMessage>();
+  return {.id = partial_commands_++, .message = partial_};
+}
+
+void BatchStream::OnPart(const transport::Message& message) {
+  const auto& part = static_cast<const BatchCommandsRequest&>(message);
+  if (!CheckMessageSize(
+          std::max(partial_commands_ + static_cast<std::size_t>(part.requests_size()),
+                   partial_ids_ + static_cast<std::size_t>(part.request_ids_size())))) {
+    return;
+  }
+  for (const Request& request : part.requests()) Accept(request, NextDestination());
+  if (part.request_ids_size() == 0 || partial_ == nullptr) return;
+  partial_ids_ += static_cast<std::size_t>(part.request_ids_size());
+  responses_->AddIds(*partial_, {part.request_ids().begin(), part.request_ids().end()});
+}
+
+void BatchStream::OnLargeField(std::string_view head, std::size_t bytes) {
+  if (!CheckMessageSize(partial_commands_ + 1)) return;
+  const Destination destination = NextDestination();
+  responses_->Expect();
+  Reject(PeekNestedField(head, BatchCommandsRequest::kRequestsFieldNumber), destination,
+         fmt::format(
+             "the request has {} bytes, larger than the server's limit; send less data at once",
+             bytes));
+}
+
+void BatchStream::OnPartsEnd() {
+  partial_.reset();
+  partial_read_bytes_ = 0;
+  CheckIds(std::exchange(partial_commands_, 0), std::exchange(partial_ids_, 0));
+}
+
+bool BatchStream::ProcessPending() {
+  while (!deferred_.empty() && responses_->CanStartReads()) {
+    // Reads wait for their message's ids. Until then their responses cannot be sent and would
+    // accumulate without bound.
+    if (partial_ != nullptr && deferred_.front().destination.message == partial_) break;
+    DeferredRead next = std::move(deferred_.front());
+    deferred_.pop_front();
+    const std::size_t bytes = next.charge.bytes();
+    next.charge.Reset();
+    deferred_bytes_ -= bytes;
+    Start(next.request, std::move(next.destination), bytes);
+  }
+  // A partial message must be read to its end, because its ids are needed to answer its first
+  // commands.
+  return responses_->CanAcceptCommands() && (partial_ != nullptr || CanDefer(deferred_bytes_, 0));
+}
+
+void BatchStream::Accept(const Request& request, Destination destination) {
+  responses_->Expect();
+  if (const auto denial = caller_ ? caller_->Admit(kBatchCommands, &request) : std::nullopt) {
+    RecordRejection(request.cmd_case(), grpc_code::kPermissionDenied);
+    return responses_->Add(
+        destination, ErrorTextResponse(static_cast<int>(request.cmd_case()), denial->why), {});
+  }
+  // An empty command takes memory too.
+  constexpr std::size_t kMinCommandBytes = 32;
+  const std::size_t bytes = std::max(request.ByteSizeLong(), kMinCommandBytes);
+  if (EstimateResponseBytes(request) == 0 ||
+      (destination.message == nullptr && deferred_.empty() && responses_->CanStartReads())) {
+    return Start(request, std::move(destination), bytes);
+  }
+  if (destination.message != nullptr) {
+    if (!CanDefer(partial_read_bytes_, bytes)) {
+      return Reject(static_cast<int>(request.cmd_case()), destination,
+                    fmt::format("the reads in one message exceed the limit of {} bytes, or the "
+                                "node is busy; send fewer at once",
+                                limits_.deferred));
+    }
+    partial_read_bytes_ += bytes;
+  }
+  deferred_bytes_ += bytes;
+  deferred_.push_back({.request = request,
+                       .destination = std::move(destination),
+                       .charge = QuotaCharge::Force(quotas_->deferred, bytes)});
+}
+
+void BatchStream::Start(const Request& request, Destination destination, std::size_t bytes) {
+  const BatchResponses::Charge charge = responses_->Reserve(bytes, EstimateResponseBytes(request));
+  if (DispatchRaw(request, destination, charge) || DispatchTxn(request, destination, charge) ||
+      DispatchStore(request, destination, charge)) {
+    return;
+  }
+  std::unique_ptr<CommandResponse> response;
+  if (request.cmd_case() == Request::kEmpty) {
+    response = std::make_unique<CommandResponse>();
+    response->mutable_empty()->set_test_id(request.empty().test_id());
+  } else {
+    const int command = CommandNumber(request);
+    response = UnsupportedResponse(command);
+    RecordRejection(command, grpc_code::kUnimplemented);
+    if (unsupported_ != nullptr) {
+      unsupported_->Record(UnsupportedCalls::Protocol::kGrpc, BatchCommandName(command));
+    }
+  }
+  responses_->Add(destination, std::move(response), charge);
+}
+
+void BatchStream::Reject(int command, const Destination& destination, const std::string& why) {
+  RecordRejection(command, grpc_code::kResourceExhausted);
+  std::unique_ptr<CommandResponse> response = NonRetryableResponse(command, why);
+  responses_->Add(destination, std::move(response), {});
+}
+
+bool BatchStream::DispatchRaw(const Request& command, Destination& destination,
+                              const BatchResponses::Charge& charge) {
+  using Service = RawService;
+  const auto call = [&](auto handle, const auto& request, auto member) {
+    return Call(command.cmd_case(), raw_, handle, request, member, destination, charge);
+  };
+  switch (command.cmd_case()) {
+    case Request::kRawGet:
+      return call(&Service::Get, command.rawget(), &CommandResponse::mutable_rawget);
+    case Request::kRawBatchGet:
+      return call(&Service::BatchGet, command.rawbatchget(), &CommandResponse::mutable_rawbatchget);
+    case Request::kRawPut:
+      return call(&Service::Put, command.rawput(), &CommandResponse::mutable_rawput);
+    case Request::kRawBatchPut:
+      return call(&Service::BatchPut, command.rawbatchput(), &CommandResponse::mutable_rawbatchput);
+    case Request::kRawDelete:
+      return call(&Service::Delete, command.rawdelete(), &CommandResponse::mutable_rawdelete);
+    case Request::kRawBatchDelete:
+      return call(&Service::BatchDelete, command.rawbatchdelete(),
+                  &CommandResponse::mutable_rawbatchdelete);
+    case Request::kRawScan:
+      return call(&Service::EncodedScan, command.rawscan(),
+                  &AddEncodedPayload<CommandResponse::kRawScanFieldNumber>);
+    case Request::kRawDeleteRange:
+      return call(&Service::DeleteRange, command.rawdeleterange(),
+                  &CommandResponse::mutable_rawdeleterange);
+    case Request::kRawBatchScan:
+      return call(&Service::BatchScan, command.rawbatchscan(),
+                  &CommandResponse::mutable_rawbatchscan);
+    case Request::kRawCoprocessor:
+      return call(&Service::Coprocessor, command.rawcoprocessor(),
+                  &CommandResponse::mutable_rawcoprocessor);
+    default: return false;
+  }
+}
+
+bool BatchStream::DispatchTxn(const Request& command, Destination& destination,
+                              const BatchResponses::Charge& charge) {
+  using Service = TxnService;
+  const auto call = [&](auto handle, const auto& request, auto member, const auto&... more) {
+    return Call(command.cmd_case(), txn_, handle, request, member, destination, charge, more...);
+  };
+  switch (command.cmd_case()) {
+    case Request::kGet: return call(&Service::Get, command.get(), &CommandResponse::mutable_get);
+    case Request::kBatchGet:
+      return call(&Service::BatchGet, command.batchget(), &CommandResponse::mutable_batchget);
+    case Request::kScan:
+      return call(&Service::Scan, command.scan(), &CommandResponse::mutable_scan);
+    case Request::kPrewrite:
+      return call(&Service::Prewrite, command.prewrite(), &CommandResponse::mutable_prewrite);
+    case Request::kCommit:
+      return call(&Service::Commit, command.commit(), &CommandResponse::mutable_commit);
+    case Request::kCleanup:
+      return call(&Service::Cleanup, command.cleanup(), &CommandResponse::mutable_cleanup);
+    case Request::kBatchRollback:
+      return call(&Service::BatchRollback, command.batchrollback(),
+                  &CommandResponse::mutable_batchrollback);
+    case Request::kScanLock:
+      return call(&Service::ScanLock, command.scanlock(), &CommandResponse::mutable_scanlock);
+    case Request::kResolveLock:
+      return call(&Service::ResolveLock, command.resolvelock(),
+                  &CommandResponse::mutable_resolvelock, caller_);
+    case Request::kCheckTxnStatus:
+      return call(&Service::CheckTxnStatus, command.checktxnstatus(),
+                  &CommandResponse::mutable_checktxnstatus);
+    case Request::kPessimisticLock:
+      return call(&Service::PessimisticLock, command.pessimisticlock(),
+                  &CommandResponse::mutable_pessimisticlock);
+    case Request::kPessimisticRollback:
+      return call(&Service::PessimisticRollback, command.pessimisticrollback(),
+                  &CommandResponse::mutable_pessimisticrollback, caller_);
+    case Request::kCheckSecondaryLocks:
+      return call(&Service::CheckSecondaryLocks, command.checksecondarylocks(),
+                  &CommandResponse::mutable_checksecondarylocks);
+    case Request::kTxnHeartBeat:
+      return call(&Service::TxnHeartBeat, command.txnheartbeat(),
+                  &CommandResponse::mutable_txnheartbeat);
+    case Request::kFlush:
+      return call(&Service::Flush, command.flush(), &CommandResponse::mutable_flush);
+    case Request::kBufferBatchGet:
+      return call(&Service::BufferBatchGet, command.bufferbatchget(),
+                  &CommandResponse::mutable_bufferbatchget);
+    case Request::kPrepareFlashbackToVersion:
+      return call(&Service::PrepareFlashbackToVersion, command.prepareflashbacktoversion(),
+                  &CommandResponse::mutable_prepareflashbacktoversion);
+    case Request::kFlashbackToVersion:
+      return call(&Service::FlashbackToVersion, command.flashbacktoversion(),
+                  &CommandResponse::mutable_flashbacktoversion);
+    case Request::kBroadcastTxnStatus:
+      return call(&Service::BroadcastTxnStatus, command.broadcasttxnstatus(),
+                  &CommandResponse::mutable_broadcasttxnstatus);
+    case Request::kDeleteRange:
+      return call(&Service::DeleteRange, command.deleterange(),
+                  &CommandResponse::mutable_deleterange);
+    default: return false;
+  }
+}
+
+bool BatchStream::DispatchStore(const Request& command, Destination& destination,
+                                const BatchResponses::Charge& charge) {
+  using Service = StoreService;
+  const auto call = [&](auto handle, const auto& request, auto member) {
+    return Call(command.cmd_case(), store_, handle, request, member, destination, charge);
+  };
+  switch (command.cmd_case()) {
+    case Request::kCoprocessor:
+      return call(&Service::Coprocessor, command.coprocessor(),
+                  &CommandResponse::mutable_coprocessor);
+    case Request::kGetHealthFeedback:
+      return call(&Service::GetHealthFeedback, command.gethealthfeedback(),
+                  &CommandResponse::mutable_gethealthfeedback);
+    default: return false;
+  }
+}
+
+}  // namespace
+
+std::vector<CallRecorder*> BatchService::RecordersOf(CallMetrics* calls) {
+  if (calls == nullptr) return {};
+  // The empty command has the highest number. It is not a call.
+  std::vector<CallRecorder*> recorders(BatchCommandsRequest::Request::kEmpty);
+  for (std::size_t number = 1; number < recorders.size(); ++number) {
+    const auto* field =
+        BatchCommandsRequest::Request::descriptor()->FindFieldByNumber(static_cast<int>(number));
+    if (field != nullptr) recorders[number] = &calls->ForBatchCommand(std::string(field->name()));
+  }
+  return recorders;
+}
+
+void BatchService::Register(Methods* methods) {
+  methods->HandleStream<BatchCommandsRequest>(
+      kBatchCommands,
+      [this](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
+        return std::make_unique<BatchStream>(raw_, txn_, store_, std::move(sender), quotas_,
+                                             limits_, slow_, unsupported_, recorders_);
+      });
+}
+
+}  // namespace rutile::rpc

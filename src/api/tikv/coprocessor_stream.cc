@@ -1,0 +1,164 @@
+#include "api/tikv/coprocessor_stream.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "api/tikv/coprocessor_task.h"
+#include "base/mutex.h"
+#include "base/random.h"
+
+namespace rutile::rpc {
+namespace {
+
+// A message has about this many rows, unless the request sets a paging size.
+constexpr std::uint64_t kStreamPageRows = 2048;
+
+// Removes all keys outside of `rest` from `ranges`.
+void KeepWithin(const KeyRange& rest, CoprocessorTask::ProtoRanges* ranges) {
+  CoprocessorTask::ProtoRanges all;
+  all.Swap(ranges);
+  for (const coprocessor::KeyRange& range : all) {
+    KeyRange part = rest.Intersect({.lower = range.start(), .upper = range.end()});
+    if (part.empty()) continue;
+    coprocessor::KeyRange* kept = ranges->Add();
+    kept->set_start(std::move(part.lower));
+    kept->set_end(std::move(part.upper));
+  }
+}
+
+// Computes the pages of a request and sends them, one at a time. It outlives the stream's handler
+// while a page is being computed. Thread-safe.
+class PagePump : public std::enable_shared_from_this<PagePump> {
+ public:
+  PagePump(CoprocessorDeps deps, const coprocessor::Request& request, mvcc::View view,
+           std::shared_ptr<transport::StreamSender> sender)
+      : deps_(std::move(deps)),
+        seeds_(~deps_.seed),
+        context_(request.context()),
+        view_(std::move(view)),
+        sender_(std::move(sender)),
+        query_(QueryOf(request)),
+        ranges_(request.ranges()) {
+    query_.dag = {.is_streamed = true};
+    if (query_.page_rows == 0) query_.page_rows = kStreamPageRows;
+  }
+
+  void ComputePage() {
+    deps_.seed = seeds_.Next();
+    const std::shared_ptr<CoprocessorTask> task = CoprocessorTask::Main(deps_);
+    if (!task->Reserve(query_.data->size())) return SendPage(task);
+    task->Start(context_, ranges_, query_, view_,
+                [self = shared_from_this(), task] { self->SendPage(task); });
+  }
+
+  void OnDrained() {
+    bool has_more = false;
+    {
+      MutexLock lock(mutex_);
+      unsent_ = nullptr;
+      has_more = std::exchange(awaits_drain_, false);
+    }
+    if (has_more) ComputePage();
+  }
+
+ private:
+  void SendPage(const std::shared_ptr<CoprocessorTask>& task) {
+    coprocessor::Response response;
+    task->Fill(&response);
+    const bool has_rows =
+        !response.has_region_error() && !response.has_locked() && response.other_error().empty();
+    if (has_rows && !response.has_range()) {
+      response.mutable_range()->set_start(ranges_.begin()->start());
+      response.mutable_range()->set_end(ranges_.rbegin()->end());
+    }
+    const bool has_more =
+        Advance(task->result(), response.exec_details_v2().scan_detail_v2().processed_versions());
+    {
+      MutexLock lock(mutex_);
+      unsent_ = task;
+      awaits_drain_ = has_more;
+    }
+    sender_->Send(response);
+    if (!has_more) sender_->Finish(Status());
+  }
+
+  // Moves on past a page that has read `keys` keys, and returns whether there is another.
+  bool Advance(const cop::Response& result, std::uint64_t keys) {
+    if (!result.page) return false;
+    if (query_.page_keys > 0) {
+      if (keys >= query_.page_keys) return false;
+      query_.page_keys -= keys;
+    }
+    query_.dag.rows_sent += result.rows;
+    KeepWithin(result.rest, &ranges_);
+    return !ranges_.empty();
+  }
+
+  // Only one page is in progress at a time, so the fields above `mutex_` need no lock.
+  CoprocessorDeps deps_;
+  SeededRandom seeds_;
+  const kvrpcpb::Context context_;
+  const mvcc::View view_;
+  const std::shared_ptr<transport::StreamSender> sender_;
+  cop::Request query_;
+  CoprocessorTask::ProtoRanges ranges_;  // The keys that no page has covered yet.
+
+  Mutex mutex_;
+  // The task whose page is being sent. Its memory also covers the copy of the request.
+  std::shared_ptr<CoprocessorTask> unsent_ GUARDED_BY(mutex_);
+  bool awaits_drain_ GUARDED_BY(mutex_) = false;
+};
+
+// The handler of one CoprocessorStream stream. It validates the request and starts a PagePump. Once
+// the stream is closed, nothing reports a drain, so the pump stops.
+class CoprocessorStream final : public transport::TypedStreamHandler<coprocessor::Request> {
+ public:
+  CoprocessorStream(CoprocessorDeps deps, std::shared_ptr<transport::StreamSender> sender)
+      : deps_(std::move(deps)), sender_(std::move(sender)) {}
+
+  void OnTyped(const coprocessor::Request& request) override {
+    if (std::exchange(has_request_, true)) return RejectRequestCount();
+    Result<mvcc::View> view = ViewOfQuery(deps_.config, request);
+    if (!view.ok()) return Reject(std::string(view.status().message()));
+    if (request.tp() != cop::Request::kDag || request.tasks_size() > 0) {
+      return Reject("CoprocessorStream takes only a DAG request without batched tasks");
+    }
+    pump_ = std::make_shared<PagePump>(deps_, request, std::move(view).value(), sender_);
+    pump_->ComputePage();
+  }
+
+  // Nothing is sent before `pump_` has its final value, so this cannot race with OnTyped().
+  void OnDrained() override {
+    if (pump_ != nullptr) pump_->OnDrained();
+  }
+  void OnHalfClosed() override {
+    if (!has_request_) RejectRequestCount();
+  }
+  void OnClosed(const Status& /*status*/) override {}
+
+ private:
+  void Reject(std::string why) {
+    coprocessor::Response response;
+    response.set_other_error(std::move(why));
+    sender_->Send(response);
+    sender_->Finish(Status());
+  }
+  void RejectRequestCount() {
+    sender_->Finish(Status(Code::kInvalidArgument, "CoprocessorStream takes exactly one request"));
+  }
+
+  const CoprocessorDeps deps_;
+  const std::shared_ptr<transport::StreamSender> sender_;
+  bool has_request_ = false;
+  std::shared_ptr<PagePump> pump_;
+};
+
+}  // namespace
+
+std::unique_ptr<transport::StreamHandler> NewCoprocessorStream(
+    CoprocessorDeps deps, std::shared_ptr<transport::StreamSender> sender) {
+  return std::make_unique<CoprocessorStream>(std::move(deps), std::move(sender));
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,294 @@
+#include "api/tikv/raw_service.h"
+
+#include <fmt/core.h>
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "api/common/convert.h"
+#include "api/tikv/pair_sinks.h"
+#include "rpc/dispatch/fill_response.h"
+
+namespace rutile::rpc {
+namespace {
+
+using kv::RawReply;
+
+// Most raw responses have a string field for errors other than region errors. The others, which
+// return pairs, carry the error in a pair.
+template <class Response>
+concept HasRawErrorString = requires(Response r) { r.set_error(std::string()); };
+
+template <class Response>
+void SetRawError(const std::string& text, Response* response) {
+  if constexpr (HasRawErrorString<Response>) {
+    response->set_error(text);
+  } else if constexpr (requires { response->add_pairs(); }) {
+    response->add_pairs()->mutable_error()->set_abort(text);
+  } else {
+    response->add_kvs()->mutable_error()->set_abort(text);
+  }
+}
+
+// If the request is invalid, sets the error, runs `done` and returns true.
+template <class Request, class Response>
+bool RejectIfInvalidRaw(const Request& request, const ServingConfig& config, Response* response,
+                        RawService::Finished& done) {
+  std::optional<std::string> why = ValidateRequest(request, config, codec::KeyMode::kRaw);
+  if constexpr (requires { request.cf(); }) {
+    if (const std::string& cf_name = request.cf();
+        !why && !cf_name.empty() && cf_name != "default") {
+      why = "column family '" + cf_name + "' does not hold raw data; use default";
+    }
+  }
+  if (!why) return false;
+  SetRawError(*why, response);
+  done();
+  return true;
+}
+
+// Returns a callback that completes the call. It converts errors itself and passes a value to
+// `fill`.
+template <class T, class Response, class Fill>
+kv::RawDone<T> RawCallback(Response* response, RawService::Finished done, Fill fill) {
+  return [response, done = std::move(done), fill = std::move(fill)](RawReply<T> reply) mutable {
+    if (auto* error = std::get_if<store::RegionError>(&reply)) {
+      ToProto(*error, response->mutable_region_error());
+    } else if (const auto* status = std::get_if<Status>(&reply)) {
+      // The error is only a string, so Rutile's client recognizes corruption and I/O errors by the
+      // status code at its start.
+      const bool is_storage_error =
+          status->code() == Code::kCorruption || status->code() == Code::kIoError;
+      SetRawError(is_storage_error ? status->ToString() : std::string(status->message()), response);
+    } else {
+      FillResponse(response, [&] { fill(std::get<T>(std::move(reply)), response); });
+    }
+    done();
+  };
+}
+
+// Returns the callback for a call that has no value to put into its response.
+template <class Response>
+kv::RawDone<kv::Done> RawDoneCallback(Response* response, RawService::Finished done) {
+  return RawCallback<kv::Done>(response, std::move(done), [](kv::Done, Response*) {});
+}
+
+template <class Pairs>
+void FillPairs(std::vector<kv::KeyValue> found, Pairs* pairs) {
+  pairs->Reserve(static_cast<int>(found.size()));
+  for (kv::KeyValue& pair : found) {
+    auto* out = pairs->Add();
+    out->set_key(std::move(pair.key));
+    out->set_value(std::move(pair.value));
+  }
+}
+
+// The `ttl` field is deprecated, but older clients still set it.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+std::uint64_t CommonTtl(const kvrpcpb::RawBatchPutRequest& request) { return request.ttl(); }
+#pragma GCC diagnostic pop
+
+}  // namespace
+
+void RawService::Get(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetResponse* response,
+                     Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  raw_.Get(ToHeader(request.context()), request.key(),
+           RawCallback<std::optional<std::string>>(
+               response, std::move(done),
+               [](std::optional<std::string> value, kvrpcpb::RawGetResponse* out) {
+                 if (value) {
+                   out->set_value(std::move(*value));
+                 } else {
+                   out->set_not_found(true);
+                 }
+               }));
+}
+
+void RawService::BatchGet(const kvrpcpb::RawBatchGetRequest& request,
+                          kvrpcpb::RawBatchGetResponse* response, Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  raw_.BatchGet(ToHeader(request.context()), ToVector(request.keys()),
+                RawCallback<std::vector<kv::KeyValue>>(
+                    response, std::move(done),
+                    [](std::vector<kv::KeyValue> found, kvrpcpb::RawBatchGetResponse* out) {
+                      FillPairs(std::move(found), out->mutable_pairs());
+                    }));
+}
+
+void RawService::Put(const kvrpcpb::RawPutRequest& request, kvrpcpb::RawPutResponse* response,
+                     Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  std::vector<kv::RawPair> pairs;
+  pairs.push_back({request.key(), request.value(), request.ttl()});
+  raw_.Put(ToHeader(request.context()), std::move(pairs),
+           RawDoneCallback(response, std::move(done)));
+}
+
+void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
+                          kvrpcpb::RawBatchPutResponse* response, Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  // `ttls` holds one TTL for each pair, one for all pairs, or none. Older clients put the common
+  // TTL into `ttl`.
+  const int count = request.pairs_size();
+  if (const int ttls = request.ttls_size(); ttls > 1 && ttls != count) {
+    SetRawError(
+        fmt::format(
+            "the request has {} TTLs for {} pairs; give one for each pair, one for all, or none",
+            ttls, count),
+        response);
+    return done();
+  }
+  std::vector<kv::RawPair> pairs;
+  pairs.reserve(static_cast<std::size_t>(count));
+  for (int i = 0; i < count; ++i) {
+    const std::uint64_t ttl = request.ttls_size() == 0
+                                  ? CommonTtl(request)
+                                  : request.ttls(request.ttls_size() == 1 ? 0 : i);
+    pairs.push_back({request.pairs(i).key(), request.pairs(i).value(), ttl});
+  }
+  raw_.Put(ToHeader(request.context()), std::move(pairs),
+           RawDoneCallback(response, std::move(done)));
+}
+
+void RawService::Delete(const kvrpcpb::RawDeleteRequest& request,
+                        kvrpcpb::RawDeleteResponse* response, Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  raw_.Delete(ToHeader(request.context()), {request.key()},
+              RawDoneCallback(response, std::move(done)));
+}
+
+void RawService::BatchDelete(const kvrpcpb::RawBatchDeleteRequest& request,
+                             kvrpcpb::RawBatchDeleteResponse* response, Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  raw_.Delete(ToHeader(request.context()), ToVector(request.keys()),
+              RawDoneCallback(response, std::move(done)));
+}
+
+void RawService::DeleteRange(const kvrpcpb::RawDeleteRangeRequest& request,
+                             kvrpcpb::RawDeleteRangeResponse* response, Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  raw_.DeleteRange(ToHeader(request.context()), request.start_key(), request.end_key(),
+                   RawDoneCallback(response, std::move(done)));
+}
+
+void RawService::ScanInto(const kvrpcpb::RawScanRequest& request,
+                          std::unique_ptr<kv::RawPairSink> sink, kvrpcpb::RawScanResponse* response,
+                          Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  raw_.Scan(
+      ToHeader(request.context()), {{request.start_key(), request.end_key()}},
+      {.limit = request.limit(), .key_only = request.key_only(), .reverse = request.reverse()},
+      std::move(sink), RawDoneCallback(response, std::move(done)));
+}
+
+void RawService::Scan(const kvrpcpb::RawScanRequest& request, kvrpcpb::RawScanResponse* response,
+                      Finished done) {
+  ScanInto(request, std::make_unique<MessagePairSink>(response->mutable_kvs()), response,
+           std::move(done));
+}
+
+void RawService::EncodedScan(const kvrpcpb::RawScanRequest& request, std::string* response,
+                             Finished done) {
+  auto owned_errors = std::make_unique<kvrpcpb::RawScanResponse>();
+  kvrpcpb::RawScanResponse* errors = owned_errors.get();
+  ScanInto(request, std::make_unique<EncodingPairSink>(response), errors,
+           [owned_errors = std::move(owned_errors), response, done = std::move(done)]() mutable {
+             owned_errors->AppendToString(response);
+             done();
+           });
+}
+
+void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,
+                           kvrpcpb::RawBatchScanResponse* response, Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  std::vector<kv::RawRange> ranges;
+  for (const kvrpcpb::KeyRange& range : request.ranges()) {
+    ranges.push_back({range.start_key(), range.end_key()});
+  }
+  raw_.Scan(
+      ToHeader(request.context()), std::move(ranges),
+      {.limit = request.each_limit(), .key_only = request.key_only(), .reverse = request.reverse()},
+      std::make_unique<MessagePairSink>(response->mutable_kvs()),
+      RawDoneCallback(response, std::move(done)));
+}
+
+void RawService::GetKeyTtl(const kvrpcpb::RawGetKeyTTLRequest& request,
+                           kvrpcpb::RawGetKeyTTLResponse* response, Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  raw_.GetTtl(
+      ToHeader(request.context()), request.key(),
+      RawCallback<kv::RawTtl>(response, std::move(done),
+                              [](const kv::RawTtl& ttl, kvrpcpb::RawGetKeyTTLResponse* out) {
+                                out->set_not_found(!ttl.found);
+                                out->set_ttl(ttl.seconds);
+                              }));
+}
+
+void RawService::CompareAndSwap(const kvrpcpb::RawCASRequest& request,
+                                kvrpcpb::RawCASResponse* response, Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  kv::RawCompareAndSwap swap{.key = request.key(),
+                             .expected = {},
+                             .value = request.value(),
+                             .ttl_seconds = request.ttl(),
+                             .delete_key = request.delete_()};
+  if (!request.previous_not_exist()) swap.expected = request.previous_value();
+  raw_.CompareAndSwap(
+      ToHeader(request.context()), std::move(swap),
+      RawCallback<store::CommandResult>(
+          response, std::move(done), [](store::CommandResult result, kvrpcpb::RawCASResponse* out) {
+            out->set_succeed(result.swapped);
+            out->set_previous_not_exist(!result.previous);
+            if (result.previous) out->set_previous_value(std::move(*result.previous));
+          }));
+}
+
+void RawService::Checksum(const kvrpcpb::RawChecksumRequest& request,
+                          kvrpcpb::RawChecksumResponse* response, Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  std::vector<kv::RawRange> ranges;
+  for (const kvrpcpb::KeyRange& range : request.ranges()) {
+    ranges.push_back({range.start_key(), range.end_key()});
+  }
+  raw_.Checksum(ToHeader(request.context()), std::move(ranges),
+                RawCallback<kv::RawChecksum>(
+                    response, std::move(done),
+                    [](const kv::RawChecksum& sum, kvrpcpb::RawChecksumResponse* out) {
+                      out->set_checksum(sum.crc64_xor);
+                      out->set_total_kvs(sum.pairs);
+                      out->set_total_bytes(sum.bytes);
+                    }));
+}
+
+void RawService::Coprocessor(const kvrpcpb::RawCoprocessorRequest& request,
+                             kvrpcpb::RawCoprocessorResponse* response, Finished done) {
+  response->set_error("coprocessor '" + request.copr_name() +
+                      "' is not supported: Rutile does not run coprocessor plugins");
+  done();
+}
+
+void RawService::Register(Methods* methods) {
+  const auto add = [this, methods](const char* name, auto call) {
+    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call);
+  };
+  add("RawGet", &RawService::Get);
+  add("RawBatchGet", &RawService::BatchGet);
+  add("RawPut", &RawService::Put);
+  add("RawBatchPut", &RawService::BatchPut);
+  add("RawDelete", &RawService::Delete);
+  add("RawBatchDelete", &RawService::BatchDelete);
+  add("RawDeleteRange", &RawService::DeleteRange);
+  add("RawScan", &RawService::Scan);
+  add("RawBatchScan", &RawService::BatchScan);
+  add("RawGetKeyTTL", &RawService::GetKeyTtl);
+  add("RawCompareAndSwap", &RawService::CompareAndSwap);
+  add("RawChecksum", &RawService::Checksum);
+  add("RawCoprocessor", &RawService::Coprocessor);
+}
+
+}  // namespace rutile::rpc

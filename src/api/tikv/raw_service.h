@@ -1,0 +1,61 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "api/common/request_validation.h"
+#include "base/task.h"
+#include "kv/raw/raw_kv.h"
+#include "proto/kvrpcpb.pb.h"
+#include "rpc/dispatch/methods.h"
+
+namespace rutile::rpc {
+
+// Serves the RawKV calls of TiKV's protocol by translating them to kv::RawKv.
+//
+// Each method uses its request only during the call, fills `response` later and then runs `done`
+// once, on any thread. Routing errors go into `region_error` and all other errors into `error`; the
+// gRPC call itself never fails. Thread-safe.
+class RawService {
+ public:
+  using Finished = UniqueFunction<void()>;
+
+  // `raw` outlives the service.
+  RawService(kv::RawKv& raw, ServingConfig config) : raw_(raw), config_(std::move(config)) {}
+
+  // Registers all methods as unary calls. The service outlives the server.
+  void Register(Methods* methods);
+
+  void Get(const kvrpcpb::RawGetRequest&, kvrpcpb::RawGetResponse*, Finished done);
+  void BatchGet(const kvrpcpb::RawBatchGetRequest&, kvrpcpb::RawBatchGetResponse*, Finished done);
+  void Put(const kvrpcpb::RawPutRequest&, kvrpcpb::RawPutResponse*, Finished done);
+  void BatchPut(const kvrpcpb::RawBatchPutRequest&, kvrpcpb::RawBatchPutResponse*, Finished done);
+  void Delete(const kvrpcpb::RawDeleteRequest&, kvrpcpb::RawDeleteResponse*, Finished done);
+  void BatchDelete(const kvrpcpb::RawBatchDeleteRequest&, kvrpcpb::RawBatchDeleteResponse*,
+                   Finished done);
+  void DeleteRange(const kvrpcpb::RawDeleteRangeRequest&, kvrpcpb::RawDeleteRangeResponse*,
+                   Finished done);
+  void Scan(const kvrpcpb::RawScanRequest&, kvrpcpb::RawScanResponse*, Finished done);
+  // Like Scan(), but cheaper: `response` receives the serialized RawScanResponse.
+  void EncodedScan(const kvrpcpb::RawScanRequest&, std::string* response, Finished done);
+  void BatchScan(const kvrpcpb::RawBatchScanRequest&, kvrpcpb::RawBatchScanResponse*,
+                 Finished done);
+  void GetKeyTtl(const kvrpcpb::RawGetKeyTTLRequest&, kvrpcpb::RawGetKeyTTLResponse*,
+                 Finished done);
+  void CompareAndSwap(const kvrpcpb::RawCASRequest&, kvrpcpb::RawCASResponse*, Finished done);
+  void Checksum(const kvrpcpb::RawChecksumRequest&, kvrpcpb::RawChecksumResponse*, Finished done);
+  // Always responds with a "not supported" error.
+  void Coprocessor(const kvrpcpb::RawCoprocessorRequest&, kvrpcpb::RawCoprocessorResponse*,
+                   Finished done);
+
+ private:
+  // Runs a scan whose pairs go to `sink`. Only an error goes into `response`.
+  void ScanInto(const kvrpcpb::RawScanRequest& request, std::unique_ptr<kv::RawPairSink> sink,
+                kvrpcpb::RawScanResponse* response, Finished done);
+
+  kv::RawKv& raw_;
+  const ServingConfig config_;
+};
+
+}  // namespace rutile::rpc

@@ -1,0 +1,609 @@
+#include "api/txn/txn_service.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "api/common/convert.h"
+#include "api/common/exec_details.h"
+#include "api/txn/txn_errors.h"
+#include "api/txn/txn_requests.h"
+#include "kv/lock/region_resolver.h"
+#include "rpc/dispatch/fill_response.h"
+
+namespace rutile::rpc {
+namespace {
+
+using kv::TxnReply;
+using mvcc::Timestamp;
+
+// Most responses have one KeyError for errors other than region errors, and some have one for each
+// key. Responses of calls that are not part of a transaction have a string instead.
+template <class Response>
+concept HasTxnErrorString = requires(Response r) { r.set_error(std::string()); };
+
+template <class Response>
+void SetTxnError(const Status& status, Response* response) {
+  if constexpr (HasTxnErrorString<Response>) {
+    response->set_error(std::string(status.message()));
+  } else if constexpr (requires { response->mutable_error(); }) {
+    ToProto(status, response->mutable_error());
+    // The Rust and Python clients check only the pairs, where TiKV also puts the error. Without it,
+    // they would treat the keys as missing.
+    if constexpr (requires { response->add_pairs(); }) {
+      *response->add_pairs()->mutable_error() = response->error();
+    }
+  } else {
+    ToProto(status, response->add_errors());
+  }
+}
+
+// If the request is invalid, sets the error, runs `done` and returns true.
+template <class Request, class Response>
+bool RejectIfInvalidTxn(const Request& request, const ServingConfig& config, Response* response,
+                        TxnService::Finished& done,
+                        codec::KeyMode mode = codec::KeyMode::kTransactional) {
+  const std::optional<std::string> why = ValidateRequest(request, config, mode);
+  if (!why) return false;
+  SetTxnError(Status(Code::kInvalidArgument, *why), response);
+  done();
+  return true;
+}
+
+// Fills the execution details if the response has the field and the request was traced.
+template <class Response>
+void AddExecDetails(RequestTrace* trace, const Clock& clock, Response* response) {
+  if constexpr (requires { response->mutable_exec_details_v2(); }) {
+    if (trace == nullptr) return;
+    FillTxnExecDetails(TxnCallKindOf<Response>(), *trace, clock.Now(),
+                       response->mutable_exec_details_v2());
+  }
+}
+
+// Copies key errors into the response. A response with a single error field gets the first one.
+template <class Response>
+void FillErrors(const std::vector<txn::KeyError>& errors, Response* response) {
+  if constexpr (requires { response->add_errors(); }) {
+    for (const txn::KeyError& error : errors) ToProto(error, response->add_errors());
+  } else if (!errors.empty()) {
+    ToProto(errors.front(), response->mutable_error());
+  }
+}
+
+// Returns a filter that accepts the keys that `caller` may read. It is empty if access control is
+// off.
+kv::RegionResolver::KeyFilter KeyFilterOf(std::shared_ptr<const transport::Caller> caller) {
+  if (caller == nullptr) return {};
+  return [caller = std::move(caller)](std::string_view key) { return caller->MayRead(key); };
+}
+
+// Returns the MVCC view of a read. If the request is invalid, sets the error, runs `done` and
+// returns nothing.
+template <class Request, class Response>
+std::optional<mvcc::View> ViewOrReject(const Request& request, bool needs_commit_ts,
+                                       Response* response, TxnService::Finished& done) {
+  Result<mvcc::View> view = ToView(request.context(), request.version(), needs_commit_ts);
+  if (view.ok()) return std::move(view).value();
+  SetTxnError(view.status(), response);
+  done();
+  return std::nullopt;
+}
+
+void FillPairs(kv::TxnKv::Items items, bool with_commit_ts,
+               google::protobuf::RepeatedPtrField<kvrpcpb::KvPair>* pairs) {
+  pairs->Reserve(static_cast<int>(items.size()));
+  for (auto& item : items) {
+    kvrpcpb::KvPair* out = pairs->Add();
+    if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(&item)) {
+      out->set_key(locked->key);
+      ToProto(*locked, out->mutable_error()->mutable_locked());
+      continue;
+    }
+    auto& pair = std::get<mvcc::Scanner::Pair>(item);
+    out->set_key(std::move(pair.key));
+    out->set_value(std::move(pair.value));
+    if (with_commit_ts) out->set_commit_ts(pair.commit_ts.value());
+  }
+}
+
+kvrpcpb::Action ActionOf(txn::TransactionStatus::Action action) {
+  using Action = txn::TransactionStatus::Action;
+  switch (action) {
+    case Action::kNone: return kvrpcpb::NoAction;
+    case Action::kTtlExpireRollback: return kvrpcpb::TTLExpireRollback;
+    case Action::kLockNotExistRollback: return kvrpcpb::LockNotExistRollback;
+    case Action::kMinCommitPushed: return kvrpcpb::MinCommitTSPushed;
+    case Action::kTtlExpirePessimisticRollback: return kvrpcpb::TTLExpirePessimisticRollback;
+    case Action::kLockNotExistDoNothing: return kvrpcpb::LockNotExistDoNothing;
+  }
+  return kvrpcpb::NoAction;
+}
+
+void FillStatus(const std::string& primary, txn::StatusOutcome result,
+                kvrpcpb::CheckTxnStatusResponse* out) {
+  FillErrors(result.outcome.errors, out);
+  if (!result.outcome.errors.empty()) return;
+  txn::TransactionStatus& status = result.status;
+  out->set_action(ActionOf(status.action));
+  out->set_commit_version(status.commit_ts.value());
+  if (!status.lock) return;
+  out->set_lock_ttl(status.lock->ttl_ms);
+  ToProto(mvcc::KeyIsLocked{.key = primary, .lock = *std::move(status.lock)},
+          out->mutable_lock_info());
+}
+
+// Puts values and existence flags into the fields that the request's wake-up mode uses.
+void FillLockResponse(const kvrpcpb::PessimisticLockRequest& request,
+                      txn::PessimisticLockOutcome outcome, kvrpcpb::PessimisticLockResponse* out) {
+  FillErrors(outcome.outcome.errors, out);
+  const bool is_forced = request.wake_up_mode() == kvrpcpb::WakeUpModeForceLock;
+  // client-go treats errors without results as a malformed response.
+  if (is_forced && !outcome.outcome.errors.empty()) {
+    out->add_results()->set_type(kvrpcpb::LockResultFailed);
+  }
+  for (txn::LockedKey& key : outcome.keys) {
+    if (is_forced) {
+      auto* result = out->add_results();
+      const Timestamp conflict = key.locked_with_conflict_at;
+      result->set_type(conflict.IsZero() ? kvrpcpb::LockResultNormal
+                                         : kvrpcpb::LockResultLockedWithConflict);
+      result->set_existence(key.exists);
+      result->set_locked_with_conflict_ts(conflict.value());
+      if (key.value) result->set_value(*std::move(key.value));
+      continue;
+    }
+    if (request.return_values()) out->add_values(key.value ? *std::move(key.value) : "");
+    if (request.return_values() || request.check_existence()) out->add_not_founds(!key.exists);
+  }
+}
+
+// The source is dropped while some node could not read it. No change feed can exist until then.
+std::uint64_t SourceToRecord(const kvrpcpb::Context& context, const ServingConfig& config) {
+  if (context.txn_source() == 0) return 0;
+  return !config.txn_source_enabled || config.txn_source_enabled() ? context.txn_source() : 0;
+}
+
+}  // namespace
+
+template <class T, class Response, class Fill>
+kv::TxnDone<T> TxnService::TxnCallback(Response* response, Finished done, Fill fill) const {
+  return [response, done = std::move(done), fill = std::move(fill), &clock = txn_.clock(),
+          trace = RequestTrace::Current()](TxnReply<T> reply) mutable {
+    if (auto* error = std::get_if<store::RegionError>(&reply)) {
+      ToProto(*error, response->mutable_region_error());
+    } else if (const auto* status = std::get_if<Status>(&reply)) {
+      SetTxnError(*status, response);
+    } else {
+      FillResponse(response, [&] {
+        fill(std::get<T>(std::move(reply)), response);
+        AddExecDetails(trace.get(), clock, response);
+      });
+    }
+    done();
+  };
+}
+
+template <class Response>
+kv::TxnDone<txn::Outcome> TxnService::OutcomeCallback(Response* response, Finished done) const {
+  return TxnCallback<txn::Outcome>(
+      response, std::move(done),
+      [](const txn::Outcome& outcome, Response* out) { FillErrors(outcome.errors, out); });
+}
+
+void TxnService::Get(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* response,
+                     Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  std::optional<mvcc::View> view = ViewOrReject(request, request.need_commit_ts(), response, done);
+  if (!view) return;
+  txn_.Get(ToHeader(request.context()), request.key(), *std::move(view),
+           TxnCallback<mvcc::ReadResult>(
+               response, std::move(done),
+               [with_commit_ts = request.need_commit_ts()](mvcc::ReadResult read,
+                                                           kvrpcpb::GetResponse* out) {
+                 if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(&read)) {
+                   return ToProto(*locked, out->mutable_error()->mutable_locked());
+                 }
+                 auto& found = std::get<std::optional<mvcc::FoundValue>>(read);
+                 if (found) {
+                   out->set_value(std::move(found->value));
+                   if (with_commit_ts) out->set_commit_ts(found->commit_ts.value());
+                 } else {
+                   out->set_not_found(true);
+                 }
+               }));
+}
+
+void TxnService::BatchGet(const kvrpcpb::BatchGetRequest& request,
+                          kvrpcpb::BatchGetResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  std::optional<mvcc::View> view = ViewOrReject(request, request.need_commit_ts(), response, done);
+  if (!view) return;
+  txn_.BatchGet(ToHeader(request.context()), ToVector(request.keys()), *std::move(view),
+                TxnCallback<kv::TxnKv::Items>(
+                    response, std::move(done),
+                    [with_commit_ts = request.need_commit_ts()](kv::TxnKv::Items items,
+                                                                kvrpcpb::BatchGetResponse* out) {
+                      FillPairs(std::move(items), with_commit_ts, out->mutable_pairs());
+                    }));
+}
+
+void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response,
+                      Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  std::optional<mvcc::View> view = ViewOrReject(request, false, response, done);
+  if (!view) return;
+  txn_.Scan(ToHeader(request.context()),
+            {.start = request.start_key(),
+             .end = request.end_key(),
+             .limit = request.limit(),
+             .key_only = request.key_only(),
+             .reverse = request.reverse(),
+             .sample_step = request.sample_step()},
+            *std::move(view),
+            TxnCallback<kv::TxnKv::Items>(
+                response, std::move(done), [](kv::TxnKv::Items items, kvrpcpb::ScanResponse* out) {
+                  FillPairs(std::move(items), false, out->mutable_pairs());
+                }));
+}
+
+void TxnService::Prewrite(const kvrpcpb::PrewriteRequest& request,
+                          kvrpcpb::PrewriteResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  Result<txn::PrewriteRequest> prewrite = ToPrewrite(request);
+  if (!prewrite.ok()) {
+    ToProto(prewrite.status(), response->add_errors());
+    return done();
+  }
+  prewrite.value().source = SourceToRecord(request.context(), config_);
+  txn_.Prewrite(ToHeader(request.context()), std::move(prewrite).value(),
+                TxnCallback<txn::PrewriteOutcome>(
+                    response, std::move(done),
+                    [](const txn::PrewriteOutcome& result, kvrpcpb::PrewriteResponse* out) {
+                      FillErrors(result.outcome.errors, out);
+                      out->set_min_commit_ts(result.min_commit_ts.value());
+                      out->set_one_pc_commit_ts(result.one_pc_commit_ts.value());
+                    }));
+}
+
+void TxnService::Flush(const kvrpcpb::FlushRequest& request, kvrpcpb::FlushResponse* response,
+                       Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  Result<txn::PrewriteRequest> flush = ToPrewrite(request);
+  if (!flush.ok()) {
+    ToProto(flush.status(), response->add_errors());
+    return done();
+  }
+  flush.value().source = SourceToRecord(request.context(), config_);
+  txn_.Prewrite(ToHeader(request.context()), std::move(flush).value(),
+                TxnCallback<txn::PrewriteOutcome>(
+                    response, std::move(done),
+                    [](const txn::PrewriteOutcome& result, kvrpcpb::FlushResponse* out) {
+                      FillErrors(result.outcome.errors, out);
+                    }));
+}
+
+void TxnService::BufferBatchGet(const kvrpcpb::BufferBatchGetRequest& request,
+                                kvrpcpb::BufferBatchGetResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  using Flushed = std::vector<kv::FlushedKey>;
+  txn_.GetFlushed(ToHeader(request.context()), ToVector(request.keys()),
+                  Timestamp(request.version()),
+                  TxnCallback<Flushed>(response, std::move(done),
+                                       [](Flushed flushed, kvrpcpb::BufferBatchGetResponse* out) {
+                                         for (kv::FlushedKey& flushed_key : flushed) {
+                                           kvrpcpb::KvPair* pair = out->add_pairs();
+                                           pair->set_key(std::move(flushed_key.key));
+                                           if (flushed_key.value)
+                                             pair->set_value(*std::move(flushed_key.value));
+                                         }
+                                       }));
+}
+
+// A broadcast rollback is ignored, because only the primary key decides a transaction's status.
+void TxnService::BroadcastTxnStatus(const kvrpcpb::BroadcastTxnStatusRequest& request,
+                                    kvrpcpb::BroadcastTxnStatusResponse* /*response*/,
+                                    Finished done) {
+  // The cache holds no more hints than this, and each eviction searches all of it.
+  int hints_left = 4096;
+  for (const kvrpcpb::TxnStatus& status : request.txn_status()) {
+    const Timestamp start(status.start_ts());
+    const Timestamp bound(std::max(status.min_commit_ts(), status.commit_ts()));
+    if (status.is_completed()) {
+      txn_.statuses().Remove(start);
+    } else if (bound > start && hints_left-- > 0) {
+      txn_.statuses().Update(start, bound);
+    }
+  }
+  done();
+}
+
+void TxnService::GetLockWaitInfo(const kvrpcpb::GetLockWaitInfoRequest& request,
+                                 kvrpcpb::GetLockWaitInfoResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  for (const auto& [wait, waited] : txn_.locks().Waits()) {
+    deadlock::WaitForEntry* entry = response->add_entries();
+    ToProto(wait, entry);
+    entry->set_wait_time(static_cast<std::uint64_t>(ToMilliseconds(waited)));
+  }
+  done();
+}
+
+void TxnService::PrepareFlashbackToVersion(const kvrpcpb::PrepareFlashbackToVersionRequest& request,
+                                           kvrpcpb::PrepareFlashbackToVersionResponse* response,
+                                           Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.PrepareFlashback(ToHeader(request.context()),
+                        {.lower = request.start_key(),
+                         .upper = request.end_key(),
+                         .version = Timestamp(request.version()),
+                         .start_ts = Timestamp(request.start_ts())},
+                        TxnCallback<kv::FlashbackDone>(
+                            response, std::move(done),
+                            [](kv::FlashbackDone, kvrpcpb::PrepareFlashbackToVersionResponse*) {}));
+}
+
+void TxnService::FlashbackToVersion(const kvrpcpb::FlashbackToVersionRequest& request,
+                                    kvrpcpb::FlashbackToVersionResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.Flashback(ToHeader(request.context()),
+                 {.lower = request.start_key(),
+                  .upper = request.end_key(),
+                  .version = Timestamp(request.version()),
+                  .start_ts = Timestamp(request.start_ts()),
+                  .commit_ts = Timestamp(request.commit_ts())},
+                 TxnCallback<kv::FlashbackDone>(
+                     response, std::move(done),
+                     [](kv::FlashbackDone, kvrpcpb::FlashbackToVersionResponse*) {}));
+}
+
+void TxnService::UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& request,
+                                    kvrpcpb::UnsafeDestroyRangeResponse* response, Finished done) {
+  // This call destroys whole keyspaces and tables, raw or transactional, so the key mode follows
+  // from the start key.
+  const bool is_raw = request.start_key().starts_with(static_cast<char>(codec::KeyMode::kRaw));
+  const codec::KeyMode mode = is_raw && config_.api == codec::ApiVersion::kV2
+                                  ? codec::KeyMode::kRaw
+                                  : codec::KeyMode::kTransactional;
+  if (RejectIfInvalidTxn(request, config_, response, done, mode)) return;
+  const auto destroy =
+      mode == codec::KeyMode::kRaw ? &kv::TxnKv::DestroyRawRange : &kv::TxnKv::DestroyRange;
+  (txn_.*destroy)(
+      request.start_key(), request.end_key(),
+      TxnCallback<kv::RangeRemoved>(response, std::move(done),
+                                    [](kv::RangeRemoved, kvrpcpb::UnsafeDestroyRangeResponse*) {}));
+}
+
+void TxnService::Commit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResponse* response,
+                        Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.Commit(
+      ToHeader(request.context()),
+      {.keys = ToVector(request.keys()),
+       .start_ts = Timestamp(request.start_version()),
+       .commit_ts = Timestamp(request.commit_version())},
+      TxnCallback<txn::Outcome>(response, std::move(done),
+                                [commit = request.commit_version()](const txn::Outcome& outcome,
+                                                                    kvrpcpb::CommitResponse* out) {
+                                  FillErrors(outcome.errors, out);
+                                  if (outcome.errors.empty()) out->set_commit_version(commit);
+                                }));
+}
+
+void TxnService::Cleanup(const kvrpcpb::CleanupRequest& request, kvrpcpb::CleanupResponse* response,
+                         Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.Cleanup(ToHeader(request.context()),
+               {.keys = {request.key()},
+                .start_ts = Timestamp(request.start_version()),
+                .current_ts = Timestamp(request.current_ts())},
+               TxnCallback<txn::Outcome>(
+                   response, std::move(done),
+                   [](const txn::Outcome& outcome, kvrpcpb::CleanupResponse* out) {
+                     if (outcome.errors.empty()) return;
+                     const txn::KeyError& error = outcome.errors.front();
+                     if (const auto* committed = std::get_if<txn::AlreadyCommitted>(&error)) {
+                       return out->set_commit_version(committed->commit_ts.value());
+                     }
+                     ToProto(error, out->mutable_error());
+                   }));
+}
+
+void TxnService::BatchRollback(const kvrpcpb::BatchRollbackRequest& request,
+                               kvrpcpb::BatchRollbackResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.Rollback(ToHeader(request.context()),
+                {.keys = ToVector(request.keys()), .start_ts = Timestamp(request.start_version())},
+                OutcomeCallback(response, std::move(done)));
+}
+
+void TxnService::ScanLock(const kvrpcpb::ScanLockRequest& request,
+                          kvrpcpb::ScanLockResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  using Locks = std::vector<mvcc::KeyIsLocked>;
+  txn_.ScanLocks(ToHeader(request.context()),
+                 {.lower = request.start_key(),
+                  .upper = request.end_key(),
+                  .latest = Timestamp(request.max_version()),
+                  .limit = request.limit()},
+                 TxnCallback<Locks>(response, std::move(done),
+                                    [](const Locks& locks, kvrpcpb::ScanLockResponse* out) {
+                                      for (const mvcc::KeyIsLocked& locked : locks) {
+                                        ToProto(locked, out->add_locks());
+                                      }
+                                    }));
+}
+
+void TxnService::ResolveLock(const kvrpcpb::ResolveLockRequest& request,
+                             kvrpcpb::ResolveLockResponse* response, Finished done,
+                             std::shared_ptr<const transport::Caller> caller) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  if (request.keys_size() > 0) {
+    return txn_.Resolve(ToHeader(request.context()),
+                        {.keys = ToVector(request.keys()),
+                         .start_ts = Timestamp(request.start_version()),
+                         .commit_ts = Timestamp(request.commit_version())},
+                        OutcomeCallback(response, std::move(done)));
+  }
+  kv::RegionResolver::Run(txn_, ToHeader(request.context()), ToTxnStatuses(request),
+                          OutcomeCallback(response, std::move(done)),
+                          KeyFilterOf(std::move(caller)));
+}
+
+void TxnService::CheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
+                                kvrpcpb::CheckTxnStatusResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.CheckStatus(ToHeader(request.context()),
+                   {.primary = request.primary_key(),
+                    .start_ts = Timestamp(request.lock_ts()),
+                    .caller_start_ts = Timestamp(request.caller_start_ts()),
+                    .current_ts = Timestamp(request.current_ts()),
+                    .rollback_if_absent = request.rollback_if_not_exist(),
+                    .must_be_primary = request.verify_is_primary(),
+                    .force_sync_commit = request.force_sync_commit(),
+                    .resolving_pessimistic = request.resolving_pessimistic_lock()},
+                   TxnCallback<txn::StatusOutcome>(
+                       response, std::move(done),
+                       [primary = request.primary_key()](txn::StatusOutcome result,
+                                                         kvrpcpb::CheckTxnStatusResponse* out) {
+                         FillStatus(primary, std::move(result), out);
+                       }));
+}
+
+void TxnService::PessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
+                                 kvrpcpb::PessimisticLockResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  Result<kv::LockRequest> lock = ToLockRequest(request);
+  if (!lock.ok()) {
+    ToProto(lock.status(), response->add_errors());
+    return done();
+  }
+  // Copy the fields that shape the response, because the request may be destroyed before the
+  // callback runs.
+  kvrpcpb::PessimisticLockRequest mode;
+  mode.set_wake_up_mode(request.wake_up_mode());
+  mode.set_return_values(request.return_values());
+  mode.set_check_existence(request.check_existence());
+  txn_.PessimisticLock(ToHeader(request.context()), std::move(lock).value(),
+                       TxnCallback<txn::PessimisticLockOutcome>(
+                           response, std::move(done),
+                           [mode = std::move(mode)](txn::PessimisticLockOutcome outcome,
+                                                    kvrpcpb::PessimisticLockResponse* out) {
+                             FillLockResponse(mode, std::move(outcome), out);
+                           }));
+}
+
+void TxnService::PessimisticRollback(const kvrpcpb::PessimisticRollbackRequest& request,
+                                     kvrpcpb::PessimisticRollbackResponse* response, Finished done,
+                                     std::shared_ptr<const transport::Caller> caller) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  if (request.keys_size() == 0) {
+    return kv::RegionResolver::RollBackPessimistic(
+        txn_, ToHeader(request.context()), Timestamp(request.start_version()),
+        Timestamp(request.for_update_ts()), OutcomeCallback(response, std::move(done)),
+        KeyFilterOf(std::move(caller)));
+  }
+  txn_.PessimisticRollback(ToHeader(request.context()),
+                           {.keys = ToVector(request.keys()),
+                            .start_ts = Timestamp(request.start_version()),
+                            .for_update_ts = Timestamp(request.for_update_ts())},
+                           OutcomeCallback(response, std::move(done)));
+}
+
+void TxnService::CheckSecondaryLocks(const kvrpcpb::CheckSecondaryLocksRequest& request,
+                                     kvrpcpb::CheckSecondaryLocksResponse* response,
+                                     Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.CheckSecondaryLocks(
+      ToHeader(request.context()),
+      {.keys = ToVector(request.keys()), .start_ts = Timestamp(request.start_version())},
+      TxnCallback<txn::SecondaryLocksOutcome>(
+          response, std::move(done),
+          [](const txn::SecondaryLocksOutcome& result, kvrpcpb::CheckSecondaryLocksResponse* out) {
+            for (const mvcc::KeyIsLocked& locked : result.locks) ToProto(locked, out->add_locks());
+            out->set_commit_ts(result.commit_ts.value());
+          }));
+}
+
+void TxnService::TxnHeartBeat(const kvrpcpb::TxnHeartBeatRequest& request,
+                              kvrpcpb::TxnHeartBeatResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.Heartbeat(ToHeader(request.context()),
+                 {.primary = request.primary_lock(),
+                  .start_ts = Timestamp(request.start_version()),
+                  .ttl_ms = request.advise_lock_ttl(),
+                  .min_commit_ts = Timestamp(request.min_commit_ts())},
+                 TxnCallback<txn::HeartbeatOutcome>(
+                     response, std::move(done),
+                     [](const txn::HeartbeatOutcome& result, kvrpcpb::TxnHeartBeatResponse* out) {
+                       FillErrors(result.outcome.errors, out);
+                       if (result.outcome.errors.empty()) out->set_lock_ttl(result.ttl_ms);
+                     }));
+}
+
+void TxnService::DeleteRange(const kvrpcpb::DeleteRangeRequest& request,
+                             kvrpcpb::DeleteRangeResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.DeleteRange(
+      ToHeader(request.context()), request.start_key(), request.end_key(), request.notify_only(),
+      TxnCallback<kv::RangeRemoved>(response, std::move(done),
+                                    [](kv::RangeRemoved, kvrpcpb::DeleteRangeResponse*) {}));
+}
+
+void TxnService::MvccGetByKey(const kvrpcpb::MvccGetByKeyRequest& request,
+                              kvrpcpb::MvccGetByKeyResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.Inspect(ToHeader(request.context()), request.key(),
+               TxnCallback<mvcc::KeyRecords>(
+                   response, std::move(done),
+                   [](const mvcc::KeyRecords& records, kvrpcpb::MvccGetByKeyResponse* out) {
+                     ToProto(records, out->mutable_info());
+                   }));
+}
+
+void TxnService::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& request,
+                                  kvrpcpb::MvccGetByStartTsResponse* response, Finished done) {
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  using Found = std::optional<kv::InspectedKey>;
+  txn_.InspectFirst(
+      ToHeader(request.context()), Timestamp(request.start_ts()),
+      TxnCallback<Found>(response, std::move(done),
+                         [](const Found& found, kvrpcpb::MvccGetByStartTsResponse* out) {
+                           if (!found) return;
+                           out->set_key(found->key);
+                           ToProto(found->records, out->mutable_info());
+                         }));
+}
+
+void TxnService::Register(Methods* methods) {
+  const auto add = [this, methods](const char* name, auto call) {
+    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call);
+  };
+  add("KvGet", &TxnService::Get);
+  add("KvBatchGet", &TxnService::BatchGet);
+  add("KvScan", &TxnService::Scan);
+  add("KvPrewrite", &TxnService::Prewrite);
+  add("KvCommit", &TxnService::Commit);
+  add("KvCleanup", &TxnService::Cleanup);
+  add("KvBatchRollback", &TxnService::BatchRollback);
+  add("KvScanLock", &TxnService::ScanLock);
+  add("KvResolveLock", &TxnService::ResolveLock);
+  add("KvCheckTxnStatus", &TxnService::CheckTxnStatus);
+  add("KvPessimisticLock", &TxnService::PessimisticLock);
+  add("KVPessimisticRollback", &TxnService::PessimisticRollback);
+  add("KvCheckSecondaryLocks", &TxnService::CheckSecondaryLocks);
+  add("KvTxnHeartBeat", &TxnService::TxnHeartBeat);
+  add("KvFlush", &TxnService::Flush);
+  add("KvBufferBatchGet", &TxnService::BufferBatchGet);
+  add("KvPrepareFlashbackToVersion", &TxnService::PrepareFlashbackToVersion);
+  add("KvFlashbackToVersion", &TxnService::FlashbackToVersion);
+  add("BroadcastTxnStatus", &TxnService::BroadcastTxnStatus);
+  add("GetLockWaitInfo", &TxnService::GetLockWaitInfo);
+  add("UnsafeDestroyRange", &TxnService::UnsafeDestroyRange);
+  add("KvDeleteRange", &TxnService::DeleteRange);
+  add("MvccGetByKey", &TxnService::MvccGetByKey);
+  add("MvccGetByStartTs", &TxnService::MvccGetByStartTs);
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,4 @@
+rutile_library(config
+  SOURCES
+    setting_range.cc
+  DEPS base placement)

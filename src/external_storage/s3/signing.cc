@@ -1,0 +1,87 @@
+#include "external_storage/s3/signing.h"
+
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
+
+#include <array>
+#include <ctime>
+
+#include "crypto/digest.h"
+
+namespace rutile::external::s3 {
+namespace {
+
+std::string HmacSha256(std::string_view key, std::string_view message) {
+  std::string mac(SHA256_DIGEST_LENGTH, '\0');
+  const unsigned char* const result =
+      ::HMAC(::EVP_sha256(), key.data(), static_cast<int>(key.size()), crypto::AsUnsigned(message),
+             message.size(), crypto::AsMutableUnsigned(mac.data()), nullptr);
+  RUTILE_CHECK(result != nullptr, "OpenSSL cannot compute HMAC-SHA256");
+  return mac;
+}
+
+std::string HexToBase64(const std::string& digits) {
+  const std::string bytes = crypto::FromHex(digits).value_or("");
+  std::string encoded(4 * (bytes.size() / 3 + 1) + 1, '\0');
+  const int size = ::EVP_EncodeBlock(crypto::AsMutableUnsigned(encoded.data()),
+                                     crypto::AsUnsigned(bytes), static_cast<int>(bytes.size()));
+  encoded.resize(static_cast<std::size_t>(size));
+  return encoded;
+}
+
+// Returns a time such as "20130524T000000Z".
+std::string AmzDate(std::int64_t unix_seconds) {
+  const std::time_t seconds = unix_seconds;
+  std::tm utc = {};
+  ::gmtime_r(&seconds, &utc);
+  std::array<char, 32> text = {};
+  std::strftime(text.data(), text.size(), "%Y%m%dT%H%M%SZ", &utc);
+  return text.data();
+}
+
+}  // namespace
+
+void Sign(const Credentials& credentials, const SigningScope& scope, HttpRequest* request) {
+  const std::string time = AmzDate(scope.unix_seconds);
+  const std::string body_hash = crypto::Sha256(request->body);
+  Fields& headers = request->headers;
+  headers["host"] = request->url.Authority();
+  headers["x-amz-date"] = time;
+  if (scope.service == "s3") headers["x-amz-content-sha256"] = body_hash;
+  if (!credentials.session_token.empty()) {
+    headers["x-amz-security-token"] = credentials.session_token;
+  }
+
+  std::string canonical =
+      request->method + "\n" + request->url.path + "\n" + request->url.query + "\n";
+  std::string names;
+  for (const auto& [name, value] : headers) {
+    canonical.append(name).append(":").append(value).append("\n");
+    names.append(names.empty() ? "" : ";").append(name);
+  }
+  canonical += "\n" + names + "\n" + body_hash;
+
+  std::string key = "AWS4" + credentials.secret_key;
+  std::string path;
+  for (const std::string& part :
+       {time.substr(0, 8), scope.region, scope.service, std::string("aws4_request")}) {
+    key = HmacSha256(key, part);
+    path.append(path.empty() ? "" : "/").append(part);
+  }
+  const std::string signature = crypto::ToHex(HmacSha256(
+      key, "AWS4-HMAC-SHA256\n" + time + "\n" + path + "\n" + crypto::Sha256(canonical)));
+  headers["authorization"] = "AWS4-HMAC-SHA256 Credential=" + credentials.access_key + "/" + path +
+                             ", SignedHeaders=" + names + ", Signature=" + signature;
+}
+
+void AddChecksum(HttpRequest* request) {
+  crypto::Hasher hasher;
+  if (const auto md5 = hasher.Digest(crypto::HashAlgorithm::kMd5, request->body); md5.ok()) {
+    request->headers["content-md5"] = HexToBase64(crypto::ToHex(md5.value()));
+  } else {
+    request->headers["x-amz-checksum-sha256"] = HexToBase64(crypto::Sha256(request->body));
+  }
+}
+
+}  // namespace rutile::external::s3

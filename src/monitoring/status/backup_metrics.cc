@@ -1,0 +1,51 @@
+#include "monitoring/status/backup_metrics.h"
+
+#include <charconv>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "base/printable.h"
+#include "codec/backup_progress.h"
+
+namespace rutile::rpc {
+namespace {
+
+constexpr int kMaxBackupLocations = 64;
+
+}  // namespace
+
+// Any etcd client can write these values, so their number, keys and contents are not trusted.
+std::map<std::string, std::int64_t> RecordedBackupTimes(const placement::EtcdStore& values,
+                                                        std::string_view prefix) {
+  std::map<std::string, std::int64_t> times;
+  int visited = 0;
+  const auto add = [&](const placement::EtcdKeyValuePtr& pair) {
+    const char* const end = pair->value.data() + pair->value.size();
+    std::int64_t seconds = 0;
+    const std::from_chars_result parsed = std::from_chars(pair->value.data(), end, seconds);
+    if (parsed.ec == std::errc() && parsed.ptr == end) {
+      times[Printable(std::string_view(pair->key).substr(prefix.size()))] = seconds;
+    }
+    return ++visited < kMaxBackupLocations;
+  };
+  values.Visit(placement::EtcdKeyRange::WithPrefix(prefix), placement::EtcdStore::kNewest, add);
+  return times;
+}
+
+void CollectBackupMetrics(const placement::EtcdStore& values, MetricSnapshot* out) {
+  const auto add = [&](std::string_view prefix, std::string_view name, std::string_view help) {
+    for (const auto& [location, seconds] : RecordedBackupTimes(values, prefix)) {
+      out->AddGauge(name, help, static_cast<double>(seconds), {{"location", location}});
+    }
+  };
+  add(codec::kLastBackupPrefix, "rutile_backup_last_success_timestamp_seconds",
+      "Unix time of the snapshot in the last successful backup. Subtract it from the current time "
+      "to get the backup's age.");
+  add(codec::kLogCheckpointPrefix, "rutile_log_backup_checkpoint_timestamp_seconds",
+      "Unix time up to which the log backup has all commits. Subtract it from the current time to "
+      "get the lag.");
+}
+
+}  // namespace rutile::rpc

@@ -1,0 +1,123 @@
+#include "monitoring/status/http_status.h"
+
+#include <fmt/core.h>
+
+#include <future>
+#include <string>
+#include <utility>
+
+#include "api/pd_http/pd_routes.h"
+#include "monitoring/status/node_metrics.h"
+#include "node/health/health_monitor.h"
+#include "rpc/server/listener.h"
+#include "transport/h2/listen_address.h"
+#include "transport/http/server.h"
+
+namespace rutile::rpc {
+namespace {
+
+// A node that takes longer than this to report its status is stuck, most likely on its disk.
+constexpr Duration kStatusTimeout = Seconds(3);
+
+HttpResponse PlainText(int status, std::string text) {
+  return {.status = status, .content_type = "text/plain; charset=utf-8", .body = std::move(text)};
+}
+
+HttpResponse PlainJson(std::string json) {
+  return {.content_type = "application/json", .body = std::move(json)};
+}
+
+HttpResponse HandleStatus(node::Node& node, bool is_brief) {
+  // The node may answer after this function has timed out.
+  const auto promise = std::make_shared<std::promise<std::string>>();
+  std::future<std::string> json = promise->get_future();
+  node.CollectStatus([promise](std::string text) { promise->set_value(std::move(text)); },
+                     {.is_brief = is_brief});
+  if (json.wait_for(kStatusTimeout) == std::future_status::ready) return PlainJson(json.get());
+  return PlainText(503, "the node did not report its status in time; its disk may be stalled\n");
+}
+
+HttpResponse HandleProfile(const HttpExtras::Profile& profile, const HttpRequest& request) {
+  constexpr std::uint64_t kMaxSeconds = 300;
+  const auto seconds = ParseUnsignedParam("seconds", request.Param("seconds").value_or("10"));
+  if (!seconds.ok() || seconds.value() < 1 || seconds.value() > kMaxSeconds) {
+    return PlainText(400, fmt::format("seconds must be between 1 and {}\n", kMaxSeconds));
+  }
+  Result<std::string> collected = profile(Seconds(static_cast<std::int64_t>(seconds.value())));
+  if (!collected.ok()) return PlainText(503, std::string(collected.status().message()) + "\n");
+  return {.content_type = "application/octet-stream", .body = std::move(collected).value()};
+}
+
+void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()> serving,
+                     std::function<std::string()> more_metrics, const HttpExtras& extras) {
+  const auto get = [&router](std::string path, RouteCost cost, HttpHandler handler) {
+    router.Add(
+        {.method = "GET", .pattern = std::move(path), .cost = cost, .handler = std::move(handler)});
+  };
+  get("/livez", RouteCost::kInstant, [](const HttpRequest&) { return PlainText(200, "ok\n"); });
+  get("/readyz", RouteCost::kInstant, [&node, serving = std::move(serving)](const HttpRequest&) {
+    if (!serving()) return PlainText(503, "not serving\n");
+    const std::string reason = node.health().NotReadyReason();
+    return reason.empty() ? PlainText(200, "ok\n") : PlainText(503, "not ready: " + reason + "\n");
+  });
+  get("/status", RouteCost::kBlocking, [&node](const HttpRequest& request) {
+    return HandleStatus(node, request.Param("brief").has_value());
+  });
+  get("/cluster", RouteCost::kCompute,
+      [&node](const HttpRequest&) { return PlainJson(node.DescribeCluster()); });
+  get("/metrics", RouteCost::kCompute,
+      [&node, more_metrics = std::move(more_metrics)](const HttpRequest&) {
+        return HttpResponse{.content_type = "text/plain; version=0.0.4; charset=utf-8",
+                            .body = RenderNodeMetrics(node) + (more_metrics ? more_metrics() : "")};
+      });
+  for (const auto& [name, profile] : extras.profiles) {
+    get("/debug/pprof/" + name, RouteCost::kBlocking, std::bind_front(HandleProfile, profile));
+  }
+}
+
+}  // namespace
+
+class HttpStatusServer::Impl {
+ public:
+  explicit Impl(HttpService service) : server_(std::move(service)) {}
+  // The listener may be destroyed only after its loop has stopped.
+  ~Impl() { server_.Stop(); }
+
+  Status Listen(const std::string& address,
+                const std::shared_ptr<const transport::TlsContext>& tls) {
+    RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(address));
+    const auto adopt = [this, tls](int fd, std::string peer) {
+      server_.Adopt({.fd = fd, .peer = std::move(peer), .optional_tls = tls});
+    };
+    RUTILE_ASSIGN_OR_RETURN(listener_, Listener::Start(address, server_.loop(), adopt));
+    return {};
+  }
+  std::uint16_t port() const { return listener_->port(); }
+
+ private:
+  HttpServer server_;
+  std::unique_ptr<Listener> listener_;
+};
+
+HttpStatusServer::HttpStatusServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+HttpStatusServer::~HttpStatusServer() = default;
+
+Result<std::unique_ptr<HttpStatusServer>> HttpStatusServer::Start(
+    const std::string& listen, node::Node& node, std::function<bool()> serving,
+    std::function<std::string()> more_metrics, bool is_encrypted, HttpExtras extras) {
+  HttpService service =
+      NewPdService(node, {.is_encrypted = is_encrypted,
+                          .has_access_control = std::move(extras.has_access_control),
+                          .connect = std::move(extras.connect),
+                          .unsupported = extras.unsupported,
+                          .settings = std::move(extras.settings)});
+  AddStatusRoutes(service.router, node, std::move(serving), std::move(more_metrics), extras);
+  if (extras.mount_console) extras.mount_console(service);
+  auto impl = std::make_unique<Impl>(std::move(service));
+  RUTILE_RETURN_IF_ERROR(impl->Listen(listen, extras.tls));
+  return std::unique_ptr<HttpStatusServer>(new HttpStatusServer(std::move(impl)));
+}
+
+std::uint16_t HttpStatusServer::port() const { return impl_->port(); }
+
+}  // namespace rutile::rpc

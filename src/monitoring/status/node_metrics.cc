@@ -1,0 +1,297 @@
+#include "monitoring/status/node_metrics.h"
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <cstdint>
+#include <cstdio>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "feed/feeds.h"
+#include "monitoring/status/backup_metrics.h"
+#include "monitoring/status/feed_metrics.h"
+#include "node/health/health_monitor.h"
+#include "store/store.h"
+
+namespace rutile::rpc {
+namespace {
+
+// Returns the resident memory of this process, or zero if it cannot be read.
+std::uint64_t ResidentBytes() {
+  const auto close = [](std::FILE* file) { std::fclose(file); };
+  const std::unique_ptr<std::FILE, decltype(close)> file(std::fopen("/proc/self/statm", "r"),
+                                                         close);
+  unsigned long long total = 0;
+  unsigned long long resident = 0;
+  if (file == nullptr || std::fscanf(file.get(), "%llu %llu", &total, &resident) != 2) return 0;
+  return resident * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
+double CpuSeconds() {
+  rusage usage = {};
+  if (::getrusage(RUSAGE_SELF, &usage) != 0) return 0;
+  const auto seconds = [](const timeval& time) {
+    return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
+  };
+  return seconds(usage.ru_utime) + seconds(usage.ru_stime);
+}
+
+void AddImports(const kv::Imports& imports, MetricSnapshot* metrics) {
+  metrics->AddCounter("rutile_import_ingestions_total",
+                      "Log entries with which the regions led by this node have ingested SSTs.",
+                      static_cast<double>(imports.sst_ingestions()));
+  metrics->AddGauge("rutile_import_staged_bytes",
+                    "Uncompressed size of the SSTs that wait on this node to be ingested.",
+                    static_cast<double>(imports.waiting_sst_bytes()));
+}
+
+void AddConsistencyCheck(const kv::ConsistencyChecker& checker, MetricSnapshot* metrics) {
+  const kv::ConsistencyChecker::Totals totals = checker.totals();
+  metrics->AddCounter(
+      "rutile_compared_bytes_total",
+      "Bytes that consistency checks of the regions led by this node found equal on all replicas.",
+      static_cast<double>(totals.bytes));
+  metrics->AddCounter("rutile_replica_differences_total",
+                      "Consistency checks that found replicas with different data.",
+                      static_cast<double>(totals.differences));
+}
+
+void AddGc(node::Node& node, MetricSnapshot* metrics) {
+  const kv::GcWorker::Totals totals = node.gc().totals();
+  metrics->AddGauge("tikv_gcworker_autogc_safe_point",
+                    "The safe point up to which this node's GC worker removes old MVCC versions.",
+                    static_cast<double>(totals.safe_point.value()));
+  metrics->AddGauge("rutile_garbage_waiting_regions",
+                    "Regions led by this node that GC has not yet brought up to the safe point.",
+                    static_cast<double>(totals.waiting));
+  const auto count = [metrics](std::string_view name, std::string_view help, std::uint64_t value) {
+    metrics->AddCounter(name, help, static_cast<double>(value));
+  };
+  count("rutile_garbage_records_removed_total",
+        "Obsolete write records that this node's GC worker has removed.", totals.records);
+  count("rutile_garbage_records_looked_at_total",
+        "Write records that this node's GC worker has scanned.", totals.scanned);
+  count("rutile_garbage_regions_total", "Region GC scans that ran to completion.", totals.regions);
+  count("rutile_garbage_regions_spared_total",
+        "Region GC scans that were skipped because few versions could have become obsolete since "
+        "the last scan.",
+        totals.skipped);
+  count("rutile_garbage_records_filtered_total",
+        "Write records that this node's GC compaction filter has dropped.",
+        node.gc_filter().dropped());
+  count("rutile_garbage_regions_given_up_total",
+        "Region GC runs that failed and are retried, usually because the leader changed.",
+        totals.failures);
+}
+
+void AddDisk(store::Store& store, MetricSnapshot* metrics) {
+  const store::DiskGuard& disk = store.disk();
+  metrics->AddGauge("rutile_disk_free_bytes", "Free space on the data disk, in bytes.",
+                    static_cast<double>(disk.free_bytes()));
+  metrics->AddGauge("rutile_damaged_files", "Storage engine files that are corrupt or unreadable.",
+                    static_cast<double>(store.damage().size()));
+  metrics->AddGauge("rutile_disk_refuses_growth",
+                    "1 while writes that need disk space are rejected.",
+                    disk.rejects_growth() ? 1 : 0);
+}
+
+void AddLongReads(const store::LongReads& reads, MetricSnapshot* metrics) {
+  metrics->AddGauge("rutile_long_reads", "Reads in progress that need more than one time slice.",
+                    static_cast<double>(reads.reads()));
+  metrics->AddGauge("rutile_long_reads_answer_bytes",
+                    "Bytes in the unfinished responses of long reads.",
+                    static_cast<double>(reads.response_bytes()));
+}
+
+void AddMemoryLocks(const kv::TxnScheduler& scheduler, MetricSnapshot* metrics) {
+  metrics->AddGauge("rutile_memory_locks", "Pessimistic locks that are held only in memory.",
+                    static_cast<double>(scheduler.memory_locks().size()));
+  metrics->AddGauge("rutile_memory_locks_bytes", "Bytes that in-memory pessimistic locks use.",
+                    static_cast<double>(scheduler.memory_locks().bytes()));
+  const auto totals = scheduler.memory_lock_totals();
+  constexpr std::string_view kName = "rutile_memory_lock_requests_total";
+  constexpr std::string_view kHelp =
+      "Requests that acquired or released pessimistic locks, by whether they changed only memory "
+      "or went through the Raft log.";
+  metrics->AddCounter(kName, kHelp, static_cast<double>(totals.in_memory), {{"in", "memory"}});
+  metrics->AddCounter(kName, kHelp, static_cast<double>(totals.in_log), {{"in", "log"}});
+}
+
+void AddLockWaits(const kv::PessimisticLocks& locks, MetricSnapshot* metrics) {
+  metrics->AddGauge("tikv_lock_wait_queue_entries_gauge_vec",
+                    "Requests that are waiting for a pessimistic lock.",
+                    static_cast<double>(locks.waiting()), {{"type", "waiters"}});
+  metrics->AddHistogram("tikv_lock_manager_waiter_lifetime_duration",
+                        "Seconds for which a request waited for a pessimistic lock.",
+                        locks.wait_time().Read());
+}
+
+void AddEngine(const engine::KvEngine& engine, MetricSnapshot* metrics) {
+  constexpr std::string_view kDebtSuffix = "_pending_compaction_bytes";
+  for (const auto& [name, number] : engine.Statistics()) {
+    const auto value = static_cast<double>(number);
+    if (name == "write_stall_micros") {
+      metrics->AddCounter(
+          "tikv_engine_stall_micro_seconds",
+          "Microseconds for which the storage engine has delayed or stopped writes.", value,
+          {{"db", "kv"}});
+    } else if (name.ends_with(kDebtSuffix)) {
+      metrics->AddGauge("tikv_engine_pending_compaction_bytes",
+                        "Estimated bytes that compactions have yet to rewrite.", value,
+                        {{"db", "kv"}, {"cf", name.substr(0, name.size() - kDebtSuffix.size())}});
+    } else {
+      metrics->AddGauge("rutile_engine", "Statistics of the storage engine, by name.", value,
+                        {{"name", name}});
+    }
+  }
+}
+
+void AddHealth(const node::HealthMonitor& monitor, MetricSnapshot* metrics) {
+  const node::Health health = monitor.Evaluate();
+  metrics->AddGauge("rutile_healthy", "1 if this node considers the cluster healthy.",
+                    health.healthy() ? 1 : 0);
+  metrics->AddGauge("rutile_ready", "1 if other nodes can rely on this node's replicas.",
+                    monitor.NotReadyReason().empty() ? 1 : 0);
+  metrics->AddGauge("rutile_regions_unavailable",
+                    "Data regions of the cluster that have no leader, as this node sees it.",
+                    static_cast<double>(health.unavailable_regions));
+  metrics->AddGauge("rutile_regions_under_replicated",
+                    "Data regions of the cluster that have a quorum but too few live replicas, as "
+                    "this node sees it.",
+                    static_cast<double>(health.under_replicated_regions));
+  std::map<std::string, double> problems;
+  double warnings = 0;
+  for (const char* kind : node::problem_kind::kUnhealthy) problems[kind] = 0;
+  for (const auto& [problem, name] : health.problems) {
+    ++(problem.severity == Problem::Severity::kWarning ? warnings : problems[problem.kind]);
+  }
+  for (const auto& [kind, count] : problems) {
+    metrics->AddGauge("rutile_health_problems",
+                      "Problems that make the cluster unhealthy, by kind.", count,
+                      {{"kind", kind}});
+  }
+  metrics->AddGauge("rutile_health_warnings", "Problems that leave the cluster healthy.", warnings);
+}
+
+void AddPlacement(const placement::Placement& placement, MetricSnapshot* metrics) {
+  metrics->AddGauge("rutile_placement_is_leader", "1 if this node is the placement leader.",
+                    placement.IsLeader() ? 1 : 0);
+  for (const placement::StoreStatus& store : placement.Stores()) {
+    if (!store.heartbeat_age) continue;
+    metrics->AddGauge(
+        "rutile_member_silent_seconds",
+        "Seconds since this node received the last store heartbeat from a member of the cluster.",
+        ToSeconds(*store.heartbeat_age), {{"member", store.info.name}});
+  }
+}
+
+}  // namespace
+
+LogMetrics::LogMetrics()
+    : batches_(registry_.AddCounter("rutile_log_batches_total",
+                                    "Batches written to the Raft log, each with one sync.")),
+      writes_(
+          registry_.AddCounter("rutile_log_writes_total",
+                               "Region writes contained in the batches written to the Raft log.")),
+      bytes_(registry_.AddCounter("rutile_log_bytes_total", "Bytes written to the Raft log.")),
+      batch_bytes_(registry_.AddHistogram("rutile_log_batch_bytes",
+                                          "Size of a Raft log batch, in bytes.",
+                                          Buckets::Exponential(256, 4, 9))),
+      batch_regions_(registry_.AddHistogram("rutile_log_batch_regions",
+                                            "Number of distinct regions in a Raft log batch.",
+                                            Buckets::Exponential(1, 2, 12))),
+      sync_time_(registry_.AddHistogram("rutile_log_sync_seconds",
+                                        "Time to write and sync a Raft log batch.",
+                                        Buckets::Latency())),
+      wait_time_(registry_.AddHistogram(
+          "rutile_log_wait_seconds",
+          "Time for which the oldest write of a Raft log batch was queued.", Buckets::Latency())) {}
+
+void LogMetrics::OnBatch(const wal::LogWriter::BatchReport& report) {
+  batches_.Add();
+  writes_.Add(report.writes);
+  bytes_.Add(report.bytes);
+  batch_bytes_.Observe(report.bytes);
+  batch_regions_.Observe(report.regions);
+  sync_time_.Observe(report.sync_time);
+  wait_time_.Observe(report.oldest_wait);
+}
+
+void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
+  metrics->AddGauge("process_resident_memory_bytes", "Resident memory of this process, in bytes.",
+                    static_cast<double>(ResidentBytes()));
+  metrics->AddCounter("process_cpu_seconds_total",
+                      "User and system CPU time of this process, in seconds.", CpuSeconds());
+
+  const std::size_t regions = node.store().CountReplicas();
+  const std::size_t leaders = node.store().CountLeaders();
+  constexpr std::string_view kRegions = "tikv_raftstore_region_count";
+  constexpr std::string_view kRegionsHelp =
+      "Data regions that have a replica (type=region) or their leader (type=leader) on this node.";
+  metrics->AddGauge(kRegions, kRegionsHelp, static_cast<double>(regions), {{"type", "region"}});
+  metrics->AddGauge(kRegions, kRegionsHelp, static_cast<double>(leaders), {{"type", "leader"}});
+
+  AddHealth(node.health(), metrics);
+  AddPlacement(node.placement(), metrics);
+  metrics->AddGauge("rutile_log_pending_bytes",
+                    "Bytes submitted to the Raft log that are not yet durable.",
+                    static_cast<double>(node.store().pending_log_bytes()));
+  const store::LogMemory& memory = node.store().log_memory();
+  metrics->AddGauge("rutile_log_memory_bytes",
+                    "Bytes of memory that the Raft logs of all regions use.",
+                    static_cast<double>(memory.used_bytes()));
+  metrics->AddGauge("rutile_log_memory_limit_bytes",
+                    "Memory quota for the Raft logs of all regions, in bytes.",
+                    static_cast<double>(memory.limit_bytes()));
+  metrics->AddCounter(
+      "tikv_raft_entries_evict_bytes",
+      "Bytes of Raft log entries that were evicted from memory and remain only on disk.",
+      static_cast<double>(memory.evicted_bytes()));
+  metrics->AddCounter("rutile_log_memory_refused_writes_total",
+                      "Writes that were rejected because the Raft log's memory quota was full.",
+                      static_cast<double>(memory.rejected_writes()));
+  metrics->AddCounter(
+      "rutile_log_memory_pauses_total",
+      "Times that a region's writes were delayed because the Raft log's memory quota was "
+      "nearly full.",
+      static_cast<double>(memory.write_delays()));
+  const store::LogTotals logs = node.store().log_totals();
+  metrics->AddGauge("tikv_raft_entries_caches",
+                    "Bytes of Raft log entries in the entry caches (log tails) of all regions.",
+                    static_cast<double>(logs.cached_bytes));
+  metrics->AddGauge(
+      "rutile_log_applied_ahead_entries",
+      "The largest number of entries that any replica on this node has applied but not "
+      "yet persisted.",
+      static_cast<double>(logs.max_ahead_entries));
+  metrics->AddGauge("rutile_poisoned_replicas",
+                    "Replicas that have stopped permanently because of a broken invariant.",
+                    static_cast<double>(logs.poisoned));
+  metrics->AddGauge(
+      "rutile_impaired_replicas",
+      "Replicas that lost acknowledged log entries and cannot lead until they have caught up.",
+      static_cast<double>(logs.impaired));
+  AddDisk(node.store(), metrics);
+  AddLongReads(node.store().long_reads(), metrics);
+  AddGc(node, metrics);
+  AddImports(node.imports(), metrics);
+  AddConsistencyCheck(node.consistency_checker(), metrics);
+  AddMemoryLocks(node.txn().scheduler(), metrics);
+  AddLockWaits(node.txn().locks(), metrics);
+  AddEngine(node.engine(), metrics);
+  node.store().log_metrics().registry().Collect(metrics);
+  CollectBackupMetrics(node.placement().View()->etcd, metrics);
+  CollectFeedMetrics(node.feeds().GetStatistics(), metrics);
+}
+
+std::string RenderNodeMetrics(node::Node& node) {
+  MetricSnapshot snapshot;
+  CollectNodeMetrics(node, &snapshot);
+  return snapshot.Render();
+}
+
+}  // namespace rutile::rpc

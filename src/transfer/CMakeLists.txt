@@ -1,0 +1,83 @@
+find_package(nlohmann_json REQUIRED)
+find_library(ZSTD zstd REQUIRED)
+
+# The formats of the CLI's key files.
+rutile_library(transfer_formats
+  SOURCES
+    formats/csv.cc
+    formats/pair_csv.cc
+    formats/pair_json.cc
+    formats/pair_lines.cc
+    formats/text.cc
+  DEPS base cop env
+  LIBS nlohmann_json::nlohmann_json)
+
+rutile_test(formats
+  SOURCES
+    formats/pair_lines_test.cc
+  DEPS transfer_formats)
+
+rutile_library(transfer
+  SOURCES
+    backup/create.cc
+    backup/progress_records.cc
+    backup/snapshot.cc
+    copy/cluster_side.cc
+    copy/comparison.cc
+    copy/copy.cc
+    copy/expiry.cc
+    copy/follow/blocking_watch.cc
+    copy/follow/follow.cc
+    copy/follow/follow_status.cc
+    copy/follow/replicator.cc
+    copy/follow/source_keeper.cc
+    copy/passes.cc
+    copy/raw_format.cc
+    copy/raw_side.cc
+    copy/safe_point.cc
+    copy/segments.cc
+    copy/session.cc
+    copy/state.cc
+    copy/txn_side.cc
+    log_backup/change_stream.cc
+    log_backup/commit_export.cc
+    log_backup/feed_copier.cc
+    log_backup/log_backup.cc
+    log_backup/segment_writer.cc
+    repository/bulk_changes.cc
+    repository/catalog.cc
+    repository/cipher.cc
+    repository/file_check.cc
+    repository/layers.cc
+    repository/location_lock.cc
+    repository/process_id.cc
+    repository/prune.cc
+    repository/repository.cc
+    repository/verify.cc
+    restore/restore.cc
+    restore/restore_plan.cc
+    restore/rules.cc
+    restore/sst_target.cc
+    restore/target.cc
+  DEPS base codec codec_pairs env crypto client external_storage job proto
+  LIBS nlohmann_json::nlohmann_json ${ZSTD})
+
+# These tests need no cluster. Whole backups and copies are tested in tests/cluster.
+rutile_test(transfer
+  SOURCES
+    copy/comparison_test.cc
+    copy/expiry_test.cc
+    copy/follow/follow_status_test.cc
+    copy/follow/replicator_test.cc
+    copy/raw_format_test.cc
+    copy/segments_test.cc
+    copy/state_test.cc
+    log_backup/feed_copier_test.cc
+    repository/bulk_changes_test.cc
+    repository/catalog_test.cc
+    repository/cipher_test.cc
+    repository/layers_test.cc
+    repository/location_lock_test.cc
+    repository/prune_test.cc
+    restore/rules_test.cc
+  DEPS transfer proto)

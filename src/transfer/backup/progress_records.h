@@ -1,0 +1,23 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "base/status.h"
+#include "job/cluster.h"
+
+// Records the progress of backups in the cluster, for the nodes' metrics. The keys are described in
+// codec/backup_progress.h.
+namespace rutile::backup {
+
+// Records a complete backup. Only the 16 most recently used locations are kept.
+Status RecordBackup(Cluster& cluster, const std::string& location, std::uint64_t timestamp);
+
+// Records that the log backup has all commits up to `timestamp`.
+Status RecordLogCheckpoint(Cluster& cluster, const std::string& location, std::uint64_t timestamp);
+
+// Removes the checkpoint of a log backup that has ended, so that it no longer counts as lagging.
+// Returns whether there was one.
+Result<bool> RemoveLogCheckpoint(Cluster& cluster, const std::string& location);
+
+}  // namespace rutile::backup

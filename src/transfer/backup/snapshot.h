@@ -1,0 +1,42 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "job/cluster.h"
+
+// Takes and holds the consistent snapshot that a backup copies. For transactional keys, it is a
+// timestamp protected by a GC barrier. Raw keys have no versions, so each node pins an engine
+// snapshot of the regions that it leads (kv::RawSnapshots). The timestamp is taken while raw writes
+// are paused, so both show the same point in time.
+//
+// With raw history, the snapshot has every raw write up to `timestamp` and none above
+// `raw_upper_ts`. Replaying the writes above the first therefore gives the exact state at any time
+// from the second on, because a write that is replayed again changes nothing.
+//
+// The protocol calls the set of raw snapshots a "cut", and a pinned region with the address of its
+// node a CutPart.
+namespace rutile::backup {
+
+// The cluster keeps a backup's snapshot for this long after its last renewal.
+inline constexpr Duration kSnapshotTtl = Seconds(600);
+
+// Takes a snapshot of the manifest's scope, and stores it in the fields `timestamp`,
+// `raw_upper_ts`, `cut` and `parts`. Returns kUnavailable if some raw keys had no leader for all of
+// `leader_timeout`.
+Status TakeBackupSnapshot(Cluster& cluster, Duration leader_timeout, BackupManifest* manifest);
+// These two functions keep the transactional and the raw part of the snapshot for another
+// kSnapshotTtl. After an error, that part must be considered lost.
+Status RenewGcBarrier(Cluster& cluster, const BackupManifest& manifest);
+Status RenewRawSnapshots(Cluster& cluster, const BackupManifest& manifest);
+// These two functions ignore errors, because whatever they fail to release expires on its own.
+void RemoveGcBarrier(Cluster& cluster, const BackupManifest& manifest);
+void ReleaseRawSnapshots(Cluster& cluster, const BackupManifest& manifest);
+
+// Returns the pinned region that contains the raw key `key`, or null if there is none.
+const CutPart* FindPinnedRegion(const Cluster& cluster, const BackupManifest& manifest,
+                                const std::string& key);
+// Estimates the disk space that one replica of the ranges in `request` occupies.
+Result<std::uint64_t> EstimateDiskBytes(Cluster& cluster, const CutRequest& request);
+
+}  // namespace rutile::backup

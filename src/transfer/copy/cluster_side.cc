@@ -1,0 +1,137 @@
+#include "transfer/copy/cluster_side.h"
+
+#include <fmt/core.h>
+
+#include <cstddef>
+
+#include "client/routing/placement_client.h"
+#include "job/ranges.h"
+#include "proto/keyspacepb.pb.h"
+
+namespace rutile::copy {
+namespace {
+
+// TiKV's coprocessor takes an empty upper bound literally, so a checksum ends at a key of this many
+// 0xff bytes. Any keys beyond it are still copied and compared.
+constexpr std::size_t kChecksumEndBytes = 256;
+
+}  // namespace
+
+Result<ClusterSide::Connection> ClusterSide::Connect(const SideOptions& options) {
+  client::ClientOptions client = options.client;
+  if (!options.keyspace.empty()) client.txn.api = codec::ApiVersion::kV2;
+  Connection connection;
+  RUTILE_ASSIGN_OR_RETURN(connection.cluster, backup::Cluster::OpenAsTikv(client));
+  if (options.keyspace.empty()) return connection;
+  keyspacepb::LoadKeyspaceRequest request;
+  request.set_name(options.keyspace);
+  const auto found = connection.cluster->CallPlacementLeader<keyspacepb::LoadKeyspaceResponse>(
+      "/keyspacepb.Keyspace/LoadKeyspace", request);
+  if (!found.ok()) return found.status().WithContext("keyspace " + options.keyspace);
+  connection.keyspace = found.value().keyspace().id();
+  return connection;
+}
+
+ClusterSide::ClusterSide(Connection connection, codec::KeyMode mode)
+    : cluster_(std::move(connection.cluster)),
+      keyspace_(connection.keyspace),
+      is_raw_(mode == codec::KeyMode::kRaw),
+      key_codec_(cluster_->api(), mode, keyspace_) {}
+
+std::string ClusterSide::Name() const {
+  const std::string name = fmt::format("cluster {}", cluster_->id());
+  return key_codec_.is_identity() ? name : fmt::format("keyspace {} of {}", keyspace_, name);
+}
+
+std::string ClusterSide::RegionKeyOf(const std::string& key) const {
+  return cluster_->ToRegionKey(is_raw_, key_codec_.EncodeKey(key));
+}
+
+ClusterSide::RegionPart ClusterSide::Clip(const KeyRange& range, const client::Route& route) const {
+  RegionPart part{
+      .encoded = {key_codec_.EncodeKey(range.lower), key_codec_.EncodeEndKey(range.upper)}};
+  if (route.end_key.empty()) return part;
+  std::string end = cluster_->KeyAtBoundary(is_raw_, route.end_key);
+  if (!part.encoded.Contains(end)) return part;
+  if (key_codec_.IsInKeyspace(end)) part.next = key_codec_.DecodeKey(end);
+  part.encoded.upper = std::move(end);
+  return part;
+}
+
+Result<Page> ClusterSide::Scan(const KeyRange& range, std::uint32_t limit, bool keys_only) {
+  RegionPart part;
+  RUTILE_ASSIGN_OR_RETURN(KvPairs found, ScanRegion(range, limit, keys_only, &part));
+  Page page{.next = std::move(part.next)};
+  const bool is_full = static_cast<std::uint32_t>(found.size()) >= limit;
+  page.pairs.reserve(static_cast<std::size_t>(found.size()));
+  for (kvrpcpb::KvPair& pair : found) {
+    if (!part.encoded.Contains(pair.key()) || !key_codec_.IsInKeyspace(pair.key())) {
+      return Status(Code::kInternal, "a scan returned the key " + client::DisplayKey(pair.key()) +
+                                         ", which is outside the requested range");
+    }
+    std::string key = key_codec_.DecodeKey(pair.key());
+    if (is_full && &pair == &*found.rbegin()) page.next = key + '\0';
+    RUTILE_ASSIGN_OR_RETURN(const bool is_own, IsOwnKey(key));
+    if (is_own) {
+      page.pairs.push_back({.key = std::move(key), .value = std::move(*pair.mutable_value())});
+    }
+  }
+  if (page.next && !range.Contains(*page.next)) page.next.reset();
+  return page;
+}
+
+Result<Page> ClusterSide::Read(const KeyRange& range, client::PageSize* size) {
+  while (true) {
+    Result<Page> page = Scan(range, size->pairs(), /*keys_only=*/false);
+    // The response may exceed a message size, or the request a store's scan limit.
+    const Code code = page.status().code();
+    if (code == Code::kResourceExhausted && size->Shrink()) continue;
+    if (code == Code::kInvalidArgument && size->Limit()) continue;
+    if (!page.ok()) return page;
+    std::size_t bytes = 0;
+    for (const Pair& pair : page.value().pairs) bytes += pair.key.size() + pair.value.size();
+    size->OnPage(page.value().pairs.size(), bytes);
+    return page;
+  }
+}
+
+Result<std::optional<std::string>> ClusterSide::FirstKey(const KeyRange& range) {
+  for (std::optional<std::string> next = range.lower; next;) {
+    RUTILE_ASSIGN_OR_RETURN(Page page, Scan({*next, range.upper}, 1, /*keys_only=*/true));
+    if (!page.pairs.empty()) return std::optional(std::move(page.pairs.front().key));
+    next = std::move(page.next);
+  }
+  return std::optional<std::string>();
+}
+
+Result<std::optional<Checksum>> ClusterSide::ComputeChecksum(const KeyRange& range) {
+  KeyRange rest = range.Intersect({.upper = std::string(kChecksumEndBytes, '\xff')});
+  Checksum total;
+  while (!rest.empty()) {
+    RegionPart part;
+    const Result<Checksum> sum = ChecksumRegion(rest, &part);
+    if (sum.status().code() == Code::kUnimplemented || client::IsDenial(sum.status())) {
+      return std::optional<Checksum>();
+    }
+    RUTILE_RETURN_IF_ERROR(sum.status().WithContext("computing a checksum"));
+    total.Add(sum.value());
+    rest.lower = part.next.value_or(rest.upper);
+  }
+  return std::optional(total);
+}
+
+Result<std::vector<KeyRange>> ClusterSide::DivideAtRegions(const KeyRange& range) {
+  RUTILE_ASSIGN_OR_RETURN(const auto boundaries, cluster_->SampleRegionBoundaries());
+  std::vector<std::string> keys;
+  for (const std::string& boundary : boundaries) {
+    const std::string key = cluster_->KeyAtBoundary(is_raw_, boundary);
+    if (key_codec_.IsInKeyspace(key)) keys.push_back(key_codec_.DecodeKey(key));
+  }
+  std::vector<KeyRange> ranges;
+  for (const BackupRange& part : backup::SplitRangeAt(backup::RangeOf(is_raw_, range), keys)) {
+    ranges.push_back(backup::KeysOf(part));
+  }
+  return ranges;
+}
+
+}  // namespace rutile::copy

@@ -1,0 +1,121 @@
+#include "transfer/copy/comparison.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "transfer/copy/expiry.h"
+
+namespace rutile::copy {
+namespace {
+
+constexpr std::size_t kPageBytes = std::size_t{1} << 20;
+// Rereading this many equal pairs costs about as much as a request for another range.
+constexpr std::size_t kMaxEqualPairsInRange = 16;
+
+// Collects the ranges around changed keys.
+class ChangedRanges {
+ public:
+  void OnEqual() { ++equal_pairs_; }
+  void OnChanged(const std::string& key) {
+    if (ranges_.empty() || equal_pairs_ > kMaxEqualPairsInRange) ranges_.push_back({.lower = key});
+    ranges_.back().upper.assign(key).push_back('\0');
+    equal_pairs_ = 0;
+  }
+  std::vector<KeyRange> Take() { return std::move(ranges_); }
+
+ private:
+  std::vector<KeyRange> ranges_;
+  std::size_t equal_pairs_ = 0;  // Counts the pairs since the last change.
+};
+
+}  // namespace
+
+Comparison::Comparison(Side& source, Side& destination, const KeyRange& range, Expiring expiring,
+                       const Clock& clock)
+    : upper_(range.upper),
+      expiring_(expiring),
+      clock_(clock),
+      source_{.side = source,
+              .name = "reading the source",
+              .size = client::PageSize(kPageBytes, /*keys_only=*/false),
+              .page = {.next = range.lower}},
+      destination_{.side = destination,
+                   .name = "reading the destination",
+                   .size = client::PageSize(kPageBytes, /*keys_only=*/false),
+                   .page = {.next = range.lower}},
+      next_(range.lower) {}
+
+Pair* Comparison::Cursor::PeekBelow(const std::optional<std::string>& bound) {
+  if (taken == page.pairs.size() || (bound && page.pairs[taken].key >= *bound)) return nullptr;
+  return &page.pairs[taken];
+}
+
+Status Comparison::Refill(Cursor& cursor) const {
+  if (cursor.taken < cursor.page.pairs.size() || !cursor.page.next) return {};
+  // The page also says that there are no keys up to its end, which the other side has yet to reach.
+  if (*cursor.page.next > *next_) return {};
+  Result<Page> page = cursor.side.Read({*cursor.page.next, upper_}, &cursor.size);
+  if (!page.ok()) return page.status().WithContext(cursor.name);
+  cursor.page = std::move(page).value();
+  cursor.taken = 0;
+  return {};
+}
+
+bool Comparison::IsIgnored(const Pair& pair) const {
+  return expiring_ == Expiring::kIgnore && IsExpiring(pair.ttl, clock_.Now());
+}
+
+Result<Step> Comparison::Advance() {
+  RUTILE_RETURN_IF_ERROR(Refill(source_));
+  RUTILE_RETURN_IF_ERROR(Refill(destination_));
+  // Both sides are known up to the end of the page that ends first.
+  next_ = source_.page.next;
+  if (const auto& other = destination_.page.next; other && (!next_ || *other < *next_)) {
+    next_ = other;
+  }
+  Step step;
+  ChangedRanges changed;
+  while (true) {
+    Pair* const wanted = source_.PeekBelow(next_);
+    Pair* found = destination_.PeekBelow(next_);
+    if (wanted == nullptr && found == nullptr) break;
+    if (wanted == nullptr || (found != nullptr && found->key < wanted->key)) {
+      ++destination_.taken;
+      if (IsIgnored(*found)) continue;
+      changed.OnChanged(found->key);
+      step.changes.deletes.push_back(std::move(found->key));
+      continue;
+    }
+    if (found != nullptr && found->key != wanted->key) found = nullptr;
+    ++source_.taken;
+    if (found != nullptr) ++destination_.taken;
+    ++step.source_pairs;
+    step.source_bytes += wanted->key.size() + wanted->value.size();
+    if (wanted->ttl.seconds != 0) {
+      step.min_ttl_seconds = std::min(step.min_ttl_seconds, wanted->ttl.seconds);
+    }
+    if (found == nullptr
+            ? IsIgnored(*wanted)
+            : found->value == wanted->value && HaveSameExpiry(found->ttl, wanted->ttl)) {
+      changed.OnEqual();
+      continue;
+    }
+    changed.OnChanged(wanted->key);
+    step.changes.puts.push_back(std::move(*wanted));
+  }
+  step.changed_ranges = changed.Take();
+  return step;
+}
+
+void AppendRanges(std::vector<KeyRange> more, std::size_t max_ranges,
+                  std::vector<KeyRange>* ranges) {
+  for (KeyRange& range : more) {
+    if (!ranges->empty() && (ranges->size() >= max_ranges || ranges->back().upper == range.lower)) {
+      ranges->back().upper = std::move(range.upper);
+    } else {
+      ranges->push_back(std::move(range));
+    }
+  }
+}
+
+}  // namespace rutile::copy

@@ -1,0 +1,305 @@
+#include "transfer/copy/copy.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "env/posix/posix_clock.h"
+#include "transfer/copy/expiry.h"
+#include "transfer/copy/safe_point.h"
+#include "transfer/copy/segments.h"
+#include "transfer/copy/session.h"
+#include "transfer/copy/state.h"
+#include "transfer/copy/txn_side.h"
+
+namespace rutile::copy {
+namespace {
+
+constexpr Duration kSaveInterval = Seconds(1);
+// Segments differ in size, so each job needs several. They are also the unit of the progress bar.
+constexpr std::size_t kSegmentsPerJob = 8;
+constexpr std::size_t kMaxWantedSegments = 512;
+
+std::uint64_t UnixNow() { return posix::PosixClock().WallMillis() / 1000; }
+
+// One run of a copy, from the earlier state to the final one. Not thread-safe.
+class Run {
+ public:
+  Run(const Options& options, const Session& session)
+      : options_(options),
+        source_(session.source.get()),
+        destination_(session.destination.get()),
+        file_(session.file.get()),
+        state_{.identity = session.identity},
+        report_{.state_path = session.state_path} {}
+
+  Result<Report> Execute(std::optional<State> earlier) {
+    if (earlier && earlier->follow) {
+      if (!options_.overwrites) {
+        return Status(Code::kFailedPrecondition,
+                      report_.state_path +
+                          " belongs to a copy with --follow; nothing was written. Pass --follow to "
+                          "resume it, or --overwrite to copy once and discard anything that others "
+                          "have written to the destination");
+      }
+      earlier.reset();
+    }
+    RUTILE_ASSIGN_OR_RETURN(report_.is_resumed, Resume(earlier));
+    Status status = report_.is_resumed ? Status() : Begin(earlier);
+    const bool is_resumable = status.ok() && file_ != nullptr;
+    if (status.ok()) status = RunPasses();
+    if (!status.ok() && is_resumable) {
+      return Status(status.code(), std::string(status.message()) +
+                                       "; run the same command again to resume the copy");
+    }
+    if (safe_point_) safe_point_->Remove();
+    RUTILE_RETURN_IF_ERROR(status);
+    return report_;
+  }
+
+  Result<State> ExecuteToFollow(const std::optional<State>& earlier, const InitialCopy& plan) {
+    plan_ = &plan;
+    state_.timestamp = plan.timestamp;
+    state_.follow = FollowState{.position = {.checkpoint = plan.timestamp}};
+    if (!options_.is_raw) static_cast<TxnSide&>(*source_).ReadAt(plan.timestamp);
+    if (plan.resumes) {
+      state_.segments = earlier->segments;
+    } else {
+      RUTILE_RETURN_IF_ERROR(DivideRange());
+      if (!plan.owns_destination) RUTILE_RETURN_IF_ERROR(CheckDestination(earlier));
+    }
+    RUTILE_RETURN_IF_ERROR(Save());
+    Passes passes(*source_, *destination_, state_.segments);
+    RUTILE_RETURN_IF_ERROR(Transfer(passes));
+    // Raw keys differ wherever they have been written since, until the feed has been replayed.
+    if (!options_.is_raw) {
+      RUTILE_RETURN_IF_ERROR(passes.Verify(WorkFor("comparing"), [this] { return Tick(); }));
+    }
+    state_.segments.clear();
+    const Totals totals = passes.totals();
+    if (totals.mismatches.empty()) {
+      options_.on_note(fmt::format("copied the range: read {} pairs, wrote {}, deleted {} keys",
+                                   totals.pairs, totals.written_pairs, totals.deleted_keys));
+      return state_;
+    }
+    // The next run must notice the mismatch, as after a plain copy.
+    state_.follow.reset();
+    state_.destination = Checksum();
+    RUTILE_RETURN_IF_ERROR(Save());
+    return Status(
+        Code::kFailedPrecondition,
+        fmt::format("after the initial copy, the sides differ in the range that starts at "
+                    "{}. Something else has written to the destination, or the source "
+                    "has imported keys or deleted a range meanwhile; to copy the "
+                    "differences, run the command again with --overwrite",
+                    client::DisplayKey(totals.mismatches.front().range.lower)));
+  }
+
+ private:
+  // Protects the source's transactional keys at `timestamp`, and reads them there from now on.
+  Status HoldSnapshot(std::uint64_t timestamp) {
+    safe_point_.emplace(source_->cluster(), timestamp, options_.safe_point_ttl);
+    RUTILE_RETURN_IF_ERROR(safe_point_->Renew().WithContext("the source's service safe point"));
+    static_cast<TxnSide&>(*source_).ReadAt(timestamp);
+    report_.timestamp = state_.timestamp = timestamp;
+    return {};
+  }
+
+  // Takes over an unfinished run if possible, and returns whether it did.
+  Result<bool> Resume(const std::optional<State>& earlier) {
+    if (!earlier || earlier->segments.empty()) return false;
+    if (!options_.is_raw) {
+      const Status held = HoldSnapshot(earlier->timestamp);
+      if (held.code() == Code::kOutOfRange) {
+        safe_point_->Remove();
+        if (options_.overwrites) return false;
+        return Status(Code::kFailedPrecondition,
+                      "GC has passed the timestamp of the interrupted copy. If nothing else has "
+                      "written to the destination since, pass --overwrite to continue at a new "
+                      "timestamp, which writes only what differs");
+      }
+      RUTILE_RETURN_IF_ERROR(held);
+    }
+    state_.segments = earlier->segments;
+    options_.on_note(
+        "resuming the copy that " + report_.state_path +
+        " records; it replaces anything that others have written to the destination since");
+    return true;
+  }
+
+  Status Begin(const std::optional<State>& earlier) {
+    if (!options_.is_raw) {
+      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, source_->cluster().GetTimestamp());
+      RUTILE_RETURN_IF_ERROR(HoldSnapshot(now));
+    }
+    RUTILE_RETURN_IF_ERROR(DivideRange());
+    if (options_.only_verifies) return {};
+    RUTILE_RETURN_IF_ERROR(CheckDestination(earlier));
+    return Save();
+  }
+
+  Status DivideRange() {
+    RUTILE_ASSIGN_OR_RETURN(std::vector<KeyRange> regions,
+                            source_->DivideAtRegions(options_.range));
+    const Result<std::vector<KeyRange>> ranges =
+        DivideRanges(*source_, std::move(regions),
+                     std::min(kSegmentsPerJob * options_.jobs, kMaxWantedSegments));
+    RUTILE_RETURN_IF_ERROR(ranges.status().WithContext("reading the source"));
+    for (const KeyRange& range : ranges.value()) {
+      state_.segments.push_back({.range = range, .next = range.lower});
+    }
+    return {};
+  }
+
+  Status CheckDestination(const std::optional<State>& earlier) {
+    if (options_.overwrites) return {};
+    return earlier ? CheckDestinationIsUnchanged(*earlier) : CheckDestinationIsEmpty();
+  }
+
+  Status CheckDestinationIsEmpty() {
+    const Result<std::optional<std::string>> key = destination_->FirstKey(options_.range);
+    RUTILE_RETURN_IF_ERROR(key.status().WithContext("reading the destination"));
+    if (!key.value()) return {};
+    return Status(
+        Code::kFailedPrecondition,
+        fmt::format("the destination already has keys in the range, such as {}, and there is no "
+                    "{} from an earlier run; nothing was written. Pass that run's --state, or "
+                    "--overwrite to replace these keys and delete those that the source lacks",
+                    client::DisplayKey(*key.value()), report_.state_path));
+  }
+
+  // Keeps a repeated command from destroying what applications have written since the switch.
+  Status CheckDestinationIsUnchanged(const State& earlier) {
+    const auto warn = [this] {
+      options_.on_note(
+          "warning: without checksums, this run cannot tell whether others have written to the "
+          "destination");
+      return Status();
+    };
+    if (!earlier.destination) return warn();
+    std::vector<std::optional<Checksum>> parts(state_.segments.size());
+    backup::WorkRunner runner(WorkFor("checking"), parts.size());
+    const auto compute = [&](std::size_t i) -> Status {
+      RUTILE_ASSIGN_OR_RETURN(parts[i], destination_->ComputeChecksum(state_.segments[i].range));
+      return runner.ReportProgress(1, 0);
+    };
+    RUTILE_RETURN_IF_ERROR(runner.Run(parts.size(), compute, [this] { return Tick(); }));
+    Checksum now;
+    for (const std::optional<Checksum>& part : parts) {
+      if (!part) return warn();
+      now.Add(*part);
+    }
+    const Checksum& then = *earlier.destination;
+    if (now == then) return {};
+    if (earlier.first_expiry != 0 && earlier.first_expiry <= UnixNow() && now.pairs < then.pairs) {
+      options_.on_note(
+          "warning: keys may have expired, so this run cannot tell whether others have written to "
+          "the destination");
+      return {};
+    }
+    return Status(
+        Code::kFailedPrecondition,
+        "something else has written to the destination's range since the last run began, because "
+        "its checksum has changed; nothing was written. Pass --overwrite to discard those writes");
+  }
+
+  Status RunPasses() {
+    Passes passes(*source_, *destination_, state_.segments);
+    if (file_ != nullptr) RUTILE_RETURN_IF_ERROR(Transfer(passes));
+    RUTILE_RETURN_IF_ERROR(passes.Verify(WorkFor("comparing"), [this] { return Tick(); }));
+    // This proves that GC has not affected any read.
+    if (safe_point_) RUTILE_RETURN_IF_ERROR(safe_point_->Renew());
+    report_.totals = passes.totals();
+    if (report_.totals.pairs == 0 && !report_.is_resumed) {
+      options_.on_note(
+          "warning: the source has no keys of this kind in the range; check --keys, the range and "
+          "its --format");
+    }
+    if (file_ == nullptr) return {};
+    state_.segments.clear();
+    state_.destination = report_.totals.destination_checksum;
+    // A snapshot does not change, so a mismatch is another writer's. The next run must notice it.
+    if (!options_.is_raw && !report_.totals.mismatches.empty()) state_.destination = Checksum();
+    state_.first_expiry = FirstExpiry();
+    return Save();
+  }
+
+  // Returns a Unix time before which no key of the destination expires, or zero if none ever does.
+  std::uint64_t FirstExpiry() const {
+    // The keys of a mismatch may have a TTL that the source no longer shows.
+    if (options_.is_raw && report_.is_resumed && !report_.totals.mismatches.empty()) {
+      return started_at_;
+    }
+    const std::uint64_t ttl = report_.totals.min_ttl_seconds;
+    if (ttl >= kNoTtl - started_at_) return 0;
+    // Keys whose expiry times are within twice the tolerance can count as equal.
+    return started_at_ + ttl -
+           static_cast<std::uint64_t>(ToMilliseconds(2 * kExpiryTolerance) / 1000);
+  }
+
+  Status Transfer(Passes& passes) {
+    if (safe_point_) {
+      options_.on_note(fmt::format(
+          "reading at timestamp {}; after an interruption, the service safe point {} holds back "
+          "the source's GC for {} s",
+          state_.timestamp, safe_point_->service(),
+          ToMilliseconds(options_.safe_point_ttl) / 1000));
+    }
+    const posix::BootClock clock;
+    Instant saved_at = clock.Now();
+    const auto save = [&] {
+      saved_at = clock.Now();
+      state_.segments = passes.segments();
+      return Save();
+    };
+    const Status transferred = passes.Transfer(WorkFor("copying"), [&]() -> Status {
+      RUTILE_RETURN_IF_ERROR(Tick());
+      return clock.Now() - saved_at < kSaveInterval ? Status() : save();
+    });
+    const Status saved = save();
+    return transferred.ok() ? saved : transferred;
+  }
+
+  Status Save() { return plan_ != nullptr ? plan_->save(state_) : file_->Save(state_); }
+
+  Status Tick() {
+    if (plan_ != nullptr) return plan_->on_tick();
+    return safe_point_ ? safe_point_->RenewIfDue() : Status();
+  }
+
+  backup::WorkOptions WorkFor(std::string_view phase) const {
+    return {.threads = options_.jobs,
+            .bytes_per_second = options_.bytes_per_second,
+            .on_progress = [this, phase](const backup::Progress& progress) {
+              options_.on_progress(phase, progress);
+            }};
+  }
+
+  const Options& options_;
+  const std::uint64_t started_at_ = UnixNow();
+  ClusterSide* const source_;
+  ClusterSide* const destination_;
+  StateFile* const file_;                // It is null if the run only verifies.
+  const InitialCopy* plan_ = nullptr;    // It is null in a plain copy.
+  std::optional<SafePoint> safe_point_;  // Only a plain copy of transactional keys has one.
+  State state_;
+  Report report_;
+};
+
+}  // namespace
+
+Result<Report> Copy(const Options& options) {
+  RUTILE_ASSIGN_OR_RETURN(const Session session, Session::Open(options));
+  RUTILE_ASSIGN_OR_RETURN(std::optional<State> earlier, session.LoadState());
+  return Run(options, session).Execute(std::move(earlier));
+}
+
+Result<State> CopyToFollow(const Options& options, const Session& session,
+                           const std::optional<State>& earlier, const InitialCopy& plan) {
+  return Run(options, session).ExecuteToFollow(earlier, plan);
+}
+
+}  // namespace rutile::copy

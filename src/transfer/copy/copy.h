@@ -1,0 +1,71 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/key_range.h"
+#include "base/status.h"
+#include "base/time.h"
+#include "job/work.h"
+#include "transfer/copy/cluster_side.h"
+#include "transfer/copy/passes.h"
+#include "transfer/copy/state.h"
+
+// Copies keys between two clusters that speak TiKV's protocol. See docs/operations/copy.md.
+namespace rutile::copy {
+
+struct Options {
+  SideOptions source = {};
+  SideOptions destination = {};
+  bool is_raw = true;
+  KeyRange range = {};
+  bool preserves_ttls = true;
+  // Allows deleting and replacing keys in the destination that this copy did not write.
+  bool overwrites = false;
+  // Only compares the two sides. It writes neither to the destination nor to a state file.
+  bool only_verifies = false;
+  // If this is empty, the file is in the working directory and named after the sides and the range.
+  std::string state_path = {};
+  // How long the source keeps the snapshot of transactional keys after an interruption.
+  Duration safe_point_ttl = Seconds(3600);
+  std::size_t jobs = 8;
+  std::uint64_t bytes_per_second = 0;  // Limits the reads from the source. Zero means unlimited.
+  // Both callbacks run on the caller's thread.
+  std::function<void(std::string_view phase, const backup::Progress&)> on_progress =
+      [](std::string_view, const backup::Progress&) {};
+  std::function<void(const std::string&)> on_note = [](const std::string&) {};
+};
+
+struct Report {
+  Totals totals = {};
+  // The destination equals the source as of this timestamp. It is zero for raw keys.
+  std::uint64_t timestamp = 0;
+  bool is_resumed = false;
+  std::string state_path = {};
+};
+
+// Makes the destination's range equal to the source's, or continues an interrupted run. A run that
+// ends with differences still succeeds, and reports them in `totals.mismatches`.
+Result<Report> Copy(const Options& options);
+
+struct Session;
+
+// The copy with which following begins. The caller protects `timestamp` from GC.
+struct InitialCopy {
+  // Transactional keys are read at this timestamp. Raw keys are read as they are.
+  std::uint64_t timestamp = 0;
+  bool resumes = false;           // Continues the segments of the earlier state.
+  bool owns_destination = false;  // Skips the checks for keys that others have written.
+  std::function<Status(const State&)> save = {};
+  std::function<Status()> on_tick = {};  // An error interrupts the copy.
+};
+
+// Runs the initial copy, and returns the state from which to follow, which it has not saved.
+Result<State> CopyToFollow(const Options& options, const Session& session,
+                           const std::optional<State>& earlier, const InitialCopy& plan);
+
+}  // namespace rutile::copy

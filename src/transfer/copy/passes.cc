@@ -1,0 +1,144 @@
+#include "transfer/copy/passes.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace rutile::copy {
+namespace {
+
+// Beyond this many written ranges in all segments, Verify() also rereads the keys between them.
+constexpr std::size_t kMaxUnverifiedRanges = 65'536;
+
+void AddChecksum(const std::optional<Checksum>& part, std::optional<Checksum>* total) {
+  if (part && *total) return (*total)->Add(*part);
+  total->reset();
+}
+
+}  // namespace
+
+Passes::Passes(ClusterSide& source, ClusterSide& destination, std::vector<Segment> segments)
+    : source_(source),
+      destination_(destination),
+      unverified_(segments.size()),
+      segments_(std::move(segments)) {}
+
+std::vector<Segment> Passes::segments() const {
+  MutexLock lock(mutex_);
+  return segments_;
+}
+
+Totals Passes::totals() const {
+  MutexLock lock(mutex_);
+  Totals totals = totals_;
+  std::ranges::sort(totals.mismatches, {}, [](const Mismatch& one) { return one.range.lower; });
+  return totals;
+}
+
+Status Passes::Transfer(const backup::WorkOptions& work, const Tick& on_tick) {
+  has_transferred_ = true;
+  const std::vector<Segment> all = segments();
+  const auto remaining =
+      std::ranges::count_if(all, [](const Segment& one) { return one.next.has_value(); });
+  backup::WorkRunner runner(work, static_cast<std::uint64_t>(remaining));
+  return runner.Run(
+      all.size(), [&](std::size_t index) { return TransferSegment(index, runner); }, on_tick);
+}
+
+Status Passes::Verify(const backup::WorkOptions& work, const Tick& on_tick) {
+  backup::WorkRunner runner(work, unverified_.size());
+  return runner.Run(
+      unverified_.size(), [&](std::size_t index) { return VerifySegment(index, runner); }, on_tick);
+}
+
+Status Passes::TransferSegment(std::size_t index, backup::WorkRunner& runner) {
+  const Segment segment = [&] {
+    MutexLock lock(mutex_);
+    return segments_[index];
+  }();
+  const KeyRange& range = segment.range;
+  std::vector<KeyRange>& unverified = unverified_[index];
+  if (segment.next != range.lower) {
+    unverified.push_back({range.lower, segment.next.value_or(range.upper)});
+  }
+  if (!segment.next) return {};
+  Comparison comparison(source_, destination_, {*segment.next, range.upper},
+                        Comparison::Expiring::kReport, clock_);
+  while (comparison.next()) {
+    RUTILE_ASSIGN_OR_RETURN(Step step, comparison.Advance());
+    const std::size_t puts = step.changes.puts.size();
+    const std::size_t deletes = step.changes.deletes.size();
+    std::uint64_t written_bytes = 0;
+    for (const Pair& pair : step.changes.puts) written_bytes += pair.key.size() + pair.value.size();
+    if (puts + deletes > 0) {
+      RUTILE_RETURN_IF_ERROR(
+          destination_.Write(std::move(step.changes)).WithContext("writing to the destination"));
+    }
+    AppendRanges(std::move(step.changed_ranges), kMaxUnverifiedRanges / unverified_.size(),
+                 &unverified);
+    {
+      MutexLock lock(mutex_);
+      segments_[index].next = comparison.next();
+      totals_.pairs += step.source_pairs;
+      totals_.bytes += step.source_bytes;
+      totals_.written_pairs += puts;
+      totals_.written_bytes += written_bytes;
+      totals_.deleted_keys += deletes;
+      totals_.min_ttl_seconds = std::min(totals_.min_ttl_seconds, step.min_ttl_seconds);
+    }
+    RUTILE_RETURN_IF_ERROR(runner.ReportProgress(comparison.next() ? 0 : 1, step.source_bytes));
+  }
+  return {};
+}
+
+Result<bool> Passes::CompareChecksums(const KeyRange& range) {
+  const Result<std::optional<Checksum>> source = source_.ComputeChecksum(range);
+  RUTILE_RETURN_IF_ERROR(source.status().WithContext("the source"));
+  const Result<std::optional<Checksum>> destination = destination_.ComputeChecksum(range);
+  RUTILE_RETURN_IF_ERROR(destination.status().WithContext("the destination"));
+  const std::optional<Checksum>& a = source.value();
+  const std::optional<Checksum>& b = destination.value();
+  {
+    MutexLock lock(mutex_);
+    AddChecksum(a, &totals_.source_checksum);
+    AddChecksum(b, &totals_.destination_checksum);
+  }
+  if (!a || !b) return true;
+  if (source_.ChecksumPrefix() == destination_.ChecksumPrefix()) return *a == *b;
+  return a->pairs == b->pairs && a->bytes == b->bytes;
+}
+
+Status Passes::VerifySegment(std::size_t index, backup::WorkRunner& runner) {
+  Mismatch mismatch;
+  {
+    MutexLock lock(mutex_);
+    mismatch.range = segments_[index].range;
+  }
+  RUTILE_ASSIGN_OR_RETURN(const bool checksums_match, CompareChecksums(mismatch.range));
+  if (!checksums_match || !has_transferred_) unverified_[index] = {mismatch.range};
+  for (const KeyRange& range : unverified_[index]) {
+    Comparison comparison(source_, destination_, range, Comparison::Expiring::kIgnore, clock_);
+    while (comparison.next()) {
+      RUTILE_ASSIGN_OR_RETURN(const Step step, comparison.Advance());
+      if (mismatch.keys == 0 && !step.changed_ranges.empty()) {
+        mismatch.first_key = step.changed_ranges.front().lower;
+      }
+      mismatch.keys += step.changes.puts.size() + step.changes.deletes.size();
+      {
+        MutexLock lock(mutex_);
+        totals_.min_ttl_seconds = std::min(totals_.min_ttl_seconds, step.min_ttl_seconds);
+        totals_.pairs += has_transferred_ ? 0 : step.source_pairs;
+        totals_.bytes += has_transferred_ ? 0 : step.source_bytes;
+      }
+      RUTILE_RETURN_IF_ERROR(runner.ReportProgress(0, step.source_bytes));
+    }
+  }
+  // Raw checksums also differ if a key expires between them, or if they cover transactional values.
+  // For raw keys, the exact comparison therefore has the last word.
+  if (mismatch.keys > 0 || (!checksums_match && !source_.is_raw())) {
+    MutexLock lock(mutex_);
+    totals_.mismatches.push_back(std::move(mismatch));
+  }
+  return runner.ReportProgress(1, 0);
+}
+
+}  // namespace rutile::copy

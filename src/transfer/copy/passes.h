@@ -1,0 +1,81 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/key_range.h"
+#include "base/mutex.h"
+#include "base/status.h"
+#include "env/posix/posix_clock.h"
+#include "job/work.h"
+#include "transfer/copy/cluster_side.h"
+#include "transfer/copy/comparison.h"
+#include "transfer/copy/state.h"
+
+namespace rutile::copy {
+
+// A range in which the final comparison found the two sides to differ.
+struct Mismatch {
+  KeyRange range = {};
+  std::uint64_t keys = 0;  // Zero means that only the stores' checksums differ.
+  std::string first_key = {};
+};
+
+struct Totals {
+  // The source's pairs that Transfer() read or, without it, Verify().
+  std::uint64_t pairs = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t written_pairs = 0;
+  std::uint64_t written_bytes = 0;
+  std::uint64_t deleted_keys = 0;
+  std::uint64_t min_ttl_seconds = kNoTtl;
+  std::vector<Mismatch> mismatches = {};  // There is at most one for each segment, in key order.
+  // The checksums of the whole range, if the stores computed them.
+  std::optional<Checksum> source_checksum = Checksum();
+  std::optional<Checksum> destination_checksum = Checksum();
+};
+
+// The two passes of a run over its segments, each with one job for each segment.
+//
+// Together they guarantee that, unless a mismatch is reported, every key was found equal on both
+// sides by an exact comparison after this process last wrote it. Transfer() compares all keys that
+// remain to be copied. Verify() compares those that were written, or skipped because an earlier
+// process had copied them, and every segment whose checksums differ.
+//
+// One thread runs the passes. Their `on_tick` callbacks run on it, and may call segments().
+class Passes {
+ public:
+  using Tick = std::function<Status()>;
+
+  Passes(ClusterSide& source, ClusterSide& destination, std::vector<Segment> segments);
+
+  // Writes the differences in the parts of the segments that remain to be copied.
+  Status Transfer(const backup::WorkOptions& work, const Tick& on_tick);
+  // Records differences as mismatches. Without an earlier Transfer(), it compares all keys.
+  Status Verify(const backup::WorkOptions& work, const Tick& on_tick);
+
+  std::vector<Segment> segments() const;
+  Totals totals() const;
+
+ private:
+  Status TransferSegment(std::size_t index, backup::WorkRunner& runner);
+  Status VerifySegment(std::size_t index, backup::WorkRunner& runner);
+  // Adds both checksums of `range` to the totals, and returns false if they differ.
+  Result<bool> CompareChecksums(const KeyRange& range);
+
+  ClusterSide& source_;
+  ClusterSide& destination_;
+  const posix::BootClock clock_;
+  bool has_transferred_ = false;
+  // For each segment, the ranges that Verify() must compare. Only the segment's job uses them.
+  std::vector<std::vector<KeyRange>> unverified_;
+  mutable Mutex mutex_;
+  std::vector<Segment> segments_ GUARDED_BY(mutex_);
+  Totals totals_ GUARDED_BY(mutex_);
+};
+
+}  // namespace rutile::copy

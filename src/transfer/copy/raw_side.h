@@ -1,0 +1,44 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+
+#include "env/posix/posix_clock.h"
+#include "transfer/copy/cluster_side.h"
+#include "transfer/copy/raw_format.h"
+
+namespace rutile::copy {
+
+// The raw keys of a cluster. They have no snapshot, so each page shows the time at which it is
+// read. Thread-safe.
+class RawSide final : public ClusterSide {
+ public:
+  // Unless `reads_ttls` is set, all keys appear to have no TTL.
+  static Result<std::unique_ptr<RawSide>> Open(const SideOptions& options, bool reads_ttls);
+
+  Result<Page> Read(const KeyRange& range, client::PageSize* size) override;
+  Status Write(Changes changes) override;
+  std::string ChecksumPrefix() const override { return key_codec().EncodeKey(""); }
+
+ private:
+  RawSide(Connection connection, RawFormat format)
+      : ClusterSide(std::move(connection), codec::KeyMode::kRaw), format_(format) {}
+
+  Result<KvPairs> ScanRegion(const KeyRange& range, std::uint32_t limit, bool keys_only,
+                             RegionPart* part) override;
+  Result<Checksum> ChecksumRegion(const KeyRange& range, RegionPart* part) override;
+  Result<bool> IsOwnKey(const std::string& key) override;
+  // Reads the TTLs of `pairs` concurrently. Sets `is_gone` for those that no longer exist.
+  Status ReadTtls(std::span<Pair> pairs, std::span<char> is_gone);
+  // Sends `items`, which are pairs or keys, in as few requests as regions and size limits allow.
+  template <class Request, class Response, class Item>
+  Status WriteBatches(const char* method, std::span<const Item> items);
+
+  const RawFormat format_;
+  const posix::BootClock clock_;
+};
+
+}  // namespace rutile::copy

@@ -1,0 +1,72 @@
+#include "transfer/copy/state.h"
+
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace rutile::copy {
+namespace {
+
+State ExampleState() {
+  return {.identity = "raw keys in [, ) from cluster 1 to cluster 2",
+          .timestamp = 7,
+          .segments = {{.range = {"", "a"}, .next = ""},
+                       {.range = {"a", "b\n"}, .next = std::nullopt},
+                       {.range = {"b\n", ""}, .next = "c"}},
+          .destination = Checksum{.crc64_xor = UINT64_MAX, .pairs = 2, .bytes = 3},
+          .first_expiry = 1};
+}
+
+TEST(CopyState, HasGoldenBytes) {
+  const std::string golden =
+      "rutile copy state 1\n"
+      "raw keys in [, ) from cluster 1 to cluster 2\n"
+      "timestamp 7\n"
+      "expiry 1\n"
+      "destination 18446744073709551615 2 3\n"
+      "segment x x61 x\n"
+      "segment x61 x620a done\n"
+      "segment x620a x x63\n"
+      "end 212a1c0646937475\n";
+  EXPECT_EQ(EncodeState(ExampleState()), golden);
+  EXPECT_EQ(DecodeState(golden), ExampleState());
+}
+
+TEST(CopyState, HasGoldenBytesWhenItFollows) {
+  const State state{
+      .identity = "raw keys in [, ) from cluster 1 to cluster 2",
+      .timestamp = 7,
+      .follow = FollowState{.position = {.checkpoint = 8, .pending = 9, .consistent_from = 10},
+                            .is_stopped = true,
+                            .lag_ms = 11,
+                            .updated_at_ms = 12}};
+  const std::string golden =
+      "rutile copy state 2\n"
+      "raw keys in [, ) from cluster 1 to cluster 2\n"
+      "timestamp 7\n"
+      "expiry 0\n"
+      "checkpoint 8\n"
+      "pending 9\n"
+      "consistent 10\n"
+      "stopped 1\n"
+      "lag 11 12\n"
+      "end 02f3a1454a2767d9\n";
+  EXPECT_EQ(EncodeState(state), golden);
+  EXPECT_EQ(DecodeState(golden), state);
+}
+
+TEST(CopyState, RejectsEveryTruncationAndChangedByte) {
+  const std::string text = EncodeState(ExampleState());
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    std::string changed = text;
+    changed[i] ^= 1;
+    EXPECT_EQ(DecodeState(changed), std::nullopt) << i;
+    EXPECT_EQ(DecodeState(text.substr(0, i)), std::nullopt) << i;
+  }
+}
+
+}  // namespace
+}  // namespace rutile::copy

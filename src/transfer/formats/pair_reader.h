@@ -1,0 +1,44 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "base/status.h"
+#include "transfer/formats/text.h"
+
+namespace rutile::cmd {
+
+// A key-value pair with its TTL. A TTL of zero means that the pair never expires.
+struct PairWithTtl {
+  std::pair<std::string, std::string> pair = {};
+  std::uint64_t ttl_seconds = 0;
+};
+
+// How `scan` prints pairs and `batch-put` reads them.
+struct PairLayout {
+  enum class Syntax : std::uint8_t { kLines, kCsv, kJson };
+
+  Syntax syntax = Syntax::kLines;
+  TextFormat format = TextFormat::kText;
+  bool has_values = true;  // Only output can lack them.
+  bool has_ttl = false;
+  bool has_header = true;  // Only CSV has a header.
+};
+
+// A source of pairs for `batch-put`. There is one implementation for each PairLayout::Syntax.
+//
+// Not thread-safe.
+class PairReader {
+ public:
+  virtual ~PairReader() = default;
+
+  // Returns the next pair, or nullopt at the end of the input. Malformed input gives
+  // kInvalidArgument with the file name, the line number and the cause.
+  virtual Result<std::optional<PairWithTtl>> Next() = 0;
+  // Restarts from the first line. Returns false if the input cannot be reread, as with a pipe.
+  virtual bool Rewind() = 0;
+};
+
+}  // namespace rutile::cmd

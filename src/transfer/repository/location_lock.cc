@@ -1,0 +1,250 @@
+#include "transfer/repository/location_lock.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <condition_variable>
+#include <optional>
+#include <sstream>
+#include <utility>
+#include <vector>
+
+namespace rutile::backup {
+namespace {
+
+using Purpose = LocationLock::Purpose;
+
+// The name of a lock file is command_host_machine_pid_starttime_nonce_renewal.
+struct LockFile {
+  std::string path = {};
+  std::string command = {};
+  ProcessId process = {};
+  std::string nonce = {};
+};
+
+std::string CommandOf(Purpose purpose) {
+  if (purpose == Purpose::kLogBackup) return "archive";
+  return purpose == Purpose::kCreate ? "create" : "prune";
+}
+
+// Tracks the locks that exist in this process. A long-running process must not mistake a file that
+// it once failed to remove for a lock that it still holds. Thread-safe.
+class LiveNonces {
+ public:
+  static LiveNonces& Get() {
+    static LiveNonces instance;
+    return instance;
+  }
+  void Add(const std::string& nonce) {
+    const std::lock_guard lock(mutex_);
+    nonces_.insert(nonce);
+  }
+  void Remove(const std::string& nonce) {
+    const std::lock_guard lock(mutex_);
+    nonces_.erase(nonce);
+  }
+  bool Contains(const std::string& nonce) {
+    const std::lock_guard lock(mutex_);
+    return nonces_.contains(nonce);
+  }
+
+ private:
+  std::mutex mutex_;
+  std::set<std::string> nonces_;
+};
+
+ProcessId::State StateOf(const LockFile& file, const LockOptions& options) {
+  if (file.process.machine.empty() || file.process != options.process) {
+    const ProcessId::State state = file.process.GetState();
+    // A log backup outlives its locks, and may have left this file during an outage.
+    const bool is_log_backup = file.command == CommandOf(Purpose::kLogBackup);
+    return is_log_backup && state == ProcessId::State::kRunning ? ProcessId::State::kUnknown
+                                                                : state;
+  }
+  return LiveNonces::Get().Contains(file.nonce) ? ProcessId::State::kRunning
+                                                : ProcessId::State::kExited;
+}
+
+std::string HolderOf(const LockFile& file) {
+  return "`rutile backup " + file.command + "` (process " + file.process.pid + " on " +
+         file.process.host + ")";
+}
+
+Status LockedBy(const external::Storage& storage, const LockFile& file) {
+  return Status(Code::kFailedPrecondition, storage.location() + " is locked by " + HolderOf(file) +
+                                               "; try again when that command has finished");
+}
+
+// Lists the locks of log backups for kLogBackup, and the exclusive locks otherwise.
+Result<std::vector<LockFile>> ListLocks(external::Storage& storage, Purpose purpose) {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names,
+                          storage.List(LocationLock::kDirectory));
+  std::vector<LockFile> files;
+  for (const std::string& name : names) {
+    std::vector<std::string> parts;
+    std::istringstream stream(name);
+    for (std::string part; std::getline(stream, part, '_');) parts.push_back(part);
+    if (parts.size() != 7) continue;
+    if ((parts[0] == CommandOf(Purpose::kLogBackup)) != (purpose == Purpose::kLogBackup)) continue;
+    files.push_back({.path = LocationLock::kDirectory + ("/" + name),
+                     .command = parts[0],
+                     .process = {.host = parts[1],
+                                 .machine = parts[2],
+                                 .pid = parts[3],
+                                 .start_time = parts[4]},
+                     .nonce = parts[5]});
+  }
+  return files;
+}
+
+// Returns a lock whose holder is alive. If there is none, it removes the stale ones.
+Result<std::optional<LockFile>> FindHolderOrRemoveStale(external::Storage& storage, Purpose purpose,
+                                                        const LockOptions& options) {
+  const posix::PosixClock clock;
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<LockFile> first, ListLocks(storage, purpose));
+  const Instant deadline = clock.Now() + options.expiry;
+  std::vector<LockFile> files = first;
+  for (bool is_first = true, has_expired = false;; is_first = false) {
+    const LockFile* undecided = nullptr;
+    for (const LockFile& file : files) {
+      const ProcessId::State state = StateOf(file, options);
+      if (state == ProcessId::State::kExited) continue;
+      const bool is_renewed = std::ranges::find(first, file.path, &LockFile::path) == first.end();
+      if (state == ProcessId::State::kRunning || is_renewed) return std::optional(file);
+      undecided = &file;
+    }
+    if (undecided == nullptr || has_expired) break;
+    if (is_first) {
+      options.on_note(fmt::format("waiting up to {} s to see whether {} is still running",
+                                  ToMilliseconds(options.expiry) / 1000, HolderOf(*undecided)));
+    }
+    std::this_thread::sleep_for(options.renew_every / 10);
+    has_expired = clock.Now() >= deadline;
+    RUTILE_ASSIGN_OR_RETURN(files, ListLocks(storage, purpose));
+  }
+  for (const LockFile& file : files) RUTILE_RETURN_IF_ERROR(storage.Remove(file.path));
+  return std::optional<LockFile>();
+}
+
+}  // namespace
+
+LocationLock::LocationLock(external::Storage& storage, Purpose purpose, LockOptions options)
+    : storage_(storage),
+      purpose_(purpose),
+      options_(std::move(options)),
+      nonce_(std::to_string(posix::RandomSeed())) {
+  LiveNonces::Get().Add(nonce_);
+}
+
+LocationLock::~LocationLock() {
+  renewer_ = {};
+  RemoveFilesExcept("");
+  LiveNonces::Get().Remove(nonce_);
+}
+
+Result<std::unique_ptr<LocationLock>> LocationLock::Acquire(external::Storage& storage,
+                                                            Purpose purpose,
+                                                            const LockOptions& options) {
+  // Two contenders may both back off, and a process that was just killed may not have exited yet.
+  constexpr int kAttempts = 4;
+  for (int attempt = 1;; ++attempt) {
+    std::optional<LockFile> holder;
+    if (purpose != Purpose::kLogBackup) {
+      RUTILE_ASSIGN_OR_RETURN(holder, FindHolderOrRemoveStale(storage, purpose, options));
+    }
+    if (holder) {
+      const bool is_remote = StateOf(*holder, options) == ProcessId::State::kUnknown;
+      if (is_remote || attempt == kAttempts) return LockedBy(storage, *holder);
+    } else {
+      std::unique_ptr<LocationLock> lock(new LocationLock(storage, purpose, options));
+      const Status status = lock->Renew();  // No other thread knows the lock yet.
+      if (status.ok()) {
+        lock->StartRenewing();
+        return lock;
+      }
+      if (lock->lost_.ok() || attempt == kAttempts) return status;
+    }
+    const auto jitter = static_cast<std::int64_t>(posix::RandomSeed() % 200);
+    std::this_thread::sleep_for(Milliseconds(20 + jitter));
+  }
+}
+
+Result<bool> LocationLock::IsLogBackupWriting(external::Storage& storage,
+                                              const LockOptions& options) {
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<LockFile> holder,
+                          FindHolderOrRemoveStale(storage, Purpose::kLogBackup, options));
+  if (holder) return true;
+  // A holder may have renewed its lock just before the old file was removed.
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<LockFile> files,
+                          ListLocks(storage, Purpose::kLogBackup));
+  return !files.empty();
+}
+
+Status LocationLock::Check() {
+  const std::lock_guard lock(mutex_);
+  const auto is_fresh = [this] { return clock_.Now() - renewed_at_ < options_.expiry / 2; };
+  if (!lost_.ok() || is_fresh()) return lost_;
+  RUTILE_RETURN_IF_ERROR(Renew());
+  if (is_fresh()) return {};
+  return Status(Code::kUnavailable,
+                storage_.location() + " responds too slowly to keep its lock; try again");
+}
+
+Status LocationLock::Renew() {
+  if (!lost_.ok()) return lost_;
+  const Instant began = clock_.Now();
+  const ProcessId& process = options_.process;
+  const std::string path = kDirectory + ("/" + CommandOf(purpose_)) + "_" + process.host + "_" +
+                           process.machine + "_" + process.pid + "_" + process.start_time + "_" +
+                           nonce_ + "_" + std::to_string(++renewals_);
+  written_.insert(path);
+  const Status put = storage_.Put(path, "");
+  const bool is_full = put.code() == Code::kResourceExhausted && purpose_ == Purpose::kPrune;
+  if (!is_full) RUTILE_RETURN_IF_ERROR(put);
+  if (!current_.empty() || purpose_ != Purpose::kLogBackup) {
+    RUTILE_ASSIGN_OR_RETURN(const std::vector<LockFile> files, ListLocks(storage_, purpose_));
+    const auto exists = [&](const std::string& wanted) {
+      return std::ranges::find(files, wanted, &LockFile::path) != files.end();
+    };
+    const auto other =
+        std::ranges::find_if(files, [&](const LockFile& file) { return file.nonce != nonce_; });
+    if (current_.empty() && other != files.end()) lost_ = LockedBy(storage_, *other);
+    if (!current_.empty() && !(exists(current_) && (is_full || exists(path)))) {
+      // A log backup retries with its next segment.
+      lost_ = Status(
+          purpose_ == Purpose::kLogBackup ? Code::kUnavailable : Code::kFailedPrecondition,
+          "the lock on " + storage_.location() +
+              " was removed, probably because this command had stalled; run the command again");
+    }
+    if (!lost_.ok()) return lost_;
+  }
+  if (!is_full) current_ = path;
+  renewed_at_ = began;
+  RemoveFilesExcept(current_);
+  return {};
+}
+
+void LocationLock::RemoveFilesExcept(const std::string& kept) {
+  for (auto path = written_.begin(); path != written_.end();) {
+    if (*path == kept) {
+      ++path;
+    } else if (storage_.Remove(*path).ok()) {
+      path = written_.erase(path);
+    } else {
+      return;
+    }
+  }
+}
+
+void LocationLock::StartRenewing() {
+  renewer_ = std::jthread([this](const std::stop_token& stop) {
+    std::condition_variable_any stopped;
+    std::unique_lock lock(mutex_);
+    while (!stopped.wait_for(lock, stop, options_.renew_every,
+                             [&] { return stop.stop_requested(); })) {
+      static_cast<void>(Renew());  // Check() reports a failure that lasts.
+    }
+  });
+}
+
+}  // namespace rutile::backup

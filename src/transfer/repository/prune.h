@@ -1,0 +1,34 @@
+#pragma once
+
+#include <cstddef>
+
+#include "job/work.h"
+#include "transfer/repository/file_check.h"
+#include "transfer/repository/repository.h"
+
+namespace rutile::backup {
+
+struct PruneOptions {
+  std::size_t keep = 1;  // The number of backups to keep. REQUIRES: at least 1.
+  bool keeps_unfinished = false;
+  CheckDepth check = CheckDepth::kChecksum;  // Applies to the backups that are kept.
+  WorkOptions work = {};
+};
+
+// Counts what Prune() removed.
+struct PruneResult {
+  std::size_t backups = 0;
+  std::size_t segments = 0;
+  std::size_t files = 0;
+  bool unfinished = false;
+};
+
+// Removes all but the newest backups, the files and log segments that only the others need, and
+// whatever failed or killed runs have left. It locks the location, but a log backup may run
+// concurrently. If it is interrupted, the next run finishes the work.
+//
+// Returns kNotFound if there is no backup and nothing to remove. Returns kCorruption, and removes
+// nothing, if it would remove backups although none of those that it keeps is intact.
+Result<PruneResult> Prune(Repository& repository, const PruneOptions& options);
+
+}  // namespace rutile::backup

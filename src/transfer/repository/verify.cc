@@ -1,0 +1,122 @@
+#include "transfer/repository/verify.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "job/ranges.h"
+#include "transfer/repository/catalog.h"
+#include "transfer/repository/layers.h"
+
+namespace rutile::backup {
+namespace {
+
+// Backups share spans, so spans are deduplicated and each is read once.
+struct SpanToRead {
+  BackupSpan span = {};
+  std::uint64_t seed = 0;
+  bool is_log_segment = false;
+  std::string owners = {};  // The backups and segments that use the span, for messages.
+  Status found = {};
+};
+using SpansToRead = std::map<std::string, SpanToRead>;
+
+Status CollectSpans(const Result<BackupManifest>& loaded, SpansToRead* spans,
+                    std::set<std::uint64_t>* clusters, VerifyReport* report) {
+  if (loaded.status().code() == Code::kCorruption) {
+    report->damage.emplace_back(loaded.status().message());
+    return {};
+  }
+  RUTILE_RETURN_IF_ERROR(loaded.status());
+  const BackupManifest& manifest = loaded.value();
+  clusters->insert(manifest.cluster_id());
+  const bool is_segment = manifest.since() != 0;
+  const std::string owner = is_segment
+                                ? "the log backup from " + FormatTimestamp(manifest.since()) + " on"
+                                : fmt::format("backup {}", manifest.timestamp());
+  for (const BackupRange& range : manifest.scope()) {
+    if (is_segment || Gaps(range, manifest.spans()).empty()) continue;
+    report->damage.push_back(owner + " does not cover all of its keys");
+  }
+  for (const BackupSpan& span : manifest.spans()) {
+    if (span.pairs() == 0) continue;
+    SpanToRead& entry = (*spans)[span.SerializeAsString()];
+    entry = {.span = span,
+             .seed = manifest.seed(),
+             .is_log_segment = is_segment,
+             .owners = entry.owners + (entry.owners.empty() ? "" : ", ") + owner};
+  }
+  return {};
+}
+
+Status CheckLogCoverage(Repository& repository, const Catalog& catalog, const WorkOptions& options,
+                        VerifyReport* report) {
+  if (!catalog.checkpoint_damage.ok()) {
+    report->damage.emplace_back(catalog.checkpoint_damage.message());
+  }
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<LogGap> gaps, FindLogGaps(repository, catalog));
+  for (const LogGap& gap : gaps) {
+    if (gap.is_lost || !gap.is_before_newest_backup) {
+      report->damage.push_back(gap.ToString());
+    } else {
+      options.on_note("warning: " + gap.ToString());
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t> only,
+                            const WorkOptions& options) {
+  RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
+  std::vector<std::uint64_t> ids = catalog.backups;
+  std::vector<Segment> segments = catalog.AllSegments();
+  if (only) {
+    std::erase_if(ids, [&](std::uint64_t id) { return id != *only; });
+    segments.clear();
+  }
+  if (ids.empty()) {
+    return Status(Code::kNotFound,
+                  repository.storage().location() + " has no " +
+                      (only ? fmt::format("backup {}", *only) : "finished backup"));
+  }
+  VerifyReport report{.backups = ids.size(), .segments = segments.size()};
+  SpansToRead all;
+  std::set<std::uint64_t> clusters;
+  for (const std::uint64_t id : ids) {
+    RUTILE_RETURN_IF_ERROR(CollectSpans(repository.LoadBackup(id), &all, &clusters, &report));
+  }
+  for (const Segment& segment : segments) {
+    RUTILE_RETURN_IF_ERROR(
+        CollectSpans(catalog.LoadSegment(repository, segment), &all, &clusters, &report));
+  }
+  if (clusters.size() > 1) {
+    report.damage.push_back(fmt::format("the location mixes the data of clusters {} and {}",
+                                        *clusters.begin(), *clusters.rbegin()));
+  }
+  if (!only) RUTILE_RETURN_IF_ERROR(CheckLogCoverage(repository, catalog, options, &report));
+  std::vector<SpanToRead*> spans;
+  for (auto& [bytes, entry] : all) {
+    spans.push_back(&entry);
+    report.bytes += entry.span.bytes();
+  }
+  WorkRunner work(options, report.bytes);
+  RUTILE_RETURN_IF_ERROR(work.Run(spans.size(), [&](std::size_t i) {
+    SpanToRead& entry = *spans[i];
+    entry.found = entry.is_log_segment ? LoadCommits(repository, entry.span).status()
+                                       : LoadPairs(repository, entry.span, entry.seed).status();
+    if (!entry.found.ok() && entry.found.code() != Code::kCorruption) return entry.found;
+    return work.ReportProgress(entry.span.bytes(), entry.span.bytes());
+  }));
+  for (const SpanToRead* entry : spans) {
+    if (!entry->found.ok())
+      report.damage.push_back(entry->owners + ": " + std::string(entry->found.message()));
+  }
+  return report;
+}
+
+}  // namespace rutile::backup

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "job/cluster.h"
+#include "job/work.h"
+#include "transfer/repository/repository.h"
+#include "transfer/restore/rules.h"
+
+namespace rutile::backup {
+
+// The point in time to restore: the newest state that the location has between `earliest` and
+// `latest`, inclusive.
+struct RestorePoint {
+  static RestorePoint At(std::uint64_t timestamp) { return {timestamp, timestamp}; }
+  // Stands for the newest state that is not later than `timestamp`.
+  static RestorePoint Before(std::uint64_t timestamp) { return {0, timestamp}; }
+  // Stands for the end of the log backup, or for the newest backup if that is later.
+  static RestorePoint End() { return At(UINT64_MAX); }
+
+  bool operator==(const RestorePoint&) const = default;
+
+  // The two differ for a wall-clock time, which stands for all timestamps of its millisecond.
+  std::uint64_t earliest = 0;
+  std::uint64_t latest = 0;
+};
+
+struct RestoreOptions {
+  std::optional<RestorePoint> at = {};  // If unset, restores the newest backup.
+  RestoreSelection selection = {};
+  // If true, existing keys are overwritten or left in place. Otherwise the target ranges must be
+  // empty.
+  bool overwrites = false;
+  std::uint64_t region_bytes = std::uint64_t{128} << 20;  // Regions are pre-split to this size.
+  WorkOptions work = {};
+};
+
+struct RestoreResult {
+  std::uint64_t backup = 0;  // The timestamp of the backup.
+  std::uint64_t at = 0;      // The timestamp to which transactional keys are restored.
+  std::uint64_t raw_at = 0;  // The same for raw keys. Without their history, it equals `backup`.
+  std::uint64_t pairs = 0;   // The pairs written, including commits from the log backup.
+  std::uint64_t bytes = 0;
+  std::uint64_t expired = 0;  // The raw pairs that were skipped because their TTL had expired.
+};
+
+// Restores the newest backup that is not later than the requested timestamp, and then replays the
+// log backup up to that timestamp. Keys get new commit timestamps. The restore is not atomic: until
+// it ends, readers see only some of the keys.
+//
+// Returns kOutOfRange if the backups and the log backup do not cover the timestamp, kAlreadyExists
+// if the target has keys and `overwrites` is false, and kNotFound if no key matches. A missing file
+// is reported as kCorruption before any key is written.
+Result<RestoreResult> Restore(Cluster& cluster, Repository& repository,
+                              const RestoreOptions& options);
+
+}  // namespace rutile::backup

@@ -1,0 +1,212 @@
+#include "transfer/restore/restore_plan.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <mutex>
+#include <utility>
+
+#include "job/ranges.h"
+#include "transfer/repository/catalog.h"
+
+namespace rutile::backup {
+namespace {
+
+// Returns the timestamp to restore, given that backup `id` and the log backup cover everything up
+// to `log_end` without a gap.
+Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog& catalog,
+                                      std::uint64_t id, std::uint64_t log_end,
+                                      const RestoreOptions& options) {
+  const bool has_gap = catalog.LogEnd() > log_end;
+  const std::string closest = fmt::format("; the closest is --at {}", log_end);
+  const std::string gap = "the log backup in " + location + " has a gap after " +
+                          FormatTimestamp(log_end) + ", so the commits from then to " +
+                          FormatTimestamp(catalog.LogEnd()) + " cannot be restored";
+  if (!options.at) {
+    if (has_gap) {
+      options.work.on_note("warning: " + gap);
+    } else if (log_end > id) {
+      options.work.on_note("the log backup continues to " + FormatTimestamp(log_end) +
+                           "; give --at latest to restore up to there");
+    }
+    return id;
+  }
+  if (*options.at == RestorePoint::End()) {
+    if (has_gap) return Status(Code::kOutOfRange, gap + closest);
+    if (!catalog.checkpoint_damage.ok()) {
+      options.work.on_note("warning: the end of the log backup cannot be confirmed: " +
+                           std::string(catalog.checkpoint_damage.message()));
+    }
+    return log_end;
+  }
+  if (*options.at == RestorePoint::Before(options.at->latest) && options.at->latest > log_end &&
+      has_gap) {
+    return Status(Code::kOutOfRange, gap + closest);
+  }
+  if (options.at->earliest <= log_end) return std::min(options.at->latest, log_end);
+  return Status(Code::kOutOfRange, location + " has nothing between " + FormatTimestamp(log_end) +
+                                       " and " + FormatTimestamp(options.at->latest) + closest);
+}
+
+// Loads the manifests of `chain`, and adds the keyspaces that were created since to the backup's.
+Status LoadSegments(Repository& repository, const Catalog& catalog,
+                    const std::vector<Segment>& chain, const WorkOptions& options,
+                    RestorePlan* plan) {
+  BackupManifest& backup = plan->backup;
+  const std::uint64_t id = backup.timestamp(), cluster_id = backup.cluster_id();
+  plan->segments.resize(chain.size());
+  std::mutex mutex;  // Guards `first_seen`.
+  // Maps the id of a keyspace to the first segment that has it, and to its state there.
+  std::map<std::uint32_t, std::pair<std::size_t, BackupKeyspace>> first_seen;
+  const auto load = [&](std::size_t i) {
+    BackupManifest& segment = plan->segments[i];
+    RUTILE_ASSIGN_OR_RETURN(segment, catalog.LoadSegment(repository, chain[i]));
+    if (segment.cluster_id() != cluster_id) {
+      return Status(Code::kFailedPrecondition,
+                    fmt::format("the log backup in {} belongs to another cluster than backup {}; "
+                                "--at {} restores the backup alone",
+                                repository.storage().location(), id, id));
+    }
+    google::protobuf::RepeatedPtrField<BackupKeyspace> keyspaces;
+    keyspaces.Swap(segment.mutable_keyspaces());  // The plan keeps only one copy.
+    const std::lock_guard lock(mutex);
+    for (const BackupKeyspace& keyspace : keyspaces) {
+      auto& seen = first_seen.try_emplace(keyspace.id(), i, keyspace).first->second;
+      if (i < seen.first) seen = {i, keyspace};
+    }
+    return Status();
+  };
+  RUTILE_RETURN_IF_ERROR(WorkRunner({.threads = options.threads}, 0).Run(chain.size(), load));
+  for (const BackupKeyspace& keyspace : backup.keyspaces()) first_seen.erase(keyspace.id());
+  for (const auto& [keyspace_id, seen] : first_seen) *backup.add_keyspaces() = seen.second;
+  return {};
+}
+
+// Returns the range deletions of the segment that follows the plan's. They may have destroyed
+// commits that belong in the plan's last segment. Later ones cannot, because that was complete by
+// then. They only cause warnings, so a segment that cannot be read does not prevent the restore.
+BulkChanges LoadFollowingDeletions(Repository& repository, const Catalog& catalog,
+                                   const Segment& following) {
+  BulkChanges deletions;
+  const Result<BackupManifest> segment = catalog.LoadSegment(repository, following);
+  if (!segment.ok()) return deletions;
+  for (const BackupBulkChange& change : segment.value().bulk_changes()) {
+    if (change.kind() == BackupBulkChange::DELETE_RANGE) *deletions.Add() = change;
+  }
+  return deletions;
+}
+
+// Returns the bulk changes of the plan's segments and of `following` that touch a key of `rules`.
+BulkChanges SelectedBulkChanges(const RestorePlan& plan, const BulkChanges& following,
+                                const std::vector<RewriteRule>& rules) {
+  BulkChanges selected;
+  const auto add = [&](const BackupBulkChange& change) {
+    const auto touches = [&](const RewriteRule& rule) {
+      return rule.is_raw == change.range().is_raw() &&
+             !rule.keys.Intersect(KeysOf(change.range())).empty();
+    };
+    if (std::ranges::any_of(rules, touches)) *selected.Add() = change;
+  };
+  for (const BackupManifest& segment : plan.segments) {
+    for (const BackupBulkChange& change : BulkChangesOf(segment)) add(change);
+  }
+  for (const BackupBulkChange& change : following) add(change);
+  return selected;
+}
+
+Status RefuseGap(const std::string& location, const BackupBulkChange& gap, std::uint64_t backup) {
+  const std::uint64_t closest = std::max(backup, gap.first_ts() - 1);
+  return Status(
+      Code::kOutOfRange,
+      fmt::format("the log backup in {} has a gap after {}: {}. Nothing was restored; the closest "
+                  "is --at {}, or select other keys{}. A new backup (`rutile backup create`) makes "
+                  "the times after it restorable",
+                  location, FormatTimestamp(closest), DescribeGap(gap), closest,
+                  gap.range().is_raw() ? ", as with --keys txn" : ""));
+}
+
+void PlanRangeDeletions(const BulkChanges& changes, const WorkOptions& work, RestorePlan* plan) {
+  std::vector<const BackupBulkChange*> deletions;
+  for (const BackupBulkChange& change : changes) {
+    if (change.kind() == BackupBulkChange::DELETE_RANGE) deletions.push_back(&change);
+  }
+  std::ranges::sort(deletions, {}, &BackupBulkChange::last_ts);
+  const std::uint64_t backup = plan->backup.timestamp();
+  for (const BackupBulkChange* deletion : deletions) {
+    const bool is_raw = deletion->range().is_raw();
+    const std::uint64_t at = is_raw ? plan->raw_at : plan->at;
+    if (deletion->last_ts() <= backup || at == backup) continue;
+    if (deletion->last_ts() <= at) {
+      (is_raw ? plan->raw_deletions : plan->deletions)
+          .Add(KeysOf(deletion->range()), deletion->last_ts());
+    } else if (deletion->first_ts() <= at) {
+      work.on_note(fmt::format(
+          "warning: {} were deleted at {}, while the log backup was behind; any changes to them "
+          "after {} are missing",
+          DescribeKeys(deletion->range()), FormatTimestamp(deletion->last_ts()),
+          FormatTimestamp(std::max(backup, deletion->first_ts() - 1))));
+    }
+  }
+}
+
+// Completes `plan` from the bulk changes of its segments.
+Status PlanBulkChanges(const std::string& location, codec::ApiVersion target,
+                       const RestoreOptions& options, const BulkChanges& following,
+                       RestorePlan* plan) {
+  // Only the source ranges matter here, so no keyspace is created in the target yet.
+  RUTILE_ASSIGN_OR_RETURN(
+      const std::vector<RewriteRule> rules,
+      BuildRewriteRules(plan->backup, options.selection, target,
+                        [](const BackupKeyspace& keyspace) { return keyspace.id(); }));
+  const BulkChanges changes = SelectedBulkChanges(*plan, following, rules);
+  const std::uint64_t backup = plan->backup.timestamp();
+  const LogCoverage coverage = CoverageOf(changes, backup, plan->at);
+  if (coverage.first_gap) return RefuseGap(location, *coverage.first_gap, backup);
+  const auto has_raw_pairs = [](const BackupSpan& span) {
+    return span.range().is_raw() && span.pairs() > 0;
+  };
+  if (!coverage.has_raw_history && std::ranges::any_of(plan->backup.spans(), has_raw_pairs)) {
+    options.work.on_note("raw keys are restored as of the backup at " + FormatTimestamp(backup) +
+                         ", because the log backup has them only while the cluster setting "
+                         "raw-history is on");
+  }
+  if (coverage.has_raw_history && std::ranges::any_of(rules, &RewriteRule::is_raw) &&
+      plan->at >= plan->backup.raw_upper_ts()) {
+    plan->raw_at = plan->at;
+  }
+  PlanRangeDeletions(changes, options.work, plan);
+  return {};
+}
+
+}  // namespace
+
+Result<RestorePlan> PlanRestore(Repository& repository, codec::ApiVersion target,
+                                const RestoreOptions& options) {
+  const std::string& location = repository.storage().location();
+  RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
+  const std::vector<std::uint64_t>& ids = catalog.backups;
+  if (ids.empty()) return Status(Code::kNotFound, location + " has no finished backup");
+  const auto after = std::ranges::upper_bound(ids, options.at ? options.at->latest : ids.back());
+  if (after == ids.begin()) {
+    return Status(Code::kOutOfRange,
+                  "the oldest backup in " + location + " was taken at " + FormatTimestamp(ids[0]));
+  }
+  const std::uint64_t id = *std::prev(after);
+  RestorePlan plan;
+  RUTILE_ASSIGN_OR_RETURN(plan.backup, repository.LoadBackup(id));
+  std::vector<Segment> chain = ContiguousSegmentsFrom(id, catalog.AllSegments());
+  const std::uint64_t log_end = chain.empty() ? id : chain.back().until;
+  RUTILE_ASSIGN_OR_RETURN(plan.at, ChooseTimestamp(location, catalog, id, log_end, options));
+  plan.raw_at = id;
+  if (plan.at == id) return plan;
+  const auto unused = std::next(std::ranges::lower_bound(chain, plan.at, {}, &Segment::until));
+  const BulkChanges following =
+      unused == chain.end() ? BulkChanges() : LoadFollowingDeletions(repository, catalog, *unused);
+  chain.erase(unused, chain.end());
+  RUTILE_RETURN_IF_ERROR(LoadSegments(repository, catalog, chain, options.work, &plan));
+  RUTILE_RETURN_IF_ERROR(PlanBulkChanges(location, target, options, following, &plan));
+  return plan;
+}
+
+}  // namespace rutile::backup

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "env/posix/posix_clock.h"
+#include "job/cluster.h"
+#include "transfer/restore/target.h"
+
+namespace rutile::backup {
+
+// Restores rows as SSTs, which is several times faster than RestoreTarget's ordinary writes. It
+// stages the rows of one region on every replica, and then asks the leader to ingest them. See
+// docs/design/ingestion.md.
+//
+// It is only an optimization. When it does not work, for example because a node is down or has an
+// older version, it declines all rows for a while. The caller writes them in the ordinary way, and
+// so also gets the usual error for a row that the cluster does not accept.
+//
+// Blocking and thread-safe.
+class SstTarget {
+ public:
+  // `max_bytes` limits the size of the rows that one call of Ingest() restores.
+  SstTarget(Cluster& cluster, std::size_t max_bytes);
+
+  // Restores some rows from the start of `rows`, and returns their number. It returns zero if the
+  // caller should write the next batch itself, and an error if the region cannot be reached.
+  // REQUIRES: `rows` is sorted and not empty.
+  Result<std::size_t> Ingest(bool is_raw, std::span<const Row> rows);
+
+ private:
+  // Returns a route that the region's leader has confirmed, or kUnimplemented if the cluster cannot
+  // ingest SSTs.
+  Result<client::Route> FindRoute(const std::string& region_key);
+  // Returns kOutOfRange if the rows were rejected but may succeed when they are staged again.
+  Status StageAndIngest(const client::Route& route, bool is_raw, std::span<const Row> rows);
+  Status Stage(const client::Route& route, const StageRequest& request);
+  // Returns an error if a backup of the cluster may be running.
+  Status CheckNoBackupRuns();
+  bool IsPaused();
+  // A failure starts a pause, which is twice as long as the last if that did not help.
+  void RecordOutcome(bool has_succeeded);
+
+  Cluster& cluster_;
+  const std::size_t max_bytes_;
+  const posix::PosixClock clock_;
+  std::atomic<std::uint64_t> next_id_ = posix::RandomSeed();
+
+  std::mutex mutex_;  // Guards the fields below.
+  std::condition_variable call_ended_;
+  std::map<std::string, int> calls_;  // The number of Stage calls in flight to each address.
+  Instant paused_until_ = {};         // All rows are declined before this time.
+  Duration pause_ = {};               // The length of the last pause, or zero after a success.
+};
+
+}  // namespace rutile::backup
