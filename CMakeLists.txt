@@ -12,6 +12,7 @@ add_compile_options(-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
 option(RUTILE_EXPENSIVE_CHECKS "Enable RUTILE_DCHECK: checks too slow for production" OFF)
 option(RUTILE_WERROR "Treat compiler warnings as errors" OFF)
 option(RUTILE_FUZZ "Link the targets of fuzz/ with libFuzzer; needs clang" OFF)
+set(RUTILE_UNOPTIMIZED none CACHE STRING "Modules to compile quickly and without optimization, such as 'cmd|server'")
 set(RUTILE_SANITIZE "" CACHE STRING "Sanitizers of this tree: 'address,undefined' or 'thread'")
 
 find_program(CCACHE ccache)

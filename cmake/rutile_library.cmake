@@ -57,6 +57,8 @@ function(rutile_optimization module variable)
   set(${variable} "" PARENT_SCOPE)
   if(RUTILE_SANITIZE AND NOT RUTILE_FUZZ AND NOT module MATCHES "^(base|codec|raft|wal|engine|mvcc)")
     set(${variable} -O0 PARENT_SCOPE)
+  elseif(module MATCHES "^(${RUTILE_UNOPTIMIZED})(_|$)")
+    set(${variable} -O0 PARENT_SCOPE)
   elseif(CMAKE_BUILD_TYPE STREQUAL "Release" AND
          module MATCHES "^(api_admin|cmd|config|console|external_storage|monitoring_status|node)$|\
 ^(raft_testing|recovery|schedule|server|sim(_.*)?|transfer_formats)$")
