@@ -120,6 +120,16 @@ class Join : public ::testing::TestWithParam<std::uint64_t> {
   Splits splits_{world_, cluster_, {.interval = Seconds(1), .max_regions = 6}, GetParam()};
 };
 
+// The founders learn the version from the log, and the new node from a snapshot.
+TEST_P(Join, EveryDirectoryRecordsTheClusterVersionDurably) {
+  AwaitJoined(kFounders);
+  for (std::size_t i = 0; i <= kFounders; ++i) {
+    cluster_.CutPower(i);
+    EXPECT_EQ(node::LoadIdentity(cluster_.machine(i).disk()).value().cluster_version,
+              placement::cluster_version::kNewest);
+  }
+}
+
 // Two founders are replaced by new machines. Depending on the seed, one of them is the placement
 // leader.
 TEST_P(Join, TheClusterMovesToOtherMachines) {

@@ -1,5 +1,6 @@
 #include "node/node.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kv/kv_state_machine.h"
@@ -20,22 +21,36 @@ namespace rutile::node {
 namespace {
 
 // Forwards the calls of placement's replica to a state machine that the node owns, so that the
-// state outlives the replica.
+// state outlives the replica. It also keeps the cluster version in the file IDENTITY current.
 class SharedStateMachine final : public store::StateMachine {
  public:
-  explicit SharedStateMachine(std::shared_ptr<placement::StateMachine> machine)
-      : machine_(std::move(machine)) {}
+  SharedStateMachine(std::shared_ptr<placement::StateMachine> machine, FileSystem& files,
+                     Identity identity)
+      : machine_(std::move(machine)), files_(files), identity_(std::move(identity)) {}
   Result<store::WriteOutcome> Apply(LogId id, std::string_view command,
                                     store::ApplyBatch& batch) override {
+    RUTILE_RETURN_IF_ERROR(RecordVersion(placement::ClusterVersionFor(command)));
     return machine_->Apply(id, command, batch);
   }
   std::vector<store::DataRange> Ranges(const store::Region& region) const override {
     return machine_->Ranges(region);
   }
-  Status Load(engine::KvEngine& engine) override { return machine_->Load(engine); }
+  Status Load(engine::KvEngine& engine) override {
+    RUTILE_RETURN_IF_ERROR(machine_->Load(engine));
+    return RecordVersion(placement::cluster_version::kFirst);
+  }
 
  private:
+  Status RecordVersion(std::uint64_t at_least) {
+    const std::uint64_t version = std::max(at_least, machine_->View()->cluster_version);
+    const Status status = RecordClusterVersion(files_, version, &identity_);
+    // A node must keep running on a full disk. The next command tries again.
+    return status.code() == Code::kResourceExhausted ? Status() : status;
+  }
+
   const std::shared_ptr<placement::StateMachine> machine_;
+  FileSystem& files_;
+  Identity identity_;
 };
 
 // Returns the executor for tasks that must not block. It is optional; see store::StoreExecutors.
@@ -152,30 +167,28 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
   const std::vector<store::Region> initial = own.cluster.InitialRegions();
   RUTILE_ASSIGN_OR_RETURN(
       node->store_,
-      store::Store::Open({.id = own.identity.store,
-                          .replica = own.replica,
-                          .make_state_machine =
-                              [self = node.get()](const store::Region& region) {
-                                return self->NewStateMachine(region);
-                              },
-                          .has_node_leases =
-                              [state = node->placement_state_] {
-                                return state->View()->cluster_version >=
-                                       placement::cluster_version::kManyRegions;
-                              },
-                          .check_quorum_space = std::bind_front(
-                              &schedule::PeerDisks::CheckQuorumSpace, &node->peer_disks_),
-                          .engine_history = engine.history},
-                         {.clock = environment.clock,
-                          .random = environment.random,
-                          .files = environment.files,
-                          .transport = environment.transport,
-                          .engine = *node->engine_,
-                          .executors = environment.executors,
-                          .logger = environment.logger,
-                          .data_watcher = node->gc_filter_.get(),
-                          .probe_files = environment.probe_files},
-                         std::move(opened), initial, node->MakeStoreObserver(environment)));
+      store::Store::Open(
+          {.id = own.identity.store,
+           .replica = own.replica,
+           .make_state_machine =
+               std::bind_front(&Node::NewStateMachine, node.get(), std::ref(environment.files)),
+           .has_node_leases =
+               [state = node->placement_state_] {
+                 return state->View()->cluster_version >= placement::cluster_version::kManyRegions;
+               },
+           .check_quorum_space =
+               std::bind_front(&schedule::PeerDisks::CheckQuorumSpace, &node->peer_disks_),
+           .engine_history = engine.history},
+          {.clock = environment.clock,
+           .random = environment.random,
+           .files = environment.files,
+           .transport = environment.transport,
+           .engine = *node->engine_,
+           .executors = environment.executors,
+           .logger = environment.logger,
+           .data_watcher = node->gc_filter_.get(),
+           .probe_files = environment.probe_files},
+          std::move(opened), initial, node->MakeStoreObserver(environment)));
 
   const placement::Member* member = own.cluster.Find(own.identity.store);
   node->placement_ = std::make_unique<placement::Placement>(
@@ -205,9 +218,10 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
   return node;
 }
 
-std::unique_ptr<store::StateMachine> Node::NewStateMachine(const store::Region& region) {
+std::unique_ptr<store::StateMachine> Node::NewStateMachine(FileSystem& files,
+                                                           const store::Region& region) {
   if (region.id == store::kPlacementRegion) {
-    return std::make_unique<SharedStateMachine>(placement_state_);
+    return std::make_unique<SharedStateMachine>(placement_state_, files, options_.identity);
   }
   return std::make_unique<kv::KvStateMachine>(region, changes_->taps);
 }

@@ -173,7 +173,8 @@ class Node {
   static Result<wal::LogStreams::Opened> OpenLogs(Options* options, const Environment& environment);
   store::StoreObserver MakeStoreObserver(const Environment& environment);
   // Creates the state machine for `region`. The store calls this when it opens a replica.
-  std::unique_ptr<store::StateMachine> NewStateMachine(const store::Region& region);
+  std::unique_ptr<store::StateMachine> NewStateMachine(FileSystem& files,
+                                                       const store::Region& region);
   // Creates the request handlers that depend on the store and on placement.
   void OpenServices(const Environment& environment);
   void OpenTimestampedWrites(const Environment& environment);

@@ -27,6 +27,7 @@ enum class CommandKind : std::uint8_t {
   kSetStoreState = 14,
   kSetReplicas = 15,
   kPutSetting = 16,
+  kRaiseGuardedVersion = 17,
   kEtcd = 32,
 };
 
@@ -86,7 +87,9 @@ struct Encoder {
     PutKeyspace(&out, {.id = c.id, .state = c.state, .state_changed_at = c.now_seconds});
   }
   void operator()(const RaiseClusterVersion& c) {
-    Begin(CommandKind::kRaiseClusterVersion);
+    // Binaries below kVersionGuard accept any version, but they stop at an unknown kind.
+    const bool is_guarded = c.version >= cluster_version::kVersionGuard;
+    Begin(is_guarded ? CommandKind::kRaiseGuardedVersion : CommandKind::kRaiseClusterVersion);
     codec::PutVarint(&out, c.version);
   }
   void operator()(const BeginMove& c) {
@@ -184,6 +187,7 @@ Result<Command> DecodeCommand(std::string_view bytes) {
           .id = keyspace.id, .state = keyspace.state, .now_seconds = keyspace.state_changed_at};
       break;
     }
+    case CommandKind::kRaiseGuardedVersion:
     case CommandKind::kRaiseClusterVersion: command = RaiseClusterVersion{reader.Varint()}; break;
     case CommandKind::kBeginMove: {
       const RegionId region(reader.Varint());
@@ -217,6 +221,7 @@ Result<Command> DecodeCommand(std::string_view bytes) {
 std::uint64_t ClusterVersionFor(std::string_view bytes) {
   codec::Reader reader(bytes);
   switch (static_cast<CommandKind>(reader.Fixed8())) {
+    case CommandKind::kRaiseGuardedVersion:
     case CommandKind::kRaiseClusterVersion: return reader.Varint();
     case CommandKind::kBeginMove:
     case CommandKind::kEndMove:

@@ -18,6 +18,8 @@ constexpr std::string_view kNextIdKey = "id";
 constexpr std::string_view kTimestampBoundKey = "tso";
 constexpr std::string_view kGcSafePointKey = "gc";
 constexpr std::string_view kClusterVersionKey = "cluster-version";
+// Repeats the version from kVersionGuard on, because earlier binaries stop at an unknown record.
+constexpr std::string_view kVersionGuardKey = "required-cluster-version";
 constexpr std::string_view kReplicasKey = "replicas";
 constexpr std::string_view kSettingsKey = "settings";
 constexpr std::string_view kStorePrefix = "store/";
@@ -107,6 +109,8 @@ struct Applier {
   void operator()(const RaiseClusterVersion& c) {
     state.cluster_version = std::max(state.cluster_version, c.version);
     PutNumber(kClusterVersionKey, state.cluster_version);
+    if (state.cluster_version < cluster_version::kVersionGuard) return;
+    PutNumber(kVersionGuardKey, state.cluster_version);
   }
   void operator()(const BeginMove& c) {
     if (state.moves.contains(c.region)) return;
@@ -185,7 +189,7 @@ bool LoadRecord(std::string_view name, std::string_view value, State* state) {
     state->timestamp_bound_ms = reader.Varint();
   } else if (name == kGcSafePointKey) {
     state->gc_safe_point = reader.Varint();
-  } else if (name == kClusterVersionKey) {
+  } else if (name == kClusterVersionKey || name == kVersionGuardKey) {
     state->cluster_version = reader.Varint();
   } else if (name == kReplicasKey) {
     state->replicas = reader.Varint();

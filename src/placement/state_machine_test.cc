@@ -53,6 +53,12 @@ TEST(PlacementState, CommandsSurviveEncoding) {
   EXPECT_FALSE(DecodeCommand(EncodeCommand(AllocateIds{7}) + "x").ok());
 }
 
+TEST(PlacementState, GuardedVersionsAreRaisedByACommandThatEarlierReleasesDoNotKnow) {
+  EXPECT_EQ(EncodeCommand(RaiseClusterVersion{6}), "\x0a\x06");
+  EXPECT_EQ(EncodeCommand(RaiseClusterVersion{7}), "\x11\x07");
+  EXPECT_EQ(ClusterVersionFor("\x11\x07"), 7u);
+}
+
 TEST(PlacementState, PutSettingRequiresTheCurrentRevision) {
   const PutSetting first{.revision = 0, .name = "a", .value = "b"};
   EXPECT_EQ(std::string("\x10\x00\x01"

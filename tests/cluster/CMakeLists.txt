@@ -38,8 +38,8 @@ set(soak_cases
 set(default_with_features drill)
 set(extended_with_features combined)
 # Features change nothing for these. Manifests configure the pods, the load of the incidents supports
-# no feature, and the scenarios start no node.
-set(never_with_features incidents pods scenarios)
+# no feature, the scenarios start no node, and signals do not depend on features.
+set(never_with_features incidents pods scenarios signals)
 
 # These classes are tests of their own, because their files would take too long. None of their cases
 # may be listed above.

@@ -23,6 +23,8 @@ import features
 # Of anything that must happen: no test asserts how fast a machine is.
 PATIENCE_SECONDS = 120
 
+NEWEST_VERSION = 7  # The cluster version that a new cluster reaches.
+
 binary = os.environ.get('RUTILE', 'build/release/src/cmd/rutile')
 
 # The features of the test that is running. Nodes and commands get their flags from here.

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import protos
 from features import without
-from harness import free_port, page, run, wait_until
+from harness import NEWEST_VERSION, free_port, page, run, wait_until
 from streams import Connection, framed
 from test_br_backup import AES128_CTR, SIZES, V1, V1TTL, V2, BackupTest, checksum, checksum_of_files, files_of
 from wire import fields, split_and_await_routes
@@ -45,7 +45,7 @@ class RestoreTest(BackupTest):
         for node in self.nodes:
             wait_until('cluster version 6', lambda: (node.status() or {}).get('cluster_version', 0) >= 6)
 
-    def move_to(self, *flags, version=6):
+    def move_to(self, *flags, version=NEWEST_VERSION):
         """Replaces the cluster with an empty one that sees the same backups."""
         for node in self.nodes:
             node.kill()

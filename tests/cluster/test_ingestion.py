@@ -8,7 +8,7 @@ import harness
 import releases
 import wire
 from features import without
-from harness import ClusterTest, endpoints, free_port, page, run, wait_until
+from harness import NEWEST_VERSION, ClusterTest, endpoints, free_port, page, run, wait_until
 from streams import Connection, framed
 from wire import message
 
@@ -30,7 +30,7 @@ def staged_files(node):
 
 
 class IngestionTest(ClusterTest):
-    def start(self, nodes, version=6):
+    def start(self, nodes, version=NEWEST_VERSION):
         self.status_ports = {node.name: free_port() for node in nodes}
         for node in nodes:
             node.flags += ('--status-listen', f'127.0.0.1:{self.status_ports[node.name]}')

@@ -9,12 +9,12 @@ import time
 import harness
 from change_feed import Client, full_key
 from features import without
-from harness import run, wait_until
+from harness import NEWEST_VERSION, run, wait_until
 from test_backup import BackupTest, rows
 
 
 class PitrTest(BackupTest):
-    def start(self, *flags, version=6):
+    def start(self, *flags, version=NEWEST_VERSION):
         node = self.serving('data', *flags)
         wait_until('the cluster version', lambda: (node.status() or {}).get('cluster_version') == version)
         self.at = node.address

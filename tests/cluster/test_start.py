@@ -3,7 +3,7 @@ import os
 import socket
 
 from features import without
-from harness import ClusterTest, free_port, run, with_identity_format
+from harness import NEWEST_VERSION, ClusterTest, free_port, run, wait_until, with_identity_format
 
 
 class Flags(ClusterTest):
@@ -210,13 +210,21 @@ class Directories(ClusterTest):
                                   'belongs to cluster', '--cluster', 'token')
         first.start().await_listening()
 
-    @without('keyspaces')  # It edits an IDENTITY file of the first format.
     def test_of_a_newer_format_or_damaged(self):
-        node = self.stopped_node()
+        node = self.stopped_node().start()
+        wait_until('the cluster version', lambda: (node.status() or {}).get('cluster_version') == NEWEST_VERSION)
+        node.stop()
         path = os.path.join(node.directory, 'IDENTITY')
         with open(path, 'rb') as file:
             good = file.read()
-        self.assertEqual(with_identity_format(good, 1), good, 'the test reads the file wrongly')
+        self.assertEqual(with_identity_format(good, 4), good, 'the test reads the file wrongly')
+        with open(path, 'wb') as file:
+            file.write(with_identity_format(good[:-1] + bytes([99]), 4))
+        for action in ('serve', 'serve --restore-identity', 'serve --accept-stale-copy', 'config check', 'wal verify',
+                       'wal stats', f'wal export --region 2 --out {self.path("exported")}'):
+            with self.subTest(action=action):
+                listen = ('--listen', node.address) if action.startswith('serve') else ()
+                self.assert_error(run(*action.split(), *listen, '--data', node.directory), 1, 'version 99', 'newer')
         for bad, code, words in (
                 (with_identity_format(good, 99), 1, ('format 99', 'newer')),
                 (good[:-1] + bytes([good[-1] ^ 1]), 70, ('IDENTITY', 'checksum mismatch', 'restore')),

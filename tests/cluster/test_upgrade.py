@@ -4,7 +4,7 @@ import threading
 
 import releases
 from features import without
-from harness import ClusterTest, endpoints, run, wait_until
+from harness import NEWEST_VERSION, ClusterTest, endpoints, run, wait_until
 
 BATCH = 20
 
@@ -100,3 +100,50 @@ class Upgrade(ClusterTest):
         wait_until('a healthy cluster', lambda: run('status', at=at).returncode == 0)
         self.assertEqual(wiped.status()['cluster_id'], cluster)
         self.assert_ok(run('get', 'k', at=at), 'v\n')
+
+
+class Rollback(ClusterTest):
+    def await_version(self, node, version=NEWEST_VERSION):
+        wait_until(f'version {version}', lambda: (node.status() or {}).get('cluster_version') == version)
+
+    def assert_refuses(self, node, reason, commit=releases.LAST_UNGUARDED):
+        node.program = releases.binary(commit)
+        node.start()
+        wait_until('the release to exit', lambda: not node.running())
+        self.assertNotEqual(node.process.returncode, 0)
+        self.assertRegex(node.output(), reason)
+        node.program = None
+
+    def test_is_possible_until_the_version_rises_and_then_refused(self):
+        node = self.serving('data', '--cluster-version', '6')
+        self.await_version(node, 6)
+        node.stop()
+        node.program, node.flags = releases.binary(releases.LAST_UNGUARDED), ()
+        self.assert_ok(run('put', 'k', 'v', at=node.start().await_listening().address))
+        node.stop()
+        node.program = None
+        self.await_version(node.start())
+        node.kill()
+        for commit in (releases.LAST_UNGUARDED, releases.PREVIOUS):
+            self.assert_refuses(node, 'has format 4', commit)
+        self.assert_ok(run('get', 'k', at=node.start().await_listening().address), 'v\n')
+        self.assert_refuses(self.node('joiner', '--join', node.address, name='n2'), 'run a newer binary')
+
+    def test_is_refused_on_a_node_that_was_down_while_the_version_rose(self):
+        leader, pinned, absent = self.cluster()
+        pinned.flags += ('--cluster-version', '6')
+        for node in [node.start() for node in (leader, pinned, absent)]:
+            self.await_version(node, 6)
+        absent.stop()
+        pinned.stop()
+        pinned.flags = leader.flags
+        pinned.start().await_listening()
+        peer = next(one['peer'] for one in leader.status()['replicas'] if one['region'] == 1)
+
+        def has_risen():
+            # Only the node that kept running knows which version the absent one supports.
+            run('region', 'transfer-leader', '1', str(peer), at=leader.address)
+            return leader.status()['cluster_version'] == NEWEST_VERSION
+        wait_until('the version to rise', has_risen)
+        self.assert_refuses(absent, 'unknown kind 17|required-cluster-version')
+        self.await_version(absent.start())

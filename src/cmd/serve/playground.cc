@@ -327,10 +327,25 @@ Result<bool> CheckFlags(const PlaygroundFlags& flags) {
   return false;
 }
 
+// Blocks the signals that stop the playground, and returns them.
+sigset_t BlockPlaygroundSignals() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (const int signal : {SIGINT, SIGTERM}) sigaddset(&signals, signal);
+  // A playground ends with its terminal, unless it was started with nohup.
+  struct sigaction hangup = {};
+  ::sigaction(SIGHUP, nullptr, &hangup);
+  if (hangup.sa_handler != SIG_IGN) sigaddset(&signals, SIGHUP);
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  ::signal(SIGPIPE, SIG_IGN);  // The reader of the output may get the same signal, and exit first.
+  return signals;
+}
+
 int RunPlayground(const PlaygroundFlags& flags) {
   const Result<bool> checked = CheckFlags(flags);
   if (!checked.ok()) return Fail(checked.status());
   const bool has_keyspaces = checked.value();
+  const sigset_t signals = BlockPlaygroundSignals();
   std::string dir = flags.dir;
   const bool ephemeral = dir.empty();
   std::error_code error;
@@ -349,10 +364,6 @@ int RunPlayground(const PlaygroundFlags& flags) {
   if (!chosen.ok()) return Fail(chosen.status());
   std::vector<Node> nodes = std::move(chosen).value();
 
-  sigset_t signals;
-  sigemptyset(&signals);
-  for (const int signal : {SIGINT, SIGTERM}) sigaddset(&signals, signal);
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   for (Node& node : nodes) {
     node.pid = Spawn("/proc/self/exe", ServeArguments(node, nodes, flags, dir),
                      dir + "/" + node.name + ".log");

@@ -90,8 +90,18 @@ Status PreviewStart(FileSystem& files, const server::ServerOptions& options) {
   return {};
 }
 
-// Blocks SIGINT and SIGTERM, so that only the main thread receives them, in sigwait(). No code runs
-// in a signal handler.
+// Replaces the default actions of signals where they do not suit a node.
+void SetSignalActions() {
+  // Log rotation and reload scripts send these. A node reloads its certificates and keys by itself.
+  for (const int signal : {SIGHUP, SIGUSR1, SIGUSR2}) ::signal(signal, SIG_IGN);
+  if (::getpid() != 1) return;
+  // Process 1 of a container has no default actions, so it must exit by itself.
+  for (const int signal : {SIGINT, SIGTERM, SIGQUIT}) {
+    ::signal(signal, [](int number) { ::_exit(128 + number); });
+  }
+}
+
+// Blocks SIGINT and SIGTERM, so that only the main thread receives them, in sigwait().
 sigset_t BlockSignals() {
   sigset_t signals;
   sigemptyset(&signals);
@@ -228,12 +238,14 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
 // Resolves the settings from the flags, the configuration file and the node's stored copy of the
 // cluster settings. Then runs the node, or the one-shot action that the flags select.
 int Serve(ServeCommand* serve, CLI::App& command) {
+  SetSignalActions();
   server::GivenSettings given{.flags = SettingsGivenTo(command)};
   if (!serve->config.empty()) {
     if (Status status = ApplyConfigFile(serve->config, command); !status.ok()) return Fail(status);
     given.file = SettingsGivenTo(command);
   }
   posix::PosixFileSystem files(serve->settings.server.data);
+  if (Status status = node::CheckIsSupported(files); !status.ok()) return Fail(status);
   const Result<placement::Settings> stored = server::LoadClusterSettings(files);
   if (!stored.ok()) return Fail(stored.status());
   given.is_stored_access_control_stale =

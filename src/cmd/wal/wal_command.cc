@@ -147,6 +147,7 @@ Result<StoppedNode> StoppedNode::Open(const WalFlags& flags,
   const std::string& data = flags.data;
   node.disk = std::make_unique<posix::PosixFileSystem>(data, access);
   node.files = node.disk.get();
+  RUTILE_RETURN_IF_ERROR(node::CheckIsSupported(*node.files));
   const std::string first = wal::Options().directory;
   if (const Status status = node.files->List(first).status(); !status.ok()) {
     const std::string what =

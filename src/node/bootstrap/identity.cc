@@ -8,6 +8,8 @@
 
 #include "codec/crc32c.h"
 #include "codec/integers.h"
+#include "node/bootstrap/checked_file.h"
+#include "placement/cluster/cluster_version.h"
 #include "wal/log_streams.h"
 
 namespace rutile::node {
@@ -18,8 +20,18 @@ constexpr std::string_view kMagic = "rutile-data\n";
 
 // Returns the oldest format that can represent `identity`.
 std::uint32_t FormatOf(const Identity& identity) {
+  if (identity.cluster_version != 0) return 4;
   if (identity.api != codec::ApiVersion::kV1) return 3;
   return identity.log_streams == 1 ? 1 : 2;
+}
+
+Status CheckClusterVersion(std::uint64_t version) {
+  if (version <= placement::cluster_version::kNewest) return {};
+  return Status(
+      Code::kFailedPrecondition,
+      fmt::format("the data directory belongs to a cluster of version {}, but this binary "
+                  "supports only versions up to {}; run a newer binary",
+                  version, placement::cluster_version::kNewest));
 }
 
 // What FindData() found in a data directory.
@@ -94,6 +106,8 @@ Result<Identity> LoadIdentity(FileSystem& files) {
   identity.name = reader.Bytes();
   if (format > 1) identity.log_streams = reader.Varint();
   const std::uint8_t api = format > 2 ? reader.Fixed8() : 1;
+  if (format > 3) identity.cluster_version = reader.Varint();
+  RUTILE_RETURN_IF_ERROR(CheckClusterVersion(identity.cluster_version));
   if (!reader.Done()) return damaged("wrong length");
   if (api < 1 || api > 2) return damaged("invalid API version");
   identity.api = static_cast<codec::ApiVersion>(api);
@@ -104,15 +118,30 @@ Result<Identity> LoadIdentity(FileSystem& files) {
 Status SaveIdentity(FileSystem& files, const Identity& identity) {
   std::string body;
   const std::uint32_t format = FormatOf(identity);
-  codec::PutFixed32(&body, format);
   codec::PutFixed64(&body, identity.cluster.value());
   codec::PutFixed64(&body, identity.store.value());
   codec::PutBytes(&body, identity.name);
   if (format > 1) codec::PutVarint(&body, identity.log_streams);
   if (format > 2) codec::PutFixed8(&body, static_cast<std::uint8_t>(identity.api));
-  std::string bytes(kMagic);
-  codec::PutFixed32(&bytes, codec::Crc32c(body));
-  return WriteFileAtomically(files, ".", kFileName, bytes + body);
+  if (format > 3) codec::PutVarint(&body, identity.cluster_version);
+  return CheckedFile{.name = kFileName, .magic = kMagic, .format = format}.Save(files, body);
+}
+
+Status CheckIsSupported(FileSystem& files) {
+  if (!files.ReadAll(kFileName).ok()) return {};  // A lack of permission has the same code.
+  const Status status = LoadIdentity(files).status();
+  return status.code() == Code::kFailedPrecondition ? status : Status();
+}
+
+Status RecordClusterVersion(FileSystem& files, std::uint64_t version, Identity* identity) {
+  RUTILE_RETURN_IF_ERROR(CheckClusterVersion(version));
+  if (version < placement::cluster_version::kVersionGuard) return {};
+  if (version <= identity->cluster_version) return {};
+  Identity raised = *identity;
+  raised.cluster_version = version;
+  RUTILE_RETURN_IF_ERROR(SaveIdentity(files, raised));
+  *identity = std::move(raised);
+  return {};
 }
 
 Status CheckIsEmpty(FileSystem& files) {

@@ -21,19 +21,27 @@ struct Identity {
   std::string name = {};
   std::size_t log_streams = 1;  // The number of streams in the node's WAL.
   codec::ApiVersion api = codec::ApiVersion::kV1;
+  // The highest cluster version that the node has seen, or zero if that is below kVersionGuard.
+  std::uint64_t cluster_version = 0;
 
   friend bool operator==(const Identity&, const Identity&) = default;
 };
 
 // The newest data directory format that this version supports. A directory with one WAL stream has
 // format 1, which earlier versions can still open. One with several streams has format 2, and one
-// with API V2 keys has format 3.
-inline constexpr std::uint32_t kDataFormat = 3;
+// with API V2 keys has format 3. One that records a cluster version has format 4.
+inline constexpr std::uint32_t kDataFormat = 4;
 
-// Reads the directory's identity. Fails with kNotFound if the directory is not in use yet.
+// Reads the directory's identity. Fails with kNotFound if the directory is not in use yet, and
+// with kFailedPrecondition if it needs a newer binary.
 Result<Identity> LoadIdentity(FileSystem& files);
 // Writes the directory's identity atomically and durably.
 Status SaveIdentity(FileSystem& files, const Identity& identity);
+// Fails only if the directory needs a newer binary. Call it before anything there is changed.
+Status CheckIsSupported(FileSystem& files);
+// Raises the cluster version in `identity` and in its file, so that older binaries refuse the
+// directory. Fails with kFailedPrecondition if this binary does not support `version` itself.
+Status RecordClusterVersion(FileSystem& files, std::uint64_t version, Identity* identity);
 
 // Returns the identity of node `name` in `spec`. That is the saved identity if there is one and it
 // matches, or a newly saved one if the directory holds no data. Otherwise this fails with

@@ -7,6 +7,7 @@
 
 #include "env/posix/posix_files.h"
 #include "env/testing/temporary_directory.h"
+#include "placement/cluster/cluster_version.h"
 
 namespace rutile::node {
 namespace {
@@ -47,13 +48,33 @@ TEST_F(IdentityTest, SaveAndLoadRoundTrip) {
   }
 }
 
-TEST_F(IdentityTest, OnlyADirectoryOfV2NeedsTheNewestFormat) {
+TEST_F(IdentityTest, ADirectoryHasTheOldestFormatThatSuffices) {
   ASSERT_TRUE(SaveIdentity(files_, {.name = "n1"}).ok());
   EXPECT_EQ(Format(), 1u);
   ASSERT_TRUE(SaveIdentity(files_, {.name = "n1", .log_streams = 2}).ok());
   EXPECT_EQ(Format(), 2u);
   ASSERT_TRUE(SaveIdentity(files_, {.name = "n1", .log_streams = 1, .api = ApiVersion::kV2}).ok());
   EXPECT_EQ(Format(), 3u);
+}
+
+TEST_F(IdentityTest, TheClusterVersionIsRecordedFromTheGuardOnAndNeverLowered) {
+  using placement::cluster_version::kVersionGuard;
+  Identity identity = EstablishIdentity(files_, SpecOf(ApiVersion::kV1), "n1").value();
+  ASSERT_TRUE(RecordClusterVersion(files_, kVersionGuard - 1, &identity).ok());
+  EXPECT_EQ(Format(), 1u);
+  ASSERT_TRUE(RecordClusterVersion(files_, kVersionGuard, &identity).ok());
+  ASSERT_TRUE(RecordClusterVersion(files_, 1, &identity).ok());
+  EXPECT_EQ(Format(), 4u);
+  EXPECT_EQ(LoadIdentity(files_).value().cluster_version, kVersionGuard);
+}
+
+TEST_F(IdentityTest, AnUnknownClusterVersionIsRefused) {
+  constexpr std::uint64_t kUnknown = placement::cluster_version::kNewest + 1;
+  Identity identity{.name = "n1"};
+  EXPECT_FALSE(RecordClusterVersion(files_, kUnknown, &identity).ok());
+  EXPECT_TRUE(CheckIsSupported(files_).ok());
+  ASSERT_TRUE(SaveIdentity(files_, {.name = "n1", .cluster_version = kUnknown}).ok());
+  EXPECT_THAT(CheckIsSupported(files_).ToString(), HasSubstr("run a newer binary"));
 }
 
 TEST_F(IdentityTest, ADirectoryKeepsItsApiVersion) {

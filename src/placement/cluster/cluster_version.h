@@ -21,6 +21,8 @@ inline constexpr std::uint64_t kSettings = 5;
 inline constexpr std::uint64_t kIngestion = 6;
 // The same version adds what change feeds need: transaction sources and commands with timestamps.
 inline constexpr std::uint64_t kChangeFeeds = 6;
-inline constexpr std::uint64_t kNewest = kIngestion;
+// Records the cluster version in forms that binaries of lower versions refuse to read.
+inline constexpr std::uint64_t kVersionGuard = 7;
+inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version
