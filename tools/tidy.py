@@ -43,7 +43,7 @@ LAYERS = {
     'job': {'base', 'codec', 'codec_pairs', 'env', 'crypto', 'client', 'client_grpc', 'proto', 'transport'},
     'transfer': {'base', 'codec', 'codec_pairs', 'env', 'crypto', 'client', 'client_grpc', 'external_storage', 'job',
                  'proto', 'transport'},
-    'transfer_formats': {'base', 'cop', 'env'},
+    'transfer_formats': {'base', 'env'},
     'access': {'base', 'codec', 'proto', 'transport'},
     'monitoring': {'base', 'codec', 'codec_crc32c', 'env', 'proto'},
     'node': BELOW_NODE,

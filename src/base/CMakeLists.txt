@@ -9,11 +9,13 @@ rutile_library(base
     diagnostics/problem.cc
     diagnostics/request_trace.cc
     exceptions.cc
+    hex.cc
     host_port.cc
     log_slice.cc
     printable.cc
     status.cc
-    units.cc)
+    units.cc
+    utf8.cc)
 
 rutile_test(base
   SOURCES
@@ -24,6 +26,7 @@ rutile_test(base
     diagnostics/problem_test.cc
     diagnostics/request_trace_test.cc
     exceptions_test.cc
+    hex_test.cc
     host_port_test.cc
     json_test.cc
     key_range_test.cc

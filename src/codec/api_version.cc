@@ -1,6 +1,7 @@
 #include "codec/api_version.h"
 
 #include "base/check.h"
+#include "base/hex.h"
 
 namespace rutile::codec {
 namespace {
@@ -14,15 +15,10 @@ bool HasMode(KeyMode mode, std::string_view key) {
 // Formats the start of a key in hexadecimal, which is enough to show its mode and keyspace. Keys
 // may be long and contain any bytes.
 std::string FormatKey(std::string_view key) {
-  constexpr char kDigits[] = "0123456789abcdef";
   constexpr std::size_t kMaxPrintedBytes = 16;
   if (key.empty()) return "(empty)";
-  std::string text = "0x";
-  for (const char c : key.substr(0, kMaxPrintedBytes)) {
-    const auto byte = static_cast<unsigned char>(c);
-    text += {kDigits[byte >> 4], kDigits[byte & 15]};
-  }
-  return key.size() > kMaxPrintedBytes ? text + "..." : text;
+  return "0x" + ToHex(key.substr(0, kMaxPrintedBytes)) +
+         (key.size() > kMaxPrintedBytes ? "..." : "");
 }
 
 std::string DescribeKeyFormat(KeyMode mode) {

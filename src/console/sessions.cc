@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/hex.h"
 #include "crypto/digest.h"
 
 namespace rutile::rpc {
 
 std::string ConsoleSessions::Open(std::string token, Instant now) {
   constexpr std::size_t kIdBytes = 32;
-  std::string id = crypto::ToHex(crypto::SecureRandomBytes(kIdBytes));
+  std::string id = ToHex(crypto::SecureRandomBytes(kIdBytes));
   MutexLock lock(mutex_);
   if (std::cmp_greater_equal(std::ranges::count(sessions_, token, &Session::token),
                              kMaxSessionsPerToken)) {

@@ -23,7 +23,6 @@ rutile_library(cop
     collation/charset.cc
     collation/collation.cc
     collation/gb18030.cc
-    collation/utf8.cc
     collation/weight_table.cc
     collation/weights.cc
     context.cc

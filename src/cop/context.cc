@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 
 namespace rutile::cop {
 namespace {

@@ -10,6 +10,7 @@
 #include <climits>
 
 #include "base/check.h"
+#include "base/hex.h"
 
 namespace rutile::crypto {
 
@@ -47,28 +48,6 @@ std::string SecureRandomBytes(std::size_t count) {
   std::string bytes(count, '\0');
   const int result = ::RAND_bytes(AsMutableUnsigned(bytes.data()), static_cast<int>(count));
   RUTILE_CHECK(result == 1, "OpenSSL failed to generate random bytes");
-  return bytes;
-}
-
-std::string ToHex(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string digits;
-  for (const char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    digits += {kDigits[byte >> 4], kDigits[byte & 15]};
-  }
-  return digits;
-}
-
-std::optional<std::string> FromHex(std::string_view digits) {
-  if (digits.size() % 2 != 0) return std::nullopt;
-  std::string bytes;
-  for (std::size_t i = 0; i < digits.size(); i += 2) {
-    const int high = ::OPENSSL_hexchar2int(AsUnsigned(digits)[i]);
-    const int low = ::OPENSSL_hexchar2int(AsUnsigned(digits)[i + 1]);
-    if (high < 0 || low < 0) return std::nullopt;
-    bytes += static_cast<char>(high << 4 | low);
-  }
   return bytes;
 }
 

@@ -19,9 +19,6 @@ std::string Sha256(std::string_view bytes);
 // Returns `count` cryptographically secure random bytes.
 std::string SecureRandomBytes(std::size_t count);
 
-std::string ToHex(std::string_view bytes);
-// Returns nullopt unless `digits` is an even number of hexadecimal digits.
-std::optional<std::string> FromHex(std::string_view digits);
 // Returns nullopt unless `digits` is standard base64 with padding.
 std::optional<std::string> FromBase64(std::string_view digits);
 

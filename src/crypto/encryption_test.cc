@@ -5,6 +5,7 @@
 #include <map>
 #include <thread>
 
+#include "base/hex.h"
 #include "base/random.h"
 #include "crypto/digest.h"
 #include "crypto/encrypted_files.h"

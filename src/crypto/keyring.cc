@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/hex.h"
 #include "base/trim.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"

@@ -2,28 +2,13 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/hex.h"
 #include "base/json.h"
 
 namespace rutile::node {
 namespace {
 
 using Json = nlohmann::ordered_json;
-
-// Keeps printable ASCII and writes every other byte as \xNN, because keys are arbitrary bytes and
-// JSON strings must be Unicode.
-std::string EscapeKey(const std::string& bytes) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string out;
-  for (const char c : bytes) {
-    if (c >= 0x20 && c < 0x7F && c != '\\') {
-      out.push_back(c);
-    } else {
-      const auto byte = static_cast<unsigned char>(c);
-      out += {'\\', 'x', kDigits[byte >> 4], kDigits[byte & 15]};
-    }
-  }
-  return out;
-}
 
 Json PeerJson(const store::Region& region, const raft::PeerStatus& peer, Index last) {
   const store::Peer* region_peer = region.FindPeer(peer.id);
@@ -43,14 +28,14 @@ Json HotJson(const StatusInput& input) {
     const std::optional<placement::Route> route = input.placement.regions().FindRoute(range.region);
     if (!route) continue;
     all.push_back({{"region", range.region.value()},
-                   {"start_key", EscapeKey(route->region.start_key)},
-                   {"end_key", EscapeKey(route->region.end_key)},
+                   {"start_key", EscapeBytes(route->region.start_key)},
+                   {"end_key", EscapeBytes(route->region.end_key)},
                    {"reads_per_second", range.reads},
                    {"writes_per_second", range.writes},
                    {"bytes_per_second", range.bytes},
                    {"processors", range.cpus}});
     if (!range.key) continue;
-    all.back()["key"] = EscapeKey(*range.key);
+    all.back()["key"] = EscapeBytes(*range.key);
     all.back()["key_requests_per_second"] = range.key_requests;
   }
   return all;
@@ -60,8 +45,8 @@ Json ReplicaJson(const store::ReplicaStatus& replica) {
   const store::Region& region = replica.region;
   Json json = {{"region", region.id.value()},
                {"kind", region.id == store::kPlacementRegion ? "placement" : "keys"},
-               {"start_key", EscapeKey(region.start_key)},
-               {"end_key", EscapeKey(region.end_key)},
+               {"start_key", EscapeBytes(region.start_key)},
+               {"end_key", EscapeBytes(region.end_key)},
                {"conf_version", region.epoch.conf_version},
                {"version", region.epoch.version},
                {"peer", replica.self.value()},

@@ -2,30 +2,12 @@
 
 #include <string_view>
 
+#include "base/hex.h"
 #include "codec/api_version.h"
 #include "codec/memcomparable.h"
 
 namespace rutile::recovery {
 namespace {
-
-std::string HexOf(std::string_view bytes) {
-  static constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string out;
-  for (const char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    out += {kDigits[byte >> 4], kDigits[byte & 15]};
-  }
-  return out;
-}
-
-std::string EscapeKey(std::string_view key) {
-  std::string out;
-  for (const char c : key) {
-    const bool is_plain = c >= 0x20 && c < 0x7F && c != '\\';
-    out += is_plain ? std::string(1, c) : "\\x" + HexOf({&c, 1});
-  }
-  return out;
-}
 
 std::string DescribeRecovered(const RecoveredRange& range, const Roster& roster) {
   std::string line = DescribeRegion(range.region, range.keys) + ": goes on with " +
@@ -50,8 +32,8 @@ void AddCommand(const std::string& key_flags, const KeyRange& keys, std::vector<
   if (keys.empty()) return;
   std::string command = "rutile backup restore LOCATION " + key_flags;
   if (keys != KeyRange()) command += " --format hex";
-  if (!keys.lower.empty()) command += " --start " + HexOf(keys.lower);
-  if (!keys.upper.empty()) command += " --end " + HexOf(keys.upper);
+  if (!keys.lower.empty()) command += " --start " + ToHex(keys.lower);
+  if (!keys.upper.empty()) command += " --end " + ToHex(keys.upper);
   out->push_back(std::move(command));
 }
 
@@ -73,8 +55,8 @@ void AddKeyspaceCommands(const KeyRange& keys, std::uint32_t id, const std::stri
 }  // namespace
 
 std::string DescribeKeys(const KeyRange& keys) {
-  return (keys.lower.empty() ? "first" : EscapeKey(keys.lower)) + " ... " +
-         (keys.upper.empty() ? "last" : EscapeKey(keys.upper));
+  return (keys.lower.empty() ? "first" : EscapeBytes(keys.lower)) + " ... " +
+         (keys.upper.empty() ? "last" : EscapeBytes(keys.upper));
 }
 
 std::string DescribeRegion(RegionId region, const KeyRange& keys) {

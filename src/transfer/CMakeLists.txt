@@ -9,7 +9,7 @@ rutile_library(transfer_formats
     formats/pair_json.cc
     formats/pair_lines.cc
     formats/text.cc
-  DEPS base cop env
+  DEPS base env
   LIBS nlohmann_json::nlohmann_json)
 
 rutile_test(formats

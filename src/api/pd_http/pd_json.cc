@@ -14,8 +14,8 @@
 
 #include "api/common/convert.h"
 #include "api/pd_http/pd_region_json.h"
+#include "base/hex.h"
 #include "base/json.h"
-#include "crypto/digest.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/metapb.pb.h"
 
@@ -217,8 +217,7 @@ std::string PdLabelRules(const schedule::SchedulingRules& rules, std::uint64_t n
   const auto add = [&json](const std::string& id, const auto& rule, const Json& label) {
     Json ranges = Json::array();
     for (const KeyRange& range : rule.ranges) {
-      ranges.push_back(
-          {{"start_key", crypto::ToHex(range.lower)}, {"end_key", crypto::ToHex(range.upper)}});
+      ranges.push_back({{"start_key", ToHex(range.lower)}, {"end_key", ToHex(range.upper)}});
     }
     json.push_back({{"id", id},
                     {"index", rule.index},

@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/hex.h"
 #include "base/json.h"
 #include "schedule/load/traffic_history.h"
 
@@ -89,15 +90,7 @@ store::Traffic TotalTraffic(const RegionStatistics& region) {
   return total;
 }
 
-std::string PdKey(std::string_view key) {
-  static constexpr char kDigits[] = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : key) {
-    const auto byte = static_cast<unsigned char>(c);
-    out += {kDigits[byte >> 4], kDigits[byte & 15]};
-  }
-  return out;
-}
+std::string PdKey(std::string_view key) { return ToUpperHex(key); }
 
 std::string PdRegion(const RegionStatistics& region) { return DumpJson(RegionJson(region)); }
 

@@ -14,8 +14,8 @@
 #include "api/pd_http/pd_region_json.h"
 #include "api/pd_http/pd_routes.h"
 #include "api/pd_http/region_statistics.h"
+#include "base/hex.h"
 #include "base/range_gaps.h"
-#include "crypto/digest.h"
 
 namespace rutile::rpc {
 namespace {
@@ -27,7 +27,7 @@ Result<std::string> DecodeKeyParam(const HttpRequest& request, std::string key) 
   if (format != "hex") {
     return Status(Code::kInvalidArgument, "format must be hex or raw, not '" + format + "'");
   }
-  std::optional<std::string> decoded = crypto::FromHex(key);
+  std::optional<std::string> decoded = FromHex(key);
   if (!decoded) return Status(Code::kInvalidArgument, "the key '" + key + "' is not valid hex");
   return *std::move(decoded);
 }
@@ -173,8 +173,8 @@ Result<HttpResponse> GetRegionStats(StoreCaller& stores, const HttpRequest& requ
 
 // TiDB calls this for SHOW TABLE REGIONS and SHOW PLACEMENT.
 Result<HttpResponse> GetReplicationState(StoreCaller& stores, const HttpRequest& request) {
-  const std::optional<std::string> start = crypto::FromHex(request.Param("startKey").value_or(""));
-  const std::optional<std::string> end = crypto::FromHex(request.Param("endKey").value_or(""));
+  const std::optional<std::string> start = FromHex(request.Param("startKey").value_or(""));
+  const std::optional<std::string> end = FromHex(request.Param("endKey").value_or(""));
   if (!start || !end) return HttpMessage(400, "startKey and endKey must be in hex");
   const placement::Placement& placement = stores.placement();
   const std::uint64_t wanted = placement.nodes().size() == 1 ? 1 : placement.replicas();

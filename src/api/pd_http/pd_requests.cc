@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "api/pd_http/route_advice.h"
+#include "base/hex.h"
 #include "base/json.h"
 #include "crypto/digest.h"
 #include "placement/keyspace/keyspace.h"
@@ -66,7 +67,7 @@ Result<std::int64_t> IndexMember(const BodyJson& object) {
 
 Result<std::string> HexMember(const BodyJson& object, const char* name) {
   RUTILE_ASSIGN_OR_RETURN(const std::string digits, StringMember(object, name));
-  std::optional<std::string> key = crypto::FromHex(digits);
+  std::optional<std::string> key = FromHex(digits);
   if (!key) return MalformedBody(std::string("'") + name + "' is not valid hex");
   return *std::move(key);
 }
@@ -258,7 +259,7 @@ Status ReadSplitKey(const BodyJson& object, std::optional<std::string>* out) {
   const BodyJson& keys = MemberOf(object, "keys");
   if ((policy == "scan" || policy == "approximate") && keys.empty()) return {};
   if (policy == "usekey" && keys.is_array() && keys.size() == 1 && keys.front().is_string()) {
-    *out = crypto::FromHex(keys.front().get<std::string>());
+    *out = FromHex(keys.front().get<std::string>());
   }
   if (*out) return {};
   return MalformedBody(

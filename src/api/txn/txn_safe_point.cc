@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/hex.h"
+
 namespace rutile::rpc {
 namespace {
 
@@ -22,17 +24,9 @@ constexpr std::string_view kMinStartTsPrefix = "/tidb/server/minstartts/";
 
 // Quotes and escapes a client-supplied name for display.
 std::string Quoted(std::string_view name) {
-  constexpr char kDigits[] = "0123456789abcdef";
   std::string text = "\"";
   for (const char c : name) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\') {
-      text += {'\\', c};
-    } else if (byte >= 0x20 && byte < 0x7f) {
-      text += c;
-    } else {
-      text += {'\\', 'x', kDigits[byte >> 4], kDigits[byte & 15]};
-    }
+    text += c == '"' || c == '\\' ? std::string{'\\', c} : EscapeBytes({&c, 1});
   }
   return text + '"';
 }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/diagnostics/probe.h"
+#include "base/hex.h"
 #include "client/txn/lock_resolver.h"
 #include "client/txn/txn_core.h"
 #include "proto/kvrpcpb.pb.h"
@@ -31,18 +32,7 @@ Timestamp SubtractDuration(Timestamp now, Duration life_time) {
 
 // Describes a key for a message, escaping bytes that are not printable ASCII.
 std::string DescribeKey(const std::string& key) {
-  constexpr char kDigits[] = "0123456789abcdef";
-  if (key.empty()) return "the first key";
-  std::string text = "key ";
-  for (const char c : key) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte >= 0x20 && byte < 0x7f && c != '\\') {
-      text += c;
-    } else {
-      text += {'\\', 'x', kDigits[byte >> 4], kDigits[byte & 15]};
-    }
-  }
-  return text;
+  return key.empty() ? "the first key" : "key " + EscapeBytes(key);
 }
 
 // Returns the range of all transactional keys, in all keyspaces. An empty bound is unbounded.

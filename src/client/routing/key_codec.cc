@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <optional>
 
+#include "base/hex.h"
 #include "codec/memcomparable.h"
 
 namespace rutile::client {
@@ -36,17 +37,8 @@ Result<std::string> KeyCodec::DecodeRegionKey(std::string_view boundary) const {
 }
 
 std::string DisplayKey(std::string_view key) {
-  constexpr char kDigits[] = "0123456789abcdef";
   constexpr std::size_t kMaxDisplayBytes = 64;
-  std::string text = "'";
-  for (const char c : key.substr(0, kMaxDisplayBytes)) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte >= 0x20 && byte < 0x7f && c != '\\') {
-      text += c;
-    } else {
-      text += {'\\', 'x', kDigits[byte >> 4], kDigits[byte & 15]};
-    }
-  }
+  const std::string text = "'" + EscapeBytes(key.substr(0, kMaxDisplayBytes));
   return text + (key.size() > kMaxDisplayBytes ? "...'" : "'");
 }
 

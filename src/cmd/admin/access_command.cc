@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "access/policy.h"
+#include "base/hex.h"
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
@@ -125,7 +126,7 @@ Status ChangeAccess(const AccessFlags& flags, ChangeAccessRequest::Kind kind) {
     RUTILE_RETURN_IF_ERROR(FillGrant(flags, *session, request.mutable_grant()));
   }
   // Only the hash of the token is sent to the cluster.
-  const std::string token = crypto::ToHex(crypto::SecureRandomBytes(32));
+  const std::string token = ToHex(crypto::SecureRandomBytes(32));
   if (flags.wants_token) request.set_token_sha256(crypto::Sha256(token));
   RUTILE_RETURN_IF_ERROR(
       session

@@ -3,8 +3,8 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
+#include "base/hex.h"
 #include "codec/memcomparable.h"
-#include "crypto/digest.h"
 
 namespace rutile::rpc::console {
 
@@ -13,16 +13,11 @@ std::string KeyText(std::string_view stored) {
   std::string_view rest = stored;
   std::optional<std::string> key = codec::DecodeMemcomparable(&rest);
   if (key) key->append(rest);
-  std::string text;
-  for (const char c : (key ? std::string_view(*key) : stored).substr(0, kMaxShownKeyBytes)) {
-    const bool is_plain = c >= 0x20 && c < 0x7F && c != '\\';
-    text += is_plain ? std::string(1, c) : "\\x" + crypto::ToHex({&c, 1});
-  }
-  return text;
+  return EscapeBytes((key ? std::string_view(*key) : stored).substr(0, kMaxShownKeyBytes));
 }
 
 Json KeyJson(std::string_view stored) {
-  return {{"text", KeyText(stored)}, {"hex", crypto::ToHex(stored.substr(0, kMaxShownKeyBytes))}};
+  return {{"text", KeyText(stored)}, {"hex", ToHex(stored.substr(0, kMaxShownKeyBytes))}};
 }
 
 Result<std::string> ParseKeyText(std::string_view text) {
@@ -34,7 +29,7 @@ Result<std::string> ParseKeyText(std::string_view text) {
     }
     const bool is_escape = i + 3 < text.size() && text[i + 1] == 'x';
     const std::optional<std::string> byte =
-        is_escape ? crypto::FromHex(text.substr(i + 2, 2)) : std::nullopt;
+        is_escape ? FromHex(text.substr(i + 2, 2)) : std::nullopt;
     if (!byte) {
       return Status(Code::kInvalidArgument,
                     "a backslash in a key must begin \\xNN; write \\x5c for the backslash itself");

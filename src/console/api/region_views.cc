@@ -5,9 +5,9 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/hex.h"
 #include "codec/memcomparable.h"
 #include "console/api/views.h"
-#include "crypto/digest.h"
 #include "node/health/health.h"
 #include "node/health/health_monitor.h"
 
@@ -125,7 +125,7 @@ Result<RegionFilter> RegionFilterParams(const HttpRequest& request, node::Node& 
   RUTILE_ASSIGN_OR_RETURN(filter.leader, NodeParam(request, "leader", node));
   RUTILE_ASSIGN_OR_RETURN(filter.state,
                           EnumParam<RegionState>(request, "state", kRegionStateNames));
-  std::optional<std::string> stored = crypto::FromHex(request.Param("hex").value_or(""));
+  std::optional<std::string> stored = FromHex(request.Param("hex").value_or(""));
   if (!stored) return Status(Code::kInvalidArgument, "hex must be pairs of hexadecimal digits");
   filter.stored_key = *std::move(stored);
   RUTILE_ASSIGN_OR_RETURN(const std::string key, ParseKeyText(request.Param("key").value_or("")));

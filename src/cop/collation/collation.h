@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "base/utf8.h"
 #include "cop/collation/charset.h"
-#include "cop/collation/utf8.h"
 
 namespace rutile::cop {
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/check.h"
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 
 namespace rutile::cop {
 namespace {

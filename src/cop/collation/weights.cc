@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <initializer_list>
 
+#include "base/utf8.h"
 #include "cop/collation/gb18030.h"
-#include "cop/collation/utf8.h"
 
 namespace rutile::cop {
 namespace tables {

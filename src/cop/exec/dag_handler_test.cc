@@ -1,17 +1,17 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/hex.h"
 #include "codec/memcomparable.h"
 #include "cop/exec/index_lookup.h"
 #include "cop/testing/plans.h"
-#include "crypto/digest.h"
 
 namespace rutile::cop::testing {
 namespace {
 
 using ::testing::HasSubstr;
 
-std::string Unhex(std::string_view digits) { return *crypto::FromHex(digits); }
+std::string Unhex(std::string_view digits) { return *FromHex(digits); }
 std::string IntDatum(std::int64_t value) { return "\3" + ComparableInt(value); }
 std::string StringDatum(std::string_view text) { return "\1" + codec::EncodeMemcomparable(text); }
 std::string IndexKey(const std::string& datums) {
@@ -105,7 +105,7 @@ TEST(TableScans, TakeAClusteredKeyFromTheRowFirst) {
 TEST(TableScans, NameTheKeyOfARowThatIsDamaged) {
   const std::string row = RowOf(1, "text");
   EXPECT_THAT(Select(ScanOfRows(), {{RowKey(1), row.substr(0, row.size() - 1)}}),
-              HasSubstr(crypto::ToHex(RowKey(1))));
+              HasSubstr(ToHex(RowKey(1))));
 }
 
 TEST(IndexScans, FindAnIntegerHandleInEachLayout) {
@@ -139,7 +139,7 @@ TEST(DagResponses, ChunkEncodingHasGoldenBytes) {
   ASSERT_TRUE(response.ParseFromString(
       RunDag(plan, {{RowKey(1), RowOf(5, "ab")}, {RowKey(2), Unhex("00")}}).value()));
   EXPECT_EQ(response.encode_type(), tipb::TypeChunk);
-  EXPECT_EQ(crypto::ToHex(response.chunks(0).rows_data()),
+  EXPECT_EQ(ToHex(response.chunks(0).rows_data()),
             "020000000100000001"
             "0500000000000000"
             "0000000000000000"

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "crypto/digest.h"
+#include "base/hex.h"
 
 namespace rutile::cop {
 
@@ -52,7 +52,7 @@ void Scan::Add(std::string_view key, std::string_view value, mvcc::Timestamp com
   }
   constexpr std::size_t kMaxShownBytes = 128;
   context_.Abort(Status(Code::kCorruption, "the pair with the key " +
-                                               crypto::ToHex(key.substr(0, kMaxShownBytes)) +
+                                               ToHex(key.substr(0, kMaxShownBytes)) +
                                                " (hexadecimal) does not have the columns that the "
                                                "plan requests; run ADMIN CHECK TABLE for details"));
 }

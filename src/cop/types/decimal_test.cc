@@ -2,9 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include "base/hex.h"
 #include "base/random.h"
 #include "cop/codec/decimal_formats.h"
-#include "crypto/digest.h"
 
 namespace rutile::cop {
 namespace {
@@ -83,11 +83,11 @@ TEST(DecimalFormats, HaveGoldenBytes) {
   std::string stored, chunk;
   PutDecimal(Dec("1234567890.1234"), 10, &stored);
   PutDecimal(Dec("-1234567890.1234"), 10, &stored);
-  EXPECT_EQ(crypto::ToHex(stored),
+  EXPECT_EQ(ToHex(stored),
             "0e04810dfb38d204d2"
             "0e047ef204c72dfb2d");
   PutChunkDecimal(Dec("-12.5"), &chunk);
-  EXPECT_EQ(crypto::ToHex(chunk),
+  EXPECT_EQ(ToHex(chunk),
             "02010101"
             "0c000000"
             "0065cd1d" +

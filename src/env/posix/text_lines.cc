@@ -7,6 +7,8 @@
 #include <cstring>
 #include <utility>
 
+#include "base/utf8.h"
+
 namespace rutile::posix {
 namespace {
 
@@ -16,22 +18,6 @@ constexpr std::string_view kUtf8Bom = "\xEF\xBB\xBF";
 constexpr std::string_view kUtf16LeBom = "\xFF\xFE";
 constexpr std::string_view kUtf16BeBom = "\xFE\xFF";
 constexpr std::string_view kUtf32LeBom("\xFF\xFE\0\0", 4);
-
-void AppendUtf8(char32_t c, std::string* out) {
-  const auto byte = [out](char32_t value) { out->push_back(static_cast<char>(value)); };
-  if (c < 0x80) return byte(c);
-  if (c < 0x800) {
-    byte(0xC0 | c >> 6);
-  } else if (c < 0x10000) {
-    byte(0xE0 | c >> 12);
-    byte(0x80 | (c >> 6 & 0x3F));
-  } else {
-    byte(0xF0 | c >> 18);
-    byte(0x80 | (c >> 12 & 0x3F));
-    byte(0x80 | (c >> 6 & 0x3F));
-  }
-  byte(0x80 | (c & 0x3F));
-}
 
 }  // namespace
 
@@ -150,7 +136,8 @@ Status TextLines::DecodeUtf16(bool is_little_endian) {
       i += 2;
     }
     if (c == '\n') ++line_number_;
-    AppendUtf8(c, &text);
+    char bytes[kMaxCharacterBytes];
+    text.append(bytes, WriteCharacter(c, bytes));
   }
   buffer_ = std::move(text);
   position_ = 0;

@@ -10,6 +10,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/hex.h"
 #include "base/printable.h"
 #include "base/trim.h"
 
@@ -36,15 +37,11 @@ std::string CaFileFor(const HttpRequest& request) {
 }
 
 std::string PercentEncode(std::string_view text, std::string_view kept = "-_.~") {
-  constexpr std::string_view kHexDigits = "0123456789ABCDEF";
   std::string encoded;
   for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (std::isalnum(byte) != 0 || kept.find(c) != std::string_view::npos) {
-      encoded += c;
-    } else {
-      encoded += {'%', kHexDigits[byte >> 4], kHexDigits[byte & 15]};
-    }
+    const bool is_kept =
+        std::isalnum(static_cast<unsigned char>(c)) != 0 || kept.find(c) != std::string_view::npos;
+    encoded += is_kept ? std::string(1, c) : "%" + ToUpperHex({&c, 1});
   }
   return encoded;
 }

@@ -7,6 +7,7 @@
 #include <array>
 #include <ctime>
 
+#include "base/hex.h"
 #include "crypto/digest.h"
 
 namespace rutile::external::s3 {
@@ -22,7 +23,7 @@ std::string HmacSha256(std::string_view key, std::string_view message) {
 }
 
 std::string HexToBase64(const std::string& digits) {
-  const std::string bytes = crypto::FromHex(digits).value_or("");
+  const std::string bytes = FromHex(digits).value_or("");
   std::string encoded(4 * (bytes.size() / 3 + 1) + 1, '\0');
   const int size = ::EVP_EncodeBlock(crypto::AsMutableUnsigned(encoded.data()),
                                      crypto::AsUnsigned(bytes), static_cast<int>(bytes.size()));
@@ -69,7 +70,7 @@ void Sign(const Credentials& credentials, const SigningScope& scope, HttpRequest
     key = HmacSha256(key, part);
     path.append(path.empty() ? "" : "/").append(part);
   }
-  const std::string signature = crypto::ToHex(HmacSha256(
+  const std::string signature = ToHex(HmacSha256(
       key, "AWS4-HMAC-SHA256\n" + time + "\n" + path + "\n" + crypto::Sha256(canonical)));
   headers["authorization"] = "AWS4-HMAC-SHA256 Credential=" + credentials.access_key + "/" + path +
                              ", SignedHeaders=" + names + ", Signature=" + signature;
@@ -78,7 +79,7 @@ void Sign(const Credentials& credentials, const SigningScope& scope, HttpRequest
 void AddChecksum(HttpRequest* request) {
   crypto::Hasher hasher;
   if (const auto md5 = hasher.Digest(crypto::HashAlgorithm::kMd5, request->body); md5.ok()) {
-    request->headers["content-md5"] = HexToBase64(crypto::ToHex(md5.value()));
+    request->headers["content-md5"] = HexToBase64(ToHex(md5.value()));
   } else {
     request->headers["x-amz-checksum-sha256"] = HexToBase64(crypto::Sha256(request->body));
   }

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/hex.h"
 #include "crypto/digest.h"
 #include "transfer/copy/raw_side.h"
 #include "transfer/copy/txn_side.h"
@@ -33,8 +34,8 @@ Result<Session> Session::Open(const Options& options) {
   }
   session.identity =
       fmt::format("{} keys in [{}, {}) from {} to {}", options.is_raw ? "raw" : "transactional",
-                  crypto::ToHex(options.range.lower), crypto::ToHex(options.range.upper),
-                  session.source->Name(), session.destination->Name());
+                  ToHex(options.range.lower), ToHex(options.range.upper), session.source->Name(),
+                  session.destination->Name());
   session.name = "copy-" + crypto::Sha256(session.identity).substr(0, 12);
   if (options.only_verifies) return session;
   session.state_path =

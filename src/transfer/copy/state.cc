@@ -6,8 +6,8 @@
 #include <sstream>
 #include <utility>
 
+#include "base/hex.h"
 #include "codec/crc64.h"
-#include "crypto/digest.h"
 
 namespace rutile::copy {
 namespace {
@@ -18,10 +18,10 @@ constexpr std::string_view kFollowStateHeader = "rutile copy state 2";
 constexpr std::string_view kDone = "done";
 
 // The prefix keeps an empty key from being an empty word.
-std::string KeyToWord(const std::string& key) { return "x" + crypto::ToHex(key); }
+std::string KeyToWord(const std::string& key) { return "x" + ToHex(key); }
 
 std::optional<std::string> WordToKey(std::string_view word) {
-  return word.starts_with('x') ? crypto::FromHex(word.substr(1)) : std::nullopt;
+  return word.starts_with('x') ? FromHex(word.substr(1)) : std::nullopt;
 }
 
 std::string TrailerOf(std::string_view body) {

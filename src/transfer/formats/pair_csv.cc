@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/printable.h"
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 #include "transfer/formats/csv.h"
 
 namespace rutile::cmd {
@@ -97,7 +97,7 @@ class PairCsvReader final : public PairReader {
       return Invalid("the key is missing; write \"\" for the empty key");
     }
     // QuoteCsv() quotes binary data, so this is text in a legacy encoding.
-    if (!field.is_quoted && !cop::IsValidUtf8(text)) {
+    if (!field.is_quoted && !IsValidUtf8(text)) {
       return Invalid("'" + Printable(text, kMaxShownFieldBytes) +
                      "' is not UTF-8; save the file in UTF-8, or quote the field if it is binary");
     }

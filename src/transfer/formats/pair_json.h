@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 #include "transfer/formats/pair_reader.h"
 
 // Pairs as JSON Lines: each line is an object with the fields key, value and optionally ttl.
@@ -19,7 +19,7 @@ inline constexpr char kHexFieldSuffix[] = "_hex";
 template <class Json>
 void SetBytesField(Json& object, const std::string& name, TextFormat format,
                    std::string_view bytes) {
-  if (format == TextFormat::kText && !cop::IsValidUtf8(bytes)) {
+  if (format == TextFormat::kText && !IsValidUtf8(bytes)) {
     object[name + kHexFieldSuffix] = FormatBytes(TextFormat::kHex, bytes);
   } else {
     object[name] = FormatBytes(format, bytes);

@@ -4,25 +4,10 @@
 
 #include <optional>
 
+#include "base/hex.h"
+
 namespace rutile::cmd {
 namespace {
-
-constexpr char kDigits[] = "0123456789abcdef";
-
-std::optional<int> HexDigit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return std::nullopt;
-}
-
-std::optional<char> HexByte(std::string_view digits) {
-  if (digits.size() < 2) return std::nullopt;
-  const std::optional<int> high = HexDigit(digits[0]);
-  const std::optional<int> low = HexDigit(digits[1]);
-  if (!high || !low) return std::nullopt;
-  return static_cast<char>(*high * 16 + *low);
-}
 
 // Returns an error that quotes the part of `text` around offset `at`.
 Status SyntaxError(std::string_view text, std::size_t at, const char* why) {
@@ -37,7 +22,7 @@ Status SyntaxError(std::string_view text, std::size_t at, const char* why) {
 Result<std::string> ParseHex(std::string_view text) {
   std::string out;
   for (std::size_t i = 0; i < text.size(); i += 2) {
-    const std::optional<char> byte = HexByte(text.substr(i, 2));
+    const std::optional<char> byte = FirstHexByte(text.substr(i, 2));
     if (!byte) return SyntaxError(text, i, "expected two hexadecimal digits");
     out.push_back(*byte);
   }
@@ -56,7 +41,7 @@ Result<std::string> ParseEscaped(std::string_view text) {
       out.push_back('\\');
       ++i;
     } else if (next == 'x') {
-      const std::optional<char> byte = HexByte(text.substr(i + 2, 2));
+      const std::optional<char> byte = FirstHexByte(text.substr(i + 2, 2));
       if (!byte) return SyntaxError(text, i, "expected \\x and two hexadecimal digits");
       out.push_back(*byte);
       i += 3;
@@ -88,17 +73,13 @@ Result<std::string> ParseBytes(TextFormat format, std::string_view text) {
 
 std::string FormatBytes(TextFormat format, std::string_view bytes) {
   if (format == TextFormat::kText) return std::string(bytes);
+  if (format == TextFormat::kHex) return ToHex(bytes);
   std::string out;
   for (const char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (format == TextFormat::kHex) {
-      out += {kDigits[byte >> 4], kDigits[byte & 15]};
-    } else if (c == '\\') {
-      out += "\\\\";
-    } else if (byte >= 0x20 && byte < 0x7F) {
-      out.push_back(c);
+    if (c >= ' ' && c <= '~') {
+      out.append(c == '\\' ? 2 : 1, c);
     } else {
-      out += {'\\', 'x', kDigits[byte >> 4], kDigits[byte & 15]};
+      out += EscapeBytes({&c, 1});
     }
   }
   return out;

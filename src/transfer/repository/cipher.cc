@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/hex.h"
 #include "crypto/aes_gcm.h"
 #include "crypto/digest.h"
 
@@ -36,7 +37,7 @@ std::string Cipher::Encrypt(std::string_view context, std::string_view plaintext
 Result<std::string> Cipher::Decrypt(std::string_view context, std::string_view bytes) const {
   const Status changed(Code::kCorruption, "fails authentication: it was changed or renamed");
   const std::string_view id = bytes.substr(0, kKeyIdDigits);
-  if (id.size() != kKeyIdDigits || !crypto::FromHex(id)) return changed;
+  if (id.size() != kKeyIdDigits || !FromHex(id)) return changed;
   for (const std::string& key : keys_) {
     if (KeyIdOf(key) != id) continue;
     std::optional<std::string> plaintext =

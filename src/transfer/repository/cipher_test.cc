@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/hex.h"
 #include "crypto/digest.h"
 #include "env/testing/temporary_directory.h"
 #include "transfer/repository/repository.h"
@@ -22,7 +23,7 @@ Cipher CipherOf(std::string_view letters) {
 TEST(BackupCipher, DecryptsGoldenBytes) {
   const std::string salt = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
   const std::string tag_and_text = "a8137b76df044bfdaf50cdd27bee63e433c156eac1";
-  const std::string file = "63d6f14be5d2e323" + *crypto::FromHex(salt + tag_and_text);
+  const std::string file = "63d6f14be5d2e323" + *FromHex(salt + tag_and_text);
   EXPECT_EQ("hello", CipherOf("k").Decrypt("object", file).value());
 }
 

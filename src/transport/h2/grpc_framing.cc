@@ -8,18 +8,9 @@
 #include <cstdint>
 #include <system_error>
 
+#include "base/hex.h"
+
 namespace rutile::transport {
-
-namespace {
-
-int HexDigit(char digit) {
-  if (digit >= '0' && digit <= '9') return digit - '0';
-  if (digit >= 'A' && digit <= 'F') return digit - 'A' + 10;
-  if (digit >= 'a' && digit <= 'f') return digit - 'a' + 10;
-  return -1;
-}
-
-}  // namespace
 
 MessagePrefix DecodePrefix(std::string_view bytes) {
   std::size_t size = 0;
@@ -98,15 +89,9 @@ Status FromGrpcCode(int code, std::string_view message, std::string_view context
 }
 
 std::string PercentEncode(std::string_view text) {
-  static constexpr char kDigits[] = "0123456789ABCDEF";
   std::string encoded;
   for (const char c : text) {
-    if (c >= ' ' && c <= '~' && c != '%') {
-      encoded += c;
-    } else {
-      const auto byte = static_cast<unsigned char>(c);
-      encoded += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
-    }
+    encoded += c >= ' ' && c <= '~' && c != '%' ? std::string(1, c) : "%" + ToUpperHex({&c, 1});
   }
   return encoded;
 }
@@ -114,16 +99,9 @@ std::string PercentEncode(std::string_view text) {
 std::string PercentDecode(std::string_view text) {
   std::string decoded;
   for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '%' && i + 2 < text.size()) {
-      const int high = HexDigit(text[i + 1]);
-      const int low = HexDigit(text[i + 2]);
-      if (high >= 0 && low >= 0) {
-        decoded += static_cast<char>(high << 4 | low);
-        i += 2;
-        continue;
-      }
-    }
-    decoded += text[i];
+    const auto byte = text[i] == '%' ? FirstHexByte(text.substr(i + 1)) : std::nullopt;
+    decoded += byte.value_or(text[i]);
+    if (byte) i += 2;
   }
   return decoded;
 }

@@ -1,9 +1,9 @@
 #include "transport/http/message.h"
 
 #include <algorithm>
-#include <charconv>
 #include <nlohmann/json.hpp>
 
+#include "base/hex.h"
 #include "base/json.h"
 
 namespace rutile::rpc {
@@ -55,12 +55,11 @@ Result<std::string> UnescapePath(std::string_view text) {
       continue;
     }
     const std::string_view digits = text.substr(i + 1, 2);
-    const char* end = digits.data() + digits.size();
-    unsigned byte = 0;
-    if (digits.size() != 2 || std::from_chars(digits.data(), end, byte, 16).ptr != end) {
+    const std::optional<char> byte = FirstHexByte(digits);
+    if (!byte) {
       return Status(Code::kInvalidArgument, "invalid URL escape '%" + std::string(digits) + "'");
     }
-    out.push_back(static_cast<char>(byte));
+    out.push_back(*byte);
     i += 2;
   }
   return out;

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "crypto/digest.h"
+#include "base/hex.h"
 #include "proto/brpb.pb.h"
 
 namespace rutile::br {
@@ -32,13 +32,13 @@ TEST(BackupCipher, MatchesNistVectors) {
       {encryptionpb::AES256_CTR, "603deb1015ca71be2b73aef0857d77811f352c073b6108d72d9810a30914dff4",
        "601ec313775789a5b7a7f504bbf3d228f443e3ca"},
   };
-  const std::string iv = *crypto::FromHex("f0f1f2f3f4f5f6f7f8f9fafbfcfdfeff");
-  const std::string plain = *crypto::FromHex("6bc1bee22e409f96e93d7e117393172aae2d8a57");
+  const std::string iv = *FromHex("f0f1f2f3f4f5f6f7f8f9fafbfcfdfeff");
+  const std::string plain = *FromHex("6bc1bee22e409f96e93d7e117393172aae2d8a57");
   for (const auto& [method, key, encrypted] : cases) {
-    const ::backup::CipherInfo cipher = CipherOf(method, *crypto::FromHex(key));
+    const ::backup::CipherInfo cipher = CipherOf(method, *FromHex(key));
     std::string file = plain;
     ASSERT_TRUE(ApplyCipher(cipher, iv, file).ok());
-    EXPECT_EQ(crypto::ToHex(file), encrypted);
+    EXPECT_EQ(ToHex(file), encrypted);
     ASSERT_TRUE(ApplyCipher(cipher, iv, file).ok());
     EXPECT_EQ(file, plain);
   }
@@ -46,11 +46,11 @@ TEST(BackupCipher, MatchesNistVectors) {
 
 // The first block of the key stream is the encrypted IV, which is the example in GB/T 32907.
 TEST(BackupCipher, MatchesSm4Vector) {
-  const std::string key = *crypto::FromHex("0123456789abcdeffedcba9876543210");
+  const std::string key = *FromHex("0123456789abcdeffedcba9876543210");
   std::string file(16, '\0');
   const Status status = ApplyCipher(CipherOf(encryptionpb::SM4_CTR, key), key, file);
   if (status.code() == Code::kUnimplemented) GTEST_SKIP() << status.message();
-  EXPECT_EQ(crypto::ToHex(file), "681edf34d206965e86b3e94f536e4246");
+  EXPECT_EQ(ToHex(file), "681edf34d206965e86b3e94f536e4246");
 }
 
 TEST(BackupCipher, PlaintextNeedsNoKeyOrIv) {

@@ -10,7 +10,7 @@
 #include <cmath>
 #include <string>
 
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 #include "cop/expr/cast/number_text.h"
 #include "cop/expr/signatures.h"
 

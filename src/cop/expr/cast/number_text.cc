@@ -7,7 +7,7 @@
 #include <charconv>
 #include <cmath>
 
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 
 namespace rutile::cop {
 namespace {

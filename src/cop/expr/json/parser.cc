@@ -8,7 +8,7 @@
 #include <charconv>
 #include <string>
 
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 #include "cop/types/decimal.h"
 
 namespace rutile::cop {

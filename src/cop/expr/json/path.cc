@@ -7,7 +7,7 @@
 #include <charconv>
 #include <utility>
 
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 #include "cop/expr/json/parser.h"
 
 namespace rutile::cop {

@@ -9,7 +9,7 @@
 #include <cmath>
 #include <string>
 
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 
 namespace rutile::cop {
 namespace {

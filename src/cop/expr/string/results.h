@@ -8,7 +8,7 @@
 #include <span>
 #include <string_view>
 
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 #include "cop/context.h"
 
 namespace rutile::cop {

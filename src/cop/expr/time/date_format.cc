@@ -5,7 +5,7 @@
 #include <array>
 #include <charconv>
 
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 #include "cop/expr/signatures.h"
 #include "cop/expr/time/conversions.h"
 #include "cop/types/calendar.h"

@@ -1,12 +1,12 @@
-// Operations on UTF-8. TiDB keeps strings of every character set but `binary` in UTF-8, and does
-// not always validate them. As in Go, each invalid byte counts as one character, U+FFFD.
+// Operations on UTF-8 that need not be valid. As in Go, and therefore in TiDB, each invalid byte
+// counts as one character, U+FFFD.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
-namespace rutile::cop {
+namespace rutile {
 
 inline constexpr std::uint32_t kReplacementCharacter = 0xFFFD;
 inline constexpr std::uint32_t kMaxCodePoint = 0x10FFFF;
@@ -53,4 +53,4 @@ std::size_t CountCharacters(std::string_view text);
 // Returns the first `count` characters of `text`, or all of it if it has fewer.
 std::string_view FirstCharacters(std::string_view text, std::size_t count);
 
-}  // namespace rutile::cop
+}  // namespace rutile

@@ -1,10 +1,10 @@
-#include "cop/collation/utf8.h"
+#include "base/utf8.h"
 
 #include <array>
 #include <bit>
 #include <cstring>
 
-namespace rutile::cop {
+namespace rutile {
 namespace {
 
 // Returns the number of ASCII bytes at the start of `text`.
@@ -67,4 +67,4 @@ std::string_view FirstCharacters(std::string_view text, std::size_t count) {
   return text.substr(0, text.size() - rest.size());
 }
 
-}  // namespace rutile::cop
+}  // namespace rutile
