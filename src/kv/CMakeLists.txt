@@ -87,6 +87,7 @@ rutile_test(kv
     lock/pessimistic_locks_test.cc
     lock/shared_locks_test.cc
     metadata_cache_test.cc
+    raw/among_transactions_test.cc
     raw/raw_kv_test.cc
     request_cost_test.cc
     split_keys_test.cc

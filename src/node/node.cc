@@ -229,8 +229,10 @@ std::unique_ptr<store::StateMachine> Node::NewStateMachine(FileSystem& files,
 void Node::OpenServices(const Environment& environment) {
   OpenTimestampedWrites(environment);
   kv::TimestampedWrites* const writes = changes_->timestamped_writes.get();
-  raw_ = std::make_unique<kv::RawKv>(*store_, cluster_clock_, options_.raw, options_.identity.api,
+  txn_ = std::make_unique<kv::TxnKv>(*store_, environment.requests, options_.txn, Timestamps(),
                                      writes);
+  raw_ = std::make_unique<kv::RawKv>(*store_, cluster_clock_, options_.raw, options_.identity.api,
+                                     writes, &txn_->scheduler());
   Executor* const reads = environment.executors.reads;
   raw_snapshots_ = std::make_unique<kv::RawSnapshots>(
       kv::RawSnapshots::Options{.is_encoded = options_.identity.api == codec::ApiVersion::kV2},
@@ -240,8 +242,6 @@ void Node::OpenServices(const Environment& environment) {
                              .executor = reads != nullptr ? *reads : background_,
                              .clock = cluster_clock_,
                              .timestamped_writes = writes});
-  txn_ = std::make_unique<kv::TxnKv>(*store_, environment.requests, options_.txn, Timestamps(),
-                                     writes);
   OpenFeeds(environment);
 }
 

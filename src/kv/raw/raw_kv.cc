@@ -2,6 +2,9 @@
 
 #include <fmt/core.h>
 
+#include <type_traits>
+
+#include "base/hex.h"
 #include "codec/crc64.h"
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
@@ -9,6 +12,7 @@
 #include "kv/changes/timestamped_writes.h"
 #include "kv/raw/raw_value.h"
 #include "kv/txn/range_removal.h"
+#include "kv/txn/txn_scheduler.h"
 #include "mvcc/types.h"
 
 namespace rutile::kv {
@@ -66,6 +70,45 @@ bool HasVersionSuffix(std::string_view key) {
   constexpr std::size_t kGroupBytes = 9;
   return key.size() % kGroupBytes == engine::kVersionBytes && codec::DecodeMemcomparable(&key) &&
          key.size() == engine::kVersionBytes;
+}
+
+// Returns whether an entry of the default CF in API V1 is the long value of a transactional key.
+Result<bool> IsTxnValue(const store::ReadView& view, std::string_view engine_key,
+                        std::string_view stored) {
+  if (stored.size() <= mvcc::kShortValueMaxBytes || !HasVersionSuffix(codec::UserKey(engine_key)))
+    return false;
+  view.time_slice->CountLookup(0);
+  return TxnValueFilter(view.snapshot).Matches(engine_key, stored);
+}
+
+Status CheckNoTxnValueAt(const store::ReadView& view, std::string_view key) {
+  const std::string engine_key = codec::DataKey(key);
+  RUTILE_ASSIGN_OR_RETURN(const auto stored, view.snapshot.Get(kFamily, engine_key));
+  view.time_slice->CountLookup(stored ? stored->size() : 0);
+  if (!stored) return {};
+  RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, IsTxnValue(view, engine_key, *stored));
+  if (!is_transactional) return {};
+  return Status(
+      Code::kInvalidArgument,
+      fmt::format(
+          "the raw key '{}' holds a value of a transactional key; change that key in a transaction",
+          EscapeBytes(key)));
+}
+
+// Returns whether `range` has a lock or a write record, or nullopt if that needs another time
+// slice.
+std::optional<RawReply<bool>> HasTxnRecords(const store::ReadView& view, const KeyRange& range) {
+  for (const auto family : {engine::ColumnFamily::kWrite, engine::ColumnFamily::kLock}) {
+    const auto records =
+        view.snapshot.NewIterator(family, {.lower = codec::DataKey(range.lower),
+                                           .upper = codec::DataEndKey(range.upper),
+                                           .max_skipped = view.time_slice->max_skipped()});
+    records->Seek({});
+    if (records->Valid()) return RawReply<bool>(true);
+    if (store::TimeSlice::HasSkippedTooMany(records->status())) return std::nullopt;
+    if (!records->status().ok()) return records->status();
+  }
+  return RawReply<bool>(false);
 }
 
 // Iterates over the unexpired pairs of several ranges in order, over one or more time slices. Not
@@ -129,12 +172,8 @@ class RawRangeScanner {
     const std::string_view engine_key = iterator_->key();
     const std::string_view stored = iterator_->value();
     view.time_slice->CountRecord(engine_key.size() + stored.size());
-    // With API V1, the long values of transactional keys lie between the raw pairs.
-    if (!mode_.is_encoded && stored.size() > mvcc::kShortValueMaxBytes &&
-        HasVersionSuffix(codec::UserKey(engine_key))) {
-      view.time_slice->CountLookup(0);
-      RUTILE_ASSIGN_OR_RETURN(const bool is_transactional,
-                              TxnValueFilter(view.snapshot).Matches(engine_key, stored));
+    if (!mode_.is_encoded && stored.size() > mvcc::kShortValueMaxBytes) {
+      RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, IsTxnValue(view, engine_key, stored));
       if (is_transactional) return Step();
     }
     RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(stored));
@@ -161,9 +200,9 @@ class RawRangeScanner {
   codec::MemcomparableDecoder decoder_;
 };
 
-// Returns the error that ended a scan, if any.
-template <class T>
-std::optional<RawReply<T>> ErrorOf(RawReply<Done> result) {
+// Returns the error in `result`, if any, as a reply of another type.
+template <class T, class From>
+std::optional<RawReply<T>> ErrorOf(RawReply<From> result) {
   if (auto* error = std::get_if<store::RegionError>(&result)) return std::move(*error);
   if (auto* status = std::get_if<Status>(&result)) return std::move(*status);
   return std::nullopt;
@@ -302,15 +341,26 @@ void RawKv::BatchGet(const store::RequestHeader& header, std::vector<std::string
       });
 }
 
-void RawKv::Propose(const store::RequestHeader& header, store::Command command,
-                    store::WriteDone done) {
+template <class T>
+void RawKv::Propose(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
+                    RawDone<T> done, std::shared_ptr<const KeyRange> fence) {
+  store::Command command{.now_seconds = NowSeconds(), .mutations = std::move(mutations)};
+  store::WriteDone reply = [done = std::move(done)](store::WriteOutcome outcome) mutable {
+    if (auto* error = std::get_if<store::RegionError>(&outcome)) return done(std::move(*error));
+    if constexpr (std::is_same_v<T, Done>) {
+      done(Done{});
+    } else {
+      done(std::get<T>(std::move(outcome)));
+    }
+  };
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
-  hold_.RunOrDefer([this, header, command = std::move(command), done = std::move(done)]() mutable {
+  hold_.RunOrDefer([this, header, command = std::move(command), reply = std::move(reply),
+                    fence = std::move(fence)]() mutable {
     // A range deletion that began without history gets no timestamp, which restarts the history.
     if (!keeps_history() || command.mutations.front().kind == store::Mutation::Kind::kDeleteRange) {
-      return store_.Write(header, std::move(command), std::move(done));
+      return store_.Write(header, std::move(command), std::move(reply));
     }
-    timestamped_writes_->Write(header, std::move(command), std::move(done));
+    timestamped_writes_->Write(header, std::move(command), std::move(reply));
   });
 }
 
@@ -319,16 +369,28 @@ bool RawKv::keeps_history() const {
          timestamped_writes_->is_supported();
 }
 
+template <class T>
 void RawKv::Write(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
-                  RawDone<Done> done) {
-  store::Command command{
-      .epoch = {}, .now_seconds = NowSeconds(), .mutations = std::move(mutations)};
-  Propose(header, std::move(command),
-          [done = std::move(done)](store::WriteOutcome outcome) mutable {
-            if (auto* error = std::get_if<store::RegionError>(&outcome))
-              return done(std::move(*error));
-            done(Done{});
-          });
+                  RawDone<T> done) {
+  std::vector<std::string> suspects;
+  for (const store::Mutation& mutation : mutations) {
+    if (!IsEncoded() && HasVersionSuffix(mutation.key)) suspects.push_back(mutation.key);
+  }
+  if (suspects.empty()) return Propose(header, std::move(mutations), std::move(done));
+  auto propose = [this, header, mutations = std::move(mutations),
+                  done = std::move(done)](RawReply<Done> checked) mutable {
+    if (auto error = ErrorOf<T>(std::move(checked))) return done(*std::move(error));
+    Propose(header, std::move(mutations), std::move(done));
+  };
+  auto check = [keys = std::move(suspects)](
+                   const store::ReadView& view) mutable -> std::optional<RawReply<Done>> {
+    for (; !keys.empty(); keys.pop_back()) {
+      if (view.time_slice->IsExhausted()) return std::nullopt;
+      if (Status status = CheckNoTxnValueAt(view, keys.back()); !status.ok()) return status;
+    }
+    return Done{};
+  };
+  Read<Done>(header, std::move(propose), std::move(check));
 }
 
 void RawKv::Put(const store::RequestHeader& header, std::vector<RawPair> pairs,
@@ -364,14 +426,63 @@ void RawKv::Delete(const store::RequestHeader& header, std::vector<std::string> 
   Write(header, std::move(mutations), std::move(done));
 }
 
-// Deletes a range key by key, so that the history has a record for each. It alternates between
-// reading a batch of keys and deleting them. Its pending callback keeps it alive.
+// Deletes a range with one command if it can. Otherwise it alternates between reading a batch of
+// keys and deleting them, so that the history has a record for each and transactional values stay.
+// Its pending callback keeps it alive.
 class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> {
  public:
   // `range` is in stored form.
   RangeDeletion(RawKv& raw, store::RequestHeader header, KeyRange range, RawDone<Done> done)
       : raw_(raw), header_(std::move(header)), rest_(std::move(range)), done_(std::move(done)) {
     header_.from_follower = false;
+  }
+
+  void Start() {
+    if (raw_.keeps_history()) return ReadBatch();
+    if (raw_.IsEncoded() || raw_.transactions_ == nullptr) return DeleteAtOnce();
+    // The range may begin between a key's records and its value.
+    KeyRange keys = rest_;
+    if (std::string_view suffix = rest_.lower; codec::DecodeMemcomparable(&suffix)) {
+      keys.lower.resize(keys.lower.size() - suffix.size());
+    }
+    // No transaction writes between the check and the proposal: the fence stops those on this
+    // store, and the term and the epoch those on others.
+    fence_ = raw_.transactions_->TryFence(std::move(keys));
+    const std::optional<store::LeaseState> state = raw_.store_.GetLeaseState(header_.region);
+    if (!fence_ || !state) return OnChecked(true);
+    if (header_.term.IsZero()) header_.term = state->term;
+    if (!header_.epoch) header_.epoch = state->region->epoch;
+    raw_.Read<bool>(
+        header_,
+        [self = shared_from_this()](const RawReply<bool>& reply) { self->OnChecked(reply); },
+        [this](const store::ReadView& view) { return HasTxnRecords(view, *fence_); });
+  }
+
+ private:
+  static constexpr std::size_t kMaxKeys = 1024;
+  // This counts the values too, because apply copies them into the history.
+  static constexpr std::size_t kMaxBytes = std::size_t{1} << 20;
+
+  struct Batch {
+    std::vector<store::Mutation> deletions = {};
+    std::size_t bytes = 0;
+    bool is_full = false;  // The range may have more keys.
+  };
+
+  void OnChecked(const RawReply<bool>& has_txn_keys) {
+    if (auto error = ErrorOf<Done>(has_txn_keys)) return done_(*std::move(error));
+    if (!std::get<bool>(has_txn_keys)) return DeleteAtOnce();
+    fence_ = nullptr;
+    ReadBatch();
+  }
+
+  void DeleteAtOnce() {
+    raw_.Propose(header_,
+                 {{.kind = store::Mutation::Kind::kDeleteRange,
+                   .family = kFamily,
+                   .key = rest_.lower,
+                   .value = rest_.upper}},
+                 std::move(done_), std::move(fence_));
   }
 
   void ReadBatch() {
@@ -385,17 +496,6 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
           return Fill(view, scanner, batch);
         });
   }
-
- private:
-  static constexpr std::size_t kMaxKeys = 1024;
-  // This counts the values too, because apply copies them into the history.
-  static constexpr std::size_t kMaxBytes = std::size_t{1} << 20;
-
-  struct Batch {
-    std::vector<store::Mutation> deletions = {};
-    std::size_t bytes = 0;
-    bool is_full = false;  // The range may have more keys.
-  };
 
   std::optional<RawReply<Batch>> Fill(const store::ReadView& view, RawRangeScanner& scanner,
                                       Batch& batch) const {
@@ -424,10 +524,11 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
     if (batch.deletions.empty()) return done_(Done{});
     const std::size_t keys = batch.deletions.size();
     std::string next = batch.is_full ? batch.deletions.back().key + '\0' : "";
-    raw_.Write(header_, std::move(batch.deletions),
-               [self = shared_from_this(), keys, next = std::move(next)](RawReply<Done> written) {
-                 self->OnWritten(std::move(written), keys, next);
-               });
+    raw_.Propose<Done>(
+        header_, std::move(batch.deletions),
+        [self = shared_from_this(), keys, next = std::move(next)](RawReply<Done> written) {
+          self->OnWritten(std::move(written), keys, next);
+        });
   }
 
   // `next` is where the range continues after the batch of `keys` keys, or empty at its end.
@@ -458,6 +559,7 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
   store::RequestHeader header_;
   KeyRange rest_;
   RawDone<Done> done_;
+  std::shared_ptr<const KeyRange> fence_;  // See TxnScheduler::TryFence().
   std::size_t max_keys_ = kMaxKeys;
   bool has_deleted_ = false;
 };
@@ -469,16 +571,7 @@ void RawKv::DeleteRange(const store::RequestHeader& header, std::string start, s
   }
   KeyRange range{.lower = EncodeForStorage(std::move(start)),
                  .upper = EncodeForStorage(std::move(end))};
-  if (keeps_history()) {
-    return std::make_shared<RangeDeletion>(*this, header, std::move(range), std::move(done))
-        ->ReadBatch();
-  }
-  Write(header,
-        {{.kind = store::Mutation::Kind::kDeleteRange,
-          .family = kFamily,
-          .key = std::move(range.lower),
-          .value = std::move(range.upper)}},
-        std::move(done));
+  std::make_shared<RangeDeletion>(*this, header, std::move(range), std::move(done))->Start();
 }
 
 void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> ranges,
@@ -542,20 +635,14 @@ void RawKv::CompareAndSwap(const store::RequestHeader& header, RawCompareAndSwap
   Status status =
       request.delete_key ? CheckKey(request.key) : CheckValue(request.key, request.value);
   if (!status.ok()) return Reject(header, std::move(status), std::move(done));
-  store::Command command{.epoch = {}, .now_seconds = NowSeconds(), .mutations = {}};
-  command.mutations.push_back(
-      {.kind = store::Mutation::Kind::kCompareAndSwap,
-       .family = kFamily,
-       .key = EncodeForStorage(std::move(request.key)),
-       .value = EncodeRawValue(request.value, ExpiryOf(request.ttl_seconds)),
-       .expected = std::move(request.expected),
-       .swap_deletes = request.delete_key});
-  Propose(header, std::move(command),
-          [done = std::move(done)](store::WriteOutcome outcome) mutable {
-            if (auto* error = std::get_if<store::RegionError>(&outcome))
-              return done(std::move(*error));
-            done(std::get<store::CommandResult>(std::move(outcome)));
-          });
+  std::vector<store::Mutation> mutations;
+  mutations.push_back({.kind = store::Mutation::Kind::kCompareAndSwap,
+                       .family = kFamily,
+                       .key = EncodeForStorage(std::move(request.key)),
+                       .value = EncodeRawValue(request.value, ExpiryOf(request.ttl_seconds)),
+                       .expected = std::move(request.expected),
+                       .swap_deletes = request.delete_key});
+  Write(header, std::move(mutations), std::move(done));
 }
 
 void RawKv::Checksum(const store::RequestHeader& header, std::vector<RawRange> ranges,

@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/key_range.h"
 #include "base/live.h"
 #include "base/status.h"
 #include "base/task.h"
@@ -22,6 +23,7 @@
 namespace rutile::kv {
 
 class TimestampedWrites;
+class TxnScheduler;
 
 // The node's limits on raw requests.
 struct RawLimits {
@@ -106,19 +108,22 @@ struct Done {};
 // Callers pass and receive keys as clients send them. In V2 they must have checked that all keys
 // and range boundaries are in raw mode.
 //
+// In API V1, the long values of transactions lie between the raw keys. No raw write touches them.
+//
 // Thread-safe. `done` runs exactly once, possibly before the call returns.
 class RawKv {
  public:
-  // The store, the clock and `timestamped_writes` outlive the object. Without the last, there is no
-  // history.
+  // Everything that is referenced outlives the object. Without `timestamped_writes` there is no
+  // history, and `transactions` must be null, which means that the store serves none.
   RawKv(store::RegionAccess& store, const Clock& clock, const RawLimits& limits,
         codec::ApiVersion api = codec::ApiVersion::kV1,
-        TimestampedWrites* timestamped_writes = nullptr)
+        TimestampedWrites* timestamped_writes = nullptr, TxnScheduler* transactions = nullptr)
       : store_(store),
         clock_(clock),
         limits_(limits),
         api_(api),
-        timestamped_writes_(timestamped_writes) {}
+        timestamped_writes_(timestamped_writes),
+        transactions_(transactions) {}
 
   void Get(const store::RequestHeader& header, std::string key,
            RawDone<std::optional<std::string>> done);
@@ -128,8 +133,9 @@ class RawKv {
   void Put(const store::RequestHeader& header, std::vector<RawPair> pairs, RawDone<Done> done);
   void Delete(const store::RequestHeader& header, std::vector<std::string> keys,
               RawDone<Done> done);
-  // Deletes [start, end), which must lie in the region. With history it deletes key by key, which
-  // is not atomic, and fails with Undetermined if it has deleted only a part.
+  // Deletes [start, end), which must lie in the region. With history, or among transactional keys,
+  // it deletes key by key, which is not atomic, and fails with Undetermined if it has deleted only
+  // a part.
   void DeleteRange(const store::RequestHeader& header, std::string start, std::string end,
                    RawDone<Done> done);
   // Scans the ranges in order, each clipped to the region and limited to `options.limit` pairs. A
@@ -162,9 +168,14 @@ class RawKv {
   // Returns keys in the form in which they are stored. An empty (unbounded) boundary stays empty.
   std::string EncodeForStorage(std::string key) const;
   std::vector<RawRange> EncodeForStorage(std::vector<RawRange> ranges) const;
+  // Proposes mutations of single keys, unless one of them would replace a transactional value.
+  template <class T>
   void Write(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
-             RawDone<Done> done);
-  void Propose(const store::RequestHeader& header, store::Command command, store::WriteDone done);
+             RawDone<T> done);
+  // Keeps `fence` until the store has queued the command.
+  template <class T>
+  void Propose(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
+               RawDone<T> done, std::shared_ptr<const KeyRange> fence = nullptr);
   // Runs `read(view)` and passes its reply to `done`. A `read` that may take long returns an
   // optional reply. If that is nullopt, its time slice is over and it runs again.
   template <class T, class F>
@@ -179,6 +190,7 @@ class RawKv {
   RawLimits limits_;
   const codec::ApiVersion api_;
   TimestampedWrites* const timestamped_writes_;
+  TxnScheduler* const transactions_;
   WriteHold hold_;
 };
 

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -37,6 +38,12 @@ store::Mutation ToMutation(const engine::WriteBatch::Change& change) {
   RUTILE_UNREACHABLE();
 }
 
+bool HasKeyIn(const std::vector<std::string>& keys, const KeyRange& encoded) {
+  return std::ranges::any_of(keys, [&](const std::string& key) {
+    return encoded.Contains(codec::EncodeMemcomparable(key));
+  });
+}
+
 }  // namespace
 
 std::optional<Instant> DeadlineOf(const store::RequestHeader& header, const Clock& clock) {
@@ -59,24 +66,44 @@ void TxnScheduler::Run(const store::RequestHeader& header, std::vector<std::stri
                   .flashback = flashback,
                   .deadline = DeadlineOf(header, store_.clock())};
   if (header.trace) header.trace->Enter(RequestTrace::Stage::kLatch, store_.clock().Now());
-  const std::optional<Admitted> admitted = Admit(command);
-  if (!admitted) {
+  const Result<Admitted> admitted = Admit(command);
+  if (!admitted.ok()) {
     return command.done(store::RegionError(store::ServerIsBusy{
-        .reason = fmt::format("too many transactional commands are in progress: {}",
-                              CommandLimitFor(header)),
-        .backoff = store::kBusyBackoff}));
+        .reason = std::string(admitted.status().message()), .backoff = store::kBusyBackoff}));
   }
-  RUTILE_SOMETIMES(!admitted->has_latches, "store: a transactional command waits for a latch");
-  if (admitted->has_latches) return Execute(admitted->id);
+  RUTILE_SOMETIMES(!admitted.value().has_latches,
+                   "store: a transactional command waits for a latch");
+  if (admitted.value().has_latches) return Execute(admitted.value().id);
   if (header.time_limit > Duration::zero()) {
-    executor_.PostAfter(header.time_limit, [this, id = admitted->id] { OnLatchTimeout(id); });
+    executor_.PostAfter(header.time_limit,
+                        [this, id = admitted.value().id] { OnLatchTimeout(id); });
   }
 }
 
-std::optional<TxnScheduler::Admitted> TxnScheduler::Admit(Command& command) {
+std::shared_ptr<const KeyRange> TxnScheduler::TryFence(KeyRange range) {
+  MutexLock lock(mutex_);
+  for (const auto& [id, command] : commands_) {
+    if (HasKeyIn(command.keys, range)) return nullptr;
+  }
+  std::erase_if(fences_, [](const auto& one) { return one.expired(); });
+  auto fence = std::make_shared<const KeyRange>(std::move(range));
+  fences_.push_back(fence);
+  return fence;
+}
+
+Result<TxnScheduler::Admitted> TxnScheduler::Admit(Command& command) {
   const AbortOnException guard("acquiring latches");
   MutexLock lock(mutex_);
-  if (commands_.size() >= CommandLimitFor(command.header)) return std::nullopt;
+  if (commands_.size() >= CommandLimitFor(command.header)) {
+    return Status(Code::kUnavailable,
+                  fmt::format("too many transactional commands are in progress: {}",
+                              CommandLimitFor(command.header)));
+  }
+  for (const std::weak_ptr<const KeyRange>& fence : fences_) {
+    if (const auto range = fence.lock(); range && HasKeyIn(command.keys, *range)) {
+      return Status(Code::kUnavailable, "the raw keys in this range are being deleted");
+    }
+  }
   const txn::CommandId id(++last_id_);
   const bool has_latches = latches_.Acquire(id, command.keys);
   commands_.emplace(id, std::move(command));

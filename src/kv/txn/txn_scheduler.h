@@ -4,11 +4,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <variant>
 #include <vector>
 
+#include "base/key_range.h"
 #include "base/mutex.h"
 #include "base/status.h"
 #include "base/task.h"
@@ -79,6 +81,10 @@ class TxnScheduler {
   void Run(const store::RequestHeader& header, std::vector<std::string> keys, Action action,
            Done done, Task finished = {}, mvcc::Timestamp flashback = {});
 
+  // Rejects commands on keys in `range`, which is encoded like region boundaries, with ServerIsBusy
+  // for as long as the result exists. Returns null if such a command is in progress.
+  std::shared_ptr<const KeyRange> TryFence(KeyRange range);
+
   // Returns the in-memory pessimistic locks, which are valid for one term of a local leader. An
   // action's reader includes those of its keys.
   txn::MemoryLocks& memory_locks() { return memory_locks_; }
@@ -116,8 +122,9 @@ class TxnScheduler {
   std::size_t CommandLimitFor(const store::RequestHeader& header) const {
     return store::LimitFor(header.priority, options_.max_commands);
   }
-  // Registers the command and requests its latches. Returns nullopt if the limit is reached.
-  std::optional<Admitted> Admit(Command& command);
+  // Registers the command and requests its latches. Fails if the limit is reached or a key is
+  // fenced.
+  Result<Admitted> Admit(Command& command);
   Command& Find(txn::CommandId id);
   // Takes the snapshot for a command that has its latches. It does nothing if the command has timed
   // out.
@@ -152,6 +159,7 @@ class TxnScheduler {
   // The callbacks of commands whose store has lost leadership. The store's write admission bounds
   // their number.
   std::map<txn::CommandId, Done> undetermined_ GUARDED_BY(mutex_);
+  std::vector<std::weak_ptr<const KeyRange>> fences_ GUARDED_BY(mutex_);
   std::uint64_t last_id_ GUARDED_BY(mutex_) = 0;
 };
 

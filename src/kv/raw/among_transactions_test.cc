@@ -1,0 +1,139 @@
+// Tests that raw writes in API V1 leave transactional keys whole, on simulated stores.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "codec/keys.h"
+#include "kv/changes/timestamped_writes.h"
+#include "kv/raw/raw_kv.h"
+#include "kv/testing/txn_stores.h"
+
+namespace rutile::kv {
+namespace {
+
+class RawAmongTransactions : public testing::TxnStores {
+ protected:
+  void SetUp() override {
+    TxnStores::SetUp();
+    if (IsSkipped()) return;
+    auto& machine = *processes_[leader_].machine;
+    writes_.emplace(TimestampedWrites::Options(),
+                    TimestampedWrites::Deps{.store = store(leader_),
+                                            .executor = machine.NewExecutor("raw"),
+                                            .timestamps = {},
+                                            .is_supported = [] { return false; }});
+    raw_.emplace(store(leader_), machine.clock(), RawLimits(), codec::ApiVersion::kV1, &*writes_,
+                 &kv().scheduler());
+  }
+
+  // Returns a callback whose reply Outcome() waits for.
+  template <class T = Done>
+  RawDone<T> Reply() {
+    return [this](const RawReply<T>& reply) {
+      outcome_ = "done";
+      if (const auto* status = std::get_if<Status>(&reply)) outcome_ = status->ToString();
+      if (const auto* error = std::get_if<store::RegionError>(&reply)) outcome_ = ToString(*error);
+    };
+  }
+  std::string Outcome() {
+    world_.RunUntil([&] { return !outcome_.empty(); }, Seconds(10));
+    return std::exchange(outcome_, "");
+  }
+  void StartDeletion() { raw_->DeleteRange(Header(), StartKeyOf(0), StartKeyOf(1), Reply()); }
+  // Writes the long value under `key_`, and returns the raw key at which it is stored.
+  std::string Prewrite() {
+    start_ = Now();
+    Must(Await(&TxnKv::Prewrite, Puts({key_}, long_value_, start_)));
+    return std::string(codec::UserKey(mvcc::VersionKey(key_, start_)));
+  }
+  void Commit() {
+    Must(Await(&TxnKv::Commit,
+               txn::CommitRequest{.keys = {key_}, .start_ts = start_, .commit_ts = Now()}));
+  }
+
+  const std::string key_ = Key("k");
+  const std::string long_value_ = std::string(400, 'v');
+  mvcc::Timestamp start_;
+  std::optional<TimestampedWrites> writes_;
+  std::optional<RawKv> raw_;
+  std::string outcome_;
+};
+
+TEST_F(RawAmongTransactions, ARangeDeletionRemovesOnlyTheRawKeys) {
+  Write({key_}, long_value_);
+  std::vector<RawPair> pairs(1500);
+  for (std::size_t i = 0; i < pairs.size(); ++i) pairs[i].key = StartKeyOf(0) + std::to_string(i);
+  raw_->Put(Header(), std::move(pairs), Reply());
+  ASSERT_EQ(Outcome(), "done");
+  StartDeletion();
+  EXPECT_EQ(Outcome(), "done");
+  EXPECT_EQ(Read(key_, Now()), long_value_);
+  world_.RunFor(Seconds(1));
+  EXPECT_THAT(CountOf(engine::ColumnFamily::kDefault), ::testing::Each(1));
+}
+
+TEST_F(RawAmongTransactions, ARangeThatHoldsOnlyTheValueOfALockLeavesIt) {
+  const std::string at = Prewrite();
+  raw_->DeleteRange(Header(), at, at + '\0', Reply());
+  EXPECT_EQ(Outcome(), "done");
+  Commit();
+  EXPECT_EQ(Read(key_, Now()), long_value_);
+}
+
+TEST_F(RawAmongTransactions, APrewriteThatIsNotAppliedYetKeepsItsValue) {
+  start_ = Now();
+  kv().Prewrite(Header(), Puts({key_}, long_value_, start_), [](const auto&) {});
+  StartDeletion();
+  EXPECT_EQ(Outcome(), "done");
+  Commit();
+  EXPECT_EQ(Read(key_, Now()), long_value_);
+}
+
+TEST_F(RawAmongTransactions, NoPrewriteGetsBetweenTheCheckAndTheProposal) {
+  raw_->hold().Begin();
+  StartDeletion();
+  EXPECT_TRUE(std::holds_alternative<store::RegionError>(
+      Await(&TxnKv::Prewrite, Puts({key_}, long_value_, Now()))));
+  raw_->hold().End();
+  Write({key_}, long_value_);
+  EXPECT_EQ(Outcome(), "done");
+  EXPECT_EQ(Read(key_, Now()), long_value_);
+}
+
+TEST_F(RawAmongTransactions, ACheckDoesNotOutliveItsTerm) {
+  const auto lead = [this](std::size_t to) {
+    store(leader_).TransferLeadership(kRegion, PeerOf(0, to));
+    world_.RunFor(Seconds(2));
+    leader_ = to;
+  };
+  const std::size_t first = leader_;
+  raw_->hold().Begin();
+  StartDeletion();
+  world_.RunFor(Seconds(1));
+  lead((first + 1) % kStores);
+  Write({key_}, long_value_);
+  lead(first);
+  raw_->hold().End();
+  EXPECT_NE(Outcome(), "done");
+  EXPECT_EQ(Read(key_, Now()), long_value_);
+}
+
+TEST_F(RawAmongTransactions, WritesAtTheKeyOfAValueAreRefused) {
+  std::string at = Prewrite();
+  Commit();
+  const auto is_refused = ::testing::HasSubstr("holds a value of a transactional key");
+  raw_->Put(Header(), {{at + "other", "v"}, {at, "v"}}, Reply());
+  EXPECT_THAT(Outcome(), is_refused);
+  raw_->Delete(Header(), {at}, Reply());
+  EXPECT_THAT(Outcome(), is_refused);
+  raw_->CompareAndSwap(Header(), {.key = at, .value = "v"}, Reply<store::CommandResult>());
+  EXPECT_THAT(Outcome(), is_refused);
+  EXPECT_EQ(Read(key_, Now()), long_value_);
+  // A key that only has the same form is an ordinary raw key.
+  ++at.back();
+  raw_->Put(Header(), {{at, "v"}}, Reply());
+  EXPECT_EQ(Outcome(), "done");
+}
+
+}  // namespace
+}  // namespace rutile::kv
