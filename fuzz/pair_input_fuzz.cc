@@ -30,8 +30,10 @@ Result<std::unique_ptr<cmd::PairReader>> Open(const cmd::PairLayout& layout,
   const std::string path = "/proc/self/fd/" + std::to_string(file);
   if (layout.syntax == Syntax::kCsv) return cmd::OpenPairCsv(path, layout);
   if (layout.syntax == Syntax::kJson) return cmd::OpenPairJson(path, layout);
-  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<cmd::PairReader> lines,
-                          cmd::PairLines::Open(path, layout.format, layout.has_ttl));
+  RUTILE_ASSIGN_OR_RETURN(
+      std::unique_ptr<cmd::PairReader> lines,
+      cmd::PairLines::Open(
+          path, {.format = layout.format, .has_ttl = layout.has_ttl, .is_literal = true}));
   return lines;
 }
 
@@ -50,7 +52,8 @@ std::string Print(const cmd::PairLayout& layout, const std::vector<cmd::PairWith
   const auto format = is_csv                           ? cmd::FormatPairCsv
                       : layout.syntax == Syntax::kJson ? cmd::FormatPairJson
                                                        : cmd::FormatPairLine;
-  std::string text = is_csv ? cmd::FormatCsvHeader(layout) + "\n" : "";
+  // The blank line keeps the first key from being taken for the signature of another file type.
+  std::string text = is_csv ? cmd::FormatCsvHeader(layout) + "\n" : "\n";
   for (const cmd::PairWithTtl& entry : pairs) text += format(layout, entry) + "\n";
   return text;
 }

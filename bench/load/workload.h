@@ -70,6 +70,8 @@ class Workload {
   Op Next();
   // Returns the put that preloads key `number`. Requires number < keys.
   Op Load(std::uint64_t number);
+  // Returns whether a workload with this seed can write `value`, given its size.
+  bool CanWrite(std::string_view value) const { return noise_.find(value) != std::string::npos; }
 
  private:
   explicit Workload(const WorkloadOptions& options);

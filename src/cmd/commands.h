@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -51,10 +52,17 @@ void AddSim(CLI::App& app, int* exit_code);
 // `*root` must describe `app` by the time that one of these commands runs.
 void AddHelpCommands(CLI::App& app, const CommandInfo* root, int* exit_code);
 
-// Prints "error: <message>" to stderr. The message may contain any bytes.
+// These print "error: <message>" or "warning: <message>" to stderr. It may contain any bytes.
 void PrintError(std::string_view message);
+void PrintWarning(std::string_view message);
 // Prints the message of `status` as an error and returns the matching exit code.
 int Fail(const Status& status);
+// Makes `command` run `action`, and sets `*exit_code` with Fail() if that fails.
+void OnRun(CLI::App& command, int* exit_code, std::function<Status()> action);
+
+// A destructive command has --dry-run, with which it passes what it would do to PrintDryRun().
+void AddDryRun(CLI::App& command, bool* is_dry_run);
+Status PrintDryRun(const std::string& effect, bool as_json = false);
 
 // Opens /dev/null in place of each closed standard stream. Otherwise a file or socket could get
 // that descriptor and receive the command's output. Call it before opening anything else.

@@ -10,6 +10,11 @@ void PrintError(std::string_view message) {
   std::fwrite(line.data(), 1, line.size(), stderr);
 }
 
+void PrintWarning(std::string_view message) {
+  const std::string line = "warning: " + std::string(message) + "\n";
+  std::fwrite(line.data(), 1, line.size(), stderr);
+}
+
 int Fail(const Status& status) {
   PrintError(status.message());
   switch (status.code()) {

@@ -28,12 +28,22 @@ void RejectEmptyOptions(CLI::App& command) {
                : std::string();
   };
   for (CLI::Option* option : command.get_options()) {
-    const std::string name = option->get_name();
-    const bool has_value = option->get_items_expected_max() > 0;
-    if (has_value && std::ranges::find(kMayBeEmpty, name) == kMayBeEmpty.end()) {
+    if (option->get_items_expected_max() > 0 && !MayBeEmpty(option->get_name())) {
       option->check(CLI::Validator(reject_empty, std::string()));
     }
   }
+}
+
+// CLI11 reads an integer with a leading zero as octal, and wraps a negative one that is unsigned.
+void ReadNumbersAsDecimal(CLI::Option& option) {
+  const auto normalize = [is_unsigned =
+                              option.get_type_name().starts_with("UINT")](std::string& text) {
+    const std::size_t first = std::min(text.find_first_not_of(" \t\r\n+-"), text.size());
+    while (text[first] == '0' && text[first + 1] >= '0' && text[first + 1] <= '9')
+      text.erase(first, 1);
+    return is_unsigned && text.find('-') < first ? "'" + text + "' is negative" : "";
+  };
+  option.transform(CLI::Validator(normalize, std::string()));
 }
 
 void ReadFromEnv(CLI::Option& option, const std::string& variable) {
@@ -46,6 +56,9 @@ void ReadFromEnv(CLI::Option& option, const std::string& variable) {
 }  // namespace
 
 void ApplyConventions(CLI::App& command) {
+  for (CLI::Option* option : command.get_options()) {
+    if (TakesNumber(*option)) ReadNumbersAsDecimal(*option);
+  }
   AddUnits(command);
   // TiKV, etcd and pd-ctl use these names.
   AddAlias(command, "data", "data-dir");
@@ -79,6 +92,8 @@ void AddAlias(CLI::App& command, const std::string& name, const std::string& ali
   // CLI11 has no setter for the names. The vector itself is not const, so this is well defined.
   const_cast<std::vector<std::string>&>(option->get_lnames()).push_back(alias);
 }
+
+bool MayBeEmpty(const std::string& name) { return std::ranges::count(kMayBeEmpty, name) > 0; }
 
 bool TakesNumber(const CLI::Option& option) {
   const std::string type = option.get_type_name();

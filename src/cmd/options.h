@@ -11,8 +11,8 @@ class Option;
 // The conventions that the options of all commands share.
 namespace rutile::cmd {
 
-// Applies the conventions to `command` and its subcommands: units, the usual aliases and the
-// rejection of empty values. Call it once, after all options are registered.
+// Applies the conventions to `command` and its subcommands: decimal numbers, units, the usual
+// aliases and the rejection of empty values. Call it once, after all options are registered.
 void ApplyConventions(CLI::App& command);
 
 // Makes each command read its environment variables only if it is selected. CLI11 also reads those
@@ -23,6 +23,9 @@ void ReadEnvOnlyIfSelected(CLI::App& command);
 // Gives the flag `name` of `command` the further name `alias`, unless the former does not exist or
 // the latter does. The names have no leading dashes.
 void AddAlias(CLI::App& command, const std::string& name, const std::string& alias);
+
+// Returns whether the flag or argument `name`, with any dashes, accepts an empty value.
+bool MayBeEmpty(const std::string& name);
 
 // Returns whether the value of `option` is an integer or a floating-point number.
 bool TakesNumber(const CLI::Option& option);

@@ -9,7 +9,8 @@
 namespace rutile::cmd {
 
 // Registers a subcommand of `parent` that has the connection flags and --json, and that runs
-// `action` with a session. `client` and `as_json` must live as long as `action`.
+// `action` with a session. `client` and `as_json` must live as long as `action`. If `as_json` is
+// null, the command has no --json.
 CLI::App* AddSessionCommand(CLI::App& parent, const char* name, const char* description,
                             ClientFlags* client, bool* as_json,
                             std::function<Status(ClientSession&)> action, int* exit_code);

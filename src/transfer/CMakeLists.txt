@@ -1,16 +1,18 @@
 find_package(nlohmann_json REQUIRED)
+find_library(RE2 re2 REQUIRED)
 find_library(ZSTD zstd REQUIRED)
 
 # The formats of the CLI's key files.
 rutile_library(transfer_formats
   SOURCES
     formats/csv.cc
+    formats/other_formats.cc
     formats/pair_csv.cc
     formats/pair_json.cc
     formats/pair_lines.cc
     formats/text.cc
   DEPS base env
-  LIBS nlohmann_json::nlohmann_json)
+  LIBS nlohmann_json::nlohmann_json ${RE2})
 
 rutile_test(formats
   SOURCES

@@ -140,21 +140,23 @@ Result<RegionCopy> CopyRegion(FileSystem& files, const std::string& directory, R
   return copy;
 }
 
+Status CheckImport(FileSystem& files, const Options& options, const RegionCopy& copy,
+                   bool replace) {
+  const LogVisitor visitor{.on_finding = StopAtDamage};
+  RUTILE_ASSIGN_OR_RETURN(const Recovered log, ReadLog(files, options.directory, visitor));
+  if (const RegionIndex* const known = log.index.Find(copy.region); known != nullptr && !replace) {
+    return Status(Code::kAlreadyExists,
+                  "the log has region " + ToString(copy.region) + " already, with peer " +
+                      ToString(known->peer) + ", (" + ToString(known->base) + ", " +
+                      ToString(known->last) +
+                      "]; pass --replace to overwrite it with the log in the file");
+  }
+  return {};
+}
+
 Status ImportRegion(FileSystem& files, const Options& options, const RegionCopy& copy,
                     bool replace) {
-  {
-    // Check with a read-only scan before opening the log, so that a rejection modifies nothing.
-    const LogVisitor visitor{.on_finding = StopAtDamage};
-    RUTILE_ASSIGN_OR_RETURN(const Recovered log, ReadLog(files, options.directory, visitor));
-    if (const RegionIndex* const known = log.index.Find(copy.region);
-        known != nullptr && !replace) {
-      return Status(Code::kAlreadyExists,
-                    "the log has region " + ToString(copy.region) + " already, with peer " +
-                        ToString(known->peer) + ", (" + ToString(known->base) + ", " +
-                        ToString(known->last) +
-                        "]; pass --replace to overwrite it with the log in the file");
-    }
-  }
+  RUTILE_RETURN_IF_ERROR(CheckImport(files, options, copy, replace));
   Options import_options = options;
   import_options.max_record_bytes = kMaxCopyBytes;
   RUTILE_ASSIGN_OR_RETURN(const Wal::Opened opened, Wal::Open(files, import_options));

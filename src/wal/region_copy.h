@@ -51,5 +51,7 @@ Result<RegionCopy> CopyRegion(FileSystem& files, const std::string& directory, R
 // can make the replica forget acknowledged entries and votes.
 Status ImportRegion(FileSystem& files, const Options& options, const RegionCopy& copy,
                     bool replace);
+// Returns the error with which ImportRegion() would reject `copy`. It only reads.
+Status CheckImport(FileSystem& files, const Options& options, const RegionCopy& copy, bool replace);
 
 }  // namespace rutile::wal

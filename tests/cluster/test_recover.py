@@ -45,6 +45,8 @@ class Recover(ClusterTest):
             shutil.rmtree(node.directory)
             node.start()
 
+        dry_run = run('recover', 'n2', 'n3', '--yes', '--dry-run', at=endpoints(nodes))
+        self.assertIn('Nothing was changed', self.assert_ok(dry_run).stdout)
         first = subprocess.Popen(command('recover', 'n2', 'n3', '--yes', '--endpoint', endpoints(nodes)),
                                  stdout=subprocess.DEVNULL)
         self.addCleanup(first.wait)

@@ -27,7 +27,7 @@ class Shell(ClusterTest):
 
         # What is rolled back, or was left when the input ended, is not written.
         self.assert_ok(self.script('begin', 'put alice 0', 'rollback', at=at))
-        self.assert_ok(self.script('begin', 'put alice 0', at=at))
+        self.assert_error(self.script('begin', 'put alice 0', 'quit', at=at), 1, 'not committed')
         self.assert_ok(self.script('get alice', at=at), '90\n')
         self.assert_error(self.script('get dave', at=at), 1, 'not found', 'dave')
 
@@ -63,7 +63,7 @@ class Shell(ClusterTest):
 
     def test_a_script_that_does_not_commit_is_told(self):
         at = self.serving().address
-        self.assertIn('nothing of it is written', self.assert_ok(self.script('begin', 'put k v', at=at)).stderr)
+        self.assert_error(self.script('begin', 'put k v', at=at), 1, 'nothing of it is written')
         self.assertEqual(self.assert_ok(self.script('begin', 'put k v', 'rollback', at=at)).stderr, '')
 
     def test_outside_of_a_transaction_a_command_is_one_of_its_own(self):

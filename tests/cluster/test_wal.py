@@ -122,6 +122,8 @@ class WalTools(ClusterTest):
                           'WARNING', 'acknowledged writes can be lost', '--i-accept-data-loss')
         self.assert_error(self.wal('import', '--in', out, '--i-accept-data-loss'), 1,
                           f'region {region} already', '--replace')
+        self.assert_error(self.wal('import', '--in', out, '--dry-run'), 1, '--replace')
+        self.assertIn('would import', self.assert_ok(self.wal('import', '--in', out, '--replace', '--dry-run')).stdout)
         self.assertEqual(self.regions(), before)
         done = self.assert_ok(self.wal('import', '--in', out, '--i-accept-data-loss', '--replace'))
         self.assertIn('WARNING', done.stderr)

@@ -1,5 +1,7 @@
 // Implements `rutile access`, which manages users and roles. See docs/operations/access.md.
 
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <map>
@@ -12,6 +14,7 @@
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
+#include "cmd/session_command.h"
 #include "crypto/digest.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/rutile/operator.pb.h"
@@ -31,6 +34,7 @@ struct AccessFlags {
   std::string format = "text";
   bool wants_token = false;
   bool as_json = false;
+  bool is_dry_run = false;
 };
 
 using KeyspaceNames = std::map<std::uint32_t, std::string>;
@@ -90,12 +94,11 @@ void PrintPolicy(const OrderedJson& policy) {
   }
 }
 
-Status ShowAccess(const AccessFlags& flags) {
-  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
+Status ShowAccess(const AccessFlags& flags, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(
       const AccessPolicy policy,
-      session->CallPlacement<AccessPolicy>("/rutile.Operator/GetAccess", GetAccessRequest()));
-  const auto keyspaces = session->CallPlacement<keyspacepb::GetAllKeyspacesResponse>(
+      session.CallPlacement<AccessPolicy>("/rutile.Operator/GetAccess", GetAccessRequest()));
+  const auto keyspaces = session.CallPlacement<keyspacepb::GetAllKeyspacesResponse>(
       "/keyspacepb.Keyspace/GetAllKeyspaces", keyspacepb::GetAllKeyspacesRequest());
   KeyspaceNames names;
   if (keyspaces.ok()) {
@@ -116,21 +119,38 @@ Status FillGrant(const AccessFlags& flags, ClientSession& session, AccessGrant* 
   return {};
 }
 
-Status ChangeAccess(const AccessFlags& flags, ChangeAccessRequest::Kind kind) {
-  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
+// Describes the removal of the user or the role that `flags` name.
+Status PreviewAccessRemoval(const AccessFlags& flags, ClientSession& session) {
+  RUTILE_ASSIGN_OR_RETURN(const auto policy, session.CallPlacement<AccessPolicy>(
+                                                 "/rutile.Operator/GetAccess", GetAccessRequest()));
+  if (const auto user = policy.users().find(flags.user); user != policy.users().end()) {
+    return PrintDryRun(
+        fmt::format("remove user {} with {} roles", flags.user, user->second.roles_size()));
+  }
+  if (const auto role = policy.roles().find(flags.role); role != policy.roles().end()) {
+    return PrintDryRun(
+        fmt::format("remove role {} with {} grants", flags.role, role->second.grants_size()));
+  }
+  return Status(Code::kNotFound,
+                flags.user + flags.role + " does not exist; see `rutile access show`");
+}
+
+Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
+                    ChangeAccessRequest::Kind kind) {
+  if (flags.is_dry_run) return PreviewAccessRemoval(flags, session);
   ChangeAccessRequest request;
   request.set_kind(kind);
   request.set_user(flags.user);
   request.set_role(flags.role);
   if (kind == ChangeAccessRequest::GRANT || kind == ChangeAccessRequest::REVOKE) {
-    RUTILE_RETURN_IF_ERROR(FillGrant(flags, *session, request.mutable_grant()));
+    RUTILE_RETURN_IF_ERROR(FillGrant(flags, session, request.mutable_grant()));
   }
   // Only the hash of the token is sent to the cluster.
   const std::string token = ToHex(crypto::SecureRandomBytes(32));
   if (flags.wants_token) request.set_token_sha256(crypto::Sha256(token));
   RUTILE_RETURN_IF_ERROR(
       session
-          ->CallPlacement<OperatorDone>("/rutile.Operator/ChangeAccess", request, /*is_once=*/true)
+          .CallPlacement<OperatorDone>("/rutile.Operator/ChangeAccess", request, /*is_once=*/true)
           .status());
   if (flags.as_json) {
     PrintJson(OrderedJson{{"user", flags.user},
@@ -142,7 +162,7 @@ Status ChangeAccess(const AccessFlags& flags, ChangeAccessRequest::Kind kind) {
   // the command exits and not a second later. The change is already committed, so errors are
   // ignored.
   static_cast<void>(
-      CallMembers(*session, flags.client, "/rutile.Operator/GetSettings", "", Seconds(2)));
+      CallMembers(session, flags.client, "/rutile.Operator/GetSettings", "", Seconds(2)));
   return {};
 }
 
@@ -152,16 +172,12 @@ void AddAccess(CLI::App& app, int* exit_code) {
   CLI::App* access = app.add_subcommand("access", "Manage users, roles and permissions");
   access->require_subcommand(1);
   const auto flags = std::make_shared<AccessFlags>();
-  const auto add = [&](const char* name, const char* what, std::function<Status()> action) {
-    CLI::App* command = access->add_subcommand(name, what);
-    flags->client.AddTo(*command);
-    command->callback([action = std::move(action), exit_code] {
-      if (const Status status = action(); !status.ok()) *exit_code = Fail(status);
-    });
-    return command;
-  };
   const auto change = [&](const char* name, const char* what, ChangeAccessRequest::Kind kind) {
-    return add(name, what, [flags, kind] { return ChangeAccess(*flags, kind); });
+    bool* const as_json = kind == ChangeAccessRequest::ADD_USER ? &flags->as_json : nullptr;
+    return AddSessionCommand(
+        *access, name, what, &flags->client, as_json,
+        [flags, kind](ClientSession& session) { return ChangeAccess(*flags, session, kind); },
+        exit_code);
   };
   const auto user = [&](CLI::App* command) {
     command->add_option("USER", flags->user, "Name of the user")->required();
@@ -179,18 +195,14 @@ void AddAccess(CLI::App& app, int* exit_code) {
         ->capture_default_str();
     return command;
   };
-  const auto json = [&](CLI::App* command) {
-    command->add_flag("--json", flags->as_json, "Print JSON");
-    return command;
-  };
-  json(add("show", "List all users and roles", [flags] { return ShowAccess(*flags); }));
-  json(user(change("add-user",
-                   "Add a user, authenticated by a client certificate with that common name",
-                   ChangeAccessRequest::ADD_USER)))
+  AddSessionCommand(*access, "show", "List all users and roles", flags, ShowAccess, exit_code);
+  user(change("add-user", "Add a user, authenticated by a client certificate with that common name",
+              ChangeAccessRequest::ADD_USER))
       ->add_flag("--token", flags->wants_token,
                  "Authenticate by a new token instead, which is printed only once and replaces any "
                  "previous one");
-  user(change("remove-user", "Remove a user", ChangeAccessRequest::REMOVE_USER));
+  AddDryRun(*user(change("remove-user", "Remove a user", ChangeAccessRequest::REMOVE_USER)),
+            &flags->is_dry_run);
   keys(role(change("grant",
                    "Grant a role a permission on a set of keys, creating the role if needed",
                    ChangeAccessRequest::GRANT)))
@@ -200,8 +212,9 @@ void AddAccess(CLI::App& app, int* exit_code) {
       ->required();
   keys(role(change("revoke", "Revoke a role's grant for the given keyspace and prefix",
                    ChangeAccessRequest::REVOKE)));
-  role(change("remove-role", "Remove a role and unassign it from all users",
-              ChangeAccessRequest::REMOVE_ROLE));
+  AddDryRun(*role(change("remove-role", "Remove a role and unassign it from all users",
+                         ChangeAccessRequest::REMOVE_ROLE)),
+            &flags->is_dry_run);
   role(user(change("assign", "Assign a role to a user", ChangeAccessRequest::ASSIGN)));
   role(user(change("unassign", "Remove a role from a user", ChangeAccessRequest::UNASSIGN)));
 }

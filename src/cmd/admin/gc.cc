@@ -11,6 +11,7 @@
 
 #include "api/txn/txn_safe_point.h"
 #include "base/random.h"
+#include "base/units.h"
 #include "client/gc/gc_rounds.h"
 #include "cmd/client_session.h"
 #include "cmd/cluster/node_settings.h"
@@ -31,6 +32,7 @@ struct GcFlags {
   std::optional<std::int64_t> life_ms = {};
   std::string api_version = "v1";
   bool as_json = false;
+  bool is_dry_run = false;
 };
 
 Status CheckGcLife(const std::string& flag, std::int64_t life_ms) {
@@ -80,33 +82,34 @@ Result<std::int64_t> ChooseGcLife(const GcFlags& flags) {
       "cannot choose a timestamp for the safe point without --life-ms or the cluster's gc-life-ms");
 }
 
-int Print(const client::GcRoundResult& round, bool as_json) {
+void Print(const client::GcRoundResult& round, bool as_json) {
   if (as_json) {
-    PrintJson(OrderedJson{{"safe_point", ToString(round.safe_point)},
-                          {"raised", round.is_raised},
-                          {"held_by", round.held_by},
-                          {"locks_resolved", round.locks_resolved},
-                          {"regions", round.regions}});
-    return kExitOk;
+    return PrintJson(OrderedJson{{"safe_point", ToString(round.safe_point)},
+                                 {"raised", round.is_raised},
+                                 {"held_by", round.held_by},
+                                 {"locks_resolved", round.locks_resolved},
+                                 {"regions", round.regions}});
   }
   const std::string held = round.held_by.empty() ? "" : "; held back by " + round.held_by;
-  if (round.is_raised) {
-    std::printf("the safe point was raised to %s%s\n", ToString(round.safe_point).c_str(),
-                held.c_str());
-  } else {
-    std::printf("nothing to do: the safe point stays at %s%s\n", ToString(round.safe_point).c_str(),
-                held.c_str());
-  }
+  PrintLine((round.is_raised ? "the safe point was raised to "
+                             : "nothing to do: the safe point stays at ") +
+            ToString(round.safe_point) + held);
   std::printf("locks resolved: %zu, regions: %zu\n", round.locks_resolved, round.regions);
-  return kExitOk;
 }
 
 // Runs one GC round and waits for it to finish.
-int RunRound(const GcFlags& flags) {
+Status RunRound(const GcFlags& flags) {
   const Result<codec::ApiVersion> api = codec::ParseApiVersion(flags.api_version);
-  if (!api.ok()) return Fail(api.status().WithContext("--api-version"));
-  const Result<std::int64_t> life_ms = ChooseGcLife(flags);
-  if (!life_ms.ok()) return Fail(life_ms.status());
+  if (!api.ok()) return api.status().WithContext("--api-version");
+  RUTILE_ASSIGN_OR_RETURN(const std::int64_t life_ms, ChooseGcLife(flags));
+  // The client only provides the connections.
+  RUTILE_ASSIGN_OR_RETURN(const auto client, OpenClient(flags.client, flags.client.ToOptions()));
+  if (flags.is_dry_run) {
+    return PrintDryRun("discard the versions that were replaced more than " +
+                           FormatDuration(Milliseconds(life_ms)) +
+                           " ago, unless a transaction or a GC barrier needs them",
+                       flags.as_json);
+  }
   const posix::BootClock clock;
   SeededRandom random(posix::RandomSeed());
   posix::ThreadExecutor executor("gc");
@@ -114,15 +117,12 @@ int RunRound(const GcFlags& flags) {
   options.client.endpoints = flags.client.EndpointList();
   options.client.timeout = Milliseconds(flags.client.timeout_ms);
   options.client.api = api.value();
-  options.life_time = Milliseconds(life_ms.value());
-  if (Status status = CheckEndpointsAgree(flags.client); !status.ok()) return Fail(status);
-  // The client only provides the connections.
-  const auto client = client::Client::Open(flags.client.ToOptions());
-  if (!client.ok()) return Fail(client.status());
-  client::GcRounds rounds(options, client.value()->connect(), clock, random, executor);
+  options.life_time = Milliseconds(life_ms);
+  client::GcRounds rounds(options, client->connect(), clock, random, executor);
   const Result<client::GcRoundResult> round = client::Await(rounds, &client::GcRounds::Run);
   client::AwaitClosed(rounds);
-  return round.ok() ? Print(round.value(), flags.as_json) : Fail(round.status());
+  if (round.ok()) Print(round.value(), flags.as_json);
+  return round.status();
 }
 
 }  // namespace
@@ -138,7 +138,8 @@ void AddGc(CLI::App& app, int* exit_code) {
   command->add_option("--api-version", flags->api_version, "API version of the cluster: v1 or v2")
       ->capture_default_str();
   command->add_flag("--json", flags->as_json, "Print JSON");
-  command->callback([flags, exit_code] { *exit_code = RunRound(*flags); });
+  AddDryRun(*command, &flags->is_dry_run);
+  OnRun(*command, exit_code, [flags] { return RunRound(*flags); });
 }
 
 }  // namespace rutile::cmd

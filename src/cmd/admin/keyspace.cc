@@ -24,6 +24,7 @@ struct KeyspaceFlags {
   std::string name = {};
   std::string state = {};
   bool as_json = false;
+  bool is_dry_run = false;
 };
 
 OrderedJson KeyspaceJson(const keyspacepb::KeyspaceMeta& keyspace) {
@@ -93,6 +94,8 @@ Status SetState(const KeyspaceFlags& flags, ClientSession& session) {
                       "'; the states are ENABLED, DISABLED, ARCHIVED and TOMBSTONE");
   }
   RUTILE_ASSIGN_OR_RETURN(const std::uint32_t id, session.LookUpKeyspaceId(flags.name));
+  if (flags.is_dry_run)
+    return PrintDryRun("set keyspace " + flags.name + " to " + flags.state, flags.as_json);
   request.set_id(id);
   request.set_state(state);
   RUTILE_ASSIGN_OR_RETURN(const auto changed,
@@ -125,6 +128,7 @@ void AddKeyspace(CLI::App& app, int* exit_code) {
       *keyspace, "set-state",
       "Set a keyspace's state, which only informs clients; nodes serve its keys in every state",
       flags, SetState, exit_code);
+  AddDryRun(*set, &flags->is_dry_run);
   set->add_option("NAME", flags->name, "Name of the keyspace")->required();
   set->add_option("STATE", flags->state, "New state: ENABLED, DISABLED, ARCHIVED or TOMBSTONE")
       ->required();

@@ -157,9 +157,7 @@ void AddDebugBundle(CLI::App& app, int* exit_code) {
                    "Duration of the CPU profile; 0 disables it")
       ->check(CLI::Range(0, 300))
       ->capture_default_str();
-  command->callback([flags, exit_code] {
-    if (const Status status = MakeBundle(*flags); !status.ok()) *exit_code = Fail(status);
-  });
+  OnRun(*command, exit_code, [flags] { return MakeBundle(*flags); });
 }
 
 }  // namespace rutile::cmd

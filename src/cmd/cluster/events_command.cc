@@ -117,9 +117,7 @@ void AddEvents(CLI::App& app, int* exit_code) {
                    "Show only the newest N past events (default: 100, or all with --since)")
       ->check(CLI::Range(0, 1'000'000));
   command->add_flag("--json", flags->as_json, "Print one JSON object per line");
-  command->callback([flags, exit_code] {
-    if (const Status status = ShowEvents(*flags); !status.ok()) *exit_code = Fail(status);
-  });
+  OnRun(*command, exit_code, [flags] { return ShowEvents(*flags); });
 }
 
 }  // namespace rutile::cmd

@@ -7,16 +7,19 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "base/json.h"
 #include "cmd/client_session.h"
 #include "cmd/cluster/cluster_health.h"
 #include "cmd/cluster/cluster_table.h"
 #include "cmd/commands.h"
+#include "cmd/session_command.h"
 #include "env/posix/posix_clock.h"
 #include "proto/rutile/node.pb.h"
 
@@ -37,6 +40,7 @@ struct NodeFlags {
   std::uint64_t replicas = 0;
   std::optional<std::int64_t> wait_seconds = {};  // If unset, the command waits until it is done.
   bool as_json = false;
+  bool is_dry_run = false;
 };
 
 Result<std::string> FetchCluster(ClientSession& session) {
@@ -157,32 +161,46 @@ class ProgressWatcher {
   std::optional<Instant> last_report_at_;
 };
 
+std::optional<std::string> DescribeLeaders(const std::optional<NodeSummary>& node) {
+  if (!node || node->leaders == 0) return std::nullopt;
+  return fmt::format("{} leaders", node->leaders);
+}
+
+std::optional<std::string> DescribeReplicas(const std::optional<NodeSummary>& node) {
+  if (!node) return std::nullopt;
+  return fmt::format("{} regions with {}{}", node->regions, FormatRoundedSize(node->bytes),
+                     node->is_placement_member ? " and a part of placement" : "");
+}
+
+Status NoSuchNode(const std::string& node) {
+  return Status(Code::kNotFound, "there is no node " + node + "; see `rutile node list`");
+}
+
 Status Drain(const NodeFlags& flags, ClientSession& session) {
   RUTILE_RETURN_IF_ERROR(SetState(session, flags.node, SetNodeRequest::DRAINING));
-  return ProgressWatcher(session, flags,
-                         [](const std::optional<NodeSummary>& summary) {
-                           std::optional<std::string> remaining;
-                           if (summary && summary->leaders > 0)
-                             remaining = fmt::format("{} leaders", summary->leaders);
-                           return remaining;
-                         })
-      .Run();
+  return ProgressWatcher(session, flags, DescribeLeaders).Run();
 }
 
 Status Remove(const NodeFlags& flags, ClientSession& session) {
+  if (flags.is_dry_run) {
+    RUTILE_ASSIGN_OR_RETURN(const std::string cluster, FetchCluster(session));
+    const auto replicas = DescribeReplicas(FindNodeSummary(cluster, flags.node));
+    if (!replicas) return NoSuchNode(flags.node);
+    return PrintDryRun("remove " + flags.node + ", if other nodes can take its " + *replicas);
+  }
   RUTILE_RETURN_IF_ERROR(SetState(session, flags.node, SetNodeRequest::LEAVING));
-  return ProgressWatcher(session, flags,
-                         [](const std::optional<NodeSummary>& summary) {
-                           std::optional<std::string> remaining;
-                           if (summary) {
-                             remaining = fmt::format(
-                                 "{} regions with {}{}", summary->regions,
-                                 FormatRoundedSize(summary->bytes),
-                                 summary->is_placement_member ? " and a part of placement" : "");
-                           }
-                           return remaining;
-                         })
-      .Run();
+  return ProgressWatcher(session, flags, DescribeReplicas).Run();
+}
+
+Status SetReplicaCount(const NodeFlags& flags, ClientSession& session) {
+  if (flags.is_dry_run) {
+    RUTILE_ASSIGN_OR_RETURN(const std::string cluster, FetchCluster(session));
+    return PrintDryRun(fmt::format("keep {} replicas of each region instead of {}", flags.replicas,
+                                   ParseJson<nlohmann::json>(cluster)["replicas"].dump()));
+  }
+  SetNodeRequest request;
+  request.set_replicas(flags.replicas);
+  return SetNode(session, request);
 }
 
 // Waits for the new node to join, then removes the old one.
@@ -197,10 +215,9 @@ Status Replace(const NodeFlags& flags, ClientSession& session) {
   const Instant started_at = clock.Now();
   for (bool has_printed = false;; has_printed = true) {
     RUTILE_ASSIGN_OR_RETURN(const std::string cluster, FetchCluster(session));
-    if (!FindNodeSummary(cluster, flags.node)) {
-      return Status(Code::kNotFound, "there is no node " + flags.node + "; see `rutile node list`");
-    }
-    if (FindNodeSummary(cluster, flags.replacement)) return Remove(flags, session);
+    if (!FindNodeSummary(cluster, flags.node)) return NoSuchNode(flags.node);
+    if (flags.is_dry_run || FindNodeSummary(cluster, flags.replacement))
+      return Remove(flags, session);
     if (flags.wait_seconds && clock.Now() - started_at >= Seconds(*flags.wait_seconds)) {
       return Status(Code::kNotFound, "node " + flags.replacement +
                                          " has not joined; start it with `rutile serve --join`");
@@ -215,16 +232,7 @@ Status Replace(const NodeFlags& flags, ClientSession& session) {
   }
 }
 
-using NodeAction = std::function<Status(const NodeFlags&, ClientSession&)>;
-
-int Run(const NodeFlags& flags, const NodeAction& action) {
-  const auto session = ClientSession::Open(flags.client);
-  if (!session.ok()) return Fail(session.status());
-  const Status status = action(flags, *session.value());
-  if (!status.ok()) return Fail(status);
-  std::printf("done\n");
-  return kExitOk;
-}
+using NodeAction = Status (*)(const NodeFlags&, ClientSession&);
 
 // Unlike FetchCluster(), this works without a placement leader.
 Result<std::string> FetchClusterFromPrimary(ClientSession& session, const ClientFlags& flags,
@@ -269,12 +277,13 @@ void AddNode(CLI::App& app, int* exit_code) {
   CLI::App* node = app.add_subcommand("node", "List, drain, decommission and replace nodes");
   node->require_subcommand(1);
   const auto flags = std::make_shared<NodeFlags>();
-  const auto add = [&](const std::string& name, const std::string& what, NodeAction action) {
-    CLI::App* command = node->add_subcommand(name, what);
-    flags->client.AddTo(*command);
-    command->callback(
-        [flags, exit_code, action = std::move(action)] { *exit_code = Run(*flags, action); });
-    return command;
+  const auto add = [&](const char* name, const char* what, NodeAction action) {
+    const auto run = [flags, action](ClientSession& session) {
+      Status status = action(*flags, session);
+      if (status.ok() && !flags->is_dry_run) PrintLine("done");
+      return status;
+    };
+    return AddSessionCommand(*node, name, what, &flags->client, nullptr, run, exit_code);
   };
   const auto add_node_argument = [&](CLI::App* command) {
     command->add_option("NODE", flags->node, "Name, address or store id of the node")->required();
@@ -306,12 +315,10 @@ void AddNode(CLI::App& app, int* exit_code) {
                         [](const NodeFlags& given, ClientSession& session) {
                           return SetState(session, given.node, SetNodeRequest::SERVING);
                         }));
-  CLI::App* replicas = add("replicas", "Set the number of replicas per region",
-                           [](const NodeFlags& given, ClientSession& session) {
-                             SetNodeRequest request;
-                             request.set_replicas(given.replicas);
-                             return SetNode(session, request);
-                           });
+  CLI::App* replicas = add("replicas", "Set the number of replicas per region", SetReplicaCount);
+  for (CLI::App* command : {node->get_subcommand("remove"), replace, replicas}) {
+    AddDryRun(*command, &flags->is_dry_run);
+  }
   replicas
       ->add_option(
           "COUNT", flags->replicas,

@@ -1,9 +1,9 @@
 #include "cmd/cluster/node_settings.h"
 
-#include <cstdio>
 #include <vector>
 
 #include "cmd/cluster/node_status.h"
+#include "cmd/commands.h"
 
 namespace rutile::cmd {
 
@@ -19,8 +19,7 @@ Result<std::map<std::string, GetSettingsResponse>> FetchNodeSettings(ClientSessi
     if (node.status.ok() && all[node.name].ParseFromString(node.status.value())) {
       problem = all[node.name].error();
     }
-    if (!problem.empty())
-      std::fprintf(stderr, "warning: node %s: %s\n", node.name.c_str(), problem.c_str());
+    if (!problem.empty()) PrintWarning("node " + node.name + ": " + problem);
   }
   return all;
 }

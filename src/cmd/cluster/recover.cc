@@ -17,6 +17,7 @@ struct RecoverFlags {
   ClientFlags client = {};
   std::vector<std::string> lost = {};
   bool is_confirmed = false;
+  bool is_dry_run = false;
 };
 
 // Runs unsafe recovery against a real cluster, with the system clock and stdout.
@@ -49,7 +50,7 @@ Status Recover(const RecoverFlags& flags) {
   RecoverEnvironment environment(*session);
   return recovery::Recover(environment, {.endpoints = flags.client.EndpointList(),
                                          .lost_nodes = flags.lost,
-                                         .is_confirmed = flags.is_confirmed});
+                                         .is_confirmed = flags.is_confirmed && !flags.is_dry_run});
 }
 
 }  // namespace
@@ -64,10 +65,8 @@ void AddRecover(CLI::App& app, int* exit_code) {
   command->add_option("NODE", flags->lost, "Names of all permanently lost nodes")->required();
   command->add_flag("--yes", flags->is_confirmed,
                     "Run the recovery; without this flag, only report what would be lost");
-  command->callback([flags, exit_code] {
-    const Status status = Recover(*flags);
-    *exit_code = status.ok() ? kExitOk : Fail(status);
-  });
+  AddDryRun(*command, &flags->is_dry_run);
+  OnRun(*command, exit_code, [flags] { return Recover(*flags); });
 }
 
 }  // namespace rutile::cmd

@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <cstdint>
 #include <cstdio>
@@ -27,6 +29,7 @@ struct RegionFlags {
   std::int64_t wait_seconds = 300;
   RegionKey at = {};
   bool as_json = false;
+  bool is_dry_run = false;
 };
 
 // An action may add fields to the result that --json prints.
@@ -43,20 +46,28 @@ void AddCurrentMembers(RegionAdmin& admin, OrderedJson& result) {
   }
 }
 
-int Run(const RegionFlags& flags, const RegionAction& action) {
-  const auto session = ClientSession::Open(flags.client);
-  if (!session.ok()) return Fail(session.status());
-  RegionAdmin admin(*session.value(), flags.client, RegionId(flags.region),
-                    Seconds(flags.wait_seconds), flags.as_json ? stderr : stdout);
+Status Run(const RegionFlags& flags, const RegionAction& action) {
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
+  RegionAdmin admin(*session, flags.client, RegionId(flags.region), Seconds(flags.wait_seconds),
+                    flags.as_json ? stderr : stdout);
+  if (flags.is_dry_run) {
+    const PeerId peer(flags.peer);
+    RUTILE_ASSIGN_OR_RETURN(const RegionAdmin::View view, admin.FetchViewWith(peer));
+    return PrintDryRun(fmt::format("discard the {} on store {}, one of the {} replicas of region "
+                                   "{}, if the others have a quorum",
+                                   view.Find(peer)->role, view.Find(peer)->store.value(),
+                                   view.members.size(), flags.region),
+                       flags.as_json);
+  }
   OrderedJson result = {{"region", flags.region}};
-  if (const Status status = action(flags, admin, result); !status.ok()) return Fail(status);
+  RUTILE_RETURN_IF_ERROR(action(flags, admin, result));
   if (flags.as_json) {
     AddCurrentMembers(admin, result);
     PrintJson(result);
   } else {
     PrintLine("done");
   }
-  return kExitOk;
+  return {};
 }
 
 Status SplitAtKey(const RegionFlags& flags, RegionAdmin& admin, OrderedJson& result) {
@@ -89,8 +100,7 @@ CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string
                    "Maximum time to wait for a leader and for a new peer to catch up")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
-  command->callback(
-      [flags, exit_code, action = std::move(action)] { *exit_code = Run(*flags, action); });
+  OnRun(*command, exit_code, [flags, action = std::move(action)] { return Run(*flags, action); });
   return command;
 }
 
@@ -136,6 +146,9 @@ void AddRegion(CLI::App& app, int* exit_code) {
                  exit_code, [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
                    return admin.RebuildPeer(PeerId(given.peer));
                  }));
+  for (const char* name : {"remove-peer", "rebuild-peer"}) {
+    AddDryRun(*region->get_subcommand(name), &flags->is_dry_run);
+  }
   CLI::App* split =
       AddAction(*region, "split", "Split a region in two", flags, exit_code, SplitAtKey);
   flags->at.AddTo(

@@ -1,7 +1,9 @@
 #include "cmd/cluster/region_admin.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <iterator>
 #include <nlohmann/json.hpp>
@@ -13,35 +15,26 @@
 #include "base/json.h"
 #include "client/routing/placement_client.h"
 #include "cmd/cluster/node_status.h"
+#include "env/posix/posix_clock.h"
 #include "proto/pdpb.pb.h"
-#include "proto/rutile/node.pb.h"
+#include "store/region/region.h"
 
 namespace rutile::cmd {
 namespace {
 
 using Json = nlohmann::json;
-using Kind = store::MemberStep::Kind;
 
 constexpr Duration kCallTimeout = Seconds(5);
 constexpr Duration kRetryInterval = Milliseconds(200);
 
-Instant Now() {
-  return Instant(
-      std::chrono::duration_cast<Duration>(std::chrono::steady_clock::now().time_since_epoch()));
-}
+Instant Now() { return posix::PosixClock().Now(); }
 
-store::MemberStep Step(Kind kind, PeerId peer, StoreId store = {}) {
-  return {kind, {.id = peer, .store = store}};
-}
-
-MemberStep::Kind ToProto(Kind kind) {
-  switch (kind) {
-    case Kind::kAddLearner: return MemberStep::ADD_LEARNER;
-    case Kind::kPromote: return MemberStep::PROMOTE;
-    case Kind::kDemote: return MemberStep::DEMOTE;
-    case Kind::kRemove: return MemberStep::REMOVE;
-  }
-  return MemberStep::ADD_LEARNER;
+MemberStep Step(MemberStep::Kind kind, PeerId peer, StoreId store = {}) {
+  MemberStep step;
+  step.set_kind(kind);
+  step.set_peer_id(peer.value());
+  step.set_store_id(store.value());
+  return step;
 }
 
 template <class Response>
@@ -152,12 +145,7 @@ Status RegionAdmin::BackOff(const Status& why) const {
 Status RegionAdmin::ChangeMembers(const Steps& steps, const Goal& reached) {
   rutile::ChangeMembersRequest request;
   request.set_region_id(region_.value());
-  for (const store::MemberStep& step : steps) {
-    auto* out = request.add_steps();
-    out->set_kind(ToProto(step.kind));
-    out->set_peer_id(step.peer.id.value());
-    out->set_store_id(step.peer.store.value());
-  }
+  request.mutable_steps()->Add(steps.begin(), steps.end());
   std::optional<Status> rejection;
   while (true) {
     const Result<View> view = FetchView();
@@ -195,9 +183,9 @@ Status RegionAdmin::AddPeer(StoreId store, bool learner, PeerId* added) {
   std::fprintf(progress_, "adding peer %s on store %s\n", ToString(*added).c_str(),
                ToString(store).c_str());
   const auto is_member = [&](const View& view) { return view.Find(*added) != nullptr; };
-  RUTILE_RETURN_IF_ERROR(ChangeMembers({Step(Kind::kAddLearner, *added, store)}, is_member));
+  RUTILE_RETURN_IF_ERROR(ChangeMembers({Step(MemberStep::ADD_LEARNER, *added, store)}, is_member));
   if (learner) return {};
-  return Promote({Step(Kind::kPromote, *added)}, *added);
+  return Promote({Step(MemberStep::PROMOTE, *added)}, *added);
 }
 
 Status RegionAdmin::Promote(const Steps& steps, PeerId learner) {
@@ -213,41 +201,37 @@ Status RegionAdmin::RemovePeer(PeerId peer) {
   return Remove(peer);
 }
 
+Result<RegionAdmin::View> RegionAdmin::FetchViewWith(PeerId peer) {
+  Result<View> view = FetchView();
+  if (!view.ok() || view.value().Find(peer) != nullptr) return view;
+  return Status(Code::kFailedPrecondition,
+                "region " + ToString(region_) + " has no peer " + ToString(peer));
+}
+
 Status RegionAdmin::Remove(PeerId peer) {
-  RUTILE_ASSIGN_OR_RETURN(const View view, FetchView());
-  if (view.Find(peer) == nullptr) {
-    return Status(Code::kFailedPrecondition,
-                  "region " + ToString(region_) + " has no peer " + ToString(peer));
-  }
+  RUTILE_RETURN_IF_ERROR(FetchViewWith(peer).status());
   std::fprintf(progress_, "removing peer %s\n", ToString(peer).c_str());
-  return ChangeMembers({Step(Kind::kRemove, peer)},
+  return ChangeMembers({Step(MemberStep::REMOVE, peer)},
                        [peer](const View& now) { return now.Find(peer) == nullptr; });
 }
 
 Status RegionAdmin::MovePeer(PeerId peer, StoreId to) {
-  RUTILE_ASSIGN_OR_RETURN(const View view, FetchView());
+  RUTILE_ASSIGN_OR_RETURN(const View view, FetchViewWith(peer));
   const Member* member = view.Find(peer);
-  if (member == nullptr) {
-    return Status(Code::kFailedPrecondition,
-                  "region " + ToString(region_) + " has no peer " + ToString(peer));
-  }
   const bool learner = member->role == "learner";
   PeerId added;
   RUTILE_RETURN_IF_ERROR(AddPeer(to, /*learner=*/true, &added));
   if (learner) return RemovePeer(peer);
   // Promote and remove in one joint change, so that fault tolerance never drops in between.
-  RUTILE_RETURN_IF_ERROR(Promote({Step(Kind::kPromote, added), Step(Kind::kRemove, peer)}, added));
+  RUTILE_RETURN_IF_ERROR(
+      Promote({Step(MemberStep::PROMOTE, added), Step(MemberStep::REMOVE, peer)}, added));
   std::fprintf(progress_, "peer %s is removed\n", ToString(peer).c_str());
   return {};
 }
 
 Status RegionAdmin::RebuildPeer(PeerId peer) {
-  RUTILE_ASSIGN_OR_RETURN(const View view, FetchView());
+  RUTILE_ASSIGN_OR_RETURN(const View view, FetchViewWith(peer));
   const Member* member = view.Find(peer);
-  if (member == nullptr) {
-    return Status(Code::kFailedPrecondition,
-                  "region " + ToString(region_) + " has no peer " + ToString(peer));
-  }
   const StoreId store = member->store;
   const bool learner = member->role == "learner";
   RUTILE_RETURN_IF_ERROR(Remove(peer));
@@ -292,10 +276,7 @@ Status RegionAdmin::Split(const std::optional<std::string>& split_key,
                                                               "/rutile.Node/SplitRegion", request);
       if (response.ok() && response.value().error().empty()) {
         regions->assign(response.value().region_ids().begin(), response.value().region_ids().end());
-        std::string id_list;
-        for (const std::uint64_t id : *regions) {
-          id_list += (id_list.empty() ? "" : ", ") + std::to_string(id);
-        }
+        const std::string id_list = fmt::to_string(fmt::join(*regions, ", "));
         std::fprintf(progress_, "the regions are now, in the order of keys: %s\n", id_list.c_str());
         return {};
       }

@@ -11,7 +11,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "cmd/client_session.h"
-#include "store/admin/member_change.h"
+#include "proto/rutile/node.pb.h"
 
 namespace rutile::cmd {
 
@@ -56,10 +56,12 @@ class RegionAdmin {
 
   // Queries all nodes and returns the view of the leader with the highest term.
   Result<View> FetchView();
+  // Like FetchView(), but fails unless the region has `peer`.
+  Result<View> FetchViewWith(PeerId peer);
   ClientSession& session() { return session_; }
 
  private:
-  using Steps = std::vector<store::MemberStep>;
+  using Steps = std::vector<MemberStep>;
   using Goal = std::function<bool(const View&)>;
 
   // Fails for region 1, whose members only placement chooses.

@@ -69,6 +69,7 @@ std::string NotesOf(const CLI::Option& option, const std::optional<FlagUnit>& un
 
 FlagInfo DescribeFlag(const CLI::Option& option) {
   FlagInfo flag{.description = option.get_description(),
+                .variable = option.get_envname(),
                 .is_required = option.get_required(),
                 .is_repeated = option.get_items_expected_max() > 1};
   for (const std::string& name : option.get_lnames()) flag.names.push_back("--" + name);

@@ -20,7 +20,8 @@ struct FlagInfo {
   std::string value_name = {};
   std::vector<std::string> choices = {};  // The only valid values, if they are known.
   std::string description = {};
-  std::string notes = {};  // Such as "default: 10s; env: RUTILE_TIMEOUT_MS".
+  std::string notes = {};     // Such as "default: 10s; env: RUTILE_TIMEOUT_MS".
+  std::string variable = {};  // The environment variable that gives its default, if any.
   bool is_required = false;
   bool is_repeated = false;
 

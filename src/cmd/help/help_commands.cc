@@ -75,14 +75,12 @@ void AddHelpCommands(CLI::App& app, const CommandInfo* root, int* exit_code) {
   const auto directory = std::make_shared<std::string>();
   man->add_option("DIR", *directory, "Directory for the pages, which is created if necessary")
       ->required();
-  man->callback([directory, root, exit_code] {
+  OnRun(*man, exit_code, [directory, root] {
     // The pages hold no user data, and are usually installed for all users.
     ::umask(S_IWGRP | S_IWOTH);
     std::error_code ignored;  // Writing the first page reports the failure.
     std::filesystem::create_directories(*directory, ignored);
-    if (const Status status = WriteManPages(*root, *directory); !status.ok()) {
-      *exit_code = Fail(status);
-    }
+    return WriteManPages(*root, *directory);
   });
 }
 

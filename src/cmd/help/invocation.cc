@@ -5,12 +5,15 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
+#include <cstdlib>
+#include <set>
 #include <string_view>
 #include <utility>
 
 #include "base/printable.h"
 #include "cmd/flag_units.h"
 #include "cmd/help/suggest.h"
+#include "cmd/options.h"
 
 namespace rutile::cmd {
 namespace {
@@ -58,6 +61,34 @@ bool IsLongFlag(const std::string& word) {
   return word.starts_with("--") && std::isalnum(static_cast<unsigned char>(word[2])) != 0;
 }
 
+// An empty variable would select the default, which can be another cluster or another S3 service.
+// `given` has the main names of the flags on the command line, which override their variables.
+Status RejectEmptyVariables(const Invocation& invocation, const std::set<std::string>& given) {
+  std::vector<std::pair<std::string, std::string>> variables;
+  const auto is_in_s3 = [](const std::string& word) { return word.starts_with("s3://"); };
+  if (invocation.command->FindFlag("--s3-endpoint") != nullptr &&
+      std::ranges::any_of(invocation.rest, is_in_s3)) {
+    variables = {{"--s3-endpoint", "AWS_ENDPOINT_URL"},
+                 {"--s3-endpoint", "AWS_ENDPOINT_URL_S3"},
+                 {"--s3-profile", "AWS_PROFILE"},
+                 {"--s3-region", "AWS_REGION"}};
+  }
+  for (const FlagSection& section : invocation.command->flag_sections) {
+    for (const FlagInfo& flag : section.flags)
+      variables.emplace_back(flag.names.front(), flag.variable);
+  }
+  for (const auto& [flag, variable] : variables) {
+    const char* const value = std::getenv(variable.c_str());
+    if (value == nullptr || *value != '\0' || given.contains(flag) || MayBeEmpty(flag)) continue;
+    return Status(
+        Code::kInvalidArgument,
+        fmt::format(
+            "{} is empty (is a shell variable unset?); give it a value, unset it, or pass {}",
+            variable, flag));
+  }
+  return {};
+}
+
 }  // namespace
 
 const FlagInfo* FindFlagAtOrBelow(const CommandInfo& command, std::string_view name) {
@@ -97,11 +128,20 @@ Result<Invocation> FindInvocation(const CommandInfo& root, const std::vector<std
 
 Status CheckFlags(const Invocation& invocation) {
   const std::vector<std::string>& words = invocation.rest;
+  std::set<std::string> given;
   for (std::size_t i = 0; i < words.size() && words[i] != "--"; ++i) {
+    if (words[i] == "-h") given.insert("--help");
     if (!IsLongFlag(words[i])) continue;
     const std::string name = words[i].substr(0, words[i].find('='));
     const FlagInfo* flag = invocation.command->FindFlag(name);
     if (flag == nullptr) return UnknownFlag(*invocation.command, name);
+    given.insert(flag->names.front());
+    // CLI11 would take the next word for the value, or turn on a flag that has none.
+    if (words[i] == name + "=") {
+      return Status(Code::kInvalidArgument, name +
+                                                ": is empty (is a shell variable unset?); put a "
+                                                "value after the '=', or omit the option");
+    }
     if (!flag->takes_value()) continue;
     std::string value = words[i].substr(std::min(name.size() + 1, words[i].size()));
     if (value.empty() && ++i < words.size()) value = words[i];
@@ -113,7 +153,7 @@ Status CheckFlags(const Invocation& invocation) {
     }
     RUTILE_RETURN_IF_ERROR(CheckUnitIsKnown(flag->names.front().substr(2), name.substr(2), value));
   }
-  return {};
+  return given.contains("--help") ? Status() : RejectEmptyVariables(invocation, given);
 }
 
 }  // namespace rutile::cmd

@@ -23,7 +23,7 @@ struct Invocation {
 Result<Invocation> FindInvocation(const CommandInfo& root, const std::vector<std::string>& words);
 
 // Returns kInvalidArgument if the command lacks one of the long flags, with the most similar names,
-// or if a value needs a unit. All other mistakes are left to CLI11.
+// if a value needs a unit, or if a variable is empty. Other mistakes are left to CLI11.
 Status CheckFlags(const Invocation& invocation);
 
 // Returns the flag `name` of `command` or, before the command is complete, of any subcommand.

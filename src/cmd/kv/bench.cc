@@ -1,3 +1,4 @@
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -8,9 +9,12 @@
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <string>
 
 #include "base/json.h"
+#include "base/key_range.h"
+#include "base/utf8.h"
 #include "bench/load/runner.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
@@ -29,6 +33,8 @@ struct BenchFlags {
   double warmup_seconds = 1;
   bool json = false;
   bool progress = false;
+  bool overwrites = false;
+  bool is_dry_run = false;
   bench::LoadOptions load = {};
 };
 
@@ -128,18 +134,59 @@ std::function<bool()> CatchInterrupt() {
   return [] { return is_interrupted != 0; };
 }
 
-int RunBench(const BenchFlags& flags) {
+// Fails if the start of `range` has a key of the workload whose value is not from a benchmark.
+Status CheckOnlyBenchValues(const BenchFlags& flags, const bench::Workload& workload,
+                            const KeyRange& range) {
+  constexpr std::size_t kMaxCheckedBytes = std::size_t{32} << 20;
+  constexpr std::size_t kMinDistinctiveBytes = 4;  // Shorter values match by chance.
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
+  const auto scan = session->client().OpenScan(range.lower, range.upper, {.limit = 100'000});
+  // Binary values of these sizes count as random. That is fast, and it covers other seeds.
+  std::set<std::size_t> sizes = {flags.load.workload.value_bytes};
+  for (std::size_t bytes = 0; bytes < kMaxCheckedBytes;) {
+    RUTILE_ASSIGN_OR_RETURN(const auto pairs, client::Await(*scan, &client::RawScan::Next));
+    if (pairs.empty()) break;
+    for (const auto& [key, value] : pairs) {
+      bytes += value.size();
+      const bool is_known_size = sizes.contains(value.size());
+      if (key.size() != range.lower.size() ||
+          key.find_first_not_of("0123456789") != std::string::npos ||
+          (is_known_size && !IsValidUtf8(value)))
+        continue;
+      if ((!is_known_size && value.size() < kMinDistinctiveBytes) || !workload.CanWrite(value)) {
+        return Status(Code::kFailedPrecondition,
+                      "the benchmark would overwrite the key " + key +
+                          ", whose value is not from a benchmark with this seed; choose another "
+                          "--key-bytes, or pass --overwrite");
+      }
+      sizes.insert(value.size());
+    }
+  }
+  return {};
+}
+
+Status RunBench(const BenchFlags& flags, int* exit_code) {
   if (flags.target == "etcd" && flags.api == "batch") {
-    return Fail(Status(Code::kInvalidArgument, "--api batch is not supported with --target etcd"));
+    return Status(Code::kInvalidArgument, "--api batch is not supported with --target etcd");
   }
   bench::LoadOptions load = flags.load;
   FillLoadOptions(flags, &load);
-  if (const Status status = CheckEndpointsAgree(flags.client); !status.ok()) return Fail(status);
+  RUTILE_RETURN_IF_ERROR(CheckEndpointsAgree(flags.client));
+  RUTILE_ASSIGN_OR_RETURN(const auto workload, bench::Workload::New(load.workload));
+  const std::string first(workload->Load(0).key);
+  const std::string last(workload->Load(load.workload.keys - 1).key);
+  const bool writes = load.preload || load.workload.kind == bench::OpKind::kPut;
+  if (writes && !flags.overwrites && flags.target != "etcd") {
+    RUTILE_RETURN_IF_ERROR(CheckOnlyBenchValues(flags, *workload, {first, last + '\0'}));
+  }
+  if (flags.is_dry_run) {
+    return PrintDryRun(fmt::format("{} the keys {} to {}", writes ? "write" : "read", first, last),
+                       flags.json);
+  }
   if (!flags.client.tls.empty()) {
     using transport::TlsContext;
-    const auto tls = TlsContext::Load(flags.client.tls, TlsContext::Side::kClient);
-    if (!tls.ok()) return Fail(tls.status());
-    load.client.tls = tls.value();
+    RUTILE_ASSIGN_OR_RETURN(load.client.tls,
+                            TlsContext::Load(flags.client.tls, TlsContext::Side::kClient));
   }
   load.is_interrupted = CatchInterrupt();
   const bool terminal = isatty(STDERR_FILENO) != 0;
@@ -150,33 +197,28 @@ int RunBench(const BenchFlags& flags) {
   }
   const Result<bench::LoadReport> report = bench::RunLoad(load);
   if (terminal) std::fputs("\r\033[K", stderr);
-  if (!report.ok()) return Fail(report.status());
+  RUTILE_RETURN_IF_ERROR(report.status());
   if (flags.json) {
     std::printf("%s\n", DumpJson(ToJson(flags, report.value())).c_str());
   } else {
     Print(report.value());
   }
-  return report.value().errors == 0 && report.value().latency.count() > 0 ? kExitOk : kExitFailed;
+  if (report.value().errors > 0 || report.value().latency.count() == 0) *exit_code = kExitFailed;
+  return {};
 }
 
 void AddWorkloadFlags(CLI::App& command, const std::shared_ptr<BenchFlags>& flags) {
   bench::WorkloadOptions& workload = flags->load.workload;
   command.add_option("--workload", flags->workload, "Type of operations to run")
-      ->check(CLI::IsMember({"put", "get", "scan", "mixed"}))
-      ->capture_default_str();
-  command.add_option("--read-ratio", workload.read_ratio, "Fraction of gets in the mixed workload")
-      ->capture_default_str();
-  command.add_option("--keys", workload.keys, "Number of distinct keys")->capture_default_str();
-  command.add_option("--key-bytes", workload.key_bytes, "Key size in bytes")->capture_default_str();
-  command.add_option("--value-bytes", workload.value_bytes, "Value size in bytes")
-      ->capture_default_str();
-  command.add_option("--scan-limit", workload.scan_limit, "Maximum number of pairs per scan")
-      ->capture_default_str();
+      ->check(CLI::IsMember({"put", "get", "scan", "mixed"}));
+  command.add_option("--read-ratio", workload.read_ratio, "Fraction of gets in the mixed workload");
+  command.add_option("--keys", workload.keys, "Number of distinct keys");
+  command.add_option("--key-bytes", workload.key_bytes, "Key size in bytes");
+  command.add_option("--value-bytes", workload.value_bytes, "Value size in bytes");
+  command.add_option("--scan-limit", workload.scan_limit, "Maximum number of pairs per scan");
   command.add_option("--distribution", flags->distribution, "Key access distribution")
-      ->check(CLI::IsMember({"uniform", "zipf", "latest"}))
-      ->capture_default_str();
-  command.add_option("--seed", workload.seed, "Random seed for keys and values")
-      ->capture_default_str();
+      ->check(CLI::IsMember({"uniform", "zipf", "latest"}));
+  command.add_option("--seed", workload.seed, "Random seed for keys and values");
   command.add_flag("--preload", flags->load.preload, "Write every key once before the run");
 }
 
@@ -185,44 +227,36 @@ void AddWorkloadFlags(CLI::App& command, const std::shared_ptr<BenchFlags>& flag
 void AddBench(CLI::App& app, int* exit_code) {
   auto flags = std::make_shared<BenchFlags>();
   CLI::App* command = app.add_subcommand(
-      "bench", "Benchmark a cluster; overwrites keys that are zero-padded decimal numbers");
+      "bench", "Benchmark a cluster; writes keys that are zero-padded decimal numbers");
   flags->client.AddTo(*command);
+  command->option_defaults()->always_capture_default();
   command
       ->add_option("--target", flags->target,
                    "Protocol of the target cluster; for etcd, list the leader first in --endpoint")
-      ->check(CLI::IsMember({"rutile", "etcd"}))
-      ->capture_default_str();
+      ->check(CLI::IsMember({"rutile", "etcd"}));
   command
       ->add_option("--api", flags->api,
                    "Send one RPC per operation (unary) or use the BatchCommands stream (batch)")
-      ->check(CLI::IsMember({"unary", "batch"}))
-      ->capture_default_str();
-  command->add_option("--batch", flags->load.target.batch, "Maximum number of operations per batch")
-      ->capture_default_str();
+      ->check(CLI::IsMember({"unary", "batch"}));
+  command->add_option("--batch", flags->load.target.batch,
+                      "Maximum number of operations per batch");
   AddWorkloadFlags(*command, flags);
-  command
-      ->add_option("--concurrency", flags->load.concurrency,
-                   "Maximum number of operations in flight")
-      ->capture_default_str();
-  command
-      ->add_option("--connections", flags->load.client.connections,
-                   "Number of connections to each server")
-      ->capture_default_str();
-  command
-      ->add_option("--rate", flags->load.rate,
-                   "Operations to start per second; 0 starts one whenever another completes")
-      ->capture_default_str();
-  command
-      ->add_option("--duration", flags->duration_seconds, "Duration of the measurement in seconds")
-      ->capture_default_str();
-  command
-      ->add_option("--warmup", flags->warmup_seconds,
-                   "Warm-up time before the measurement, in seconds")
-      ->capture_default_str();
+  command->add_option("--concurrency", flags->load.concurrency,
+                      "Maximum number of operations in flight");
+  command->add_option("--connections", flags->load.client.connections,
+                      "Number of connections to each server");
+  command->add_option("--rate", flags->load.rate,
+                      "Operations to start per second; 0 starts one whenever another completes");
+  command->add_option("--duration", flags->duration_seconds,
+                      "Duration of the measurement in seconds");
+  command->add_option("--warmup", flags->warmup_seconds,
+                      "Warm-up time before the measurement, in seconds");
   command->add_flag("--json", flags->json, "Print the result as JSON");
   command->add_flag("--progress", flags->progress,
                     "Print progress to stderr every second, even if it is not a terminal");
-  command->callback([flags, exit_code] { *exit_code = RunBench(*flags); });
+  command->add_flag("--overwrite", flags->overwrites, "Also overwrite an application's values");
+  AddDryRun(*command, &flags->is_dry_run);
+  OnRun(*command, exit_code, [flags, exit_code] { return RunBench(*flags, exit_code); });
 }
 
 }  // namespace rutile::cmd

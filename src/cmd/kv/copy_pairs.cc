@@ -2,19 +2,22 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <cstdio>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/printable.h"
 #include "client/await.h"
 #include "cmd/commands.h"
 #include "cmd/kv/progress.h"
 #include "cmd/kv/ttl.h"
+#include "transfer/formats/other_formats.h"
 #include "transfer/formats/pair_csv.h"
 #include "transfer/formats/pair_json.h"
 #include "transfer/formats/pair_lines.h"
@@ -30,6 +33,8 @@ using Pair = RawClient::Pair;
 constexpr std::size_t kBatchBytes = std::size_t{7} << 20;
 // For input that cannot be reread, this much is validated before anything is written.
 constexpr std::size_t kMaxBufferedBytes = std::size_t{64} << 20;
+// This many pairs are examined for signs of a wrong --format.
+constexpr std::size_t kMaxExaminedPairs = 10'000;
 // Each pair counts this many bytes in addition to its key and value.
 constexpr std::size_t kPairOverheadBytes = 64;
 
@@ -49,7 +54,7 @@ std::string FormatPair(const PairLayout& layout, const PairWithTtl& entry) {
 Result<std::unique_ptr<PairReader>> OpenPairs(const std::string& path, const PairLayout& layout) {
   if (layout.syntax == PairLayout::Syntax::kCsv) return OpenPairCsv(path, layout);
   if (layout.syntax == PairLayout::Syntax::kJson) return OpenPairJson(path, layout);
-  RUTILE_ASSIGN_OR_RETURN(auto lines, PairLines::Open(path, layout.format, layout.has_ttl));
+  RUTILE_ASSIGN_OR_RETURN(auto lines, PairLines::Open(path, layout));
   return std::unique_ptr<PairReader>(std::move(lines));
 }
 
@@ -99,7 +104,8 @@ Status PrintAll(RawClient& client, const ScanRequest& request, Progress* progres
 // Buffers pairs and writes them in batches of up to kBatchBytes.
 class PairWriter {
  public:
-  PairWriter(RawClient& client, Progress& progress) : client_(client), progress_(progress) {}
+  PairWriter(RawClient& client, Progress& progress, bool is_dry_run)
+      : client_(client), progress_(progress), is_dry_run_(is_dry_run) {}
 
   Status Put(PairWithTtl entry) {
     const std::size_t size = SizeOf(entry.pair);
@@ -112,6 +118,7 @@ class PairWriter {
   }
   Status Flush() {
     bytes_ = 0;
+    if (is_dry_run_) return CountExisting();
     Status status = PutPairsWithTtl(client_, std::exchange(pairs_, {}));
     if (!status.ok()) return WithWrittenCount(std::move(status));
     written_ = accepted_;
@@ -123,11 +130,22 @@ class PairWriter {
     return std::move(status).WithContext(fmt::format(
         "the first {} pairs were written, and it is safe to write them again", written_));
   }
-  std::uint64_t written() const { return written_; }
+  std::uint64_t accepted() const { return accepted_; }
+  std::uint64_t existing() const { return existing_; }  // Only a dry run counts these keys.
 
  private:
+  Status CountExisting() {
+    std::vector<std::string> keys;
+    for (PairWithTtl& one : std::exchange(pairs_, {})) keys.push_back(std::move(one.pair.first));
+    RUTILE_ASSIGN_OR_RETURN(const auto found, Await(client_, &RawClient::BatchGet, keys));
+    existing_ += found.size();
+    return {};
+  }
+
   RawClient& client_;
   Progress& progress_;
+  const bool is_dry_run_;
+  std::uint64_t existing_ = 0;
   std::vector<PairWithTtl> pairs_;
   std::size_t bytes_ = 0;
   std::uint64_t accepted_ = 0;
@@ -168,24 +186,41 @@ Status PrintPairs(RawClient& client, const ScanRequest& request) {
   progress.Finish();
   if (status.ok() && inexact > 0 && layout.syntax == PairLayout::Syntax::kLines &&
       layout.format == TextFormat::kText && layout.has_values && !IsOutputTerminal()) {
-    std::fprintf(stderr,
-                 "warning: %llu of these pairs contain line breaks, or spaces in their keys, and "
-                 "cannot be read back from this output unchanged; --format escaped is exact\n",
-                 static_cast<unsigned long long>(inexact));
+    PrintWarning(
+        fmt::format("{} of these pairs contain line breaks, or spaces in their keys, and cannot be "
+                    "read back from this output unchanged; --format escaped is exact",
+                    inexact));
   }
   return status;
+}
+
+Status PreviewRangeDeletion(RawClient& client, const KeyRange& range) {
+  const auto scan = client.OpenScan(range.lower, range.upper,
+                                    {.limit = client::ScanOptions::kNoLimit, .key_only = true});
+  std::string first;
+  std::string extent;
+  for (std::size_t count = 0;;) {
+    RUTILE_ASSIGN_OR_RETURN(const std::vector<Pair> pairs, Await(*scan, &client::RawScan::Next));
+    if (pairs.empty()) return PrintDryRun(fmt::format("delete {} raw keys{}", count, extent));
+    if (count == 0) first = pairs.front().first;
+    count += pairs.size();
+    extent = fmt::format(", from '{}' to '{}'", Printable(first), Printable(pairs.back().first));
+  }
 }
 
 Status WritePairs(RawClient& client, const WriteRequest& request) {
   RUTILE_ASSIGN_OR_RETURN(const auto reader, OpenPairs(request.path, request.layout));
   std::vector<PairWithTtl> buffered;
   RUTILE_ASSIGN_OR_RETURN(const bool is_fully_buffered, BufferPairs(*reader, &buffered));
+  const std::string_view doubt = DescribeDoubt(
+      request.layout, std::span(buffered).first(std::min(buffered.size(), kMaxExaminedPairs)));
+  if (!doubt.empty()) PrintWarning(doubt);
   if (!is_fully_buffered) {
     RUTILE_ASSIGN_OR_RETURN(const bool is_checked, ValidateAndRewind(*reader));
     if (is_checked) buffered.clear();
   }
   Progress progress(request.progress);
-  PairWriter writer(client, progress);
+  PairWriter writer(client, progress, request.is_dry_run);
   for (PairWithTtl& entry : buffered) RUTILE_RETURN_IF_ERROR(writer.Put(std::move(entry)));
   buffered = {};
   while (!is_fully_buffered) {
@@ -196,11 +231,16 @@ Status WritePairs(RawClient& client, const WriteRequest& request) {
   }
   RUTILE_RETURN_IF_ERROR(writer.Flush());
   progress.Clear();
-  if (request.layout.syntax == PairLayout::Syntax::kJson) {
-    PrintLine(fmt::format(R"({{"written":{}}})", writer.written()));
-  } else {
-    PrintLine(fmt::format("{} pairs written", writer.written()));
+  if (!reader->Doubt().empty()) PrintWarning(reader->Doubt());
+  const bool as_json = request.layout.syntax == PairLayout::Syntax::kJson;
+  const std::uint64_t count = writer.accepted();
+  if (request.is_dry_run) {
+    return PrintDryRun(
+        fmt::format("write {} pairs, {} of them over existing keys", count, writer.existing()),
+        as_json);
   }
+  PrintLine(as_json ? fmt::format(R"({{"written":{}}})", count)
+                    : fmt::format("{} pairs written", count));
   return {};
 }
 

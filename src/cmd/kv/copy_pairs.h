@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "base/key_range.h"
 #include "base/status.h"
 #include "client/raw_client.h"
 #include "transfer/formats/pair_reader.h"
@@ -21,11 +22,15 @@ struct ScanRequest {
 // or may not appear. An error names the last key that was printed.
 Status PrintPairs(client::RawClient& client, const ScanRequest& request);
 
+// Prints how many keys `rutile delete-range` would delete, with the first and the last.
+Status PreviewRangeDeletion(client::RawClient& client, const KeyRange& range);
+
 // The arguments of `rutile batch-put`.
 struct WriteRequest {
   std::string path = "-";
   PairLayout layout = {};
   bool progress = false;
+  bool is_dry_run = false;
 };
 // Writes the pairs from a file and prints their number. If a key occurs twice, the later pair
 // wins. Malformed input writes nothing, unless it comes from a pipe and is too long to buffer; the

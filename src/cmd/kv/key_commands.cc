@@ -1,3 +1,4 @@
+#include <fmt/core.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -8,9 +9,11 @@
 #include <utility>
 
 #include "base/key_range.h"
+#include "base/printable.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/kv/copy_pairs.h"
+#include "env/posix/read_file.h"
 #include "transfer/formats/pair_json.h"
 #include "transfer/formats/text.h"
 
@@ -26,6 +29,7 @@ struct KeyFlags {
   std::string format = "text";
   std::string key = {};
   std::string value = {};
+  std::string value_file = {};
   std::string end = {};
   std::uint64_t ttl_seconds = 0;
   bool allows_empty_key = false;
@@ -38,7 +42,9 @@ struct KeyFlags {
   std::optional<std::string> prefix = {};
   bool as_json = false;
   bool as_csv = false;
+  bool as_lines = false;
   bool has_no_header = false;
+  bool is_dry_run = false;
 };
 
 PairLayout LayoutOf(const KeyFlags& flags, TextFormat format) {
@@ -49,14 +55,16 @@ PairLayout LayoutOf(const KeyFlags& flags, TextFormat format) {
           .format = format,
           .has_values = !flags.scan.options.key_only,
           .has_ttl = flags.with_ttl,
-          .has_header = !flags.has_no_header};
+          .has_header = !flags.has_no_header,
+          .is_literal = flags.as_lines};
 }
 
-// Returns the keys that --prefix selects. The empty prefix is rejected, because it selects all.
-Result<KeyRange> ParsePrefix(const KeyFlags& flags, TextFormat format) {
-  RUTILE_ASSIGN_OR_RETURN(const std::string prefix, ParseBytes(format, *flags.prefix));
-  if (prefix.empty()) return Status(Code::kInvalidArgument, "--prefix is empty");
-  return KeyRange::WithPrefix(prefix);
+// Returns the keys that --prefix selects, or else START and END in that order.
+Result<KeyRange> ParseKeyRange(const KeyFlags& flags, TextFormat format) {
+  KeyRange range;
+  RUTILE_ASSIGN_OR_RETURN(range.lower, ParseBytes(format, flags.prefix.value_or(flags.key)));
+  RUTILE_ASSIGN_OR_RETURN(range.upper, ParseBytes(format, flags.end));
+  return flags.prefix ? KeyRange::WithPrefix(range.lower) : range;
 }
 
 // Decodes the key argument. The empty key is valid, but it usually comes from an unset shell
@@ -68,9 +76,27 @@ Result<std::string> ParseKey(const KeyFlags& flags, TextFormat format) {
       "the key is empty (is a shell variable unset?); pass --allow-empty-key to use the empty key");
 }
 
+// Decodes the value argument, or the contents of --value-file.
+Result<std::string> ReadValueArgument(const KeyFlags& flags, TextFormat format) {
+  constexpr std::size_t kMaxFileBytes = std::size_t{256} << 20;
+  if (flags.value_file.empty()) return ParseBytes(format, flags.value);
+  RUTILE_ASSIGN_OR_RETURN(std::string text, posix::ReadFile(flags.value_file, kMaxFileBytes));
+  // The other formats have no literal line ending, but `get` prints one.
+  if (format != TextFormat::kText) text.erase(text.find_last_not_of("\r\n") + 1);
+  return ParseBytes(format, text);
+}
+
+Status PreviewKeyChange(const char* verb, const std::string& key, ClientSession& session) {
+  RUTILE_ASSIGN_OR_RETURN(const auto old, Await(session.client(), &RawClient::Get, key));
+  return PrintDryRun(
+      fmt::format("{} the key '{}', which {}", verb, Printable(key),
+                  old ? fmt::format("has a value of {} bytes", old->size()) : "does not exist"));
+}
+
 Status DoPut(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const std::string key, ParseKey(flags, format));
-  RUTILE_ASSIGN_OR_RETURN(const std::string value, ParseBytes(format, flags.value));
+  RUTILE_ASSIGN_OR_RETURN(const std::string value, ReadValueArgument(flags, format));
+  if (flags.is_dry_run) return PreviewKeyChange("write", key, session);
   return Await(session.client(), &RawClient::Put, key, value, flags.ttl_seconds);
 }
 
@@ -86,23 +112,20 @@ Status DoGet(const KeyFlags& flags, TextFormat format, ClientSession& session) {
 
 Status DoDelete(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const std::string key, ParseKey(flags, format));
+  if (flags.is_dry_run) return PreviewKeyChange("delete", key, session);
   return Await(session.client(), &RawClient::Delete, key);
 }
 
 Status DoDeleteRange(const KeyFlags& flags, TextFormat format, ClientSession& session) {
-  if (flags.prefix) {
-    RUTILE_ASSIGN_OR_RETURN(const KeyRange range, ParsePrefix(flags, format));
-    return Await(session.client(), &RawClient::DeleteRange, range.lower, range.upper);
-  }
-  RUTILE_ASSIGN_OR_RETURN(const std::string start, ParseBytes(format, flags.key));
-  RUTILE_ASSIGN_OR_RETURN(const std::string end, ParseBytes(format, flags.end));
-  if ((start.empty() || end.empty()) && !flags.is_unbounded) {
+  RUTILE_ASSIGN_OR_RETURN(const KeyRange range, ParseKeyRange(flags, format));
+  if ((range.lower.empty() || range.upper.empty()) && !flags.prefix && !flags.is_unbounded) {
     return Status(Code::kInvalidArgument,
-                  std::string(start.empty() ? "START" : "END") +
+                  std::string(range.lower.empty() ? "START" : "END") +
                       " is empty (is a shell variable unset?); nothing was deleted. Pass "
                       "--unbounded to let an empty START or END leave that side of the range open");
   }
-  return Await(session.client(), &RawClient::DeleteRange, start, end);
+  if (flags.is_dry_run) return PreviewRangeDeletion(session.client(), range);
+  return Await(session.client(), &RawClient::DeleteRange, range.lower, range.upper);
 }
 
 Status DoScan(const KeyFlags& flags, TextFormat format, ClientSession& session) {
@@ -110,25 +133,23 @@ Status DoScan(const KeyFlags& flags, TextFormat format, ClientSession& session) 
   scan.layout = LayoutOf(flags, format);
   // By default, do not mix progress lines with the pairs on one terminal.
   scan.progress = flags.progress || (::isatty(STDERR_FILENO) != 0 && !IsOutputTerminal());
-  RUTILE_ASSIGN_OR_RETURN(scan.start, ParseBytes(format, flags.key));
-  RUTILE_ASSIGN_OR_RETURN(scan.end, ParseBytes(format, flags.end));
-  if (flags.prefix) {
-    RUTILE_ASSIGN_OR_RETURN(const KeyRange range, ParsePrefix(flags, format));
-    scan.start = scan.options.reverse ? range.upper : range.lower;
-    scan.end = scan.options.reverse ? range.lower : range.upper;
-  }
+  RUTILE_ASSIGN_OR_RETURN(const KeyRange range, ParseKeyRange(flags, format));
+  scan.start = range.lower;
+  scan.end = range.upper;
+  if (flags.prefix && scan.options.reverse) std::swap(scan.start, scan.end);
   return PrintPairs(session.client(), scan);
 }
 
 Status DoBatchPut(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   return WritePairs(session.client(), {.path = flags.file,
                                        .layout = LayoutOf(flags, format),
-                                       .progress = flags.progress || ::isatty(STDERR_FILENO) != 0});
+                                       .progress = flags.progress || ::isatty(STDERR_FILENO) != 0,
+                                       .is_dry_run = flags.is_dry_run});
 }
 
 Status DoCas(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const std::string key, ParseKey(flags, format));
-  RUTILE_ASSIGN_OR_RETURN(const std::string value, ParseBytes(format, flags.value));
+  RUTILE_ASSIGN_OR_RETURN(const std::string value, ReadValueArgument(flags, format));
   std::optional<std::string> expected;
   if (flags.expected) {
     RUTILE_ASSIGN_OR_RETURN(expected, ParseBytes(format, *flags.expected));
@@ -158,18 +179,13 @@ CLI::App* Add(CLI::App& app, const char* name, const char* description,
   command
       ->add_option("--format", flags->format, "Encoding of keys and values: text, hex or escaped")
       ->capture_default_str();
-  command->callback([flags, action, exit_code] {
+  OnRun(*command, exit_code, [flags, action]() -> Status {
     // Report a closed output pipe as an ordinary error instead of dying silently.
     ::signal(SIGPIPE, SIG_IGN);
-    const Result<TextFormat> format = ParseTextFormat(flags->format);
-    if (!format.ok()) {
-      *exit_code = Fail(format.status());
-      return;
-    }
-    const auto session = ClientSession::Open(flags->client);
-    Status status = session.ok() ? session.value()->UseKeyspace() : session.status();
-    if (status.ok()) status = action(*flags, format.value(), *session.value());
-    if (!status.ok()) *exit_code = Fail(status);
+    RUTILE_ASSIGN_OR_RETURN(const TextFormat format, ParseTextFormat(flags->format));
+    RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags->client));
+    RUTILE_RETURN_IF_ERROR(session->UseKeyspace());
+    return action(*flags, format, *session);
   });
   return command;
 }
@@ -177,6 +193,18 @@ CLI::App* Add(CLI::App& app, const char* name, const char* description,
 void AddKey(CLI::App* command, KeyFlags& flags) {
   command->add_option("key", flags.key, "Key")->required();
   command->add_flag("--allow-empty-key", flags.allows_empty_key, "Allow an empty key");
+}
+
+void AddValueArgument(CLI::App* command, KeyFlags& flags) {
+  CLI::Option* value = command->add_option("value", flags.value, "New value");
+  CLI::Option* file =
+      command
+          ->add_option("--value-file", flags.value_file,
+                       "Read the value from this file, or from standard input if it is -")
+          ->excludes(value);
+  command->parse_complete_callback([value, file] {
+    if (value->count() + file->count() == 0) throw CLI::RequiredError("--value-file or a value");
+  });
 }
 
 void AddProgress(CLI::App* command, KeyFlags& flags) {
@@ -236,39 +264,35 @@ void AddScanOptions(CLI::App* command, KeyFlags& flags) {
 }  // namespace
 
 void AddKeyCommands(CLI::App& app, int* exit_code) {
-  const auto make = [] { return std::make_shared<KeyFlags>(); };
-
-  auto flags = make();
+  const auto flags = std::make_shared<KeyFlags>();
   CLI::App* command = Add(app, "put", "Set the value of a key", flags, DoPut, exit_code);
   AddKey(command, *flags);
-  command->add_option("value", flags->value, "Value")->required();
+  AddValueArgument(command, *flags);
+  AddDryRun(*command, &flags->is_dry_run);
   command
       ->add_option("--ttl", flags->ttl_seconds,
                    "Time to live in seconds; 0 means that the key never expires")
       ->check(CLI::NonNegativeNumber);
 
-  flags = make();
   command = Add(app, "get", "Print the value of a key; exits with 1 if the key does not exist",
                 flags, DoGet, exit_code);
   AddKey(command, *flags);
   command->add_flag("--json", flags->as_json, "Print JSON");
 
-  flags = make();
   command = Add(app, "delete", "Delete a key", flags, DoDelete, exit_code);
   command->alias("del");
+  AddDryRun(*command, &flags->is_dry_run);
   AddKey(command, *flags);
 
-  flags = make();
   command = Add(app, "delete-range", "Delete all keys in the range [start, end), or with a prefix",
                 flags, DoDeleteRange, exit_code);
   AddDeleteRangeOptions(command, *flags);
+  AddDryRun(*command, &flags->is_dry_run);
 
-  flags = make();
   command = Add(app, "scan", "Print the key-value pairs in a range, in key order", flags, DoScan,
                 exit_code);
   AddScanOptions(command, *flags);
 
-  flags = make();
   command = Add(app, "batch-put",
                 "Write pairs from a file with one key, a tab or space, and a value per line", flags,
                 DoBatchPut, exit_code);
@@ -278,15 +302,19 @@ void AddKeyCommands(CLI::App& app, int* exit_code) {
       "--ttl", flags->with_ttl,
       "Read each key's TTL in seconds from a third column, as `scan --ttl` prints it");
   AddSyntax(command, *flags, "Read");
+  command->add_flag("--lines", flags->as_lines, "Read lines even if they look like another format")
+      ->excludes("--csv", "--json");
+  AddDryRun(*command, &flags->is_dry_run);
   AddProgress(command, *flags);
 
-  flags = make();
   command = Add(app, "cas", "Compare and swap: set a key only if it has the expected value", flags,
                 DoCas, exit_code);
   AddKey(command, *flags);
-  command->add_option("value", flags->value, "New value")->required();
-  command->add_option("--expect", flags->expected,
-                      "Expected current value (default: the key must not exist)");
+  AddValueArgument(command, *flags);
+  // CLI11 itself would turn an empty value into nullopt.
+  command->add_option_function<std::string>(
+      "--expect", [flags](const std::string& value) { flags->expected = value; },
+      "Expected current value (default: the key must not exist)");
   command->add_flag("--json", flags->as_json, "Print JSON");
 }
 

@@ -1,3 +1,4 @@
+#include <fmt/core.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -74,16 +75,23 @@ std::size_t NextPageSize(const Pairs& last) {
   return std::clamp<std::size_t>(kTargetBytes / (bytes / last.size()), 1, kMaxPairs);
 }
 
+struct ShellFlags {
+  ClientFlags client = {};
+  std::string format = "text";
+  std::optional<std::size_t> limit = {};  // The maximum number of pairs per scan.
+  std::string history = ShellHistory::DefaultPath();
+  bool is_dry_run = false;
+};
+
 // Interprets the commands of `rutile txn` and holds the open transaction. A command outside a
 // transaction runs in one of its own.
 //
 // Not thread-safe. Commands block until they complete.
 class Shell {
  public:
-  // `timeout` applies to each command, and `limit` to each scan.
-  Shell(client::TxnClient& client, LockWaitReporter& waits, TextFormat format, Duration timeout,
-        std::optional<std::size_t> limit)
-      : waits_(waits), format_(format), timeout_(timeout), limit_(limit), client_(client) {}
+  Shell(client::TxnClient& client, LockWaitReporter& waits, TextFormat format,
+        const ShellFlags& flags)
+      : waits_(waits), format_(format), flags_(flags), client_(client) {}
   Shell(const Shell&) = delete;
   Shell& operator=(const Shell&) = delete;
 
@@ -102,12 +110,7 @@ class Shell {
     return RunInTransaction(command, key, rest);
   }
   bool is_in_transaction() const { return transaction_ != nullptr; }
-  // Warns if the input ended with uncommitted writes, which are discarded.
-  void WarnIfUncommitted() {
-    if (!transaction_ || !has_written_) return;
-    std::fputs("warning: the transaction was not committed, and nothing of it is written\n",
-               stderr);
-  }
+  bool has_uncommitted_writes() const { return transaction_ && writes_ > 0; }
 
  private:
   static int Print(const std::string& text) {
@@ -129,7 +132,7 @@ class Shell {
         [&](auto done) { client_.Begin(options, std::move(done)); });
     if (auto* error = std::get_if<TxnError>(&begun)) return std::move(*error);
     transaction_ = std::get<std::shared_ptr<Transaction>>(std::move(begun));
-    has_written_ = false;
+    writes_ = 0;
     return std::nullopt;
   }
   int Begin(const std::string& kind, const std::string& rest) {
@@ -143,6 +146,10 @@ class Shell {
   }
   int Commit() {
     const auto transaction = std::exchange(transaction_, nullptr);
+    if (flags_.is_dry_run) {
+      transaction->Rollback();
+      return Print(fmt::format("dry run: would commit {} writes\n", writes_));
+    }
     const auto committed = Await(*transaction, &Transaction::Commit);
     if (const auto* error = std::get_if<TxnError>(&committed)) return ReportError(*error);
     return Print("committed at " + ToString(std::get<client::Timestamp>(committed)) + "\n");
@@ -174,7 +181,7 @@ class Shell {
     if (is_autocommit) {
       if (const auto error = Start({})) return ReportError(*error);
     }
-    has_written_ |= writes && command != "lock";
+    if (writes && command != "lock") ++writes_;
     const int code = Execute(command, first.value(), second.value());
     if (!is_autocommit) return code;
     if (code == kExitOk && writes) return Commit();
@@ -220,7 +227,7 @@ class Shell {
   // Prints the range page by page. All pages come from the transaction's snapshot.
   int Scan(std::string start, std::string end, bool is_reverse) {
     const auto scan = is_reverse ? &Transaction::ReverseScan : &Transaction::Scan;
-    std::size_t remaining = limit_.value_or(std::numeric_limits<std::size_t>::max());
+    std::size_t remaining = flags_.limit.value_or(std::numeric_limits<std::size_t>::max());
     for (std::size_t page = kFirstPageSize; remaining > 0;) {
       page = std::min(page, remaining);
       const auto found = Await(*transaction_, scan, start, end, page);
@@ -244,11 +251,11 @@ class Shell {
 
   LockWaitReporter& waits_;
   const TextFormat format_;
-  const Duration timeout_;
-  const std::optional<std::size_t> limit_;  // The maximum number of pairs per scan.
+  const ShellFlags& flags_;
+  const Duration timeout_ = Milliseconds(flags_.client.timeout_ms);
   client::TxnClient& client_;
   std::shared_ptr<Transaction> transaction_;
-  bool has_written_ = false;  // True if the open transaction has buffered writes.
+  std::size_t writes_ = 0;  // The writes that the open transaction has buffered.
 };
 
 bool IsQuit(const std::string& line) { return line == "quit" || line == "exit"; }
@@ -291,12 +298,9 @@ int RunLines(Shell& shell, TextFormat format) {
 int RunInteractive(Shell& shell, const std::string& history_file) {
   ShellHistory history(history_file);
   // The shell works without a history file, so errors with it are only warnings.
-  const auto warn = [](const Status& status) {
-    std::fprintf(stderr, "warning: %s\n", std::string(status.message()).c_str());
-  };
   const Result<std::vector<std::string>> earlier = history.Load();
   bool is_persistent = earlier.ok();
-  if (!is_persistent) warn(earlier.status());
+  if (!is_persistent) PrintWarning(earlier.status().message());
   LineEditor editor(Commands(), is_persistent ? earlier.value() : std::vector<std::string>());
   while (const auto line = editor.Read(PromptOf(shell))) {
     // Tab completion leaves a trailing space.
@@ -304,7 +308,7 @@ int RunInteractive(Shell& shell, const std::string& history_file) {
     if (history.ShouldRecord(typed)) {
       editor.AddToHistory(typed);
       if (Status status = is_persistent ? history.Add(typed) : Status(); !status.ok()) {
-        warn(status);
+        PrintWarning(status.message());
         is_persistent = false;
       }
     }
@@ -314,17 +318,28 @@ int RunInteractive(Shell& shell, const std::string& history_file) {
   return kExitOk;
 }
 
-int RunShell(Shell& shell, TextFormat format, const std::string& history_file) {
-  const bool is_interactive = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0;
-  return is_interactive ? RunInteractive(shell, history_file) : RunLines(shell, format);
+Status RunShell(const ShellFlags& flags, int* exit_code) {
+  // Report a closed output pipe as an error, so that a script does not die silently halfway.
+  ::signal(SIGPIPE, SIG_IGN);
+  RUTILE_ASSIGN_OR_RETURN(const TextFormat format, ParseTextFormat(flags.format));
+  client::ClientOptions options = flags.client.ToOptions();
+  // Wait for the secondary keys too, so that no locks remain once "committed" is printed.
+  options.txn.await_all_keys = true;
+  LockWaitReporter waits(format, options.txn.timeout);
+  options.txn.on_wait = [&waits](const client::BlockingLock& lock) { waits.OnWait(lock); };
+  RUTILE_ASSIGN_OR_RETURN(const auto client, OpenClient(flags.client, std::move(options)));
+  Shell shell(client->txn(), waits, format, flags);
+  const bool is_typed = ::isatty(STDIN_FILENO) != 0;
+  *exit_code = is_typed && IsOutputTerminal() ? RunInteractive(shell, flags.history)
+                                              : RunLines(shell, format);
+  if (*exit_code != kExitOk || !shell.has_uncommitted_writes()) return {};
+  const std::string loss = "the transaction was not committed, and nothing of it is written";
+  if (!is_typed)
+    return Status(Code::kFailedPrecondition,
+                  loss + ": the input ended before its commit or rollback");
+  PrintWarning(loss);
+  return {};
 }
-
-struct ShellFlags {
-  ClientFlags client = {};
-  std::string format = "text";
-  std::optional<std::size_t> limit = {};
-  std::string history = ShellHistory::DefaultPath();
-};
 
 }  // namespace
 
@@ -342,29 +357,8 @@ void AddTxn(CLI::App& app, int* exit_code) {
   command->add_option("--history", flags->history, "Command history file; /dev/null disables it")
       ->envname("RUTILE_HISTORY")
       ->capture_default_str();
-  command->callback([flags, exit_code] {
-    // Report a closed output pipe as an error, so that a script does not die silently halfway.
-    ::signal(SIGPIPE, SIG_IGN);
-    const Result<TextFormat> format = ParseTextFormat(flags->format);
-    if (!format.ok()) {
-      *exit_code = Fail(format.status());
-      return;
-    }
-    client::ClientOptions options = flags->client.ToOptions();
-    // Wait for the secondary keys too, so that no locks remain once "committed" is printed.
-    options.txn.await_all_keys = true;
-    const Duration timeout = options.txn.timeout;
-    LockWaitReporter waits(format.value(), timeout);
-    options.txn.on_wait = [&waits](const client::BlockingLock& lock) { waits.OnWait(lock); };
-    const auto client = OpenClient(flags->client, std::move(options));
-    if (!client.ok()) {
-      *exit_code = Fail(client.status());
-      return;
-    }
-    Shell shell(client.value()->txn(), waits, format.value(), timeout, flags->limit);
-    *exit_code = RunShell(shell, format.value(), flags->history);
-    if (*exit_code == kExitOk) shell.WarnIfUncommitted();
-  });
+  AddDryRun(*command, &flags->is_dry_run);
+  OnRun(*command, exit_code, [flags, exit_code] { return RunShell(*flags, exit_code); });
 }
 
 }  // namespace rutile::cmd

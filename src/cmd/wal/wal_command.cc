@@ -226,6 +226,7 @@ void AddWal(CLI::App& app, int* exit_code) {
       AddAction(*wal, "import", "Import an exported region log (can lose acknowledged writes)",
                 flags, exit_code, WalImport);
   region(imported);
+  AddDryRun(*imported, &flags->is_dry_run);
   imported->add_option("--in", flags->in, "File written by `rutile wal export`")->required();
   imported->add_flag("--replace", flags->replace, "Overwrite the region's existing log");
   imported->add_flag("--i-accept-data-loss", flags->accept_data_loss,

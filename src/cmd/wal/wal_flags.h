@@ -26,6 +26,7 @@ struct WalFlags {
   std::string in = {};
   bool replace = false;
   bool accept_data_loss = false;
+  bool is_dry_run = false;
 };
 
 // The opened data directory of a stopped node. It holds the directory lock, so no node can start

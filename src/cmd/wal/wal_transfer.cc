@@ -53,7 +53,7 @@ Status Export(const WalFlags& flags, wal::RegionCopy* copy) {
 }
 
 Status Import(const WalFlags& flags, wal::RegionCopy* copy) {
-  if (!flags.accept_data_loss) {
+  if (!flags.accept_data_loss && !flags.is_dry_run) {
     return Status(Code::kInvalidArgument,
                   "nothing was changed; to proceed despite the warning, pass --i-accept-data-loss");
   }
@@ -71,6 +71,7 @@ Status Import(const WalFlags& flags, wal::RegionCopy* copy) {
   // Import into the stream where a node with the same number of streams expects the region.
   wal::Options options;
   options.directory = node.logs[wal::StreamIndexOf(copy->region, node.logs.size())];
+  if (flags.is_dry_run) return wal::CheckImport(*node.files, options, *copy, flags.replace);
   return wal::ImportRegion(*node.files, options, *copy, flags.replace);
 }
 
@@ -103,7 +104,7 @@ int WalImport(const WalFlags& flags) {
   std::fputs(kWarning, stderr);
   wal::RegionCopy copy;
   if (const Status status = Import(flags, &copy); !status.ok()) return Fail(status);
-  PrintDone(flags, "imported", copy, flags.in);
+  PrintDone(flags, flags.is_dry_run ? "dry run: would import" : "imported", copy, flags.in);
   return kExitOk;
 }
 

@@ -1,5 +1,7 @@
 #include "env/posix/read_file.h"
 
+#include <unistd.h>
+
 #include <cerrno>
 #include <cstddef>
 #include <cstdio>
@@ -11,9 +13,10 @@
 
 namespace rutile::posix {
 
-Result<std::string> ReadFile(const std::string& path) {
-  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rb"),
-                                                             std::fclose);
+Result<std::string> ReadFile(const std::string& path, std::size_t max_bytes) {
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(
+      path == "-" ? ::fdopen(::dup(STDIN_FILENO), "rb") : std::fopen(path.c_str(), "rb"),
+      std::fclose);
   const auto failed = [&] {
     return Status(Code::kInvalidArgument,
                   path + ": the file cannot be read: " + std::strerror(errno));
@@ -23,6 +26,9 @@ Result<std::string> ReadFile(const std::string& path) {
   std::string chunk(std::size_t{1} << 20, '\0');
   while (const std::size_t n = std::fread(chunk.data(), 1, chunk.size(), file.get())) {
     bytes.append(chunk, 0, n);
+    if (bytes.size() <= max_bytes) continue;
+    errno = EFBIG;
+    return failed();
   }
   if (std::ferror(file.get()) != 0) return failed();
   return bytes;

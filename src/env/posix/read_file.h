@@ -6,9 +6,9 @@
 
 namespace rutile::posix {
 
-// Reads a whole file that the user has named. On failure, including when `path` is a directory,
-// returns kInvalidArgument with the path and the reason.
-Result<std::string> ReadFile(const std::string& path);
+// Reads a whole file that the user has named, or standard input if `path` is "-". On failure,
+// including when `path` is a directory, returns kInvalidArgument with the path and the reason.
+Result<std::string> ReadFile(const std::string& path, std::size_t max_bytes = std::string::npos);
 
 // Like ReadFile(), but decodes a text file as TextLines does. The result is UTF-8, and every line
 // ends with LF.

@@ -17,7 +17,22 @@ constexpr std::size_t kMaxLineBytes = std::size_t{1} << 30;
 constexpr std::string_view kUtf8Bom = "\xEF\xBB\xBF";
 constexpr std::string_view kUtf16LeBom = "\xFF\xFE";
 constexpr std::string_view kUtf16BeBom = "\xFE\xFF";
-constexpr std::string_view kUtf32LeBom("\xFF\xFE\0\0", 4);
+
+// The first bytes of files that are not text in a supported encoding, each with its error message.
+constexpr std::pair<std::string_view, const char*> kOtherFileTypes[] = {
+    {{"\xFF\xFE\0\0", 4}, "the text is in UTF-32; save it in UTF-8"},
+    {{"\0\0\xFE\xFF", 4}, "the text is in UTF-32; save it in UTF-8"},
+    {"\x1F\x8B\x08", "the file is compressed with gzip; decompress it"},
+    {"\x28\xB5\x2F\xFD", "the file is compressed with Zstandard (zstd); decompress it"},
+    {"\xFD\x37zXZ", "the file is compressed with xz; decompress it"},
+    {"BZh91AY&SY", "the file is compressed with bzip2; decompress it"},
+    {"\x04\x22\x4D\x18", "the file is compressed with LZ4; decompress it"},
+    {"PK\x03\x04", "the file is a ZIP archive or a spreadsheet (XLSX, ODS); export it as text"},
+    {"\xD0\xCF\x11\xE0", "the file is an Excel (XLS) or Word document; export it as text"},
+    {"{\\rtf1", "the file is an RTF document; export it as text"},
+    {"PAR1\x15", "the file is a Parquet table; export it as text"},
+    {{"SQLite format 3\0", 16}, "the file is an SQLite database; export it as text"},
+};
 
 }  // namespace
 
@@ -100,10 +115,11 @@ Status TextLines::DetectEncoding() {
   line_number_ = 1;
   RUTILE_RETURN_IF_ERROR(FindLineEnd().status());
   const std::string_view text = buffer_;
+  for (const auto& [bytes, message] : kOtherFileTypes) {
+    if (text.starts_with(bytes)) return ErrorAtLine(message);
+  }
   if (text.starts_with(kUtf8Bom)) {
     position_ = kUtf8Bom.size();
-  } else if (text.starts_with(kUtf32LeBom)) {
-    return ErrorAtLine("the text is in UTF-32; save it in UTF-8");
   } else if (text.starts_with(kUtf16LeBom) || text.starts_with(kUtf16BeBom)) {
     RUTILE_RETURN_IF_ERROR(DecodeUtf16(text.starts_with(kUtf16LeBom)));
   } else if (LooksLikeUtf16(text.substr(0, text.find('\n')))) {
@@ -177,6 +193,7 @@ Result<std::optional<std::string>> TextLines::Next() {
   if (!line) return line;
   const bool has_end = line->ends_with(line_ending_ == LineEnding::kCr ? '\r' : '\n');
   if (has_end) line->pop_back();
+  may_be_truncated_ = !has_end && line_number_ > 1;
   if (line_ending_ != LineEnding::kCr) RUTILE_RETURN_IF_ERROR(TrimCr(has_end, &*line));
   if (line->starts_with(kUtf8Bom)) {
     return ErrorAtLine(

@@ -44,6 +44,8 @@ class TextLines {
   std::string Where() const;
   // Goes back to the first line. Returns false if the input is not seekable, such as a pipe.
   bool Rewind();
+  // Returns whether the last line that Next() returned lacks the ending that earlier lines have.
+  bool may_be_truncated() const { return may_be_truncated_; }
 
  private:
   enum class LineEnding : std::uint8_t { kUnknown, kLf, kCrLf, kCr };
@@ -69,6 +71,7 @@ class TextLines {
   std::string buffer_ = {};
   std::size_t position_ = 0;  // The index of the next unread byte in buffer_.
   bool is_at_end_ = false;
+  bool may_be_truncated_ = false;
   LineEnding line_ending_ = LineEnding::kUnknown;
   std::uint64_t line_number_ = 0;
 };

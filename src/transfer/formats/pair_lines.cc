@@ -1,7 +1,11 @@
 #include "transfer/formats/pair_lines.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
+
+#include "transfer/formats/other_formats.h"
 
 namespace rutile::cmd {
 
@@ -10,13 +14,13 @@ posix::TextLines::LoneCr LoneCrOf(TextFormat format) {
                                      : posix::TextLines::LoneCr::kEndsLine;
 }
 
-Result<std::unique_ptr<PairLines>> PairLines::Open(const std::string& path, TextFormat format,
-                                                   bool has_ttl) {
-  if (has_ttl && format == TextFormat::kText) {
+Result<std::unique_ptr<PairLines>> PairLines::Open(const std::string& path,
+                                                   const PairLayout& layout) {
+  if (layout.has_ttl && layout.format == TextFormat::kText) {
     return Status(Code::kInvalidArgument, "--ttl requires --format escaped or hex");
   }
-  RUTILE_ASSIGN_OR_RETURN(auto lines, posix::TextLines::Open(path, LoneCrOf(format)));
-  return std::unique_ptr<PairLines>(new PairLines(std::move(lines), format, has_ttl));
+  RUTILE_ASSIGN_OR_RETURN(auto lines, posix::TextLines::Open(path, LoneCrOf(layout.format)));
+  return std::unique_ptr<PairLines>(new PairLines(path, std::move(lines), layout));
 }
 
 Status PairLines::LineError(const std::string& why) const {
@@ -55,7 +59,7 @@ Result<std::pair<std::string_view, std::string_view>> PairLines::SplitLine(
   const std::size_t separator = tab == std::string_view::npos ? space : tab;
   if (separator == std::string_view::npos)
     return LineError("expected a key, a tab or space, and a value");
-  if (format_ == TextFormat::kText) {
+  if (layout_.format == TextFormat::kText) {
     if (std::min(tab, space) == 0) {
       return LineError(
           "the line begins with a space or tab, expected a key; use --format escaped for an empty "
@@ -71,24 +75,54 @@ Result<std::pair<std::string_view, std::string_view>> PairLines::SplitLine(
 }
 
 Result<std::optional<PairWithTtl>> PairLines::Next() {
+  constexpr std::size_t kSampleBytes = std::size_t{64} << 10;
+  Result<std::optional<PairWithTtl>> entry = ReadPair();
+  const bool wants_more = entry.ok() && entry.value() && sample_bytes_ < kSampleBytes;
+  if (wants_more || !std::exchange(is_sampling_, false) || sample_.empty()) return entry;
+  // Whatever `scan` prints in a lossless format must be readable, also if it resembles a header.
+  const bool is_lossless = layout_.format != TextFormat::kText;
+  if (entry.ok() && is_lossless && sample_.front().find('\t') != std::string::npos) return entry;
+  const std::string_view other = NameOtherFormat(path_, sample_);
+  if (other.empty()) return entry;
+  return Status(
+      Code::kInvalidArgument,
+      entry.ok()
+          ? fmt::format("{}: the input looks like {}. To store its lines as they are, pass --lines",
+                        path_, other)
+          : fmt::format("{}. The input looks like {}", entry.status().message(), other));
+}
+
+std::string_view PairLines::Doubt() const {
+  const auto has_delimiter_in_key = [](const std::string& line) {
+    return line.find('\t') == std::string::npos && line.find_first_of(",;|=") < line.find(' ');
+  };
+  if (!sample_.empty() && std::ranges::all_of(sample_, has_delimiter_in_key)) {
+    return "each key has a delimiter and ends at a space; if the input is CSV, pass --csv";
+  }
+  if (sample_.empty() || !lines_->may_be_truncated()) return {};
+  return "the last line has no line ending; if the input was cut short, so is the last value";
+}
+
+Result<std::optional<PairWithTtl>> PairLines::ReadPair() {
   while (true) {
     RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> line, lines_->Next());
     if (!line) return std::optional<PairWithTtl>();
     // In hex and escaped format, a line with a tab is never blank, because its key and value may be
     // empty or consist of spaces.
-    const char* space = format_ == TextFormat::kText ? " \t\r" : " ";
+    const char* space = layout_.format == TextFormat::kText ? " \t\r" : " ";
     if (line->find_first_not_of(space) == std::string::npos) continue;
+    if (is_sampling_) sample_bytes_ += sample_.emplace_back(*line).size();
     RUTILE_ASSIGN_OR_RETURN(auto fields, SplitLine(*line));
     PairWithTtl found;
-    if (has_ttl_) {
+    if (layout_.has_ttl) {
       RUTILE_ASSIGN_OR_RETURN(found.ttl_seconds, ExtractTtl(&fields.second));
     }
-    if (!has_ttl_ && format_ != TextFormat::kText) {
+    if (!layout_.has_ttl && layout_.format != TextFormat::kText) {
       RUTILE_RETURN_IF_ERROR(CheckNoTtl(fields.second));
     }
-    Result<std::string> key = ParseBytes(format_, fields.first);
+    Result<std::string> key = ParseBytes(layout_.format, fields.first);
     if (!key.ok()) return key.status().WithContext(lines_->Where());
-    Result<std::string> value = ParseBytes(format_, fields.second);
+    Result<std::string> value = ParseBytes(layout_.format, fields.second);
     if (!value.ok()) return value.status().WithContext(lines_->Where());
     found.pair = {std::move(key).value(), std::move(value).value()};
     return std::optional(std::move(found));

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/status.h"
 #include "env/posix/text_lines.h"
@@ -19,22 +20,27 @@ namespace rutile::cmd {
 // space does. Blank lines are skipped.
 //
 // With kHex and kEscaped, any bytes round-trip, including empty keys and values. With kText some do
-// not (see IsExactAsText()), and ambiguous lines are rejected.
+// not (see IsExactAsText()), and ambiguous lines are rejected. So is input that is plainly in
+// another format, once its first 64 KiB have been read.
 //
 // Not thread-safe.
 class PairLines final : public PairReader {
  public:
-  // Opens `path`, or stdin if it is "-". If `has_ttl` is set, each value is followed by a tab and
+  // Opens `path`, or stdin if it is "-". With `layout.has_ttl`, each value is followed by a tab and
   // the TTL in seconds. That requires kHex or kEscaped, because in kText a value may contain tabs.
-  static Result<std::unique_ptr<PairLines>> Open(const std::string& path, TextFormat format,
-                                                 bool has_ttl = false);
+  static Result<std::unique_ptr<PairLines>> Open(const std::string& path, const PairLayout& layout);
 
   Result<std::optional<PairWithTtl>> Next() override;
   bool Rewind() override { return lines_->Rewind(); }
+  std::string_view Doubt() const override;
 
  private:
-  PairLines(std::unique_ptr<posix::TextLines> lines, TextFormat format, bool has_ttl)
-      : lines_(std::move(lines)), format_(format), has_ttl_(has_ttl) {}
+  PairLines(std::string path, std::unique_ptr<posix::TextLines> lines, const PairLayout& layout)
+      : path_(std::move(path)),
+        lines_(std::move(lines)),
+        layout_(layout),
+        is_sampling_(!layout.is_literal) {}
+  Result<std::optional<PairWithTtl>> ReadPair();
   Status LineError(const std::string& why) const;
   // Splits a line into its key and value, without decoding them.
   Result<std::pair<std::string_view, std::string_view>> SplitLine(std::string_view line) const;
@@ -42,9 +48,12 @@ class PairLines final : public PairReader {
   Result<std::uint64_t> ExtractTtl(std::string_view* value) const;
   Status CheckNoTtl(std::string_view value) const;
 
+  const std::string path_;
   const std::unique_ptr<posix::TextLines> lines_;
-  const TextFormat format_;
-  const bool has_ttl_;
+  const PairLayout layout_;
+  bool is_sampling_;
+  std::vector<std::string> sample_;  // The first lines that are not blank.
+  std::size_t sample_bytes_ = 0;
 };
 
 // Returns the line for a pair, without a line ending.

@@ -10,6 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "transfer/formats/other_formats.h"
+
 namespace rutile::cmd {
 namespace {
 
@@ -25,7 +27,7 @@ Pairs Read(std::string_view text, TextFormat format) {
   const int fd = ::mkstemp(path);
   EXPECT_EQ(::write(fd, text.data(), text.size()), static_cast<ssize_t>(text.size()));
   ::close(fd);
-  const auto lines = PairLines::Open(path, format);
+  const auto lines = PairLines::Open(path, {.format = format});
   ::unlink(path);
   Pairs pairs;
   while (true) {
@@ -96,7 +98,7 @@ TEST(PairLines, TtlColumnFollowsTheValue) {
   std::FILE* file = std::fopen(path, "w");
   std::fputs("a\tb c\t5\na\t\t0\na\tb\n", file);
   std::fclose(file);
-  const auto lines = PairLines::Open(path, TextFormat::kEscaped, /*has_ttl=*/true);
+  const auto lines = PairLines::Open(path, {.format = TextFormat::kEscaped, .has_ttl = true});
   ::unlink(path);
   const PairWithTtl first = *lines.value()->Next().value();
   EXPECT_THAT(first.pair, Pair("a", "b c"));
@@ -106,7 +108,52 @@ TEST(PairLines, TtlColumnFollowsTheValue) {
   EXPECT_EQ(second.ttl_seconds, 0u);
   EXPECT_THAT(std::string(lines.value()->Next().status().message()),
               HasSubstr(":3: expected a tab and a number"));
-  EXPECT_FALSE(PairLines::Open(path, TextFormat::kText, /*has_ttl=*/true).ok());
+  EXPECT_FALSE(PairLines::Open(path, {.format = TextFormat::kText, .has_ttl = true}).ok());
+}
+
+TEST(PairLines, OtherFormatsAreRefusedByName) {
+  const Pairs inputs = {{"key,value\na,b\n", "--csv"},
+                        {"key, value\nuser/1, apple\n", "--csv"},
+                        {"a;b\n", "--no-header"},
+                        {"\"a b\",\"c d\"\n", "--no-header"},
+                        {"key\tvalue\r\nk\t\"a \"\"b\"\"\"\r\n", "--csv"},
+                        {"Key\tValue\t\t\r\nk\tv\t\t\r\n", "--csv"},
+                        {"key\tvalue\tttl\nk\tv\t600\n", "--csv"},
+                        {"Export\t\nvalue\tkey\nv\tk\n", "--csv"},
+                        {"{\"key\": \"a\", \"value\": \"b\"}\n", "--json"},
+                        {"[\n  {\"key\": \"a\"}\n]\n", "--json"},
+                        {"<?xml version=\"1.0\"?>\n", "XML"},
+                        {"| a | b |\n", "Markdown"},
+                        {"a: 1\nb: 2\n", "YAML"},
+                        {"a = 1\nb = 2\n", "TOML"},
+                        {"put a 1\nput b 2\n", "rutile txn"},
+                        {"\x1f\x8b\x08 x", "gzip"},
+                        {"PK\x03\x04 x", "XLSX"},
+                        {"\x28\xb5\x2f\xfd x", "Zstandard"}};
+  for (const auto& [text, name] : inputs) {
+    EXPECT_THAT(Read(text, TextFormat::kText).back(), Pair(HasSubstr(name), "")) << text;
+  }
+}
+
+TEST(PairLines, PairsThatResembleOtherFormatsAreRead) {
+  for (const std::string first :
+       {"a,b\tone, two", "key value", "{user}:1 x", "k {\"key\": 1}", "{\"id\":1}\t{}",
+        "columns\tkey,value", "columns id,key,value", "a\tb\nkey\tvalue", "put a b", "a: b"}) {
+    EXPECT_THAT(Read(first + "\nz v\n", TextFormat::kText).back(), Pair("z", "v")) << first;
+  }
+  EXPECT_THAT(Read("key\tvalue\n", TextFormat::kText), ElementsAre(Pair("key", "value")));
+}
+
+TEST(PairLines, PairsThatMayBeMisreadRaiseADoubt) {
+  const auto doubt = [](const char* key, const char* value) {
+    return std::string(DescribeDoubt({}, std::vector<PairWithTtl>{{.pair = {key, value}}}));
+  };
+  EXPECT_THAT(doubt("6b6579", "00ff"), HasSubstr("--format hex"));
+  EXPECT_THAT(doubt("k", "a\\x0ab"), HasSubstr("--format escaped"));
+  EXPECT_THAT(doubt("k", "v\t600"), HasSubstr("--ttl"));
+  EXPECT_THAT(doubt("k", R"("a ""b""")"), HasSubstr("--csv"));
+  EXPECT_THAT(doubt("k", "Z\xfcrich"), HasSubstr("UTF-8"));
+  EXPECT_EQ(doubt("10", "20") + doubt("k", R"(C:\dir\x64)") + doubt("k", "\"json\""), "");
 }
 
 TEST(PairLines, ErrorsNameTheirLine) {

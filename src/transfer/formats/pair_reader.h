@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "base/status.h"
@@ -24,7 +25,8 @@ struct PairLayout {
   TextFormat format = TextFormat::kText;
   bool has_values = true;  // Only output can lack them.
   bool has_ttl = false;
-  bool has_header = true;  // Only CSV has a header.
+  bool has_header = true;   // Only CSV has a header.
+  bool is_literal = false;  // Input is read as lines even if it looks like another format.
 };
 
 // A source of pairs for `batch-put`. There is one implementation for each PairLayout::Syntax.
@@ -39,6 +41,8 @@ class PairReader {
   virtual Result<std::optional<PairWithTtl>> Next() = 0;
   // Restarts from the first line. Returns false if the input cannot be reread, as with a pipe.
   virtual bool Rewind() = 0;
+  // Says why the input so far may not be what the user meant, or returns an empty string.
+  virtual std::string_view Doubt() const { return {}; }
 };
 
 }  // namespace rutile::cmd
