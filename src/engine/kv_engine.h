@@ -94,6 +94,9 @@ struct Bounds {
   // Marks a large scan whose data will not be read again soon. Such a scan does not fill the block
   // cache.
   bool is_bulk = false;
+  // If it is not zero, the caller needs only the versions in kWrite with a higher timestamp, and
+  // the engine may skip SSTs that have none. Other versions may be missing or appear undeleted.
+  std::uint64_t newer_than = 0;
 };
 
 // A consistent point-in-time view of the engine. It is thread-safe and must not outlive the engine.

@@ -171,8 +171,11 @@ Status IncrementalScan::ReadVersions(const std::string& from, Budget& budget,
 }
 
 engine::Bounds IncrementalScan::VersionBounds() const {
-  if (request_.mode == Mode::kTransactional) return DataBoundsOf(request_.range);
-  return kv::RawHistoryBounds(request_.range);
+  engine::Bounds bounds = request_.mode == Mode::kTransactional
+                              ? DataBoundsOf(request_.range)
+                              : kv::RawHistoryBounds(request_.range);
+  bounds.newer_than = request_.checkpoint.value();
+  return bounds;
 }
 
 }  // namespace rutile::feed

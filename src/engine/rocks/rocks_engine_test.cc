@@ -16,6 +16,7 @@
 #include <cstdlib>
 #include <thread>
 
+#include "codec/integers.h"
 #include "engine/rocks/damage/rocks_health.h"
 #include "engine/testing/engines.h"
 #include "engine/testing/model.h"
@@ -70,6 +71,37 @@ TEST(RocksStatistics, CompactionDebtBelongsToItsColumnFamily) {
   }
   EXPECT_GT(StatisticOf(*engine, "write_pending_compaction_bytes"), 0U);
   EXPECT_EQ(StatisticOf(*engine, "lock_pending_compaction_bytes"), 0U);
+}
+
+TEST(RocksIterators, SkipSstsWithoutNewerVersions) {
+  TemporaryDirectory directory;
+  const auto engine =
+      OpenRocksEngine({.directory = directory.path(), .overrides = "disable_auto_compactions=true"})
+          .value();
+  const auto flush = [&](WriteBatch::Kind kind, std::string key, std::uint64_t ts) {
+    codec::PutBigEndian64(&key, ~ts);
+    WriteBatch batch;
+    batch.Add({.kind = kind, .family = ColumnFamily::kWrite, .key = key});
+    ASSERT_TRUE(engine->Write(batch).ok());
+    ASSERT_TRUE(engine->Flush().ok());
+  };
+  const auto keys_above = [&](std::uint64_t ts) {
+    std::string keys;
+    const auto snapshot = engine->GetSnapshot();
+    const auto iterator = snapshot->NewIterator(ColumnFamily::kWrite, {.newer_than = ts});
+    for (iterator->Seek(""); iterator->Valid(); iterator->Next()) keys += iterator->key().front();
+    return keys;
+  };
+  flush(WriteBatch::Kind::kPut, "a", 20);
+  flush(WriteBatch::Kind::kPut, "b", 10);
+  flush(WriteBatch::Kind::kPut, "c", 30);
+  EXPECT_EQ(keys_above(9), "abc");
+  EXPECT_EQ(keys_above(10), "ac");
+  flush(WriteBatch::Kind::kDelete, "c", 30);
+  EXPECT_EQ(keys_above(10), "a");
+  ASSERT_TRUE(engine->Compact(ColumnFamily::kWrite, {}).ok());
+  EXPECT_THAT(keys_above(19), HasSubstr("a"));
+  EXPECT_EQ(keys_above(30), "");
 }
 
 // --- Killed processes

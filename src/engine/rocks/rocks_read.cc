@@ -3,11 +3,13 @@
 #include <rocksdb/db.h>
 #include <rocksdb/perf_level.h>
 
+#include <functional>
 #include <utility>
 
 #include "base/check.h"
 #include "engine/rocks/damage/rocks_damage.h"
 #include "engine/rocks/rocks_range_tombstones.h"
+#include "engine/rocks/rocks_settings.h"
 #include "engine/rocks/rocks_status.h"
 
 namespace rutile::engine {
@@ -74,6 +76,9 @@ struct RocksBounds {
     options.total_order_seek = true;
     options.max_skippable_internal_keys = bounds.max_skipped;
     options.fill_cache = !bounds.is_bulk;
+    if (bounds.newer_than != 0) {
+      options.table_filter = std::bind_front(MayHaveVersionsAbove, bounds.newer_than);
+    }
     if (!bounds.lower.empty()) options.iterate_lower_bound = &lower;
     if (!bounds.upper.empty()) options.iterate_upper_bound = &upper;
     return options;

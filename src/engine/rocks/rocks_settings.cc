@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "codec/integers.h"
 #include "codec/keys.h"
 #include "engine/rocks/rocks_log.h"
 
@@ -40,6 +41,38 @@ class VersionPrefixExtractor final : public rocksdb::SliceTransform {
     return {key.data(), key.size() - std::min(key.size(), kVersionBytes)};
   }
   bool InDomain(const rocksdb::Slice& key) const override { return key.size() >= kVersionBytes; }
+};
+
+constexpr char kMaxTimestampProperty[] = "rutile.max_ts";
+
+// Records the highest timestamp in an SST of kWrite. Tombstones count, so that an iterator that
+// needs a version never skips its deletion.
+class MaxTimestampCollector final : public rocksdb::TablePropertiesCollector {
+ public:
+  struct Factory final : rocksdb::TablePropertiesCollectorFactory {
+    const char* Name() const override { return kMaxTimestampProperty; }
+    rocksdb::TablePropertiesCollector* CreateTablePropertiesCollector(Context) override {
+      return std::make_unique<MaxTimestampCollector>().release();
+    }
+  };
+
+  const char* Name() const override { return kMaxTimestampProperty; }
+  rocksdb::Status AddUserKey(const rocksdb::Slice& key, const rocksdb::Slice&, rocksdb::EntryType,
+                             rocksdb::SequenceNumber, std::uint64_t) override {
+    if (key.size() < kVersionBytes) return {};
+    max_ts_ = std::max(max_ts_, ~codec::DecodeBigEndian64(key.data() + key.size() - kVersionBytes));
+    return {};
+  }
+  rocksdb::Status Finish(rocksdb::UserCollectedProperties* properties) override {
+    std::string encoded;
+    codec::PutFixed64(&encoded, max_ts_);
+    (*properties)[kMaxTimestampProperty] = encoded;
+    return {};
+  }
+  rocksdb::UserCollectedProperties GetReadableProperties() const override { return {}; }
+
+ private:
+  std::uint64_t max_ts_ = 0;
 };
 
 // Gives the applied position of each region a memtable insert hint of its own. Every write stores a
@@ -176,6 +209,8 @@ void ConfigureColumnFamily(ColumnFamily family, rocksdb::ColumnFamilyOptions* ou
     table.block_restart_interval = 4;
   }
   if (family == ColumnFamily::kWrite) {
+    out->table_properties_collector_factories.push_back(
+        std::make_shared<MaxTimestampCollector::Factory>());
     out->prefix_extractor = std::make_shared<VersionPrefixExtractor>();
     // The filters contain one prefix for each key instead of one entry for each version.
     table.whole_key_filtering = false;
@@ -183,6 +218,12 @@ void ConfigureColumnFamily(ColumnFamily family, rocksdb::ColumnFamilyOptions* ou
     table.partition_filters = false;
   }
   out->table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+}
+
+bool MayHaveVersionsAbove(std::uint64_t ts, const rocksdb::TableProperties& sst) {
+  const auto found = sst.user_collected_properties.find(kMaxTimestampProperty);
+  return found == sst.user_collected_properties.end() ||
+         codec::Reader(found->second).Fixed64() > ts;
 }
 
 }  // namespace rutile::engine
