@@ -124,6 +124,7 @@ class CommitExporter {
     }
     engine::Bounds bounds = store::BoundsOf(data);
     if (!range.upper.empty()) bounds.upper = std::min(bounds.upper, mvcc::LockKey(range.upper));
+    bounds.newer_than = request_.since.value();
     writes_ = data.snapshot.NewIterator(engine::ColumnFamily::kWrite, std::move(bounds));
     writes_->Seek(request_.first_at.IsZero() ? mvcc::LockKey(range.lower)
                                              : mvcc::VersionKey(range.lower, request_.first_at));
