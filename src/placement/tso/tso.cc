@@ -11,6 +11,7 @@
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
+#include "codec/cluster_history.h"
 #include "placement/command.h"
 #include "placement/tso/timestamp_lead.h"
 
@@ -47,15 +48,17 @@ void Tso::Grant(const Leadership::Confirmation& leader, std::uint32_t count, Tim
   const AbortOnException guard("granting timestamps");
   std::optional<Timestamp> granted;
   std::optional<std::uint64_t> bound;
+  bool is_first = false;  // The cluster has never granted a timestamp.
   bool is_stale = false;  // This node was elected again after the confirmation.
   {
     MutexLock lock(mutex_);
     const std::shared_ptr<const State> state = group_.View();
     const TimestampLead lead = ReadTimestampLead(*state->settings);
+    is_first = state->timestamp_bound_ms == 0;
     is_stale = oracle_.term() > leader.term;
     if (oracle_.term() < leader.term) {
       clock_sync_.OnElected(lead.BoundInClusterTime(state->timestamp_bound_ms));
-      oracle_.BeginTerm(leader.term, state->timestamp_bound_ms);
+      oracle_.BeginTerm(leader.term, is_first ? clock_.WallMillis() : state->timestamp_bound_ms);
     }
     const std::uint64_t now_ms = lead.ToPhysical(clock_.WallMillis());
     if (!is_stale) bound = oracle_.RequestBound(now_ms);
@@ -66,6 +69,11 @@ void Tso::Grant(const Leadership::Confirmation& leader, std::uint32_t count, Tim
   RUTILE_SOMETIMES(waits, "placement: a timestamp waits for the bound to be raised");
   RUTILE_SOMETIMES(is_stale,
                    "placement: re-elected before a timestamp of an earlier term is granted");
+  if (bound && is_first) {
+    const Timestamp start{.physical_ms = *bound - TimestampOracle::kWindowMs};
+    const PutValue record{.key = codec::kHistoryStartKey, .value = std::to_string(start.Compose())};
+    group_.Propose(leader.term, EncodeCommand(record), [](const store::WriteOutcome&) {}, {});
+  }
   if (bound) RaiseBound(leader.term, *bound);
   if (waits) return;
   // NOLINTBEGIN(bugprone-use-after-move): `done` was moved only if the request waits.

@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "codec/cluster_history.h"
 #include "placement/testing/placement_fixture.h"
 
 namespace rutile::placement {
@@ -18,6 +19,7 @@ class TsoTest : public PlacementFixture {
 };
 
 TEST_F(TsoTest, GrantsNothingBeforeItsBoundIsCommitted) {
+  group_.Apply(RaiseTimestampBound{1});
   Request();
   Request(5);
   EXPECT_TRUE(results_.empty());
@@ -28,6 +30,15 @@ TEST_F(TsoTest, GrantsNothingBeforeItsBoundIsCommitted) {
   EXPECT_LT(results_[1].value().physical_ms, group_.View()->timestamp_bound_ms);
 }
 
+TEST_F(TsoTest, RecordsTheStartOfTheHistoryBeforeTheFirstTimestamp) {
+  Request();
+  group_.CommitAll();
+  ASSERT_EQ(results_.size(), 1U);
+  const EtcdKeyValuePtr start = group_.View()->etcd.Find(codec::kHistoryStartKey);
+  ASSERT_NE(start, nullptr);
+  EXPECT_EQ(start->value, std::to_string(results_[0].value().Compose() - 1));
+}
+
 TEST_F(TsoTest, NewLeaderStartsAtThePersistedBound) {
   const std::uint64_t bound_ms = clock_.WallMillis() + 60'000;
   group_.Apply(RaiseTimestampBound{bound_ms});
@@ -35,6 +46,7 @@ TEST_F(TsoTest, NewLeaderStartsAtThePersistedBound) {
   group_.CommitAll();
   ASSERT_EQ(results_.size(), 1U);
   EXPECT_GE(results_[0].value().physical_ms, bound_ms);
+  EXPECT_EQ(group_.View()->etcd.Find(codec::kHistoryStartKey), nullptr);
 }
 
 TEST_F(TsoTest, WaitingRequestFailsAsSoonAsTheLeaderStepsDown) {
