@@ -198,6 +198,7 @@ class OneNode(BackupTest):
         self.assertEqual(checksum_of_files(pieces), checksum(in_keyspace))
         self.assertEqual((pieces[0].start, files_of(pieces)[0]['start_key']), (self.raw + b'k', b'r\0\0\0k'))
         self.assert_stops_br(self.call(is_raw_kv=1), b'use --dst-api-version')
+        self.assert_stops_br(self.call(is_raw_kv=1, cf=b'default'), b'`rutile backup')  # An older BR lacks that flag.
 
     @without('keyspaces')  # The prewrite names a key without a prefix.
     def test_a_lock_is_reported_until_br_has_resolved_it(self):

@@ -58,7 +58,8 @@ Result<RawFormat> RequestedRawFormat(const ::backup::BackupRequest& request,
   }
   // `br backup raw` leaves the version unset, which reads as V1, and records the one in the
   // responses. All stores must choose the same, so they choose one that can hold every key. TiKV-BR
-  // records the version that it asked for instead. Unlike BR, it never sends sub-ranges.
+  // records the version that it asked for instead. So does an older BR, except after a retry, and
+  // it would restore V1TTL files with the expiry appended to each value. Neither sends sub-ranges.
   return request.sub_ranges().empty() ? RawFormat::kV1 : RawFormat::kV1Ttl;
 }
 

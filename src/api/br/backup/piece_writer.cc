@@ -79,7 +79,8 @@ Status PieceWriter::AddRaw(std::string_view key, std::string_view value, std::ui
   if (format == RawFormat::kV1 && expires_at != 0) {
     return Status(Code::kFailedPrecondition,
                   "a raw key has a TTL, which a backup in API V1 would lose; use "
-                  "--dst-api-version v1ttl");
+                  "--dst-api-version v1ttl with TiKV-BR. An older `br backup raw` has no such flag "
+                  "and cannot keep TTLs; use a newer BR or `rutile backup create`");
   }
   if (spec_.adds_keyspace()) key = user_key_.assign(DefaultRawKeyspace()).append(key);
   const RawRecord record{.key = key,
