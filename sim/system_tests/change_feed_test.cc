@@ -293,7 +293,8 @@ TEST(ChangeFeedTest, AFollowerResolvesOnlyWhatItHasApplied) {
   const auto watch = cluster.Watch(cluster.Now());
   cluster.SetPaused("log", true);
   cluster.Put("k", "1");
-  EXPECT_FALSE(cluster.CatchUp(*watch));
+  cluster.RunFor(Seconds(2));
+  EXPECT_THAT(watch->events, IsEmpty());
   cluster.SetPaused("log", false);
   EXPECT_TRUE(cluster.CatchUp(*watch));
   EXPECT_THAT(watch->events, ElementsAre("k=1"));

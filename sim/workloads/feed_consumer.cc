@@ -68,8 +68,8 @@ void FeedConsumer::Start() {
 void FeedConsumer::Relax() {
   phase_ = Phase::kRelaxed;
   RequestTarget();
-  // A watch scans its whole backlog again for each half of a buffer that it delivers, so with a
-  // small buffer it may fall behind for as long as clients write.
+  // Without disk space, a watch scans its whole backlog again for each half of a buffer that it
+  // delivers, so with a small buffer it may fall behind for as long as clients write.
   world_.After(kSmallWatchBufferGrace, [this] {
     if (has_small_buffer_ && watch_ != nullptr && is_behind()) Restart(/*keeps_copy=*/true);
   });
@@ -129,12 +129,19 @@ void FeedConsumer::StartWatch() {
     return streams_.Open(address, method, received, std::move(handler),
                          std::make_unique<FeedProtocolChecker>(report_));
   };
+  const auto create_file = [this]() -> Result<client::TemporaryFile> {
+    RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<File> file, disk_.Create("spill"));
+    RUTILE_RETURN_IF_ERROR(disk_.Remove("spill"));
+    return client::TemporaryFile{.file = std::move(file),
+                                 .max_bytes = random_.Below(4 * kSmallWatchBufferBytes)};
+  };
   watch_ = client::NewWatch(std::move(options), {.cluster = ClientOptions(),
                                                  .connect = network_.Connector([](StoreId) {}),
                                                  .open_stream = open_stream,
                                                  .clock = network_.clock(),
                                                  .random = random_,
-                                                 .executor = network_.executor()});
+                                                 .executor = network_.executor(),
+                                                 .create_temporary_file = create_file});
   RequestBatch();
 }
 

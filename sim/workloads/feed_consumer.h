@@ -14,6 +14,7 @@
 #include "base/time.h"
 #include "client/txn_client.h"
 #include "client/watch.h"
+#include "env/sim/sim_files.h"
 #include "env/sim/world.h"
 #include "sim/checkers/watch_checker.h"
 #include "sim/cluster/client_network.h"
@@ -100,7 +101,8 @@ class FeedConsumer {
   SeededRandom random_;
   ClientNetwork network_;
   ClientStreams streams_;
-  std::deque<Copy> copies_;  // The last one is current.
+  SimFileSystem disk_{world_};  // It holds the temporary files of the watch.
+  std::deque<Copy> copies_;     // The last one is current.
   Counts counts_;
   // The timestamp that Relax() or Finish() waits for. It is unset while it is being requested.
   std::optional<std::uint64_t> target_;

@@ -30,6 +30,7 @@ rutile_library(client
     watch/region_locator.cc
     watch/snapshot_reader.cc
     watch/span_table.cc
+    watch/spill_file.cc
     watch/txn_matcher.cc
     watch/watch_keys.cc
     write_buffer.cc
@@ -56,6 +57,7 @@ rutile_test(client
     txn/held_locks_test.cc
     txn/txn_commit_test.cc
     txn_client_test.cc
+    watch/change_buffer_test.cc
     watch/watch_test.cc
     write_buffer_test.cc
   DEPS base client codec env proto transport)

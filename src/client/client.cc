@@ -5,6 +5,7 @@
 
 #include "client/routing/placement_client.h"
 #include "client/watch/new_watch.h"
+#include "env/posix/descriptor.h"
 #include "env/posix/event_loop.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_executor.h"
@@ -118,13 +119,19 @@ std::unique_ptr<Watch> Client::StartWatch(WatchOptions options) {
                                                 std::unique_ptr<transport::StreamHandler> handler) {
     return impl->NewChannel(address)->OpenStream(method, received, std::move(handler));
   };
+  const auto create_file = []() -> Result<TemporaryFile> {
+    std::uint64_t free_bytes = 0;
+    RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<File> file, posix::CreateUnnamedFile(&free_bytes));
+    return TemporaryFile{.file = std::move(file), .max_bytes = free_bytes / 2};
+  };
   return NewWatch(std::move(options), {.cluster = std::move(cluster),
                                        .connect = impl_->NewConnect(),
                                        .open_stream = open_stream,
                                        .clock = impl_->clock,
                                        .random = impl_->random,
                                        .executor = impl_->executor,
-                                       .on_closed = [guard = impl_->watches] {}});
+                                       .on_closed = [guard = impl_->watches] {},
+                                       .create_temporary_file = create_file});
 }
 
 void Client::CallPlacement(PlacementCall call, std::function<void(Result<std::string>)> done) {

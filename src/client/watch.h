@@ -31,10 +31,14 @@ struct WatchOptions {
   // Zero means that the caller takes care of it.
   Duration gc_ttl = Seconds(600);
   // The memory for changes that wait for their turn. A single larger transaction fails the watch.
+  // A larger backlog is sorted in an unnamed file in $TMPDIR, or else in /var/tmp.
   std::size_t max_buffer_bytes = std::size_t{256} << 20;
   // An established watch fails if a part of its range cannot be watched for this long. Until then,
   // the timeout of the client applies.
   Duration max_outage = Seconds(600);
+  // `since` was computed from a time. If the cluster is younger than that and has no data of
+  // another cluster, the watch starts where its history begins.
+  bool is_since_a_time = false;
 };
 
 struct Change {
@@ -89,10 +93,11 @@ class Watch {
   // established. Without changes, an empty batch comes about once a second. Only one call may be
   // pending, and each call allows GC to pass the batch before it.
   //
-  // An error is final. It is kOutOfRange if GC has passed `since`, kInvalidArgument if `since` is
-  // in the future or the cluster has another API version, kFailedPrecondition if raw history or a
-  // permission is missing, kUnimplemented if the cluster has no change feeds yet,
-  // kResourceExhausted if a transaction exceeds the buffer, and kUnavailable if a part of the range
+  // An error is final. It is kOutOfRange if GC has passed `since` or the cluster is younger,
+  // kInvalidArgument if `since` is in the future or the cluster has another API version,
+  // kFailedPrecondition if raw history or a permission is missing, kUnimplemented if the cluster
+  // has no change feeds yet, kResourceExhausted if a transaction exceeds the buffer, kCorruption if
+  // a client has committed below a resolved timestamp, and kUnavailable if a part of the range
   // cannot be watched for too long.
   virtual void Next(std::function<void(Result<WatchBatch>)> done) = 0;
 };

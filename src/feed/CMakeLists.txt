@@ -15,3 +15,7 @@ rutile_library(feed
     row_reader.cc
     watched_regions.cc
   DEPS base codec env engine mvcc txn store kv)
+
+rutile_test(feed
+  SOURCES feeds_test.cc
+  DEPS feed)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 
 namespace rutile::feed {
 namespace {
@@ -64,6 +65,19 @@ bool Consumer::Run() {
   return outbox_.has_room() && NextScan() != nullptr;
 }
 
+bool Consumer::EndBusiestRegistrations() {
+  std::erase_if(registrations_, [](const auto& entry) { return entry.second->has_ended(); });
+  std::set<RegistrationId> busiest;
+  for (const auto& [id, bytes] : outbox_.WaitingRowBytes()) {
+    if (registrations_.contains(id) && bytes > outbox_.bytes() / registrations_.size()) {
+      busiest.insert(id);
+    }
+  }
+  outbox_.Drop(busiest);
+  for (const RegistrationId id : busiest) registrations_.at(id)->End(Congested());
+  return !busiest.empty();
+}
+
 void Consumer::Disconnect(Status reason) {
   std::vector<Event> last;
   for (const auto& [id, registration] : registrations_) {
@@ -77,17 +91,12 @@ Statistics::Consumer Consumer::Summarize() {
   Statistics::Consumer summary{
       .id = id_, .name = name_, .queued_bytes = outbox_.bytes(), .rows = outbox_.rows_delivered()};
   std::erase_if(uninitialized_, [](const auto& one) { return one->has_ended(); });
+  std::erase_if(registrations_, [](const auto& entry) { return entry.second->has_ended(); });
   std::optional<mvcc::Timestamp> lowest = outbox_.FirstWaitingResolved();
-  for (auto at = registrations_.begin(); at != registrations_.end();) {
-    const Registration& registration = *at->second;
-    if (registration.has_ended()) {
-      at = registrations_.erase(at);
-      continue;
-    }
-    ++at;
-    if (registration.state() != Registration::State::kInitialized) ++summary.scans;
-    if (registration.request().mode == Mode::kRawLive) continue;
-    lowest = std::min(lowest.value_or(mvcc::kMaxTimestamp), registration.position());
+  for (const auto& [id, registration] : registrations_) {
+    if (registration->state() != Registration::State::kInitialized) ++summary.scans;
+    if (registration->request().mode == Mode::kRawLive) continue;
+    lowest = std::min(lowest.value_or(mvcc::kMaxTimestamp), registration->position());
   }
   summary.registrations = registrations_.size();
   summary.resolved_ts = lowest.value_or(mvcc::Timestamp());

@@ -34,6 +34,9 @@ class Consumer {
 
   // Scans a little and sends what is queued. Returns whether it could go on without waiting.
   bool Run();
+  // Ends the registrations that have more than an even share of the queue with Congested, and drops
+  // their events. Returns false if there is none, as with a single registration.
+  bool EndBusiestRegistrations();
   // Ends all registrations with Congested, and then the stream.
   void Disconnect(Status reason);
   // Forgets the registrations that have ended, and describes the rest. It does not set the lag.

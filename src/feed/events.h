@@ -91,7 +91,7 @@ struct Duplicate {};  // The id is in use. The earlier registration continues.
 struct Congested {};  // The node's memory for feeds is exhausted. The consumer may register again.
 // The changes above the checkpoint cannot be served, so retrying is useless.
 struct Refused {
-  enum class Reason : std::uint8_t { kBelowSafePoint, kNoRawHistory };
+  enum class Reason : std::uint8_t { kBelowSafePoint, kNoRawHistory, kLateCommit };
   Reason reason = Reason::kBelowSafePoint;
   std::string message = {};
   mvcc::Timestamp earliest = {};  // The lowest checkpoint that is accepted, or zero if none.

@@ -120,6 +120,7 @@ class Feeds::Impl : public std::enable_shared_from_this<Impl> {
   // The latest timestamp from the TSO, and when it arrived.
   mvcc::Timestamp last_timestamp_;
   Instant last_timestamp_at_;
+  Duration tso_silence_ = {};  // The ticks have seen no timestamp for this long.
   std::atomic<std::uint64_t> last_consumer_ = 0;
 
   mutable Mutex mutex_;
@@ -179,6 +180,7 @@ void Feeds::Impl::FinishRound(const std::vector<RegionId>& regions,
   if (timestamp.ok() && !regions.empty()) {
     last_timestamp_ = timestamp.value();
     last_timestamp_at_ = context_.Now();
+    tso_silence_ = {};
     watched_.OnConfirmed(leaders_->Check(timestamp.value(), regions));
   }
   watched_.Advance(regions);
@@ -215,6 +217,12 @@ void Feeds::Impl::ScheduleTick() {
 }
 
 void Feeds::Impl::Tick() {
+  // Without the TSO, leaders confirm the last timestamp again, which keeps the registrations alive.
+  if (watched_.size() == 0) tso_silence_ = {};
+  if (tso_silence_ > Duration() && tso_silence_ < context_.options.tso_timeout) {
+    watched_.OnConfirmed(leaders_->Check(last_timestamp_, watched_.ListAll()));
+  }
+  tso_silence_ += context_.options.idle_interval;
   // If the previous full round has not begun, the TSO does not answer. Rows flow nevertheless.
   if (std::exchange(is_full_round_due_, true)) {
     watched_.TakeChanged();
@@ -242,6 +250,7 @@ void Feeds::Impl::EnforceMemoryLimit() {
   while (context_.queued_bytes > 0 && context_.queued_bytes + context_.lock_bytes > limit) {
     const auto largest = std::ranges::max_element(
         consumers_, {}, [](auto& entry) { return entry.second.outbox().bytes(); });
+    if (largest->second.EndBusiestRegistrations()) continue;
     Disconnect(largest->first,
                fmt::format("{} bytes of events wait for it, and the node's limit for all change "
                            "feeds is {} bytes",
@@ -264,6 +273,7 @@ void Feeds::Impl::Disconnect(ConsumerId id, const std::string& why) {
 void Feeds::Impl::PublishStatistics() {
   Statistics statistics = context_.totals;
   statistics.regions = watched_.size();
+  statistics.locked_ranges = watched_.ListLockedRanges();
   statistics.memory_bytes =
       context_.queued_bytes + context_.lock_bytes + context_.deps.taps.memory_bytes();
   statistics.memory_limit_bytes = context_.options.memory_bytes;

@@ -41,16 +41,20 @@ class Sink {
 
 struct Options {
   // The memory for all queued changes and registrations. Above it, the consumer that holds the most
-  // is disconnected.
+  // loses its busiest registrations, or is disconnected.
   std::size_t memory_bytes = std::size_t{256} << 20;
   // The time between resolved timestamps of idle regions, and of those that change.
   Duration idle_interval = Seconds(1);
   Duration busy_interval = Milliseconds(10);
   // A registration ends if no leader has confirmed its replica for this long.
   Duration leader_timeout = Seconds(10);
+  // It also ends if its replica needs longer than this to apply what the leader has confirmed.
+  Duration max_follower_lag = Seconds(3);
+  // Registrations outlast an outage of the TSO of this length. After that, they try another node.
+  Duration tso_timeout = Seconds(60);
   // A consumer is disconnected if it reads nothing for this long, because its scans keep old data.
   Duration stall_timeout = Seconds(600);
-  // A region with more locks gets no new resolved timestamp until it has fewer.
+  // With more locks, the resolved timestamp of a region advances only by periodic scans.
   std::size_t max_tracked_locks = 65'536;
   std::size_t batch_bytes = std::size_t{1} << 20;
 };
@@ -71,6 +75,8 @@ struct Statistics {
   };
   std::vector<Consumer> consumers = {};
   std::size_t regions = 0;  // The number of watched regions.
+  // The transactional keys of the regions that locks have been holding back for a few seconds.
+  std::vector<KeyRange> locked_ranges = {};
   std::size_t memory_bytes = 0;
   std::size_t memory_limit_bytes = 0;
   // The remaining fields count since the node started.

@@ -28,7 +28,6 @@ Result<bool> LockTracker::Update(const engine::Snapshot& snapshot,
   }
   bool is_missing = false;
   for (const auto& [key, removed] : is_removed) {
-    if (!is_complete_) break;
     Remove(key);
     if (removed) continue;
     RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> record,
@@ -36,21 +35,32 @@ Result<bool> LockTracker::Update(const engine::Snapshot& snapshot,
     if (record) RUTILE_RETURN_IF_ERROR(Add(key, *record));
     is_missing = is_missing || !record;
   }
-  const bool may_have_lost_locks = deletes_range && (is_missing || !is_complete_);
-  if (!is_complete_ && (deletes_range || !is_removed.empty())) needs_scan_ = true;
-  if (IsScanDue(context_.Now())) RUTILE_RETURN_IF_ERROR(Scan(snapshot));
-  return may_have_lost_locks;
+  const bool has_untracked = untracked_bound_ != mvcc::kMaxTimestamp;
+  if (has_untracked && (deletes_range || !is_removed.empty())) needs_scan_ = true;
+  if (IsScanDue(context_.Now())) RUTILE_RETURN_IF_ERROR(ScanPage(snapshot));
+  return deletes_range && (is_missing || has_untracked);
 }
 
-Status LockTracker::Scan(const engine::Snapshot& snapshot) {
-  Clear();
-  is_complete_ = true;
-  needs_scan_ = false;
+// The pages may come from different snapshots, because Update() adds the locks in between.
+Status LockTracker::ScanPage(const engine::Snapshot& snapshot) {
+  if (!scan_from_) {
+    scanned_bound_ = mvcc::kMaxTimestamp;
+    needs_scan_ = false;
+  }
+  next_scan_at_ = context_.Now() + context_.options.idle_interval;
   const auto iterator = snapshot.NewIterator(engine::ColumnFamily::kLock, bounds_);
-  for (iterator->Seek(bounds_.lower); is_complete_ && iterator->Valid(); iterator->Next()) {
+  iterator->Seek(std::exchange(scan_from_, std::nullopt).value_or(bounds_.lower));
+  for (std::size_t count = 0; iterator->Valid(); iterator->Next()) {
+    if (locks_.contains(iterator->key())) continue;
+    if (++count > context_.options.max_tracked_locks) {
+      scan_from_ = iterator->key();
+      return {};
+    }
     RUTILE_RETURN_IF_ERROR(Add(iterator->key(), iterator->value()));
   }
-  return iterator->status();
+  RUTILE_RETURN_IF_ERROR(iterator->status());
+  untracked_bound_ = scanned_bound_;
+  return {};
 }
 
 Status LockTracker::Add(std::string_view key, std::string_view record) {
@@ -59,9 +69,11 @@ Status LockTracker::Add(std::string_view key, std::string_view record) {
   const std::size_t bytes = kTrackedLockBytes + key.size();
   if (locks_.size() >= context_.options.max_tracked_locks ||
       context_.lock_bytes + bytes > context_.options.memory_bytes / 4) {
-    // The region has a lock, so a later command will change one and ask for a scan.
-    Clear();
-    next_scan_at_ = context_.Now() + context_.options.idle_interval;
+    const mvcc::Timestamp bound = kv::BoundOf(lock, context_.deps.statuses);
+    untracked_bound_ = std::min(untracked_bound_, bound);
+    scanned_bound_ = std::min(scanned_bound_, bound);
+    // The bound of a pipelined transaction rises without a command in this region.
+    needs_scan_ = needs_scan_ || lock.generation != 0;
     return {};
   }
   const Holder holder{.start_ts = lock.start_ts,
@@ -83,16 +95,8 @@ void LockTracker::Remove(std::string_view key) {
   locks_.erase(lock);
 }
 
-void LockTracker::Clear() {
-  locks_.clear();
-  holders_.clear();
-  context_.lock_bytes -= std::exchange(bytes_, 0);
-  is_complete_ = false;
-}
-
 mvcc::Timestamp LockTracker::Bound() const {
-  if (!is_complete_) return {};
-  mvcc::Timestamp bound = mvcc::kMaxTimestamp;
+  mvcc::Timestamp bound = untracked_bound_;
   for (const auto& [holder, count] : holders_) {
     if (holder.start_ts >= bound) break;
     const mvcc::Lock lock{.start_ts = holder.start_ts,

@@ -1,5 +1,8 @@
 #include "feed/outbox.h"
 
+#include <type_traits>
+#include <variant>
+
 namespace rutile::feed {
 
 void Outbox::Push(Event event) {
@@ -75,6 +78,30 @@ void Outbox::OnDrained() {
   Release(std::exchange(sending_bytes_, 0));
   sending_since_.reset();
   MarkRunnable();
+}
+
+void Outbox::Drop(const std::set<RegistrationId>& ids) {
+  const auto keeps = [&ids]<class Kind>(Kind& event) {
+    if constexpr (std::is_same_v<Kind, Resolved>) {
+      std::erase_if(event.regions, [&](RegionId id) { return ids.contains({event.request, id}); });
+      return !event.regions.empty();
+    } else {
+      return std::is_same_v<Kind, Ended> || !ids.contains(event.id);
+    }
+  };
+  AppendResolved();
+  Release(std::exchange(waiting_bytes_, 0));
+  for (Queued& queued : std::exchange(queue_, {})) {
+    if (std::visit(keeps, queued.event)) Append(std::move(queued.event));
+  }
+}
+
+std::map<RegistrationId, std::size_t> Outbox::WaitingRowBytes() const {
+  std::map<RegistrationId, std::size_t> bytes;
+  for (const Queued& queued : queue_) {
+    if (const auto* rows = std::get_if<Rows>(&queued.event)) bytes[rows->id] += queued.bytes;
+  }
+  return bytes;
 }
 
 void Outbox::Disconnect(std::vector<Event> last, Status reason) {

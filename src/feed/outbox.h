@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -35,12 +36,15 @@ class Outbox {
   // Passes a batch to the sink, unless it is still sending the previous one.
   void Deliver();
   void OnDrained();
+  // Drops the waiting events of registrations that are about to end.
+  void Drop(const std::set<RegistrationId>& ids);
   // Drops what is queued, and disconnects the sink with `last` as its final events.
   void Disconnect(std::vector<Event> last, Status reason);
 
   // Returns whether a scan may add rows.
   bool has_room() const { return waiting_bytes_ < context_.step_bytes(); }
   std::size_t bytes() const { return bytes_; }
+  std::map<RegistrationId, std::size_t> WaitingRowBytes() const;
   std::uint64_t rows_delivered() const { return rows_delivered_; }
   // Returns when the sink was given the batch that it is still sending, if there is one.
   std::optional<Instant> sending_since() const { return sending_since_; }

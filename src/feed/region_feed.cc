@@ -46,7 +46,13 @@ void RegionFeed::OnConfirmed(const Confirmation& confirmation) {
   if (confirmation.version != version_) return;
   // The oldest are kept, so that a replica that always lags still reaches some.
   if (confirmations_.size() == kMaxPendingConfirmations) confirmations_.pop_back();
-  confirmations_.push_back(confirmation);
+  confirmations_.push_back({confirmation, context_.Now()});
+}
+
+bool RegionFeed::IsHeldByLock() const {
+  constexpr std::uint64_t kMinAgeMillis = 3000;
+  return mvcc::PhysicalMillis(locks_.Bound()) + kMinAgeMillis <
+         mvcc::PhysicalMillis(raw_resolved_ts_);
 }
 
 void RegionFeed::EndAll(const EndReason& reason) {
@@ -193,7 +199,7 @@ Result<bool> RegionFeed::FinishStep(const Step& step, Instant now) {
     if (registration->state() == Registration::State::kWaiting) {
       // The state at the checkpoint is complete only once the checkpoint is resolved.
       const Request& request = registration->request();
-      if (request.initial_from && step.confirmed.value_or(resolved_ts_) < request.checkpoint) {
+      if (request.initial_from && step.confirmed.value_or(raw_resolved_ts_) < request.checkpoint) {
         has_waiting_ = true;
         continue;
       }
@@ -217,20 +223,28 @@ std::optional<mvcc::Timestamp> RegionFeed::TakeConfirmed(Index applied, Instant 
 }
 
 void RegionFeed::Resolve(mvcc::Timestamp confirmed, Instant now) {
+  raw_resolved_ts_ = std::max(raw_resolved_ts_, confirmed);
   resolved_ts_ = std::max(resolved_ts_, std::min({confirmed, locks_.Bound(), flashback_bound_}));
   for (const auto& registration : registrations_) {
-    if (registration->is_started()) registration->Resolve(resolved_ts_, now);
+    const bool is_raw = registration->request().mode != Mode::kTransactional;
+    if (registration->is_started())
+      registration->Resolve(is_raw ? raw_resolved_ts_ : resolved_ts_, now);
   }
 }
 
 void RegionFeed::CheckProgress(Instant now) {
   store::RegionAccess& store = context_.deps.store;
-  if (now - confirmed_at_ > context_.options.leader_timeout) {
+  const bool is_orphaned = now - confirmed_at_ > context_.options.leader_timeout;
+  if (is_orphaned || (!confirmations_.empty() && now - confirmations_.front().arrived_at >
+                                                     context_.options.max_follower_lag)) {
     store::NotLeader error{.region = region_};
     const std::optional<store::LeaseState> state = store.GetLeaseState(region_);
     const store::Peer* leader = state ? state->region->FindPeer(state->leader) : nullptr;
     if (leader != nullptr && !state->is_leader) error.leader = *leader;
-    return EndAll(store::RegionError(error));
+    // A confirmation also waits while the feed reads a burst of rows, which is no reason to move.
+    if (is_orphaned || (leader != nullptr && state->applied < confirmations_.front().index)) {
+      return EndAll(store::RegionError(error));
+    }
   }
   // A follower may not learn the commit index until the next heartbeat, unless it asks.
   if (!confirmations_.empty() && now - catch_up_at_ >= context_.options.busy_interval) {

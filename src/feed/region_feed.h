@@ -34,6 +34,8 @@ class RegionFeed {
   std::uint64_t version() const { return version_; }
   // Returns whether all registrations had ended in the last Advance().
   bool is_unused() const { return registrations_.empty(); }
+  // Returns whether a lock that is a few seconds old holds the resolved timestamp back.
+  bool IsHeldByLock() const;
 
   void Add(std::shared_ptr<Registration> registration);
   void OnConfirmed(const Confirmation& confirmation);
@@ -51,6 +53,10 @@ class RegionFeed {
     std::optional<mvcc::Timestamp> confirmed = {};
     bool has_later_commands = false;
     bool deletes_range = false;
+  };
+
+  struct Pending : Confirmation {
+    Instant arrived_at = {};
   };
 
   void DropEndedRegistrations();
@@ -77,9 +83,10 @@ class RegionFeed {
   std::unique_ptr<Step> step_;
   LockTracker locks_;
   mvcc::Timestamp flashback_bound_ = mvcc::kMaxTimestamp;
-  std::vector<Confirmation> confirmations_;  // The replica has not reached their indexes yet.
+  std::vector<Pending> confirmations_;  // The replica has not reached their indexes yet.
   Instant confirmed_at_;
-  Instant catch_up_at_;  // When the replica was last asked to catch up.
+  Instant catch_up_at_;              // When the replica was last asked to catch up.
+  mvcc::Timestamp raw_resolved_ts_;  // Locks and flashbacks do not concern raw keys.
   mvcc::Timestamp resolved_ts_;
 };
 

@@ -54,16 +54,17 @@ void Registration::Offer(const Row& row) {
   }
   if (request_.mode == Mode::kRawLive) return QueueRow(row);
   // A lock from before the registration can commit below the checkpoint.
-  if (row.commit_ts <= request_.checkpoint) return;
+  if (row.commit_ts <= request_.checkpoint || (row.source & request_.excluded_sources) != 0) return;
   if (row.commit_ts > sent_ts_) return QueueRow(row);
   ++context_.totals.late_rows;
   std::string reason = fmt::format(
       "a transaction committed at {}, below the resolved timestamp {}; its client must get the "
-      "commit timestamp after the prewrite",
+      "commit timestamp after the prewrite. The feed lacks that transaction, so copy the current "
+      "state again",
       row.commit_ts.value(), sent_ts_.value());
   RUTILE_LOG(context_.deps.logger, kWarn, "a change feed has missed a late commit",
              {"region", ToString(request_.id.region)}, {"reason", reason});
-  End(Busy(std::move(reason)));
+  End(Refused{.reason = Refused::Reason::kLateCommit, .message = std::move(reason)});
 }
 
 void Registration::QueueRow(Row row) {

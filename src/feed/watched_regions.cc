@@ -1,5 +1,6 @@
 #include "feed/watched_regions.h"
 
+#include "codec/memcomparable.h"
 #include "feed/errors.h"
 
 namespace rutile::feed {
@@ -74,6 +75,17 @@ std::vector<RegionId> WatchedRegions::ListAll() const {
   ids.reserve(regions_.size());
   for (const auto& [id, feed] : regions_) ids.push_back(id);
   return ids;
+}
+
+std::vector<KeyRange> WatchedRegions::ListLockedRanges() const {
+  std::vector<KeyRange> ranges;
+  for (const auto& [id, feed] : regions_) {
+    const auto state = feed.IsHeldByLock() ? context_.deps.store.GetLeaseState(id) : std::nullopt;
+    if (!state) continue;
+    ranges.push_back({.lower = codec::MemcomparableLowerBound(state->region->start_key),
+                      .upper = codec::MemcomparableLowerBound(state->region->end_key)});
+  }
+  return ranges;
 }
 
 void WatchedRegions::OnConfirmed(const std::vector<Confirmation>& confirmations) {

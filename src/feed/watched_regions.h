@@ -31,6 +31,7 @@ class WatchedRegions {
   // Advances the live feeds that have changed, and returns the regions that have, in order.
   std::vector<RegionId> TakeChanged();
   std::vector<RegionId> ListAll() const;
+  std::vector<KeyRange> ListLockedRanges() const;  // See Statistics::locked_ranges.
   void OnConfirmed(const std::vector<Confirmation>& confirmations);
   // Advances those of `regions` that are watched.
   void Advance(const std::vector<RegionId>& regions);

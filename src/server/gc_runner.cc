@@ -1,5 +1,7 @@
 #include "server/gc_runner.h"
 
+#include "client/watch/lock_sweeper.h"
+
 namespace rutile::server {
 
 void GcRunner::Start() {
@@ -23,6 +25,18 @@ void GcRunner::Reschedule(Schedule schedule) {
 
 void GcRunner::Stop() {
   if (coordinator_ != nullptr) coordinator_->Stop();
+}
+
+void GcRunner::SweepLocks(std::vector<KeyRange> ranges) {
+  const client::TxnClientOptions options{.endpoints = deps_.endpoints(), .api = deps_.api};
+  deps_.executor.Post([this, options, ranges = std::move(ranges)] {
+    if (ranges.empty()) return sweeper_.reset();
+    if (sweeper_ == nullptr) {
+      sweeper_ = std::make_shared<client::LockSweeper>(std::make_shared<client::TxnCore>(
+          options, deps_.connect, deps_.clock, random_, deps_.executor));
+    }
+    if (!sweeper_->is_busy()) sweeper_->Sweep(ranges);
+  });
 }
 
 }  // namespace rutile::server

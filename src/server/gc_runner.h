@@ -7,12 +7,17 @@
 #include <utility>
 #include <vector>
 
+#include "base/key_range.h"
 #include "base/random.h"
 #include "base/time.h"
 #include "client/channel.h"
 #include "client/gc/gc_coordinator.h"
 #include "codec/api_version.h"
 #include "env/env.h"
+
+namespace rutile::client {
+class LockSweeper;
+}
 
 namespace rutile::server {
 
@@ -48,12 +53,16 @@ class GcRunner {
   void Reschedule(Schedule schedule);
   // No further round begins, and a running one fails at its next step.
   void Stop();
+  // Resolves the abandoned locks in `ranges` ahead of the next round, even if GC is off. A call is
+  // ignored while an earlier one is at work, and empty `ranges` end that work.
+  void SweepLocks(std::vector<KeyRange> ranges);
 
  private:
   const Deps deps_;
   Schedule schedule_;
   SeededRandom random_;  // Only the executor uses it. A round may outlive its coordinator.
   std::unique_ptr<client::GcCoordinator> coordinator_;  // Null before Start() and while GC is off.
+  std::shared_ptr<client::LockSweeper> sweeper_;        // Only the executor uses it.
 };
 
 }  // namespace rutile::server

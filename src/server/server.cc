@@ -14,6 +14,7 @@
 #include "console/api/api.h"
 #include "engine/rocks/rocks_engine.h"
 #include "env/posix/posix_clock.h"
+#include "feed/feeds.h"
 #include "monitoring/status/node_metrics.h"
 #include "node/node.h"
 #include "recovery/service.h"
@@ -453,6 +454,7 @@ void Server::Impl::Reconfigure(const ServerOptions& next) {
 void Server::Impl::Watch() {
   settings_->Update(*node_->placement().View()->settings);
   client_port_->CheckFeedAccess();
+  gc_->SweepLocks(node_->feeds().GetStatistics().locked_ranges);
   security_->ReloadCertificates(options_.advertise);
   directory_.CheckEncryption(name(), node_->placement(), node_->problems());
   directory_.CheckDeletedFiles(clock_.Now(), node_->problems());

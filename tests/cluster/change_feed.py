@@ -137,12 +137,12 @@ class Client:
         assert not getattr(response, 'error', None) and not getattr(response, 'errors', None), response
         return response
 
-    def prewrite(self, pairs, start_ts, **values):
+    def prewrite(self, pairs, start_ts, lock_ttl=3_600_000, **values):
         """Locks {key: value}, where None deletes. The first key is the primary."""
         mutations = [{'key': full_key(key), 'op': int(value is None), 'value': value or b''}
                      for key, value in pairs.items()]
         return self.kv('Prewrite', next(iter(pairs)), mutations=mutations, primary_lock=mutations[0]['key'],
-                       start_version=start_ts, lock_ttl=3_600_000, **values)
+                       start_version=start_ts, lock_ttl=lock_ttl, **values)
 
     def commit(self, keys, start_ts):
         """Returns the commit timestamp."""

@@ -286,6 +286,7 @@ class RawKeys(FeedTest):
         self.start('--raw-history', 'true')
         self.assert_ok(run('put', 'k', '1', at=self.at))
         checkpoint = self.client.timestamp()
+        self.client.prewrite({b'locked': b'1'}, checkpoint)  # A lock does not hold raw keys back.
         self.assert_ok(run('put', 'k', '2', '--ttl', '1000', at=self.at))
         feed = self.feed(method=EVENT_FEED)
         registration = self.register(feed, checkpoint)
@@ -440,6 +441,12 @@ class SlowConsumers(FeedTest):
         first, second, third = map(register, (1, 2, 3))
         self.assertEqual((first.error, second.error), (None, None))
         self.assertIn(b'too many', third.error.server_is_busy.reason)
+        # TiCDC retries at once, so the node delays this error, and the answer to a later request overtakes it.
+        delayed = feed.register(region, self.begin, 4, start_key=boundary(b'a' * 200_000),
+                                end_key=boundary(b'b' * 200_000))
+        self.refusal(feed, request_id=5, kv_api=TXN_KV)
+        self.assertIsNone(delayed.error)
+        self.assertTrue(feed.await_error(delayed).server_is_busy)
         feed.send(request_id=1, deregister={})
         wait_until('room', lambda: register(3).is_initialized)
 
@@ -468,6 +475,7 @@ class Access(FeedTest):
 
     def assert_denied(self, error):
         self.assertIn(b'access denied', error.compatibility.required_version)
+        self.assertIn(b'access denied', error.server_is_busy.reason)  # TiCDC looks at this first.
 
     def test_a_registration_needs_the_right_to_read_its_range_for_as_long_as_it_lasts(self):
         self.start_guarded()

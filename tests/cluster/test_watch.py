@@ -174,6 +174,39 @@ class Transactions(WatchTest):
         watch.await_line(str(commit(self.at, 'put k v')))
         self.assertIn('the watch has resumed', self.assert_ok(watch.stop()).stderr)
 
+    @without('tiny-regions')  # Splits would cause more scans.
+    def test_a_backlog_larger_than_the_buffer_is_scanned_once(self):
+        self.start()
+        client = Client(self.at)
+        keys = [f'k{i * 7 % 30}' for i in range(30)]
+        for key in keys:
+            client.write({key.encode(): b'v' * 100_000})
+
+        def catch_up():
+            lines = self.watched('--txn', 'k', '--since', '1', '--until', 'now', '--buffer-bytes', '1MiB')
+            self.assertEqual([line.split()[1] for line in changes_of(lines)], keys)
+
+        def rows_sent():
+            feeds = self.server.status()['feeds']
+            return not feeds['consumers'] and feeds['rows']
+        catch_up()
+        self.assertEqual(wait_until('the statistics', rows_sent), len(keys))
+        with mock.patch.dict(os.environ, TMPDIR='/nonexistent'):
+            catch_up()
+
+    def test_a_timestamp_of_an_earlier_cluster_is_refused(self):
+        foreign = str(int(time.time() * 1000) << 18 | 1)
+        self.start()
+        commit(self.at, 'put k a')
+        flags, long_ago = ('--txn', 'k', '--until', 'now', '--since'), '2020-01-01T00:00:00Z'
+        self.assert_error(run('watch', *flags, foreign, at=self.at), 1, 'another cluster', '--initial')
+        lines = self.watched(*flags, long_ago)
+        self.assertEqual(changes_of(lines), ['put\tk\ta'])
+        self.assertEqual(changes_of(self.watched(*flags, lines[0].split()[1])), ['put\tk\ta'])
+        Client(self.at).call(self.at, '/meta_storagepb.MetaStorage/Put', 'meta_storagepb.PutResponse',
+                             key=b'/rutile/history/foreign_data', value=b'1')
+        self.assert_error(run('watch', *flags, long_ago, at=self.at), 1, 'another cluster')
+
     def test_errors_say_what_to_do(self):
         self.start()
         old = commit(self.at, 'put k a')
@@ -198,6 +231,9 @@ class Transactions(WatchTest):
         self.assertIn('ApiVersionNotMatched', run('watch', '--txn', 'k', '--until', 'now', at=self.at).stderr)
         watch = self.watch('--txn', '--all', '--keyspace', 'shop', '--limit', '1')
         self.do('put', 'k', 'raw', '--keyspace', 'shop')
+        with mock.patch.dict(os.environ, RUTILE_API_VERSION='v2'):  # This abandons a lock in the keyspace DEFAULT.
+            client = Client(self.at)
+            client.prewrite({b'locked': b'1'}, client.timestamp(), lock_ttl=1)
         for keyspace in ('DEFAULT', 'shop'):
             self.assert_ok(run('txn', '--keyspace', keyspace, at=self.at, stdin=f'put k {keyspace}\n'))
         self.assert_ok(watch.finish())
@@ -218,6 +254,14 @@ class Transactions(WatchTest):
         wait_until('the role', lambda: run('txn', '--token-file', token, at=self.at, stdin='get k1\n').returncode == 0)
         self.assertEqual(changes_of(self.watched('k', *flags)), ['initial\tk1\ta'])
         self.assert_error(run('watch', '--all', *flags, at=self.at), 1, 'access denied')
+
+        # The user can resolve none of these locks, because their primary keys are outside the prefix.
+        client = Client(self.at)
+        client.prewrite({b'other': b'1', b'k2': b'1'}, client.timestamp(), lock_ttl=1)
+        client.prewrite({b'z%04d' % i: b'1' for i in range(1100)}, client.timestamp(), lock_ttl=1)
+        last = commit(self.at, 'put k3 b')
+        lines = self.watched('--txn', 'k', '--since', str(last - 1), '--until', 'now', '--token-file', token)
+        self.assertEqual(changes_of(lines), ['put\tk3\tb'])
 
 
 class Raw(WatchTest):

@@ -2,6 +2,8 @@
 
 #include <cstddef>
 #include <functional>
+#include <string>
+#include <string_view>
 
 #include "api/common/request_validation.h"
 #include "rpc/dispatch/methods.h"
@@ -29,12 +31,17 @@ struct ChangeDataDeps {
   // `server_is_busy`.
   std::size_t registration_bytes = std::size_t{64} << 20;
   // The executor of `feeds`. If it is set, requests that wait in its queue count against
-  // `registration_bytes`, which bounds that queue.
+  // `registration_bytes`, which bounds that queue. It also delays the errors that clients retry at
+  // once.
   Executor* executor = nullptr;
+  // Returns the value of a key in placement's key-value store, or an empty string. Thread-safe.
+  std::function<std::string(std::string_view key)> placement_value = [](std::string_view) {
+    return std::string();
+  };
 };
 
 // Registers TiKV's change feed service, cdcpb.ChangeData, with Rutile's extensions. It has no
-// threads or timers of its own. See docs/protocol.md.
+// threads of its own. See docs/protocol.md.
 //
 // A stream checks its caller's rights before it sends events. The returned function makes all
 // streams check theirs, so that those without events also end after a revocation. It is

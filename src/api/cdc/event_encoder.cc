@@ -17,6 +17,15 @@ constexpr std::size_t kRegionIdBytes = 10;
 constexpr std::size_t kMaxResolvedRegions =
     (EventEncoder::kMaxMessageBytes - kEventOverheadBytes) / kRegionIdBytes;
 
+FeedError::Reason FeedReasonOf(feed::Refused::Reason reason) {
+  switch (reason) {
+    case feed::Refused::Reason::kBelowSafePoint: return FeedError::BELOW_SAFE_POINT;
+    case feed::Refused::Reason::kNoRawHistory: return FeedError::NO_RAW_HISTORY;
+    case feed::Refused::Reason::kLateCommit: return FeedError::LATE_COMMIT;
+  }
+  RUTILE_UNREACHABLE();
+}
+
 struct FeedErrorWriter {
   RegionId region;
 
@@ -50,9 +59,7 @@ struct FeedErrorWriter {
   }
   cdcpb::Error operator()(const feed::Refused& refused) const {
     cdcpb::Error out = FinalFeedError(refused.message);
-    out.mutable_extension()->set_reason(refused.reason == feed::Refused::Reason::kBelowSafePoint
-                                            ? FeedError::BELOW_SAFE_POINT
-                                            : FeedError::NO_RAW_HISTORY);
+    out.mutable_extension()->set_reason(FeedReasonOf(refused.reason));
     out.mutable_extension()->set_earliest_ts(refused.earliest.value());
     return out;
   }
@@ -100,9 +107,17 @@ cdcpb::Error FinalFeedError(const std::string& message) {
   return error;
 }
 
-void EventEncoder::AddHello(bool is_api_v2) {
+// TiCDC looks at `server_is_busy` before `compatibility`, which would stop all the changefeeds that
+// share its client.
+cdcpb::Error DeniedFeedError(const std::string& message) {
+  cdcpb::Error error = FinalFeedError(message);
+  error.mutable_server_is_busy()->set_reason(message);
+  return error;
+}
+
+void EventEncoder::AddHello(const FeedHello& hello) {
   FlushResolved();
-  messages_.emplace_back().mutable_hello()->set_is_api_v2(is_api_v2);
+  *messages_.emplace_back().mutable_hello() = hello;
   room_ = 0;
 }
 

@@ -17,6 +17,8 @@ namespace rutile::rpc::cdc {
 cdcpb::Error ToFeedError(const feed::EndReason& reason, RegionId region);
 // Returns an error on which consumers give up and show `message`.
 cdcpb::Error FinalFeedError(const std::string& message);
+// Like FinalFeedError(), but TiCDC retries that one registration until it is granted access.
+cdcpb::Error DeniedFeedError(const std::string& message);
 
 // Packs the events of one stream into cdcpb messages, in order. A message stays within
 // kMaxMessageBytes unless it consists of one larger row or error. Adjacent resolved timestamps that
@@ -32,7 +34,7 @@ class EventEncoder {
 
   const Dialect& dialect() const { return dialect_; }
 
-  void AddHello(bool is_api_v2);
+  void AddHello(const FeedHello& hello);
   // `is_extended` says whether the client understands Rutile's extension of rows.
   void AddRows(feed::RegistrationId id, std::vector<feed::Row> rows, bool is_extended);
   void AddBulk(const feed::Bulk& bulk);

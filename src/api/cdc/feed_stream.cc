@@ -1,8 +1,10 @@
 #include "api/cdc/feed_stream.h"
 
+#include <cstdlib>
 #include <utility>
 #include <variant>
 
+#include "codec/cluster_history.h"
 #include "env/env.h"
 #include "proto/kvrpcpb.pb.h"
 #include "store/region_access.h"
@@ -12,6 +14,7 @@ namespace {
 
 // A client has this long to read the rest of a call that has ended. Then its output is discarded.
 constexpr Duration kFeedCloseGrace = Seconds(10);
+constexpr Duration kBusyErrorDelay = Seconds(1);
 // The memory of an entry in the RegistrationTable without its keys.
 constexpr std::size_t kRegistrationOverheadBytes = 256;
 
@@ -34,6 +37,15 @@ Status StatusAfterFeedError(const cdcpb::Error& error) {
     return Status(Code::kFailedPrecondition, error.extension().message());
   }
   return Status(Code::kUnavailable, "the registration has ended with an error; register again");
+}
+
+FeedHello HelloOf(const ChangeDataDeps& deps) {
+  FeedHello hello;
+  hello.set_is_api_v2(deps.config.api == codec::ApiVersion::kV2);
+  const std::string start = deps.placement_value(codec::kHistoryStartKey);
+  hello.set_history_start_ts(std::strtoull(start.c_str(), nullptr, 10));
+  hello.set_has_foreign_data(!deps.placement_value(codec::kForeignDataKey).empty());
+  return hello;
 }
 
 }  // namespace
@@ -98,12 +110,12 @@ void FeedStream::Disconnect(std::vector<feed::Event> events, Status reason) {
 void FeedStream::Handle(const cdcpb::ChangeDataRequest& request) {
   if (!output_) {
     output_.emplace(DialectOf(call_, request));
-    if (request.has_extension()) {
-      output_->AddHello(context_->deps.config.api == codec::ApiVersion::kV2);
-    }
+    if (request.has_extension()) output_->AddHello(HelloOf(context_->deps));
   }
   const feed::RegistrationId client_id{.request = request.request_id(),
                                        .region = RegionId(request.region_id())};
+  // A delayed error must not end a later registration with the same id.
+  delayed_errors_.erase(client_id);
   if (request.extension().expedite()) {
     Expedite();
   } else if (request.has_deregister()) {
@@ -141,7 +153,7 @@ std::optional<cdcpb::Error> FeedStream::Register(const cdcpb::ChangeDataRequest&
       request, {.lower = region.start_key, .upper = region.end_key}, deps.config.api);
   if (!result.ok()) return FinalFeedError(std::string(result.status().message()));
   ConvertedRequest converted = std::move(result).value();
-  if (const auto denial = FindDenial(converted.keys)) return FinalFeedError(*denial);
+  if (const auto denial = FindDenial(converted.keys)) return DeniedFeedError(*denial);
   std::optional<QuotaCharge> charge = QuotaCharge::Try(
       context_->registrations,
       kRegistrationOverheadBytes + converted.keys.lower.size() + converted.keys.upper.size());
@@ -212,7 +224,7 @@ void FeedStream::EndDeniedRegistrations() {
     if (has_ended_) return;
     const feed::RegistrationId client_id = registrations_.Find(id)->client_id;
     Deregister(id);
-    ReportError(client_id, FinalFeedError(why));
+    ReportError(client_id, DeniedFeedError(why));
   }
 }
 
@@ -262,12 +274,38 @@ void FeedStream::ForwardEvent(const feed::Ended& ended) {
 
 void FeedStream::ReportError(feed::RegistrationId client_id, cdcpb::Error error) {
   if (output_->dialect().ends_after_error) End(StatusAfterFeedError(error));
-  output_->AddError(client_id, std::move(error));
+  Executor* const executor = context_->deps.executor;
+  std::optional<QuotaCharge> charge;
+  if ((error.has_server_is_busy() || error.has_congested()) && !output_->dialect().backs_off &&
+      !has_ended_ && executor != nullptr) {
+    charge = QuotaCharge::Try(context_->delayed_errors,
+                              kRegistrationOverheadBytes + error.ByteSizeLong());
+  }
+  if (!charge) return output_->AddError(client_id, std::move(error));
+  delayed_errors_[client_id] = {std::move(error), *std::move(charge)};
+  if (std::exchange(is_release_scheduled_, true)) return;
+  executor->PostAfter(kBusyErrorDelay, [weak = weak_from_this()] {
+    const std::shared_ptr<FeedStream> self = weak.lock();
+    if (self == nullptr) return;
+    {
+      MutexLock lock(self->mutex_);
+      self->ReleaseDelayedErrors();
+    }
+    self->Flush();
+  });
+}
+
+void FeedStream::ReleaseDelayedErrors() {
+  is_release_scheduled_ = false;
+  for (auto& [id, delayed] : std::exchange(delayed_errors_, {})) {
+    output_->AddError(id, std::move(delayed.first));
+  }
 }
 
 void FeedStream::End(Status status) {
   if (std::exchange(has_ended_, true)) return;
   unsent_status_ = std::move(status);
+  ReleaseDelayedErrors();
   if (!consumer_) return;
   context_->deps.feeds.Close(*consumer_);
   consumer_.reset();

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -30,6 +31,7 @@ struct StreamContext {
 
   const ChangeDataDeps deps;
   MemoryQuota registrations;
+  MemoryQuota delayed_errors{std::size_t{32} << 20};
 };
 
 // Connects one call of cdcpb.ChangeData to feed::Feeds.
@@ -76,7 +78,9 @@ class FeedStream final : public feed::Sink, public std::enable_shared_from_this<
   void ForwardEvent(const feed::Initialized& initialized) REQUIRES(mutex_);
   void ForwardEvent(const feed::Resolved& resolved) REQUIRES(mutex_);
   void ForwardEvent(const feed::Ended& ended) REQUIRES(mutex_);
+  // Reports an error. If the client would retry it in a tight loop, it is delayed.
   void ReportError(feed::RegistrationId client_id, cdcpb::Error error) REQUIRES(mutex_);
+  void ReleaseDelayedErrors() REQUIRES(mutex_);
   // Releases the registrations, and lets the call end with `status` after the output so far.
   void End(Status status) REQUIRES(mutex_);
 
@@ -95,6 +99,10 @@ class FeedStream final : public feed::Sink, public std::enable_shared_from_this<
   // It is set from the first accepted registration until End().
   std::optional<feed::ConsumerId> consumer_ GUARDED_BY(mutex_);
   RegistrationTable registrations_ GUARDED_BY(mutex_);
+  // The keys are the client's ids.
+  std::map<feed::RegistrationId, std::pair<cdcpb::Error, QuotaCharge>> delayed_errors_
+      GUARDED_BY(mutex_);
+  bool is_release_scheduled_ GUARDED_BY(mutex_) = false;
   // All registrations were allowed under this version of the access policy, or a later one.
   std::uint64_t policy_version_ GUARDED_BY(mutex_) = 0;
   bool is_expedite_queued_ GUARDED_BY(mutex_) = false;

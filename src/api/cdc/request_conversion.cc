@@ -149,7 +149,8 @@ Dialect DialectOf(CallKind call, const cdcpb::ChangeDataRequest& first) {
   return {.batches_resolved_ts = version >= kBatchesResolvedTs || first.has_extension(),
           .checks_cluster_id = version >= kSendsClusterId,
           .is_multiplexed = call.is_multiplexed,
-          .ends_after_error = !call.is_v2 && text == kClientJavaVersion};
+          .ends_after_error = !call.is_v2 && text == kClientJavaVersion,
+          .backs_off = first.has_extension()};
 }
 
 Result<ConvertedRequest> ConvertRequest(const cdcpb::ChangeDataRequest& request,

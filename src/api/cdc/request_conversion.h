@@ -31,6 +31,8 @@ struct Dialect {
   bool is_multiplexed = false;  // A ResolvedTs has the request id.
   // client-java ignores error events, and notices only the end of the call.
   bool ends_after_error = false;
+  // Only Rutile's client waits after `server_is_busy`. TiCDC registers again at once.
+  bool backs_off = false;
 };
 
 // Parses the header `features` of EventFeedV2. Returns kUnimplemented for an unknown feature.

@@ -1,13 +1,19 @@
 #include "client/watch/change_buffer.h"
 
+#include <algorithm>
 #include <string>
 #include <tuple>
 #include <utility>
+#include <vector>
 
 #include "base/diagnostics/probe.h"
 
 namespace rutile::client {
 namespace {
+
+// The buffer holds one chunk from each of this many runs. With more runs, the loaded chunks are
+// spilled again as one run, which amounts to another pass of the merge sort.
+constexpr std::size_t kSpillChunksPerBuffer = 256;
 
 // Bulk changes are never dropped. They are small, and one whose timestamp was raised because it
 // came late might not be reported again.
@@ -34,9 +40,20 @@ void ChangeBuffer::Add(Change change) {
   if (changes_.insert(std::move(change)).second) bytes_ += bytes;
 }
 
-Status ChangeBuffer::Trim() {
+Status ChangeBuffer::Prepare(std::uint64_t frontier) {
+  while (true) {
+    RUTILE_RETURN_IF_ERROR(Trim(frontier));
+    const SpillFile::Chunk* next = spill_.oldest();
+    if (next == nullptr || next->first_ts > std::min(frontier, ceiling_)) return {};
+    // The oldest transaction must be whole. Loading more than that only makes batches larger.
+    if (HasChangesUpTo(next->first_ts - 1) && bytes_ + next->memory > max_bytes_ / 4 * 3) return {};
+    RUTILE_ASSIGN_OR_RETURN(std::vector<Change> rows, spill_.TakeOldest());
+    for (Change& row : rows) Add(std::move(row));
+  }
+}
+
+Status ChangeBuffer::Trim(std::uint64_t frontier) {
   if (bytes_ <= max_bytes_) return {};
-  RUTILE_SOMETIMES(true, "client: a watch drops changes to read them again later");
   std::size_t kept = 0;
   auto it = changes_.begin();
   while (it != changes_.end() && it->commit_ts <= ceiling_) {
@@ -50,12 +67,21 @@ Status ChangeBuffer::Trim() {
                         " does not fit into the watch's buffer of " + std::to_string(max_bytes_) +
                         " bytes; watch a smaller range or use a larger buffer");
     }
-    if (kept > 0 && kept + bytes > max_bytes_ / 2) {
-      ceiling_ = std::prev(it)->commit_ts;
-      break;
-    }
+    if (kept > 0 && kept + bytes > max_bytes_ / 2) break;
     kept += bytes;
     it = end;
+  }
+  std::vector<const Change*> rows;
+  for (auto row = it; row != changes_.end() && row->commit_ts <= ceiling_; ++row) {
+    if (IsRow(*row)) rows.push_back(&*row);
+  }
+  if (!rows.empty()) {
+    const bool is_spilled = spill_.AddRun(rows, max_bytes_ / kSpillChunksPerBuffer).ok();
+    RUTILE_SOMETIMES(is_spilled, "client: a watch spills changes to a file");
+    RUTILE_SOMETIMES(!is_spilled, "client: a watch drops changes to read them again later");
+    if (!is_spilled) ceiling_ = std::prev(it)->commit_ts;
+    // The consumer has not taken what is ready. If it has stopped, the file would grow forever.
+    if (it->commit_ts <= frontier) ceiling_ = std::min(ceiling_, frontier);
   }
   while (it != changes_.end()) {
     if (IsRow(*it)) {
@@ -69,6 +95,7 @@ Status ChangeBuffer::Trim() {
 }
 
 WatchBatch ChangeBuffer::Take(std::uint64_t frontier, std::size_t batch_bytes) {
+  if (const auto* spilled = spill_.oldest()) frontier = std::min(frontier, spilled->first_ts - 1);
   WatchBatch batch{.resolved_ts = frontier};
   std::size_t taken = 0;
   while (HasChangesUpTo(frontier)) {
@@ -80,8 +107,18 @@ WatchBatch ChangeBuffer::Take(std::uint64_t frontier, std::size_t batch_bytes) {
     taken += MemoryOf(batch.changes.back());
   }
   bytes_ -= taken;
-  if (batch.resolved_ts >= ceiling_) ceiling_ = kNoCeiling;
+  if (batch.resolved_ts >= ceiling_) {
+    ceiling_ = kNoCeiling;
+    spill_.Clear();
+  }
   return batch;
+}
+
+void ChangeBuffer::Clear() {
+  spill_.Clear();
+  changes_.clear();
+  bytes_ = 0;
+  ceiling_ = kNoCeiling;
 }
 
 }  // namespace rutile::client

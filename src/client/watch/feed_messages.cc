@@ -47,9 +47,10 @@ Status ToStatus(const cdcpb::Error& error) {
                     "the store does not support this watch (TiKV needs API V2 for raw keys): " +
                         error.compatibility().required_version());
     }
-    const bool is_collected = error.extension().reason() == FeedError::BELOW_SAFE_POINT;
-    return Status(is_collected ? Code::kOutOfRange : Code::kFailedPrecondition,
-                  error.extension().message());
+    Code code = Code::kFailedPrecondition;
+    if (error.extension().reason() == FeedError::BELOW_SAFE_POINT) code = Code::kOutOfRange;
+    if (error.extension().reason() == FeedError::LATE_COMMIT) code = Code::kCorruption;
+    return Status(code, error.extension().message());
   }
   if (error.has_server_is_busy()) {
     const std::string& reason = error.server_is_busy().reason();

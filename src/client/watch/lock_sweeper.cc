@@ -1,6 +1,7 @@
 #include "client/watch/lock_sweeper.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/diagnostics/probe.h"
@@ -11,6 +12,7 @@ namespace rutile::client {
 namespace {
 
 constexpr int kSweptLocksPerPage = 1024;
+constexpr std::size_t kConcurrentResolvers = 32;
 // Younger transactions are probably about to commit.
 constexpr std::uint64_t kMinSweptAge = std::uint64_t{1000} << kTimestampCountBits;
 
@@ -18,6 +20,11 @@ constexpr std::uint64_t kMinSweptAge = std::uint64_t{1000} << kTimestampCountBit
 
 void LockSweeper::Sweep(std::vector<KeyRange> ranges) {
   ranges_ = std::move(ranges);
+  if (core_->txn_options().api == codec::ApiVersion::kV2) {
+    constexpr codec::KeyMode kMode = codec::KeyMode::kTransactional;
+    for (KeyRange& one : ranges_)
+      one = one.Intersect({codec::ModeBegin(kMode), codec::ModeEnd(kMode)});
+  }
   if (ranges_.empty()) return;
   // A lock scan raises the store's max_ts, so its timestamp must not be ahead of the TSO.
   core_->GetTimestamp(NewDeadline(), [weak = weak_from_this()](const Result<Timestamp>& now) {
@@ -51,17 +58,25 @@ void LockSweeper::OnPage(const kvrpcpb::ScanLockResponse& page, const Route& rou
   const std::optional<std::string> next = page.locks_size() >= kSweptLocksPerPage
                                               ? page.locks().rbegin()->key() + '\0'
                                               : TxnCore::RegionEndKey(route);
-  std::vector<EncounteredLock> locks;
+  // A resolver handles one transaction at a time, so the transactions are dealt out to several.
+  std::map<std::uint64_t, std::size_t> numbers;
+  std::map<std::size_t, std::vector<EncounteredLock>> groups;
   for (const kvrpcpb::LockInfo& info : page.locks()) {
     EncounteredLock lock = ToEncounteredLock(info);
-    if (!lock.is_pessimistic) locks.push_back(std::move(lock));
+    if (lock.is_pessimistic) continue;
+    const std::size_t number = numbers.emplace(info.lock_version(), numbers.size()).first->second;
+    groups[number % kConcurrentResolvers].push_back(std::move(lock));
   }
-  if (locks.empty()) return Continue(next);
+  if (groups.empty()) return Continue(next);
   RUTILE_SOMETIMES(true, "client: a watch resolves locks that hold it back");
-  ResolveLocks(core_, locks, /*reader_ts=*/{}, NewDeadline(),
-               [weak = weak_from_this(), next](const Result<ResolveLocksResult>&) {
-                 if (const auto self = weak.lock()) self->Continue(next);
-               });
+  resolvers_ = groups.size();
+  for (const auto& [number, locks] : groups) {
+    ResolveLocks(core_, locks, /*reader_ts=*/{}, NewDeadline(),
+                 [weak = weak_from_this(), next](const Result<ResolveLocksResult>&) {
+                   const auto self = weak.lock();
+                   if (self != nullptr && --self->resolvers_ == 0) self->Continue(next);
+                 });
+  }
 }
 
 void LockSweeper::Continue(const std::optional<std::string>& key) {

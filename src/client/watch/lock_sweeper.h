@@ -17,7 +17,7 @@ namespace rutile::client {
 
 // Resolves the locks of finished and expired transactions in key ranges, because each holds back
 // the resolved timestamp of its region. It leaves live transactions alone. A range in which a
-// request fails is skipped, since the watch sweeps it again if it is still stalled.
+// request fails is skipped, since the owner sweeps it again if it is still stalled.
 //
 // It is used on the executor. Destroying it ends the sweep.
 class LockSweeper : public std::enable_shared_from_this<LockSweeper> {
@@ -38,6 +38,7 @@ class LockSweeper : public std::enable_shared_from_this<LockSweeper> {
   const std::shared_ptr<TxnCore> core_;
   std::vector<KeyRange> ranges_;  // What remains to be swept. The last range is the current one.
   std::uint64_t max_start_ts_ = 0;
+  std::size_t resolvers_ = 0;  // The number that still work on the current page.
 };
 
 }  // namespace rutile::client

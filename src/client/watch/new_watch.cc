@@ -41,7 +41,8 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
         random_(environment.random),
         core_(std::make_shared<TxnCore>(environment.cluster, std::move(environment.connect),
                                         environment.clock, environment.random,
-                                        environment.executor)) {
+                                        environment.executor)),
+        buffer_(options_.max_buffer_bytes, std::move(environment.create_temporary_file)) {
     core_->SetOnDestroyed(std::move(environment.on_closed));
   }
 
@@ -124,7 +125,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
     options.since = acknowledged_ts_ = delivered_ts_ = since_;
     options.initial = wants_initial();
     queue_ = {};
-    buffer_.emplace(options_.max_buffer_bytes);
+    buffer_.Clear();
     feed_ = std::make_shared<RangeFeed>(
         options, keys_, core_, open_stream_,
         RangeFeed::Listener{
@@ -158,7 +159,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
                   .last_ts = change.last_ts},
                  /*is_initial=*/true);
     }
-    buffer_->Add(std::move(change));
+    buffer_.Add(std::move(change));
     has_new_changes_ = true;
   }
 
@@ -174,15 +175,15 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
     if (!error_.ok()) return Deliver(error_);
     if (feed_ == nullptr) return;
     if (feed_->failure()) return OnFeedFailure(*feed_->failure());
-    if (Status status = buffer_->Trim(); !status.ok()) return Stop(std::move(status));
-    feed_->SetCeiling(buffer_->ceiling());
+    if (Status s = buffer_.Prepare(feed_->frontier()); !s.ok()) return Stop(std::move(s));
+    feed_->SetCeiling(buffer_.ceiling());
     if (!is_established_) is_established_ = feed_->IsConfirmed();
     std::optional<WatchBatch> batch = pending_ ? TakeBatch() : std::nullopt;
-    feed_->SetCeiling(buffer_->ceiling());
+    feed_->SetCeiling(buffer_.ceiling());
     ApplyBackpressure();
     const Instant now = core_->Now();
     if (std::exchange(has_new_changes_, false)) expedite_until_ = now + kExpediteFor;
-    if (now < expedite_until_ && buffer_->HasChangesAbove(feed_->frontier())) feed_->Expedite();
+    if (now < expedite_until_ && buffer_.HasChangesAbove(feed_->frontier())) feed_->Expedite();
     if (!batch) return;
     for (Change& change : batch->changes) keys_.Decode(&change);
     delivered_ts_ = std::max(delivered_ts_, batch->resolved_ts);
@@ -206,8 +207,8 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
     }
     const std::uint64_t frontier = feed_->frontier();
     const Duration interval = kEmptyBatchInterval / (frontier > delivered_ts_ ? 2 : 1);
-    if (!buffer_->HasChangesUpTo(frontier) && silence < interval) return std::nullopt;
-    return buffer_->Take(frontier, kWatchBatchBytes);
+    if (!buffer_.HasChangesUpTo(frontier) && silence < interval) return std::nullopt;
+    return buffer_.Take(frontier, kWatchBatchBytes);
   }
 
   // Unlike the buffer, the queue can always be emptied by the consumer, so it is safe to wait.
@@ -225,10 +226,11 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
   }
 
   // A raw watch that starts now can still start later or without timestamps, until it has delivered
-  // something.
+  // something. So can a watch from a time before the cluster existed.
   void OnFeedFailure(RangeFeed::Failure failure) {
     const bool can_restart = failure.lacks_raw_history && options_.since == 0 && !last_batch_at_;
-    if (can_restart && failure.earliest_ts > since_) {
+    const bool is_early = failure.precedes_cluster && options_.is_since_a_time && !last_batch_at_;
+    if ((can_restart || is_early) && failure.earliest_ts > since_) {
       since_ = failure.earliest_ts;
     } else if (can_restart && !options_.needs_timestamps && !is_live()) {
       RUTILE_SOMETIMES(true, "client: a raw watch runs without history");
@@ -246,7 +248,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
     feed_ = nullptr;
     reader_ = nullptr;
     sweeper_ = nullptr;
-    buffer_.reset();
+    buffer_.Clear();
     queue_ = {};
     Deliver(error_);
   }
@@ -269,7 +271,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
   std::shared_ptr<SnapshotReader> reader_;  // It is null if no more of the snapshot is needed.
   std::shared_ptr<LockSweeper> sweeper_;
   BatchQueue queue_;
-  std::optional<ChangeBuffer> buffer_;  // It exists together with `feed_`.
+  ChangeBuffer buffer_;
 
   std::uint64_t since_ = 0;            // Where the feed starts. It is zero for a live watch.
   std::uint64_t delivered_ts_ = 0;     // The resolved timestamp of the last batch.

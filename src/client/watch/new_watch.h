@@ -8,6 +8,7 @@
 #include "client/channel.h"
 #include "client/txn_client.h"
 #include "client/watch.h"
+#include "client/watch/spill_file.h"
 #include "env/env.h"
 #include "transport/stream.h"
 
@@ -32,6 +33,8 @@ struct WatchEnvironment {
   // If set, this runs on any thread after the watch has been destroyed and its last request, which
   // removes its GC barrier, has finished.
   std::function<void()> on_closed = {};
+  // Without it, a backlog that exceeds the buffer is read again for each half of a buffer.
+  CreateTemporaryFile create_temporary_file = {};
 };
 
 // Starts a watch. Applications call Client::StartWatch() instead.

@@ -7,6 +7,7 @@
 #include "base/diagnostics/probe.h"
 #include "client/routing/key_codec.h"
 #include "client/watch/feed_messages.h"
+#include "codec/memcomparable.h"
 
 namespace rutile::client {
 namespace {
@@ -19,6 +20,8 @@ constexpr Duration kExpediteInterval = Milliseconds(100);
 constexpr Duration kUnimplementedGrace = Seconds(2);
 // One or two failures are normal after a split, even if a long scan lies between them.
 constexpr std::size_t kMinOutageFailures = 3;
+// No cluster has issued a timestamp from before 1971. A lower one, such as 1, asks for all history.
+constexpr std::uint64_t kMinIssuedTimestamp = 10'000'000'000'000'000;
 
 }  // namespace
 
@@ -78,6 +81,11 @@ std::vector<KeyRange> RangeFeed::TakeStalled(Duration duration, std::size_t limi
   for (Span* span : stalled) {
     span->quiet_since = now;
     ranges.push_back(span->range);
+    const auto it = registrations_.find(span->request_id);
+    if (it == registrations_.end() || it->second.stream.is_rutile) continue;
+    const Route& route = it->second.target.route;
+    ranges.back() = {.lower = codec::MemcomparableLowerBound(route.start_key),
+                     .upper = codec::MemcomparableLowerBound(route.end_key)};
   }
   return ranges;
 }
@@ -283,6 +291,15 @@ void RangeFeed::Read(const std::string& address) {
 
 void RangeFeed::OnHello(Stream& stream, const FeedHello& hello) {
   stream.is_rutile = true;
+  if (options_.since >= kMinIssuedTimestamp && options_.since < hello.history_start_ts()) {
+    const std::string message =
+        "cannot watch from timestamp " + std::to_string(options_.since) +
+        ", because this cluster's history begins at " + std::to_string(hello.history_start_ts()) +
+        "; what came before belongs to another cluster, so start again with the initial state";
+    failure_ = Failure{.status = Status(Code::kOutOfRange, message),
+                       .precedes_cluster = !hello.has_foreign_data(),
+                       .earliest_ts = hello.history_start_ts()};
+  }
   if (hello.is_api_v2() == (core_->txn_options().api == codec::ApiVersion::kV2)) return;
   Fail(Status(Code::kInvalidArgument,
               hello.is_api_v2()

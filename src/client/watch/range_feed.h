@@ -43,6 +43,7 @@ class RangeFeed : public std::enable_shared_from_this<RangeFeed> {
   struct Failure {
     Status status = {};
     bool lacks_raw_history = false;
+    bool precedes_cluster = false;  // No key of the cluster has a past below `earliest_ts`.
     std::uint64_t earliest_ts = 0;  // The lowest `since` that the store accepts, or zero.
   };
 
@@ -59,7 +60,7 @@ class RangeFeed : public std::enable_shared_from_this<RangeFeed> {
   // Asks Rutile's stores for frequent resolved timestamps for a moment.
   void Expedite();
   // Returns up to `limit` ranges whose resolved timestamp has not advanced for `duration`, and
-  // restarts their wait.
+  // restarts their wait. On TiKV they are whole regions. Rutile's stores sweep those themselves.
   std::vector<KeyRange> TakeStalled(Duration duration, std::size_t limit);
 
   // All changes up to this timestamp have been reported.

@@ -308,7 +308,7 @@ TEST_F(WatchTest, ExpeditesOnlyWhileAChangeWaits) {
   EXPECT_EQ(CountExpedites(2), sent);
 }
 
-TEST_F(WatchTest, BacklogLargerThanTheBufferIsReadInPasses) {
+TEST_F(WatchTest, WithoutATemporaryFileALargeBacklogIsReadInPasses) {
   constexpr std::uint64_t kLast = 140;
   const std::string value(1000, 'v');
   Establish({.max_buffer_bytes = 20'000});
@@ -519,6 +519,16 @@ TEST_F(WatchTest, ResolvesLocksOnlyInStalledSpans) {
   EXPECT_TRUE(stores_.locks.contains("a"));
   EXPECT_FALSE(stores_.locks.contains("z"));
   EXPECT_LT(Last<kvrpcpb::ScanLockRequest>("KvScanLock").max_version(), stores_.Now());
+}
+
+TEST_F(WatchTest, ResolvesLocksOutsideItsRangeOnTikv) {
+  feeds_.is_tikv = true;
+  feeds_.regions.pop_back();
+  stores_.locks = {{"a", LockOf("a", 101, 1)}, {"k", LockOf("k", 102, 1)}};
+  stores_.clock_ms = 10'000;
+  Establish({.range = {"c", "d"}});
+  world_.RunFor(Seconds(3));
+  EXPECT_TRUE(stores_.locks.empty());
 }
 
 TEST_F(WatchTest, FailsIfTheClusterHasAnotherApiVersion) {

@@ -76,6 +76,7 @@ Status ParseWatchFlags(WatchFlags& flags) {
   flags.watch.is_raw = !flags.is_txn;
   if (!flags.since.empty()) {
     RUTILE_ASSIGN_OR_RETURN(flags.watch.since, ParseWatchTimestamp("--since", flags.since));
+    flags.watch.is_since_a_time = flags.since.find(':') != std::string::npos;
   }
   if (flags.until.empty() || flags.until == "now") return {};
   RUTILE_ASSIGN_OR_RETURN(flags.output.until, ParseWatchTimestamp("--until", flags.until));
@@ -106,6 +107,9 @@ Status ExplainWatchError(const Status& error, const WatchFlags& flags) {
     return Status(error.code(), std::string(error.message()) + "\n" + remedy);
   };
   if (error.code() == Code::kOutOfRange) {
+    if (error.message().find("GC") == std::string::npos) {
+      return with("Start over with --initial and without --since.");
+    }
     return with(
         "Start over with --initial and without --since. To resume after longer pauses, raise the "
         "setting gc-life.");

@@ -2,9 +2,11 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include <cerrno>
 #include <cstdint>
+#include <cstdlib>
 #include <cstring>
 #include <string_view>
 
@@ -124,6 +126,20 @@ Status FileError(const char* what, const std::string& path, int error) {
 
 std::unique_ptr<File> NewFile(Descriptor descriptor, std::string path) {
   return std::make_unique<PosixFile>(std::move(descriptor), std::move(path));
+}
+
+Result<std::unique_ptr<File>> CreateUnnamedFile(std::uint64_t* free_bytes) {
+  const char* const chosen = ::secure_getenv("TMPDIR");
+  std::string path = chosen != nullptr && *chosen != '\0' ? chosen : "/var/tmp";
+  path += "/rutile-XXXXXX";
+  Descriptor descriptor(::mkostemp(path.data(), O_CLOEXEC));
+  struct statvfs disk {};
+  if (descriptor.get() < 0 || ::unlink(path.c_str()) != 0 ||
+      ::fstatvfs(descriptor.get(), &disk) != 0) {
+    return FileError("create", path, errno);
+  }
+  *free_bytes = std::uint64_t{disk.f_bavail} * disk.f_frsize;
+  return NewFile(std::move(descriptor), path);
 }
 
 }  // namespace rutile::posix

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <utility>
@@ -34,5 +35,9 @@ Status FileError(const char* what, const std::string& path, int error);
 
 // Returns a File that owns `descriptor`. `path` is used only in error messages.
 std::unique_ptr<File> NewFile(Descriptor descriptor, std::string path);
+
+// Creates a private file without a name, and reports the free space of its disk. The file is in
+// $TMPDIR or else in /var/tmp, because /tmp is often in memory.
+Result<std::unique_ptr<File>> CreateUnnamedFile(std::uint64_t* free_bytes);
 
 }  // namespace rutile::posix

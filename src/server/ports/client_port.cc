@@ -68,12 +68,17 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   batch_->Register(methods);
   import_ = std::make_unique<rpc::ImportService>(node.regions(), node.imports(), served);
   import_->Register(methods);
+  const auto placement_value = [&node](std::string_view key) {
+    const placement::EtcdKeyValuePtr found = node.placement().View()->etcd.Find(key);
+    return found != nullptr ? found->value : std::string();
+  };
   check_feed_access_ =
       rpc::RegisterChangeDataService({.feeds = node.feeds(),
                                       .store = node.regions(),
                                       .config = served,
                                       .registration_bytes = options.feed_memory_bytes / 4,
-                                      .executor = &threads_.feeds()},
+                                      .executor = &threads_.feeds(),
+                                      .placement_value = placement_value},
                                      methods);
   const br::StoragePolicy storage = br::StoragePolicy::Parse(options.external_storage).value();
   const br::Deps br_deps{.node = node,

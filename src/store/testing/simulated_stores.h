@@ -38,6 +38,7 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
     std::shared_ptr<engine::DamagedSsts> damage = std::make_shared<engine::DamagedSsts>();
     std::unique_ptr<engine::KvEngine> engine;
     std::shared_ptr<kv::GcCompactionFilter> gc_filter;
+    std::shared_ptr<kv::ChangeTaps> taps;  // A test may set it before the store starts.
     std::unique_ptr<Store> store;
     sim::SimExecutor* log = nullptr;
     sim::SimExecutor* apply = nullptr;
@@ -114,21 +115,23 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
         wal::LogStreams::Open(machine.disk(), {.segment_bytes = std::uint64_t{16} << 20}));
     Store::Observer observer;
     observer.on_failure = [](const Status& status) { ADD_FAILURE() << status.ToString(); };
-    Result<std::unique_ptr<Store>> store = Store::Open(
-        {.id = machine.store(),
-         .replica = options_,
-         .long_reads = long_reads_,
-         .make_state_machine =
-             [](const Region& region) { return std::make_unique<kv::KvStateMachine>(region); }},
-        {.clock = machine.clock(),
-         .random = machine.random(),
-         .files = machine.disk(),
-         .transport = TransportOf(i),
-         .engine = *process.engine,
-         .executors = executors,
-         .logger = logger_,
-         .data_watcher = process.gc_filter.get()},
-        std::move(opened), regions_, std::move(observer));
+    Result<std::unique_ptr<Store>> store =
+        Store::Open({.id = machine.store(),
+                     .replica = options_,
+                     .long_reads = long_reads_,
+                     .make_state_machine =
+                         [taps = process.taps](const Region& region) {
+                           return std::make_unique<kv::KvStateMachine>(region, taps);
+                         }},
+                    {.clock = machine.clock(),
+                     .random = machine.random(),
+                     .files = machine.disk(),
+                     .transport = TransportOf(i),
+                     .engine = *process.engine,
+                     .executors = executors,
+                     .logger = logger_,
+                     .data_watcher = process.gc_filter.get()},
+                    std::move(opened), regions_, std::move(observer));
     if (!store.ok()) return store.status();
     process.store = std::move(store).value();
     process.store->Start();
