@@ -20,33 +20,8 @@ Json = dict[str, typing.Any]
 Node = typing.Any  # The harness has no types.
 
 
-class Cluster:
-    def __init__(self, directory: str, flags: tuple[str, ...]) -> None:
-        self.directory = directory
-        self.flags = flags
-        self.nodes: list[Node] = []
-        self._status_ports: dict[str, int] = {}
-
-    def add(self, name: str, *flags: str, port: int | None = None, program: str | None = None) -> Node:
-        """Starts a node, and does not wait for it."""
-        self._status_ports[name] = harness.free_port()
-        self.nodes.append(harness.Node(f'{self.directory}/{name}', *flags, *self.flags, '--status-listen',
-                                       f'127.0.0.1:{self._status_ports[name]}', name=name, port=port))
-        self.nodes[-1].program = program
-        return self.nodes[-1].start()
-
-    def running(self) -> list[Node]:
-        return [node for node in self.nodes if node.running()]
-
-    def endpoints(self) -> str:
-        return str(harness.endpoints(self.running()))
-
-    def page(self, node: Node, path: str) -> str:
-        return str(harness.page(self._status_ports[node.name], path).decode())
-
-    def metric(self, node: Node, name: str) -> float:
-        return next(float(line.split()[-1]) for line in self.page(node, '/metrics').splitlines()
-                    if line.startswith(name))
+class Cluster(harness.Cluster):  # type: ignore[misc]
+    """Adds what the benchmarks ask of a cluster."""
 
     def led(self, *nodes: Node) -> int:
         """How many regions these nodes lead; without any, all that run."""
@@ -68,18 +43,11 @@ def started(size: int, *flags: str, founders: tuple[str, ...] = (),
     """`flags` are for all nodes, `founders` for those that the cluster begins with. These run `program`, if it is
     another than this one. The data goes into a temporary directory in `parent`."""
     with tempfile.TemporaryDirectory(dir=parent) as scratch:
-        cluster = Cluster(scratch, flags)
-        ports = {f'n{i + 1}': harness.free_port() for i in range(size)}
-        members = ','.join(f'{name}=127.0.0.1:{port}' for name, port in ports.items())
-        try:
-            for name, port in ports.items():
-                cluster.add(name, '--cluster', members, *founders, port=port, program=program)
-            for node in cluster.nodes:
-                node.await_listening()
+        cluster = Cluster(scratch, *flags, names=[f'n{i + 1}' for i in range(size)], founders=founders, monitored=True)
+        for node in cluster.nodes:
+            node.program = program
+        with cluster:
             yield cluster
-        finally:
-            for node in cluster.running():
-                node.kill()
 
 
 def cpu_seconds(node: Node) -> float:

@@ -4,12 +4,12 @@ Each node is a process in a network namespace of its own, with a disk of its own
 for namespaces and mounts; where these are not allowed, Skip is raised.
 """
 import argparse
+import functools
 import json
 import os
 import pathlib
 import random
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
@@ -20,6 +20,7 @@ from log_writer import Skip
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'cluster'))
 import features  # noqa: E402
+import harness  # noqa: E402
 from drill import Drill  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -103,41 +104,30 @@ def both_ways(name, others):
     return [(name, other) for other in others] + [(other, name) for other in others]
 
 
-class Node:
-    def __init__(self, name, net, scratch, binary, flags=()):
-        self.name, self.net, self.binary, self.flags = name, net, binary, flags
-        self.disk = scratch / name
+class Node(harness.Node):
+    """A node in its own namespace, whose disk is mounted at `disk`."""
+
+    def __init__(self, net, disk, *flags, name):
+        super().__init__(disk, *flags, name=name, port=PORT, host=net.address(name))
+        self.net, self.host, self.status_port = net, net.address(name), STATUS_PORT
+        self.prefix = ('ip', 'netns', 'exec', net.namespaces[name])
+        self.keeps_log = True
+        self.disk = pathlib.Path(disk)
+        self.directory = str(self.disk / 'data')
+        self.halted = None  # The thread that is stopped.
+
+    def mount(self):
         self.disk.mkdir()
         if sh('mount', '-t', 'tmpfs', '-o', f'size={DISK}', 'tmpfs', str(self.disk), check=False).returncode:
             raise Skip('no mounts')
-        self.log = scratch / f'{name}.log'
-        self.process = None
-        self.killed = False  # By us, since it was last started.
-        self.halted = None  # The thread that is stopped.
-
-    def start(self):
-        members = ','.join(f'{name}={self.net.address(name)}:{PORT}' for name in self.net.names)
-        address = self.net.address(self.name)
-        with open(self.log, 'ab') as log:
-            self.process = subprocess.Popen(
-                ['ip', 'netns', 'exec', self.net.namespaces[self.name], self.binary, 'serve', '--name', self.name,
-                 '--data', str(self.disk / 'data'), '--listen', f'{address}:{PORT}',
-                 '--status-listen', f'{address}:{STATUS_PORT}', '--cluster', members,
-                 '--disk-reserve-bytes', str(30 << 20), *self.flags],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        self.killed = False
-
-    def running(self):
-        return self.process is not None and self.process.poll() is None
 
     def send(self, which):
         if self.running():
             self.process.send_signal(which)  # `ip netns exec` has become the program.
 
     def kill(self):
-        self.killed = True
-        self.send(signal.SIGKILL)
-        self.process.wait()
+        self.was_stopped = True
+        super().kill()
 
     def halt_log_writer(self):
         """Whether it stands still now: a node that has only just been started may have none yet."""
@@ -178,25 +168,24 @@ class Cluster:
         self.features = features.Features(features.selected(), scratch, map(net.address, net.names))
         os.environ.update(self.features.environment)
         self.keyspace = features.keyspace_flags(self.features.names)
-        self.nodes = {}
-        try:
-            for name in net.names:
-                self.nodes[name] = Node(name, net, scratch, self.binary, (*flags, *self.features.node_flags))
-        except Skip:
-            self.close()
-            raise
+        harness.binary = self.binary
+        self.launcher = harness.Cluster(scratch, '--disk-reserve-bytes', str(30 << 20), *flags,
+                                        *self.features.node_flags, names=net.names,
+                                        new_node=functools.partial(Node, net))
+        self.nodes = {node.name: node for node in self.launcher.nodes}
 
     def start(self):
         for node in self.nodes.values():
-            node.start()
+            node.mount()
+        self.launcher.start()
         if not self.converges_within(30):
             raise SystemExit('the cluster did not come up:\n' + '\n'.join(self.dead()))
 
     def dead(self):
         """Nodes that have ended, though we did not kill them."""
         return [f'{node.name} ended by itself with {node.process.returncode}, see its last lines:\n'
-                + ''.join(node.log.read_text(errors='replace').splitlines(True)[-5:])
-                for node in self.nodes.values() if not node.killed and not node.running()]
+                + ''.join(node.output().splitlines(True)[-5:])
+                for node in self.nodes.values() if not node.was_stopped and not node.running()]
 
     def watermarks(self):
         """What each node says it has applied of each region."""

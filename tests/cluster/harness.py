@@ -142,6 +142,11 @@ class Node:
         self.name = name
         self.port = port or free_port()
         self.listen = f'{host}:{self.port}'
+        self.host = '127.0.0.1'  # Where others reach it.
+        self.status_port = None  # If set, it serves its status there.
+        self.prefix = ()  # The words before its command. They must exec it, as `ip netns exec NAME` does.
+        self.environment = {}  # It gets these variables in addition to those of this process.
+        self.keeps_log = False  # If set, a restart appends to the log, so the await methods see earlier runs too.
         self.process = None
         self.was_stopped = False  # Whether the test has ended the current process.
         self.most_files = None  # That it may have open; None: as many as this process.
@@ -150,15 +155,18 @@ class Node:
 
     @property
     def address(self):
-        return f'127.0.0.1:{self.port}'
+        return f'{self.host}:{self.port}'
+
+    def command(self):
+        status = ('--status-listen', f'{self.host}:{self.status_port}') if self.status_port else ()
+        return [self.program or binary, 'serve', '--name', self.name, '--data', self.directory,
+                '--listen', self.listen, *status, *enabled.node_flags, *self.flags]
 
     def start(self):
         self.was_stopped = False
-        # What it says after this start, and only that.
-        with open(self.log, 'wb') as log:
+        with open(self.log, 'ab' if self.keeps_log else 'wb') as log:
             self.process = subprocess.Popen(
-                [self.program or binary, 'serve', '--name', self.name, '--data', self.directory,
-                 '--listen', self.listen, *enabled.node_flags, *self.flags],
+                [*self.prefix, *self.command()], env=os.environ | self.environment,
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=self._limit_files)
         return self
 
@@ -229,6 +237,74 @@ class Node:
         return [f'{self.name}: {line}' for line in lines if '[WARN]' in line or '[ERROR]' in line][-2:]
 
 
+class Cluster:
+    """Nodes that know each other, with their data and logs in `directory`.
+
+    The nodes can be adjusted until they are started. A `with` block starts them, and kills them at its end.
+    """
+
+    def __init__(self, directory, *flags, names=('n1', 'n2', 'n3'), founders=(), monitored=False, new_node=Node):
+        """`flags` are for all nodes, and `founders` only for the initial ones. `monitored` nodes have status ports.
+        `new_node` takes the arguments of Node."""
+        self.directory, self.flags = str(directory), flags
+        self._monitored, self._new_node = monitored, new_node
+        self.nodes = []
+        for name in names:
+            self.add(name, *founders)
+        members = ','.join(f'{node.name}={node.address}' for node in self.nodes)
+        for node in self.nodes:
+            node.flags = ('--cluster', members, *node.flags)
+
+    def __enter__(self):
+        return self.start()
+
+    def __exit__(self, *_):
+        self.stop(signal.SIGKILL)
+
+    def add(self, name, *flags):
+        """Returns a new node, which is not started yet."""
+        node = self._new_node(os.path.join(self.directory, name), *flags, *self.flags, name=name)
+        if self._monitored:
+            node.status_port = free_port()
+        self.nodes.append(node)
+        return node
+
+    def join(self, name):
+        """Starts a node that joins the cluster, and returns it once it listens."""
+        return self.add(name, '--join', self.running()[0].address).start().await_listening()
+
+    def start(self):
+        """Returns once all nodes listen. If one fails, it leaves none running."""
+        try:
+            for node in [node.start() for node in self.nodes]:
+                node.await_listening()
+        except BaseException:
+            self.stop(signal.SIGKILL)
+            raise
+        return self
+
+    def stop(self, how=signal.SIGTERM):
+        for node in self.running():
+            node.stop(how)
+
+    def running(self):
+        return [node for node in self.nodes if node.running()]
+
+    def endpoints(self):
+        return endpoints(self.running())
+
+    def leader(self):
+        return await_leader(self.running())
+
+    def page(self, node, path):
+        return page(node.status_port, path).decode()
+
+    def metric(self, node, name):
+        """Returns the first sample whose line starts with `name`."""
+        return next(float(line.split()[-1]) for line in self.page(node, '/metrics').splitlines()
+                    if line.startswith(name))
+
+
 class ClusterTest(unittest.TestCase):
     """A test with a directory of its own, and processes that end with it."""
 
@@ -287,10 +363,7 @@ class ClusterTest(unittest.TestCase):
 
     def cluster(self, *flags, names=('n1', 'n2', 'n3')):
         """Nodes that know each other, not started yet."""
-        ports = {name: free_port() for name in names}
-        members = ','.join(f'{name}=127.0.0.1:{port}' for name, port in ports.items())
-        return [self.node(name, '--cluster', members, *flags, name=name, port=ports[name])
-                for name in names]
+        return Cluster(self.scratch, *flags, names=names, new_node=self.node).nodes
 
     def serving_cluster(self, *flags, **named):
         nodes = [node.start() for node in self.cluster(*flags, **named)]
@@ -298,12 +371,8 @@ class ClusterTest(unittest.TestCase):
 
     def monitored_cluster(self):
         """Starts three nodes with status ports, and returns the nodes and the ports."""
-        nodes = self.cluster()
-        ports = [free_port() for _ in nodes]
-        for node, port in zip(nodes, ports):
-            node.flags += ('--status-listen', f'127.0.0.1:{port}')
-            node.start()
-        return [node.await_serving() for node in nodes], ports
+        nodes = Cluster(self.scratch, monitored=True, new_node=self.node).start().nodes
+        return [node.await_serving() for node in nodes], [node.status_port for node in nodes]
 
     def file(self, name, text):
         """Writes it in one step, and returns its path."""

@@ -31,7 +31,6 @@ class Health(ClusterTest):
     def start(self, nodes):
         for node in nodes:
             node.status_port = free_port()
-            node.flags += ('--status-listen', f'127.0.0.1:{node.status_port}')
             node.start()
         for node in nodes:
             node.await_listening()

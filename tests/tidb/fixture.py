@@ -37,13 +37,8 @@ class SqlTest(unittest.TestCase):
     @classmethod
     def start_nodes(cls, prefix, count):
         """Starts a cluster whose node names begin with `prefix`, and returns its nodes."""
-        ports = {f'{prefix}{i + 1}': harness.free_port() for i in range(count)}
-        members = ','.join(f'{name}=127.0.0.1:{port}' for name, port in ports.items())
-        nodes = [harness.Node(f'{cls.scratch}/{name}', '--cluster', members, *cls.node_flags(),
-                              name=name, port=port).start() for name, port in ports.items()]
-        for node in nodes:
-            cls.addClassCleanup(node.kill)
-        return [node.await_listening() for node in nodes]
+        names = [f'{prefix}{i + 1}' for i in range(count)]
+        return cls.enterClassContext(harness.Cluster(cls.scratch, *cls.node_flags(), names=names)).nodes
 
     @classmethod
     def start_tidb(cls, name, endpoints):
