@@ -16,6 +16,7 @@ import dataclasses
 import difflib
 import http.client
 import importlib
+import json
 import os
 import pathlib
 import re
@@ -33,16 +34,7 @@ HOST = '127.0.0.1'
 TIMEOUT_SECONDS = 60
 START_ATTEMPTS = 3
 
-# The binary prints these defaults for the machine that it runs on, so the page gives the rule instead.
-MACHINE_DEFAULTS = {
-    'block-cache-bytes': '1/4 of the memory',
-    'feed-memory-bytes': '256 MiB or 1/16 of the memory, whichever is less',
-    'log-memory-bytes': '256 MiB or 1/4 of the memory, whichever is less, but at least 4 times `max-entry-bytes`',
-    'processors': 'the number of CPUs',
-    'query-memory-bytes': '1/4 of the memory',
-}
-# The maximum of these settings also depends on the machine.
-MEMORY_SETTINGS = ('block-cache-bytes', 'feed-memory-bytes', 'log-memory-bytes', 'query-memory-bytes')
+# The binary prints this maximum for the machine that it runs on, so the page gives the rule instead.
 MEMORY_MAXIMUM = '3/4 of the memory'
 
 # One node does not show all values of these labels, so the page describes them instead of listing them.
@@ -166,43 +158,27 @@ def parse_options(help_text: str) -> list[Option]:
     return options
 
 
-def parse_scopes(explanation: str) -> dict[str, str]:
-    """Returns how each setting can be changed, from the output of `rutile config explain`."""
-    scopes = {}
-    for line in explanation.splitlines():
-        match = re.match(r'(\S+) +(live|next start|per node)\b', line)
-        if not match:
-            raise GenerationError(f'`rutile config explain` printed an unknown line: {line}')
-        scopes[match[1]] = match[2]
-    return scopes
-
-
-def default_cell(option: Option) -> str:
-    if option.name in MACHINE_DEFAULTS:
-        return MACHINE_DEFAULTS[option.name]
-    return f'`{option.default}`' if option.default else 'unset'
-
-
-def range_cell(option: Option) -> str:
-    words = option.limits.split()
-    if option.name in MEMORY_SETTINGS:
-        words[-1] = MEMORY_MAXIMUM
-    return ' '.join(words)
-
-
 def settings_page(binary: pathlib.Path) -> str:
     options = sorted(parse_options(run(binary, 'serve', '--help')), key=lambda option: option.name)
-    scopes = parse_scopes(run(binary, 'config', 'explain'))
-    missing = {*scopes, *MACHINE_DEFAULTS} - {option.name for option in options}
+    declared = {one['name']: one for one in json.loads(run(binary, 'config', 'explain', '--json'))['settings']}
+    memory_maximum = declared['block-cache-bytes']['description'].split()[-1]
+    missing = declared.keys() - {option.name for option in options}
     if missing:
         raise GenerationError(f'`rutile serve --help` does not list {", ".join(sorted(missing))}')
     settings, experimental, other = [], [], []
     for option in options:
         names = ', '.join(f'`{name}`' for name in (option.name, *option.aliases))
-        cells = [names, default_cell(option), range_cell(option)]
+        default = f'`{option.default}`' if option.default else 'unset'
         description = sentence(option.description)
-        if option.name in scopes:
-            settings.append([*cells, scopes[option.name], description])
+        # If a default depends on the machine, the help has both its value and its rule.
+        if option.default and (rule := re.search(r' \(default: (.*)\)', description)):
+            default, description = rule[1], description.replace(rule[0], '')
+        cells = [names, default, re.sub(rf'\b{memory_maximum}$', MEMORY_MAXIMUM, option.limits)]
+        if setting := declared.get(option.name):
+            for key, system in (('tikv_name', 'TiKV'), ('pd_name', 'PD')):
+                if key in setting:
+                    description += f' In {system}: `{setting[key]}`.'
+            settings.append([*cells, setting['scope'], description])
         elif option.is_experimental:
             experimental.append([*cells, description])
         else:
@@ -290,7 +266,7 @@ def metrics_in_source() -> set[str]:
         is_test = path.stem.endswith('_test') or 'testing' in path.relative_to(ROOT).parts
         if path.suffix in ('.h', '.cc') and not is_test:
             names.update(METRIC_LITERAL.findall(path.read_text(encoding='utf-8')))
-    return names - {'rutile_version'}  # That is a JSON field.
+    return names - {'pd_name', 'rutile_version', 'tikv_name'}  # Those are JSON fields.
 
 
 def start_coprocessor_task(address: str) -> None:

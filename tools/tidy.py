@@ -52,12 +52,12 @@ LAYERS = {
             'transport_http'},
     'api': {'base', 'codec', 'env', 'mvcc', 'txn', 'cop', 'store', 'kv', 'feed', 'placement', 'proto', 'rpc_dispatch',
             'transport'},
-    'api_admin': SERVICES | PORTS | {'client', 'monitoring'},
+    'api_admin': SERVICES | PORTS | {'client', 'config', 'monitoring'},
     'api_br': SERVICES | {'external_storage'},
     'monitoring_status': SERVICES | PORTS | {'api_admin', 'client'},
     'console': SERVICES | PORTS | {'api_admin', 'client', 'monitoring', 'monitoring_status'},
     'recovery': SERVICES | {'client'},
-    'config': {'base', 'placement'},
+    'config': BELOW_NODE | {'client', 'rpc'},
     'server': SERVICES | PORTS | {'api_admin', 'api_br', 'client', 'config', 'console', 'monitoring',
                                   'monitoring_status', 'recovery'},
     'cmd': SERVICES | PORTS | {'api_admin', 'api_br', 'bench', 'client', 'client_grpc', 'config', 'cop',
@@ -343,6 +343,8 @@ class Names:
         self.flags = BR_FLAGS | set(re.findall(r'--[a-z][a-z-]+', '\n'.join(
             path.read_text() for top in ('src/cmd', 'scripts', 'tests/clients', 'bench', 'sim', 'tools', 'cmake')
             for path in (root / top).rglob('*') if path.is_file() and path.suffix in ('', '.h', '.cc', '.py', '.txt'))))
+        for path in root.glob('src/config/declarations.cc'):
+            self.flags |= {f'--{name}' for name in re.findall(r'\.(?:name|alias) = "(.*?)"', path.read_text())}
 
 
 def anchors(text):

@@ -81,7 +81,7 @@ rutile_library(api_admin
     pd_http/route_advice.cc
     pd_http/statistics_calls.cc
     pd_http/store_caller.cc
-  DEPS api access client codec_pairs monitoring node proto rpc transport_http
+  DEPS api access client codec_pairs config monitoring node proto rpc transport_http
   LIBS nlohmann_json::nlohmann_json)
 
 rutile_library(api_br

@@ -3,7 +3,6 @@ find_library(LIBEDIT edit REQUIRED)
 find_package(nlohmann_json REQUIRED)
 
 rutile_library(cmd SOURCES
-  address_url.cc
   admin/access_command.cc
   admin/config_command.cc
   admin/gc.cc
@@ -67,7 +66,6 @@ rutile_library(cmd SOURCES
   serve/playground.cc
   serve/serve.cc
   serve/serve_flags.cc
-  serve/settings_parser.cc
   serve/stale_access_control.cc
   serve/stderr_log.cc
   serve/tidb.cc

@@ -10,7 +10,7 @@
 
 #include "base/mutex.h"
 #include "base/trim.h"
-#include "cmd/address_url.h"
+#include "config/address_url.h"
 #include "env/posix/posix_clock.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"

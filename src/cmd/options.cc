@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/address_url.h"
 #include "cmd/flag_units.h"
+#include "config/address_url.h"
 
 namespace rutile::cmd {
 namespace {

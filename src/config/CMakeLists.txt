@@ -1,4 +1,7 @@
 rutile_library(config
   SOURCES
+    address_url.cc
+    declarations.cc
+    setting.cc
     setting_range.cc
-  DEPS base placement)
+  DEPS base codec env wal engine txn store kv placement schedule client rpc)

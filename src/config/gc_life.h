@@ -10,10 +10,6 @@ namespace rutile::server {
 // The upper bound of the GC interval and life time: 30 days. A larger value has the wrong unit.
 inline constexpr std::int64_t kMaxGcMillis = std::int64_t{30} * 24 * 3600 * 1000;
 
-// The default GC life time: three hours. Applications that bring their own GC, such as JuiceFS,
-// expect that much, and their dumps read at one timestamp without registering a safe point.
-inline constexpr std::int64_t kDefaultGcLifeMillis = std::int64_t{3} * 3600 * 1000;
-
 // Returns how long clients can see a new safe point before stores act on it. client-go polls every
 // ten seconds and trusts an answer for ninety. A life time of a few seconds shortens the delay.
 inline Duration GcSafePointDelay(Duration life) { return std::min(Seconds(100), 2 * life); }

@@ -7,7 +7,7 @@
 
 #include "base/status.h"
 
-namespace rutile::server {
+namespace rutile::config {
 
 // The values that a numeric setting or flag of `rutile serve` may have.
 //
@@ -21,13 +21,7 @@ struct SettingRange {
     kLowered,  // The value would do harm, and `max` is used instead.
     kKept,
   };
-  // The value to run with. `warning` is empty if the given value was inside the range.
-  struct Fitted {
-    std::string value = {};
-    std::string warning = {};
-  };
 
-  std::string_view name = {};
   std::uint64_t min = 0;
   std::uint64_t max = 0;
   bool allows_zero = false;  // Zero turns the feature off, although it is below `min`.
@@ -36,16 +30,13 @@ struct SettingRange {
   Excess excess = Excess::kKept;
   std::string_view note = {};  // Explains the bounds in error messages.
 
-  // Returns a string such as "0 or 100 to 60000".
-  std::string ToString() const;
   // Returns kInvalidArgument unless `text` is a number inside the range.
   Status Check(const std::string& text) const;
-  // Returns kInvalidArgument if `text` is not even tolerated.
-  Result<Fitted> Fit(const std::string& text) const;
+  // Returns the number to run with, or kInvalidArgument if `text` is not even tolerated.
+  Result<std::uint64_t> Fit(const std::string& text) const;
 };
 
-// Returns the range of the setting `name` on a machine with `memory_bytes`, or nothing if the
-// setting is not numeric.
-std::optional<SettingRange> FindSettingRange(std::string_view name, std::uint64_t memory_bytes);
+// Reads a decimal number, or a hexadecimal one that starts with 0x. An overflow saturates.
+std::optional<std::uint64_t> ParseNumber(const std::string& text);
 
-}  // namespace rutile::server
+}  // namespace rutile::config

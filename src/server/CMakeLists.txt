@@ -44,6 +44,7 @@ rutile_library(server
     server_threads.cc
     settings/node_settings.cc
     settings/settings.cc
+    settings/validation.cc
     sizing.cc
     storage/data_directory.cc
     storage/data_encryption.cc

@@ -70,10 +70,6 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options) {
           .feed_memory_bytes = options.feed_memory_bytes};
 }
 
-Duration ElectionTimeoutOf(const ServerOptions& options) {
-  return options.replica.tick * options.replica.election_ticks;
-}
-
 GcRunner::Schedule GcScheduleOf(const ServerOptions& options) {
   return {.interval = options.gc_interval, .life_time = options.gc_life_time};
 }
@@ -169,7 +165,7 @@ Status Server::Impl::Start(const Process& process) {
   CreatePeerNetwork();
   RUTILE_RETURN_IF_ERROR(AwaitOwnName(options_.listen, logger_, process.pause));
 
-  const Duration election_timeout = ElectionTimeoutOf(options_);
+  const Duration election_timeout = options_.election_timeout;
   RUTILE_RETURN_IF_ERROR(
       AwaitEarlierLeases(directory_.files(), election_timeout, clock_, logger_, process.pause));
   RUTILE_RETURN_IF_ERROR(
@@ -232,7 +228,6 @@ Status Server::Impl::LoadConfiguration(const Process& process) {
   RUTILE_ASSIGN_OR_RETURN(
       settings_,
       NodeSettings::Open({.given = process.given,
-                          .parse = process.parse_settings,
                           .files = directory_.files(),
                           .guard = security_->guard(),
                           .logger = logger_,
@@ -263,7 +258,7 @@ Status Server::Impl::FindCluster(const Process& process) {
 void Server::Impl::CreatePeerNetwork() {
   peers_ = std::make_unique<PeerNetwork>(
       PeerNetwork::Options{.identity = membership_->identity(),
-                           .election_timeout = ElectionTimeoutOf(options_),
+                           .election_timeout = options_.election_timeout,
                            .channel = security_->channel_options(),
                            .seed = random_.Next()},
       PeerNetwork::Deps{.identity_guard = *identity_guard_,
@@ -483,9 +478,10 @@ node::ProcessStatus Server::Impl::DescribeProcess() {
 
 rpc::SettingValues Server::Impl::PublicSettings() const {
   rpc::SettingValues values;
-  for (Setting& setting : settings_->effective()) values[setting.name] = std::move(setting.value);
-  // The other secrets are in files, and the settings hold only their paths.
-  values.erase("cluster-token");
+  for (Setting& setting : settings_->effective()) {
+    if (setting.visibility == config::Visibility::kSecret) continue;
+    values[setting.name] = std::move(setting.value);
+  }
   // These may have been derived from other settings, or decided by the cluster.
   values["name"] = node_->identity().name;
   values["listen"] = options_.listen;

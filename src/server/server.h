@@ -44,7 +44,6 @@ class Server {
     // The flags and file entries from which the options were made. They override the cluster's
     // settings.
     GivenSettings given = {};
-    SettingsParser parse_settings = {};  // Required.
   };
 
   // Starts the node, and returns once it is listening. `logger` must outlive the server.

@@ -7,7 +7,7 @@ import re
 from features import without
 from harness import ClusterTest, endpoints, free_port, page, run, wait_until
 
-MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/operations/configuration.md'
+MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/reference/settings.md'
 
 
 class Config(ClusterTest):
@@ -18,9 +18,7 @@ class Config(ClusterTest):
     def test_there_are_at_most_forty_two_settings_and_the_manual_has_each(self):
         settings = dict(re.findall(r'^(\S+) +(live|next start|per node)', run('config', 'explain').stdout, re.M))
         self.assertTrue(20 < len(settings) <= 42, settings)
-        described = {name: change for names, change in
-                     re.findall(r'^\| (`.*?) \| (live|next start|per node)', MANUAL.read_text(), re.M)
-                     for name in re.findall('`(.*?)`', names)}
+        described = dict(re.findall(r'^\| `(.*?)`.* \| (live|next start|per node) \|', MANUAL.read_text(), re.M))
         self.assertEqual(described, settings)
         self.assertIn('at once', self.assert_ok(run('config', 'explain', 'gc_life_ms')).stdout)
         self.assertRegex(self.assert_ok(run('config', 'explain', 'slow-log-write-ms')).stdout, '^late-log-ms: ')
@@ -77,11 +75,11 @@ class Config(ClusterTest):
         at = self.serving().address
         for name, value, word in (('gc-life-ms', '5', '1000'), ('log-level', 'loud', 'debug'),
                                   ('max-key-bytes', 'many', 'many'), ('data', '/tmp', 'for each node'),
-                                  ('log-memory-bytes', '1', 'four times'), ('colour', 'red', 'no setting'),
-                                  ('max-value-bytes', '010', 'octal')):
+                                  ('log-memory-bytes', '1', 'four times'), ('colour', 'red', 'no setting')):
             with self.subTest(name=name):
                 self.assert_error(run('config', 'set', name, value, at=at), 2, word)
         self.assertNotIn('(cluster', self.assert_ok(run('config', 'show', at=at)).stdout)
+        self.assertIn(' 10  (cluster)', self.assert_ok(run('config', 'set', 'max-value-bytes', '010', at=at)).stdout)
 
     @without('tiny-regions')  # That feature sets --processors.
     def test_a_larger_machine_gets_more_threads(self):

@@ -26,7 +26,7 @@ def ranges():
     for option in re.split(r'\n(?=  -)', run('serve', '--help').stdout):
         if numeric := re.match(r'  --([\w-]+)(?:, \S+)* (NUMBER|SIZE|DURATION)', option):
             name, bounds = numeric[1], re.search(r'Range: (?:0 or )?(\w+) to (\w+)', ' '.join(option.split()))
-            assert bounds, f'--{name} has no range; add one to src/config/setting_range.cc'
+            assert bounds, f'--{name} has no range; add one to src/config/declarations.cc'
             found[name] = (to_number(name, bounds[1]), to_number(name, bounds[2]))
     assert len(found) > 20, found
     return found

@@ -4,11 +4,8 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
-#include <cstdlib>
 #include <nlohmann/json.hpp>
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -16,85 +13,32 @@
 #include "api/pd_http/pd_json.h"
 #include "api/pd_http/pd_routes.h"
 #include "base/json.h"
+#include "base/units.h"
+#include "config/setting.h"
 
 namespace rutile::rpc {
 namespace {
 
 using ConfigJson = nlohmann::json;
 
-// Settings may be given in any base that C's literals have.
-std::uint64_t NumberIn(const std::string& value) {
-  return std::strtoull(value.c_str(), nullptr, /*base=*/0);
+// Converts the value of a setting to the notation of TiKV and PD.
+ConfigJson ToConfigItem(const config::Setting& setting, const std::string& value) {
+  if (!setting.range) return value;
+  if (setting.name.ends_with("-ms")) return value + "ms";
+  if (setting.name.ends_with("-seconds")) return value + "s";
+  const std::uint64_t number = config::ParseNumber(value).value_or(0);
+  if (setting.name.ends_with("-bytes") && !setting.is_number_in_tikv) return FormatSize(number);
+  return number;
 }
 
-// Formats a size in the largest unit that divides it, such as "256MiB".
-std::string ReadableSize(std::uint64_t size) {
-  constexpr std::array kUnits = {"B", "KiB", "MiB", "GiB", "TiB"};
-  std::size_t unit = 0;
-  for (; size != 0 && size % 1024 == 0 && unit + 1 < kUnits.size(); ++unit) size /= 1024;
-  return fmt::format("{}{}", size, kUnits[unit]);
-}
-
-ConfigJson AsText(const std::string& value) { return value; }
-ConfigJson AsNumber(const std::string& value) { return NumberIn(value); }
-ConfigJson AsSize(const std::string& value) { return ReadableSize(NumberIn(value)); }
-ConfigJson AsMillis(const std::string& value) { return fmt::format("{}ms", NumberIn(value)); }
-ConfigJson AsSeconds(const std::string& value) { return fmt::format("{}s", NumberIn(value)); }
-ConfigJson AsMaxRegionSize(const std::string& value) {
-  return ReadableSize(NumberIn(value) + NumberIn(value) / 2);
-}
-// Rutile does not split by keys, but importers do. They get the limit that TiKV derives from the
-// size.
-ConfigJson AsSplitKeys(const std::string& value) {
-  constexpr std::uint64_t kKeysPerMib = 10'000;
-  return NumberIn(value) * kKeysPerMib >> 20;
-}
-
-// An item of PD's or TiKV's configuration, and the setting that it comes from.
-struct ConfigItem {
-  const char* path;  // A JSON pointer.
-  std::string_view setting;
-  ConfigJson (*convert)(const std::string& value);
-};
-
-constexpr ConfigItem kPdItems[] = {
-    {"/log/level", "log-level", AsText},
-    {"/name", "name", AsText},
-    {"/schedule/max-store-down-time", "replace-after-seconds", AsSeconds},
-    {"/schedule/split-merge-interval", "merge-after-seconds", AsSeconds},
-};
-
-constexpr ConfigItem kTikvItems[] = {
-    {"/coprocessor/region-max-size", "region-bytes", AsMaxRegionSize},
-    {"/coprocessor/region-split-keys", "region-bytes", AsSplitKeys},
-    {"/coprocessor/region-split-size", "region-bytes", AsSize},
-    {"/log/level", "log-level", AsText},
-    {"/pessimistic-txn/in-memory-peer-size-limit", "memory-locks-bytes", AsSize},
-    {"/raft-engine/batch-compression-threshold", "log-compress-from-bytes", AsSize},
-    {"/raftstore/raft-entry-max-size", "max-entry-bytes", AsSize},
-    {"/raftstore/store-io-pool-size", "log-streams", AsNumber},
-    {"/server/addr", "listen", AsText},
-    {"/server/advertise-addr", "advertise", AsText},
-    {"/server/status-addr", "status-listen", AsText},
-    {"/slow-log-threshold", "slow-request-ms", AsMillis},
-    {"/storage/block-cache/capacity", "block-cache-bytes", AsSize},
-    {"/storage/data-dir", "data", AsText},
-    {"/storage/max-key-size", "max-key-bytes", AsNumber},
-    {"/storage/reserve-space", "disk-reserve-bytes", AsSize},
-};
-
-// These differ between nodes by nature. They are not repeated under Rutile's names, where TiDB's
-// INSPECTION_RESULT would report them as inconsistent.
-constexpr std::string_view kPerNodeSettings[] = {"advertise", "data", "join",
-                                                 "listen",    "name", "status-listen"};
-
-void AddConfigItems(std::span<const ConfigItem> items, const SettingValues& settings,
-                    ConfigJson& config) {
-  for (const ConfigItem& item : items) {
-    const auto found = settings.find(item.setting);
-    if (found == settings.end()) continue;
-    config[ConfigJson::json_pointer(item.path)] = item.convert(found->second);
-  }
+// Adds `setting` under `dotted_name`, unless it has no such name or no value.
+void AddConfigItem(const config::Setting& setting, std::string_view dotted_name,
+                   const SettingValues& values, ConfigJson& items) {
+  const auto found = values.find(setting.name);
+  if (dotted_name.empty() || found == values.end()) return;
+  std::string path = fmt::format("/{}", dotted_name);
+  std::ranges::replace(path, '.', '/');
+  items[ConfigJson::json_pointer(path)] = ToConfigItem(setting, found->second);
 }
 
 ConfigJson ReplicationConfig(const placement::Placement& placement) {
@@ -109,7 +53,11 @@ ConfigJson PdConfig(node::Node& node, const PdApiOptions& options) {
   ConfigJson config = {{"cluster-version", node::kReportedVersion},
                        {"replication", ReplicationConfig(node.placement())},
                        {"schedule", ParseJson<ConfigJson>(schedule)}};
-  AddConfigItems(kPdItems, options.settings(), config);
+  const SettingValues values = options.settings();
+  const config::Registry registry;
+  for (const config::Setting& setting : registry.settings()) {
+    AddConfigItem(setting, setting.pd_name, values, config);
+  }
   return config;
 }
 
@@ -120,9 +68,18 @@ ConfigJson TikvConfig(const node::Node& node, const SettingValues& settings) {
       {"import", {{"num-threads", 1}}},
       // TiDB reads the interval once a minute even without log backup, and warns if it is missing.
       {"log-backup", {{"enable", false}, {"max-flush-interval", "3m"}}}};
-  AddConfigItems(kTikvItems, settings, config);
+  const config::Registry registry;
   for (const auto& [name, value] : settings) {
-    if (std::ranges::count(kPerNodeSettings, name) == 0) config["rutile"][name] = value;
+    const config::Setting& setting = *registry.Find(name);
+    AddConfigItem(setting, setting.tikv_name, settings, config);
+    if (setting.visibility == config::Visibility::kPublic) config["rutile"][name] = value;
+  }
+  if (const auto found = settings.find("region-bytes"); found != settings.end()) {
+    const std::uint64_t bytes = config::ParseNumber(found->second).value_or(0);
+    config["coprocessor"]["region-max-size"] = FormatSize(bytes + bytes / 2);
+    // Rutile does not split by keys, but importers do. They get the limit that TiKV derives.
+    constexpr std::uint64_t kKeysPerMib = 10'000;
+    config["coprocessor"]["region-split-keys"] = bytes * kKeysPerMib >> 20;
   }
   return config;
 }

@@ -1,6 +1,8 @@
 // Implements `rutile config`, which shows and changes settings. See
 // docs/operations/configuration.md.
 
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
@@ -12,8 +14,9 @@
 #include "cmd/cluster/node_settings.h"
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
+#include "cmd/flag_units.h"
 #include "cmd/json_output.h"
-#include "cmd/serve/settings_parser.h"
+#include "cmd/serve/serve_flags.h"
 #include "proto/rutile/operator.pb.h"
 #include "server/settings/settings.h"
 
@@ -29,56 +32,99 @@ struct ConfigFlags {
   bool as_json = false;
 };
 
-const char* DescribeScope(const std::string& name) {
-  switch (server::ScopeOf(name)) {
-    case server::SettingScope::kLive: return "live";
-    case server::SettingScope::kNextStart: return "next start";
-    case server::SettingScope::kNode: return "per node";
+// Accepts a setting's name with leading dashes, or with underscores as in SQL.
+std::string ToFlagName(const std::string& name) {
+  std::string word = name.substr(std::min(name.find_first_not_of('-'), name.size()));
+  std::ranges::replace(word, '_', '-');
+  return word;
+}
+
+// Returns the settings that this command knows, sorted by name.
+std::vector<config::Setting> ListSettings() {
+  static const config::Registry kRegistry;
+  std::vector<config::Setting> all = kRegistry.settings();
+  std::erase_if(all, [](const auto& one) { return one.section == config::kExperimentalSection; });
+  std::ranges::sort(all, {}, &config::Setting::name);
+  return all;
+}
+
+// Returns the setting whose flag is called `name`, or kInvalidArgument with similar names.
+Result<config::Setting> FindSetting(const std::string& name) {
+  const std::string word = ToFlagName(name);
+  std::string similar;
+  for (const config::Setting& setting : ListSettings()) {
+    CLI::App flags;
+    AddSettingFlag(flags, setting);
+    AddUnits(flags);  // This adds the alias without the unit.
+    if (flags.get_options().back()->check_lname(word)) return setting;
+    if (setting.name.find(word.substr(0, word.find('-'))) == std::string::npos) continue;
+    similar.append(similar.empty() ? "; did you mean " : ", ").append(setting.name);
+  }
+  return Status(Code::kInvalidArgument, "there is no setting '" + name + "'" + similar +
+                                            "; `rutile config explain` lists all");
+}
+
+// Converts a number, size or duration to plain decimal digits, which nodes of every version read
+// alike. Other values are returned unchanged.
+Result<std::string> ToStoredValue(const config::Setting& setting, const ConfigFlags& flags) {
+  RUTILE_RETURN_IF_ERROR(CheckUnitIsKnown(setting.name, ToFlagName(flags.name), flags.value));
+  const std::optional<FlagUnit> unit = UnitOfFlag(setting.name);
+  const Result<std::string> text = unit ? ToFlagNumber(*unit, flags.value) : flags.value;
+  if (!text.ok()) return text.status().WithContext(setting.name);
+  const std::optional<std::uint64_t> number = config::ParseNumber(text.value());
+  return setting.range && number ? std::to_string(*number) : text.value();
+}
+
+const char* DescribeScope(config::Scope scope) {
+  switch (scope) {
+    case config::Scope::kLive: return "live";
+    case config::Scope::kNextStart: return "next start";
+    case config::Scope::kNode: return "per node";
   }
   RUTILE_UNREACHABLE();
 }
 
-OrderedJson SettingJson(const server::Setting& setting) {
-  return {{"name", setting.name},
-          {"scope", DescribeScope(setting.name)},
-          {"default", setting.value},
-          {"description", setting.description}};
+OrderedJson SettingJson(const config::Setting& setting) {
+  OrderedJson json = {{"name", setting.name},
+                      {"scope", DescribeScope(setting.scope)},
+                      {"default", setting.Get()},
+                      {"description", setting.Describe()}};
+  if (!setting.tikv_name.empty()) json["tikv_name"] = setting.tikv_name;
+  if (!setting.pd_name.empty()) json["pd_name"] = setting.pd_name;
+  return json;
 }
 
 Status Explain(const ConfigFlags& flags) {
   if (flags.name.empty() && flags.as_json) {
     OrderedJson all = OrderedJson::array();
-    for (const server::Setting& one : AllSettings()) all.push_back(SettingJson(one));
+    for (const config::Setting& one : ListSettings()) all.push_back(SettingJson(one));
     PrintJson(OrderedJson{{"settings", std::move(all)}});
     return {};
   }
   if (flags.name.empty()) {
-    for (const server::Setting& one : AllSettings()) {
-      std::printf("%-24s %-10s %s\n", one.name.c_str(), DescribeScope(one.name), one.value.c_str());
+    for (const config::Setting& one : ListSettings()) {
+      PrintLine(fmt::format("{:24} {:10} {}", one.name, DescribeScope(one.scope), one.Get()));
     }
     return {};
   }
-  RUTILE_ASSIGN_OR_RETURN(const server::Setting one, FindSetting(flags.name));
+  RUTILE_ASSIGN_OR_RETURN(const config::Setting one, FindSetting(flags.name));
   if (flags.as_json) {
     PrintJson(SettingJson(one));
     return {};
   }
-  PrintLine(one.name + ": " + one.description);
-  if (!one.value.empty()) PrintLine("default on this machine: " + one.value);
-  const server::SettingScope scope = server::ScopeOf(one.name);
-  PrintLine("set it with --" + one.name +
-            " or in the node's configuration file, and restart the node");
-  if (scope == server::SettingScope::kNode) return {};
-  PrintLine("or for all nodes with `rutile config set " + one.name +
-            " VALUE`, which takes effect " +
-            (scope == server::SettingScope::kLive ? "at once" : "at each node's next start"));
+  const std::string name(one.name);
+  PrintLine(name + ": " + one.Describe());
+  if (!one.Get().empty()) PrintLine("default on this machine: " + one.Get());
+  PrintLine("set it with --" + name + " or in the node's configuration file, and restart the node");
+  if (one.scope == config::Scope::kNode) return {};
+  PrintLine("or for all nodes with `rutile config set " + name + " VALUE`, which takes effect " +
+            (one.scope == config::Scope::kLive ? "at once" : "at each node's next start"));
   return {};
 }
 
 // Prints one line per setting if all nodes agree, and otherwise one line per distinct value. If
 // `only` is not empty, prints only that setting.
-void PrintSettings(const std::map<std::string, GetSettingsResponse>& nodes,
-                   const std::string& only) {
+void PrintSettings(const std::map<std::string, GetSettingsResponse>& nodes, std::string_view only) {
   std::map<std::string, std::map<std::string, std::string>> nodes_by_state;
   for (const auto& [node, response] : nodes) {
     for (const NodeSetting& one : response.settings()) {
@@ -97,7 +143,7 @@ void PrintSettings(const std::map<std::string, GetSettingsResponse>& nodes,
 }
 
 void PrintSettingsJson(const std::map<std::string, GetSettingsResponse>& nodes,
-                       const std::string& only) {
+                       std::string_view only) {
   nlohmann::json json = nlohmann::json::object();
   for (const auto& [node, response] : nodes) {
     for (const NodeSetting& one : response.settings()) {
@@ -121,7 +167,7 @@ void WarnOfOverrides(const std::map<std::string, GetSettingsResponse>& nodes,
 }
 
 Status ShowSettings(const ConfigFlags& flags) {
-  server::Setting only;
+  config::Setting only;
   if (!flags.name.empty()) {
     RUTILE_ASSIGN_OR_RETURN(only, FindSetting(flags.name));
   }
@@ -145,21 +191,21 @@ Status ChangeAndPrint(ClientSession& session, const ConfigFlags& flags,
 // removed, even one that only another version knows.
 Status UnsetForCluster(const ConfigFlags& flags) {
   RUTILE_RETURN_IF_ERROR(CheckPrintable("the setting", flags.name));
-  const Result<server::Setting> known = FindSetting(flags.name);
+  const Result<config::Setting> known = FindSetting(flags.name);
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   SetSettingRequest request;
-  request.set_name(known.ok() ? known.value().name : flags.name);
+  request.set_name(known.ok() ? std::string(known.value().name) : flags.name);
   const Status status = ChangeAndPrint(*session, flags, request);
   return !known.ok() && status.code() == Code::kInvalidArgument ? known.status() : status;
 }
 
 Status SetForCluster(const ConfigFlags& flags) {
-  RUTILE_ASSIGN_OR_RETURN(const server::Setting setting, FindSetting(flags.name));
-  RUTILE_RETURN_IF_ERROR(server::CheckSettingText(setting.name, flags.value));
-  RUTILE_ASSIGN_OR_RETURN(const std::string value, ToStoredValue(setting, flags.name, flags.value));
+  RUTILE_ASSIGN_OR_RETURN(const config::Setting setting, FindSetting(flags.name));
+  RUTILE_RETURN_IF_ERROR(server::CheckSettingText(std::string(setting.name), flags.value));
+  RUTILE_ASSIGN_OR_RETURN(const std::string value, ToStoredValue(setting, flags));
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   SetSettingRequest request;
-  request.set_name(setting.name);
+  request.set_name(std::string(setting.name));
   request.set_value(value);
   RUTILE_ASSIGN_OR_RETURN(
       const std::vector<MemberResponse> checks,

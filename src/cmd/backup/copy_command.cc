@@ -12,12 +12,12 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/address_url.h"
 #include "cmd/backup/backup_text.h"
 #include "cmd/backup/copy_follow.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
+#include "config/address_url.h"
 #include "server/security/secrets.h"
 #include "transfer/copy/copy.h"
 #include "transfer/formats/text.h"

@@ -120,24 +120,6 @@ constexpr CatalogEntry kCommandSections[] = {
     {"Diagnostic commands", "doctor events debug-bundle wal bench sim"},
 };
 
-constexpr CatalogEntry kServeFlagSections[] = {
-    {"Node flags", "config name data listen advertise status-listen"},
-    {"Cluster flags",
-     "cluster join zone cluster-token replicas api-version cluster-version replace-after-seconds"},
-    {"Security flags",
-     "tls-cert tls-key tls-ca access-control secret-file audit-log encryption-key-file "
-     "allow-unencrypted external-storage"},
-    {"Logging flags", "log-level slow-request-ms"},
-    {"Raft flags",
-     "election-timeout-ms lease-reads late-log-ms log-memory-bytes log-streams "
-     "log-compress-from-bytes"},
-    {"Storage flags",
-     "block-cache-bytes memory-locks-bytes disk-reserve-bytes region-bytes merge-after-seconds "
-     "gc-interval-ms gc-life-ms raw-history"},
-    {"Request limit flags",
-     "max-key-bytes max-value-bytes max-entry-bytes max-scan-limit allow-empty-values"},
-};
-
 constexpr CatalogEntry kSimFlagSections[] = {
     {"Run flags", "seed seeds seeds-file script set time jobs twice-every minimize"},
     {"Scenario flags", "scenario list verbs svg"},
@@ -156,24 +138,19 @@ constexpr CatalogEntry kClientFlagSections[] = {
 };
 
 constexpr CatalogEntry kPlaceholders[] = {
-    {"ADDRESS", "listen advertise status-listen join"},
     {"ADDRESS,...", "endpoint"},
     {"DIR", "data dir"},
     {"FILE",
-     "audit-log check-trace config history html in out scenario script state svg tidb tls-ca "
+     "check-trace config history html in out scenario script state svg tidb tls-ca "
      "tls-cert tls-key trace"},
     {"KEY", "key prefix to-prefix start end"},
-    {"LOCATION,...", "external-storage"},
-    {"NAME", "name zone keyspace from-keyspace to-keyspace into-keyspace s3-region s3-profile"},
-    {"NAME=ADDRESS,...", "cluster"},
+    {"NAME", "name keyspace from-keyspace to-keyspace into-keyspace s3-region s3-profile"},
     {"URL", "s3-endpoint"},
 };
 
 constexpr CatalogEntry kChoices[] = {
-    {"access-control", "off audit on"},
     {"api-version", "v1 v2"},
     {"format", "text hex escaped"},
-    {"log-level", "debug info warn error"},
 };
 
 std::vector<std::string> WordsOf(std::string_view list) {
@@ -223,7 +200,6 @@ HelpSection SectionOfCommand(std::string_view path) {
 HelpSection SectionOfFlag(std::string_view path, std::string_view name, std::string_view group) {
   const std::string_view command = WithoutProgram(path);
   std::span<const CatalogEntry> table = kClientFlagSections;
-  if (command == "serve" || command == "config check") table = kServeFlagSections;
   if (command == "copy") table = kCopyFlagSections;
   if (command == "sim") table = kSimFlagSections;
   if (group != "Options") return {.title = std::string(group), .rank = table.size() + 1};

@@ -47,6 +47,7 @@ std::string ValueNameOf(const CLI::Option& option, const std::optional<FlagUnit>
     for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
     return name;
   }
+  if (!option.get_option_text().empty()) return option.get_option_text();
   if (unit && unit->kind == FlagUnit::Kind::kDuration) return "DURATION";
   if (unit) return unit->kind == FlagUnit::Kind::kRate ? "SIZE/s" : "SIZE";
   return TakesNumber(option) ? "NUMBER" : std::string(PlaceholderOfFlag(name));
@@ -98,10 +99,9 @@ void DescribeFlags(const CLI::App& app, CommandInfo* command) {
   std::ranges::stable_sort(flags, {}, [](const auto& one) { return one.first.rank; });
   std::vector<FlagSection>& sections = command->flag_sections;
   for (auto& [section, flag] : flags) {
-    if (sections.empty() || sections.back().title != section.title) {
-      sections.push_back({.title = section.title});
-    }
-    sections.back().flags.push_back(std::move(flag));
+    auto found = std::ranges::find(sections, section.title, &FlagSection::title);
+    if (found == sections.end()) found = sections.insert(found, {.title = section.title});
+    found->flags.push_back(std::move(flag));
   }
 }
 

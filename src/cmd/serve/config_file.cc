@@ -13,6 +13,7 @@
 #include "base/trim.h"
 #include "cmd/flag_units.h"
 #include "cmd/options.h"
+#include "config/setting.h"
 #include "env/posix/read_file.h"
 
 namespace rutile::cmd {
@@ -63,6 +64,7 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
     add_error(error.source(), what);
     return Status(Code::kInvalidArgument, errors);
   }
+  const config::Registry registry;
   std::set<const CLI::Option*> seen;
   for (const auto& [key, node] : table) {
     const std::string name(key.str());
@@ -95,7 +97,11 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
       option->run_callback();
     } catch (const CLI::Error& error) {
       add_error(node.source(), MessageOf(error));
+      continue;
     }
+    const config::Setting* setting = registry.Find(option->get_single_name());
+    const Status valid = setting != nullptr ? setting->Set(option->results().back()) : Status();
+    if (!valid.ok()) add_error(node.source(), std::string(valid.message()));
   }
   if (!errors.empty()) return Status(Code::kInvalidArgument, errors);
   return {};

@@ -18,7 +18,6 @@
 #include "cmd/serve/commit.h"
 #include "cmd/serve/config_file.h"
 #include "cmd/serve/serve_flags.h"
-#include "cmd/serve/settings_parser.h"
 #include "cmd/serve/stale_access_control.h"
 #include "cmd/serve/stderr_log.h"
 #include "env/posix/posix_clock.h"
@@ -38,7 +37,6 @@ namespace rutile::cmd {
 namespace {
 
 struct ServeCommand {
-  ServeFlags settings = {};
   std::string config = {};
   bool check_config = false;
   bool restore_identity = false;
@@ -200,7 +198,6 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
   process.commit = kCommit;
   process.audit = &audit;
   process.given = given;
-  process.parse_settings = ParseSettings;
   // Scripts wait for this line before they start the next initial member, so a node that is waiting
   // for its peers prints it too.
   bool has_printed = false;
@@ -235,6 +232,18 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
   return kExitOk;
 }
 
+// Returns the values that the flags of `command` have received so far.
+server::GivenSettings::Values SettingsGivenTo(const CLI::App& command) {
+  const config::Registry registry;
+  server::GivenSettings::Values values;
+  for (const config::Setting& setting : registry.settings()) {
+    const std::string name(setting.name);
+    const CLI::Option* option = command.get_option("--" + name);
+    if (option->count() > 0) values[name] = option->results().back();
+  }
+  return values;
+}
+
 // Resolves the settings from the flags, the configuration file and the node's stored copy of the
 // cluster settings. Then runs the node, or the one-shot action that the flags select.
 int Serve(ServeCommand* serve, CLI::App& command) {
@@ -244,15 +253,19 @@ int Serve(ServeCommand* serve, CLI::App& command) {
     if (Status status = ApplyConfigFile(serve->config, command); !status.ok()) return Fail(status);
     given.file = SettingsGivenTo(command);
   }
-  posix::PosixFileSystem files(serve->settings.server.data);
+  // The node's own settings say where the cluster's settings are stored.
+  config::Registry own;
+  for (const auto& [name, value] : SettingsGivenTo(command)) {
+    if (Status status = own.Find(name)->Set(value); !status.ok()) return Fail(status);
+  }
+  posix::PosixFileSystem files(own.options().data);
   if (Status status = node::CheckIsSupported(files); !status.ok()) return Fail(status);
   const Result<placement::Settings> stored = server::LoadClusterSettings(files);
   if (!stored.ok()) return Fail(stored.status());
   given.is_stored_access_control_stale =
       server::LacksSecretForStoredAccessControl(given, stored.value()) &&
-      ClusterHasDisabledAccessControl(files, serve->settings.server.tls);
-  const Result<server::ResolvedSettings> resolved =
-      server::Resolve(ParseSettings, given, stored.value());
+      ClusterHasDisabledAccessControl(files, own.options().tls);
+  const Result<server::ResolvedSettings> resolved = server::Resolve(given, stored.value());
   if (!resolved.ok()) return Fail(resolved.status());
   server::ServerOptions options = resolved.value().server;
   options.allow_unencrypted = serve->allow_unencrypted;
@@ -278,12 +291,17 @@ int Serve(ServeCommand* serve, CLI::App& command) {
 
 ServeCommand& AddServeCommand(CLI::App* command, int* exit_code) {
   const auto serve = std::make_shared<ServeCommand>();
-  command->add_option(
-      "--config", serve->config,
-      "TOML configuration file whose keys are these option names without the leading dashes");
-  AddSettings(command, &serve->settings);
-  command->add_flag("--allow-unencrypted", serve->allow_unencrypted,
-                    "Allow a new node without --encryption-key-file to join an encrypted cluster");
+  command
+      ->add_option(
+          "--config", serve->config,
+          "TOML configuration file whose keys are these option names without the leading dashes")
+      ->group(std::string(config::kNodeSection));
+  const config::Registry registry;
+  for (const config::Setting& setting : registry.settings()) AddSettingFlag(*command, setting);
+  command
+      ->add_flag("--allow-unencrypted", serve->allow_unencrypted,
+                 "Allow a new node without --encryption-key-file to join an encrypted cluster")
+      ->group(std::string(config::kSecuritySection));
   command->callback([serve, command, exit_code] { *exit_code = Serve(serve.get(), *command); });
   return *serve;
 }

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <utility>
 
 #include "base/diagnostics/event.h"
@@ -29,7 +28,7 @@ bool HasPresentedSecret(const rpc::Done& done) {
 // A reserve above the free space would stop all writes from the node's next start on.
 Status CheckDiskReserve(FileSystem& files, const std::string& value) {
   const Result<std::uint64_t> free = files.FreeBytes();
-  if (!free.ok() || std::strtoull(value.c_str(), nullptr, 0) <= free.value()) return {};
+  if (!free.ok() || config::ParseNumber(value) <= free.value()) return {};
   return Status(Code::kInvalidArgument,
                 fmt::format("--disk-reserve-bytes {}: the disk has only {} bytes free, so the node "
                             "would refuse all writes",
@@ -47,18 +46,13 @@ void ReportSettingChange(const SetSettingRequest& request, const std::optional<s
 }
 
 // Returns the cluster version that the setting needs in order to have its new value.
-std::uint64_t VersionNeededFor(const SetSettingRequest& request, const NodeSettings::Deps& deps) {
-  if (request.name() != "raw-history" || !request.has_value()) {
-    return placement::cluster_version::kSettings;
-  }
-  GivenSettings given = deps.given;
-  given.flags.erase(request.name());
-  given.file.erase(request.name());
-  const Result<ResolvedSettings> parsed =
-      deps.parse(given, {{request.name(), request.value()}}, /*ever_had_settings=*/true);
-  return parsed.ok() && parsed.value().server.raw.keeps_history
-             ? placement::cluster_version::kChangeFeeds
-             : placement::cluster_version::kSettings;
+std::uint64_t VersionNeededFor(const SetSettingRequest& request) {
+  const config::Registry registry;
+  const config::Setting* setting = registry.Find(request.name());
+  if (setting == nullptr || !request.has_value()) return placement::cluster_version::kSettings;
+  const std::string initial = setting->Get();
+  const bool differs = setting->Set(request.value()).ok() && setting->Get() != initial;
+  return differs ? setting->cluster_version : placement::cluster_version::kSettings;
 }
 
 }  // namespace
@@ -81,7 +75,7 @@ Result<std::unique_ptr<NodeSettings>> NodeSettings::Open(Deps deps) {
   std::unique_ptr<NodeSettings> settings(new NodeSettings(std::move(deps)));
   RUTILE_ASSIGN_OR_RETURN(settings->stored_, LoadClusterSettings(settings->deps_.files));
   RUTILE_ASSIGN_OR_RETURN(const ResolvedSettings resolved,
-                          Resolve(settings->deps_.parse, settings->deps_.given, settings->stored_));
+                          Resolve(settings->deps_.given, settings->stored_));
   settings->wanted_ = resolved.all;
   settings->SetEffective(resolved.all);
   settings->SetWarnings(resolved.warnings);
@@ -143,8 +137,7 @@ void NodeSettings::Adopt(const placement::Settings& settings) {
   stored_ = settings;
   Save();
   const Status users = SetUsers();
-  const Result<ResolvedSettings> resolved =
-      users.ok() ? Resolve(deps_.parse, deps_.given, stored_) : users;
+  const Result<ResolvedSettings> resolved = users.ok() ? Resolve(deps_.given, stored_) : users;
   if (!resolved.ok()) {
     const std::string error = Printable(resolved.status().message(), kMaxShownBytes);
     RUTILE_LOG(deps_.logger, kError, "cannot apply the cluster's settings", {"error", error});
@@ -157,7 +150,7 @@ void NodeSettings::Adopt(const placement::Settings& settings) {
   std::vector<Setting> current = effective();
   for (std::size_t i = 0; i < wanted_.size(); ++i) {
     const bool changes = wanted_[i].value != current[i].value;
-    if (changes && ScopeOf(wanted_[i].name) != SettingScope::kLive) continue;
+    if (changes && wanted_[i].scope != config::Scope::kLive) continue;
     current[i] = wanted_[i];
     if (!changes) continue;
     RUTILE_LOG(deps_.logger, kInfo, "a setting has changed", {"name", wanted_[i].name},
@@ -171,7 +164,7 @@ Status NodeSettings::Check(const SetSettingRequest& request, const placement::Se
                            bool has_secret) const {
   const std::string& name = request.name();
   if (!request.has_value()) return CheckUnset(settings, name);
-  RUTILE_RETURN_IF_ERROR(CheckSet(deps_.parse, deps_.given, settings, name, request.value()));
+  RUTILE_RETURN_IF_ERROR(CheckSet(deps_.given, settings, name, request.value()));
   if (name == "disk-reserve-bytes") return CheckDiskReserve(deps_.files, request.value());
   if (name != "access-control" || request.value() != "on" || has_secret) return {};
   // Nodes with different secrets would lock each other out, and the change could not be undone.
@@ -233,7 +226,7 @@ void NodeSettings::Register(placement::Placement& placement, rpc::Methods* metho
           done(status);
         };
         placement.version_raiser().ReachVersion(
-            VersionNeededFor(request, deps_),
+            VersionNeededFor(request),
             [&placement, name = NameInCluster(request.name()), change,
              respond = std::move(respond)](const Status& reached) mutable {
               if (!reached.ok()) return respond(reached);

@@ -33,7 +33,6 @@ class NodeSettings {
   // The references outlive the object.
   struct Deps {
     GivenSettings given;
-    SettingsParser parse;
     FileSystem& files;
     rpc::Guard& guard;  // Receives the users and their permissions.
     Logger& logger;

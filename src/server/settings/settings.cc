@@ -3,40 +3,100 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <optional>
 #include <utility>
 
 #include "base/printable.h"
-#include "config/setting_range.h"
 #include "env/posix/memory_limit.h"
+#include "server/settings/validation.h"
 
 namespace rutile::server {
 namespace {
 
 constexpr std::string_view kClusterSettingPrefix = "config/";
 
-// A running server applies these; see Server::Impl::Reconfigure().
-constexpr std::array<std::string_view, 14> kLiveSettings = {
-    "access-control",        "allow-empty-values", "block-cache-bytes",
-    "gc-interval-ms",        "gc-life-ms",         "log-level",
-    "max-key-bytes",         "max-scan-limit",     "max-value-bytes",
-    "merge-after-seconds",   "raw-history",        "region-bytes",
-    "replace-after-seconds", "slow-request-ms"};
-// These apply at the next start. The election timeout is not among them, because nodes with
-// different timeouts serve no lease reads.
-constexpr std::array<std::string_view, 7> kNextStartSettings = {
-    "disk-reserve-bytes", "late-log-ms",     "lease-reads",       "log-compress-from-bytes",
-    "log-memory-bytes",   "max-entry-bytes", "memory-locks-bytes"};
+Setting DefaultOf(const config::Setting& declared) {
+  return {.name = std::string(declared.name),
+          .value = declared.Get(),
+          .origin = "default",
+          .description = declared.Describe(),
+          .scope = declared.scope,
+          .visibility = declared.visibility};
+}
+
+bool IsClusterSetting(const std::string& name) {
+  const config::Registry registry;
+  const config::Setting* declared = registry.Find(name);
+  return declared != nullptr && declared->scope != config::Scope::kNode;
+}
+
+// Sets the value and origin of `setting`. A flag overrides the file, which overrides the value
+// stored for the cluster.
+void ChooseValue(const GivenSettings& given, const GivenSettings::Values& stored,
+                 Setting* setting) {
+  const auto assign = [setting](const std::string& value, const char* origin) {
+    setting->value = value;
+    setting->origin = origin;
+  };
+  const std::string& name = setting->name;
+  if (given.flags.contains(name)) return assign(given.flags.at(name), "flag");
+  if (given.file.contains(name)) return assign(given.file.at(name), "file");
+  if (stored.contains(name)) assign(stored.at(name), "cluster");
+}
+
+// A node's own log-memory-bytes may rely on a small max-entry-bytes that was set for the cluster.
+// If that setting is later unset or ignored, this lowers the default of max-entry-bytes to fit, so
+// that the node still starts.
+void FitDefaultEntryLimit(store::ReplicaOptions* replica, ResolvedSettings* resolved) {
+  Setting& entry = *std::ranges::find(resolved->all, "max-entry-bytes", &Setting::name);
+  const std::size_t fitting = replica->log_memory_bytes / 4;
+  if (entry.origin != "default" || fitting >= replica->max_entry_bytes) return;
+  replica->max_entry_bytes = fitting;
+  entry.value = std::to_string(fitting);
+  resolved->warnings.push_back("max-entry-bytes is lowered to " + entry.value +
+                               ", a quarter of this node's log-memory-bytes; raise that");
+}
+
+// Turns settings into options, and fails if any chosen value is unusable. `ever_had_settings` says
+// whether the cluster has ever had stored settings.
+Result<ResolvedSettings> ParseSettings(const GivenSettings& given,
+                                       const GivenSettings::Values& stored,
+                                       bool ever_had_settings) {
+  config::Registry registry;
+  ResolvedSettings resolved;
+  std::set<std::string> chosen;
+  for (const config::Setting& declared : registry.settings()) {
+    Setting setting = DefaultOf(declared);
+    ChooseValue(given, stored, &setting);
+    if (setting.origin != "default") {
+      chosen.insert(setting.name);
+      RUTILE_RETURN_IF_ERROR(declared.Set(setting.value));
+      if (const Status range = declared.CheckRange(setting.value); !range.ok()) {
+        resolved.warnings.push_back(fmt::format("{}; the node runs with {} ({} setting)",
+                                                range.message(), declared.Get(), setting.origin));
+      }
+      if (declared.range) setting.value = declared.Get();
+    }
+    if (declared.section != config::kExperimentalSection)
+      resolved.all.push_back(std::move(setting));
+  }
+  resolved.server = registry.options();
+  if (ever_had_settings && given.Contains("log-memory-bytes")) {
+    FitDefaultEntryLimit(&resolved.server.replica, &resolved);
+  }
+  RUTILE_RETURN_IF_ERROR(CompleteServerOptions(chosen, resolved.server));
+  std::ranges::sort(resolved.all, {}, &Setting::name);
+  return resolved;
+}
 
 // Moves the settings that a node cannot run with from `stored` to `ignored`. It goes backwards by
 // name, so that max-entry-bytes is in place before log-memory-bytes, which depends on it.
-void IgnoreUnusable(const SettingsParser& parse, const GivenSettings& given,
-                    GivenSettings::Values* stored, std::map<std::string, std::string>* ignored) {
+void IgnoreUnusable(const GivenSettings& given, GivenSettings::Values* stored,
+                    std::map<std::string, std::string>* ignored) {
   GivenSettings::Values usable;
   for (auto it = stored->rbegin(); it != stored->rend(); ++it) {
     usable.insert(*it);
-    const Result<ResolvedSettings> trial = parse(given, usable, /*ever_had_settings=*/true);
+    const Result<ResolvedSettings> trial = ParseSettings(given, usable, /*ever_had_settings=*/true);
     if (trial.ok()) continue;
     usable.erase(it->first);
     (*ignored)[it->first] = Printable(trial.status().message());
@@ -63,12 +123,6 @@ Status CheckMemoryTotal(const ServerOptions& server) {
 
 }  // namespace
 
-SettingScope ScopeOf(std::string_view name) {
-  if (std::ranges::count(kLiveSettings, name) > 0) return SettingScope::kLive;
-  return std::ranges::count(kNextStartSettings, name) > 0 ? SettingScope::kNextStart
-                                                          : SettingScope::kNode;
-}
-
 std::string NameInCluster(std::string_view name) {
   return std::string(kClusterSettingPrefix).append(name);
 }
@@ -79,8 +133,7 @@ bool LacksSecretForStoredAccessControl(const GivenSettings& given,
          !given.Contains("access-control") && !given.Contains("secret-file");
 }
 
-Result<ResolvedSettings> Resolve(const SettingsParser& parse, const GivenSettings& given,
-                                 const placement::Settings& cluster) {
+Result<ResolvedSettings> Resolve(const GivenSettings& given, const placement::Settings& cluster) {
   if (LacksSecretForStoredAccessControl(given, cluster) && !given.is_stored_access_control_stale) {
     return Status(Code::kInvalidArgument,
                   "access-control is on for the cluster, as far as this node knows, and nodes "
@@ -92,17 +145,17 @@ Result<ResolvedSettings> Resolve(const SettingsParser& parse, const GivenSetting
   for (const auto& [key, value] : cluster.values) {
     if (!key.starts_with(kClusterSettingPrefix)) continue;
     const std::string name = key.substr(kClusterSettingPrefix.size());
-    if (ScopeOf(name) == SettingScope::kNode) {
+    if (!IsClusterSetting(name)) {
       ignored[name] = "this version has no such setting for the cluster";
     } else if (!given.Contains(name)) {
       stored[name] = value;
     }
   }
   const bool ever_had_settings = cluster.revision > 0;
-  Result<ResolvedSettings> result = parse(given, stored, ever_had_settings);
+  Result<ResolvedSettings> result = ParseSettings(given, stored, ever_had_settings);
   if (!result.ok() && !stored.empty()) {
-    IgnoreUnusable(parse, given, &stored, &ignored);
-    result = parse(given, stored, ever_had_settings);
+    IgnoreUnusable(given, &stored, &ignored);
+    result = ParseSettings(given, stored, ever_had_settings);
   }
   RUTILE_ASSIGN_OR_RETURN(ResolvedSettings resolved, std::move(result));
   for (const auto& [name, why] : ignored) {
@@ -118,22 +171,20 @@ Status CheckSettingText(const std::string& name, const std::string& value) {
   return CheckPrintable(name + ": the value", value, kMaxValueBytes);
 }
 
-Status CheckSet(const SettingsParser& parse, GivenSettings given, placement::Settings cluster,
-                const std::string& name, const std::string& value) {
-  if (ScopeOf(name) == SettingScope::kNode) return NotAClusterSetting(name);
+Status CheckSet(GivenSettings given, placement::Settings cluster, const std::string& name,
+                const std::string& value) {
+  if (!IsClusterSetting(name)) return NotAClusterSetting(name);
   RUTILE_RETURN_IF_ERROR(CheckSettingText(name, value));
-  if (const auto range = FindSettingRange(name, posix::MemoryLimit())) {
-    RUTILE_RETURN_IF_ERROR(range->Check(value));
-  }
+  RUTILE_RETURN_IF_ERROR(config::Registry().Find(name)->CheckRange(value));
   // The value must also work once the node's own flag no longer hides it.
   given.flags.erase(name);
   given.file.erase(name);
   given.is_stored_access_control_stale = false;
   cluster.values.erase(NameInCluster(name));
   // Settings that are already ignored without this one do not count against it.
-  const Result<ResolvedSettings> before = Resolve(parse, given, cluster);
+  const Result<ResolvedSettings> before = Resolve(given, cluster);
   cluster.values[NameInCluster(name)] = value;
-  RUTILE_ASSIGN_OR_RETURN(const ResolvedSettings after, Resolve(parse, given, cluster));
+  RUTILE_ASSIGN_OR_RETURN(const ResolvedSettings after, Resolve(given, cluster));
   for (const auto& [other, why] : after.ignored) {
     if (before.ok() && before.value().ignored.contains(other)) continue;
     return Status(Code::kInvalidArgument, why);
@@ -143,7 +194,7 @@ Status CheckSet(const SettingsParser& parse, GivenSettings given, placement::Set
 }
 
 Status CheckUnset(const placement::Settings& cluster, const std::string& name) {
-  const bool is_known = ScopeOf(name) != SettingScope::kNode || cluster.Find(NameInCluster(name));
+  const bool is_known = IsClusterSetting(name) || cluster.Find(NameInCluster(name));
   return is_known ? Status() : NotAClusterSetting(name);
 }
 

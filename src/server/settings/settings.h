@@ -1,13 +1,12 @@
 #pragma once
 
-#include <cstdint>
-#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/status.h"
+#include "config/setting.h"
 #include "placement/settings.h"
 #include "server/server_options.h"
 
@@ -15,10 +14,6 @@
 // configuration file, the cluster, or the default. See docs/operations/configuration.md.
 namespace rutile::server {
 
-// How `rutile config set` affects a setting: not at all because it is per node (kNode), at each
-// node's next start (kNextStart), or immediately (kLive).
-enum class SettingScope : std::uint8_t { kNode, kNextStart, kLive };
-SettingScope ScopeOf(std::string_view name);
 // Returns the key under which placement stores the setting `name`.
 std::string NameInCluster(std::string_view name);
 
@@ -27,6 +22,8 @@ struct Setting {
   std::string value = {};
   std::string origin = {};  // "flag", "file", "cluster" or "default".
   std::string description = {};
+  config::Scope scope = config::Scope::kNode;
+  config::Visibility visibility = config::Visibility::kPublic;
 };
 
 struct ResolvedSettings {
@@ -38,21 +35,12 @@ struct ResolvedSettings {
   std::vector<std::string> warnings = {};
 };
 
-// Parses settings from strings into options, and fails if any chosen value is unusable. A flag
-// overrides the file, which overrides `stored`, which overrides the default. `ever_had_settings`
-// says whether the cluster has ever had stored settings.
-//
-// The binary that defines the flags supplies this function. It must be thread-safe.
-using SettingsParser = std::function<Result<ResolvedSettings>(
-    const GivenSettings& given, const GivenSettings::Values& stored, bool ever_had_settings)>;
-
 // Combines a node's own settings with those stored for the cluster. A stored setting that is
 // unknown, invalid or in conflict with another is ignored, so that it cannot keep the node down.
 //
 // Returns kInvalidArgument if the node's own settings are unusable, or if the node lacks the secret
 // for a stored `access-control on`, since ignoring that would expose the data.
-Result<ResolvedSettings> Resolve(const SettingsParser& parse, const GivenSettings& given,
-                                 const placement::Settings& cluster);
+Result<ResolvedSettings> Resolve(const GivenSettings& given, const placement::Settings& cluster);
 
 // Returns whether the node would need a secret that it lacks because of the stored settings alone.
 bool LacksSecretForStoredAccessControl(const GivenSettings& given,
@@ -62,8 +50,8 @@ bool LacksSecretForStoredAccessControl(const GivenSettings& given,
 Status CheckSettingText(const std::string& name, const std::string& value);
 // Returns kInvalidArgument unless a node with `given` could run if `name` were set to `value` for
 // the cluster. Other stored settings that are already ignored do not stand in the way.
-Status CheckSet(const SettingsParser& parse, GivenSettings given, placement::Settings cluster,
-                const std::string& name, const std::string& value);
+Status CheckSet(GivenSettings given, placement::Settings cluster, const std::string& name,
+                const std::string& value);
 // Returns kInvalidArgument only if `name` is neither stored nor a setting of the cluster.
 Status CheckUnset(const placement::Settings& cluster, const std::string& name);
 

@@ -11,17 +11,6 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::Key;
 
-// Accepts every stored value but "bad", and returns them as the settings in force.
-Result<ResolvedSettings> ParseStored(const GivenSettings& /*given*/,
-                                     const GivenSettings::Values& stored, bool /*has_history*/) {
-  ResolvedSettings resolved;
-  for (const auto& [name, value] : stored) {
-    if (value == "bad") return Status(Code::kInvalidArgument, name + " is bad");
-    resolved.all.push_back({.name = name, .value = value});
-  }
-  return resolved;
-}
-
 placement::Settings Stored(const GivenSettings::Values& values) {
   placement::Settings cluster{.revision = 1};
   for (const auto& [name, value] : values) cluster.values[NameInCluster(name)] = value;
@@ -29,26 +18,54 @@ placement::Settings Stored(const GivenSettings::Values& values) {
 }
 
 TEST(ServerSettings, UnusableAndUnknownStoredSettingsDoNotKeepANodeDown) {
-  const auto resolved = Resolve(
-      ParseStored, {}, Stored({{"future", "1"}, {"lease-reads", "true"}, {"log-level", "bad"}}));
+  const auto resolved =
+      Resolve({}, Stored({{"future", "1"}, {"lease-reads", "false"}, {"log-level", "bad"}}));
   EXPECT_THAT(resolved.value().ignored, ElementsAre(Key("future"), Key("log-level")));
-  EXPECT_THAT(resolved.value().all, ElementsAre(::testing::Field(&Setting::name, "lease-reads")));
+  EXPECT_FALSE(resolved.value().server.replica.lease_reads);
 }
 
 TEST(ServerSettings, StoredAccessControlIsNotIgnoredForLackOfASecret) {
   const placement::Settings cluster = Stored({{"access-control", "on"}});
-  EXPECT_EQ(Resolve(ParseStored, {}, cluster).status().code(), Code::kInvalidArgument);
-  EXPECT_TRUE(Resolve(ParseStored, {.file = {{"secret-file", "path"}}}, cluster).ok());
+  EXPECT_EQ(Resolve({}, cluster).status().code(), Code::kInvalidArgument);
+  EXPECT_TRUE(Resolve({.file = {{"secret-file", "path"}}}, cluster).ok());
 }
 
 TEST(ServerSettings, BadValueIsRejectedEvenIfAFlagHidesIt) {
   const GivenSettings given{.flags = {{"log-level", "info"}}};
-  EXPECT_FALSE(CheckSet(ParseStored, given, Stored({}), "log-level", "bad").ok());
+  EXPECT_FALSE(CheckSet(given, Stored({}), "log-level", "bad").ok());
 }
 
 TEST(ServerSettings, IgnoredSettingDoesNotBlockChangesToOthers) {
-  EXPECT_TRUE(
-      CheckSet(ParseStored, {}, Stored({{"log-level", "bad"}}), "lease-reads", "true").ok());
+  EXPECT_TRUE(CheckSet({}, Stored({{"log-level", "bad"}}), "lease-reads", "true").ok());
+}
+
+TEST(ServerSettings, EveryDeclaredValueReachesItsOwnField) {
+  const config::Registry registry;
+  for (const config::Setting& setting : registry.settings()) {
+    SCOPED_TRACE(setting.name);
+    EXPECT_EQ(std::ranges::count(registry.settings(), setting.field, &config::Setting::field), 1);
+    std::vector<std::string> values = {setting.Get()};
+    if (setting.is_boolean()) values = {"true", "false"};
+    if (const auto& range = setting.range)
+      values = {std::to_string(range->min), std::to_string(range->max)};
+    for (const std::string_view choice : setting.Choices()) values.emplace_back(choice);
+    for (const std::string& value : values) {
+      EXPECT_TRUE(setting.Set(value).ok());
+      EXPECT_EQ(setting.Get(), value);
+    }
+  }
+}
+
+TEST(ServerSettings, ValuesMeanWhatTheyLookLike) {
+  const GivenSettings given{.flags = {{"max-scan-limit", "010"}, {"log-level", "WARN"}},
+                            .file = {{"merge-after-seconds", "090"}, {"lease-reads", "Off"}}};
+  const ServerOptions options = Resolve(given, Stored({{"max-key-bytes", "0x10"}})).value().server;
+  EXPECT_EQ(options.raw.max_scan_limit.get(), 10u);
+  EXPECT_EQ(options.log_level, LogLevel::kWarn);
+  EXPECT_EQ(options.merge_after, Seconds(90));
+  EXPECT_FALSE(options.replica.lease_reads);
+  EXPECT_EQ(options.raw.max_key_bytes.get(), 16u);
+  EXPECT_FALSE(Resolve({.flags = {{"max-scan-limit", "4294967297"}}}, {}).ok());
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 
 // etcd's and PD's tools write addresses as URLs, so the command line accepts those too. The scheme
 // never turns TLS off, and the TLS flags alone turn it on.
-namespace rutile::cmd {
+namespace rutile {
 
 // Returns the host:port of an http:// or https:// URL. Any other text is returned unchanged.
 std::string_view AddressOfUrl(std::string_view text);
@@ -23,4 +23,4 @@ Status RejectHttps(std::string_view flag, std::string_view list, std::string_vie
 // Returns kInvalidArgument if `list`, the value of `flag`, has a URL with a path.
 Status RejectUrlPaths(std::string_view flag, std::string_view list);
 
-}  // namespace rutile::cmd
+}  // namespace rutile

@@ -1,4 +1,4 @@
-#include "cmd/address_url.h"
+#include "config/address_url.h"
 
 #include <fmt/core.h>
 
@@ -6,7 +6,7 @@
 
 #include "base/trim.h"
 
-namespace rutile::cmd {
+namespace rutile {
 
 std::string_view AddressOfUrl(std::string_view text) {
   for (const std::string_view scheme : {"http://", "https://"}) {
@@ -55,4 +55,4 @@ Status RejectUrlPaths(std::string_view flag, std::string_view list) {
   return {};
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile
