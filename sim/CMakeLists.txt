@@ -13,7 +13,7 @@ rutile_library(sim_oracle
     trace/trace_group.cc
     trace/trace_log.cc
     trace/trace_recorder.cc
-  DEPS base codec raft
+  DEPS base codec codec_crc raft
   LIBS nlohmann_json::nlohmann_json)
 
 rutile_test(sim_oracle

@@ -1,4 +1,3 @@
-find_library(ISAL isal REQUIRED)
 find_package(OpenSSL REQUIRED)
 find_library(LZ4 lz4 REQUIRED)
 find_library(SNAPPY snappy REQUIRED)
@@ -111,7 +110,7 @@ rutile_library(api_br
     br/restore/restore_calls.cc
     br/storage_policy.cc
   DEPS api codec_pairs crypto external_storage node proto
-  LIBS ${ISAL} ${RUTILE_ROCKSDB} OpenSSL::Crypto ${LZ4} ${SNAPPY} ${ZSTD})
+  LIBS ${RUTILE_ROCKSDB} OpenSSL::Crypto ${LZ4} ${SNAPPY} ${ZSTD})
 
 rutile_test(api
   SOURCES

@@ -1,7 +1,6 @@
 rutile_library(codec
   SOURCES
     api_version.cc
-    crc64.cc
     integers.cc
     keys.cc
     memcomparable.cc
@@ -9,11 +8,11 @@ rutile_library(codec
   DEPS base)
 rutile_install(codec IN client CLIENT api_version.h)
 
-# The client does not use CRC-32C, so neither the installed nor the fetched package needs ISA-L.
+# The client uses no CRC, so neither the installed nor the fetched package needs ISA-L.
 if(PROJECT_IS_TOP_LEVEL)
   find_library(ISAL isal REQUIRED)
-  rutile_library(codec_crc32c
-    SOURCES crc32c.cc
+  rutile_library(codec_crc
+    SOURCES crc32c.cc crc64.cc
     LIBS ${ISAL})
   find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
   rutile_library(codec_pairs
@@ -29,4 +28,4 @@ rutile_test(codec
     keys_test.cc
     memcomparable_test.cc
     pair_list_test.cc
-  DEPS base codec codec_crc32c codec_pairs)
+  DEPS base codec codec_crc codec_pairs)

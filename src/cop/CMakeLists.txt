@@ -91,7 +91,7 @@ rutile_library(cop
     types/json.cc
     types/time_zone.cc
     types/vector.cc
-  DEPS base codec env crypto engine mvcc proto
+  DEPS base codec codec_crc env crypto engine mvcc proto
   LIBS ${CCTZ} ${FARMHASH} ${GMP} ${RE2} ICU::uc ICU::data ZLIB::ZLIB)
 
 rutile_test(cop

@@ -8,7 +8,7 @@ rutile_library(crypto
     file_cipher.cc
     keyring.cc
     stray_headers.cc
-  DEPS base codec codec_crc32c env
+  DEPS base codec codec_crc env
   LIBS OpenSSL::Crypto)
 
 rutile_test(crypto

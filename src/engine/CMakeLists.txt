@@ -48,7 +48,7 @@ rutile_library(engine
     rocks/rocks_space.cc
     rocks/rocks_sst_writer.cc
     rocks/rocks_status.cc
-  DEPS base codec env crypto
+  DEPS base codec codec_crc env crypto
   LIBS ${rocksdb})
 
 # Engines in temporary directories, for the tests of this module and of those that depend on it.

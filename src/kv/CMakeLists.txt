@@ -61,7 +61,7 @@ rutile_library(kv
     txn/txn_scan.cc
     txn/txn_scheduler.cc
     txn/txn_validator.cc
-  DEPS base codec env codec_pairs engine mvcc txn store
+  DEPS base codec codec_crc env codec_pairs engine mvcc txn store
   LIBS ${FARMHASH})
 
 rutile_test(kv

@@ -13,7 +13,7 @@ rutile_library(monitoring
     history/measure.cc
     history/sample.cc
     history/segment_log.cc
-  DEPS base codec codec_crc32c env proto
+  DEPS base codec codec_crc env proto
   LIBS nlohmann_json::nlohmann_json)
 
 # The status port.

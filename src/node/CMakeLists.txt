@@ -21,7 +21,7 @@ rutile_library(node
     health/region_survey.cc
     node.cc
     status_json.cc
-  DEPS base codec codec_crc32c env raft wal engine store kv feed placement schedule
+  DEPS base codec codec_crc env raft wal engine store kv feed placement schedule
   LIBS nlohmann_json::nlohmann_json)
 
 rutile_test(node

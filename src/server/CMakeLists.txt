@@ -51,7 +51,7 @@ rutile_library(server
     storage/deleted_files.cc
     storage/disk_space_wait.cc
     storage/storage.cc
-  DEPS base codec codec_crc32c env crypto wal engine txn store kv placement schedule transport transport_h2 client
+  DEPS base codec codec_crc env crypto wal engine txn store kv placement schedule transport transport_h2 client
        access monitoring node transport_http api rpc api_admin api_br monitoring_status console config recovery proto
   LIBS nlohmann_json::nlohmann_json ${PROFILER} ${RE2})
 

@@ -71,7 +71,7 @@ rutile_library(store
     snapshot/snapshot_sender.cc
     store.cc
     watcher_list.cc
-  DEPS base codec codec_crc32c env raft wal engine)
+  DEPS base codec codec_crc env raft wal engine)
 
 # These tests link the KV state machine, because a region needs one.
 rutile_test(store

@@ -19,7 +19,7 @@ rutile_library(wal
     region_index.cc
     wal.cc
     write.cc
-  DEPS base codec codec_crc32c env
+  DEPS base codec codec_crc env
   LIBS ${LZ4})
 
 rutile_test(wal

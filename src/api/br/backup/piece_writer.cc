@@ -1,12 +1,12 @@
 #include "api/br/backup/piece_writer.h"
 
 #include <fmt/core.h>
-#include <isa-l/crc64.h>
 
 #include <utility>
 
 #include "api/br/format/cipher.h"
 #include "codec/api_version.h"
+#include "codec/crc64.h"
 #include "crypto/digest.h"
 
 namespace rutile::br {
@@ -15,11 +15,6 @@ namespace {
 // Rutile's raw keys have no versions. They get the lowest timestamp that TiKV accepts, like the
 // keys that TiKV itself converts to API V2.
 constexpr std::uint64_t kRawBackupTimestamp = 1;
-
-// Equals codec::Crc64(), which is portable because the client uses it, and much slower.
-std::uint64_t FastCrc64(std::string_view bytes, std::uint64_t crc) {
-  return ::crc64_ecma_refl(crc, reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size());
-}
 
 std::string DefaultRawKeyspace() { return codec::KeyspacePrefix(codec::KeyMode::kRaw, 0); }
 
@@ -37,7 +32,7 @@ SstContent RawSstContent(RawFormat format) {
 }  // namespace
 
 void PieceWriter::Sst::Count(std::string_view user_key, std::string_view value) {
-  crc64_xor ^= FastCrc64(value, FastCrc64(user_key, 0));
+  crc64_xor ^= codec::Crc64(value, codec::Crc64(user_key));
   ++pairs;
   bytes += user_key.size() + value.size();
 }
