@@ -1,5 +1,7 @@
 #include "api/etcd/etcd_convert.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -37,11 +39,11 @@ Result<EtcdCompare> ToCompare(const etcd::Compare& compare) {
     case etcd::Compare::VALUE: out.value = compare.value(); break;
     default:
       return Status(Code::kInvalidArgument,
-                    "unknown compare target: " + std::to_string(compare.target()));
+                    fmt::format("unknown compare target: {}", static_cast<int>(compare.target())));
   }
   if (!etcd::Compare::CompareResult_IsValid(compare.result())) {
     return Status(Code::kInvalidArgument,
-                  "unknown compare result: " + std::to_string(compare.result()));
+                  fmt::format("unknown compare result: {}", static_cast<int>(compare.result())));
   }
   return out;
 }

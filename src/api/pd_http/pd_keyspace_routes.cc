@@ -1,7 +1,6 @@
 // PD's routes that create and read a keyspace.
 
 #include <string>
-#include <utility>
 
 #include "api/pd_http/pd_json.h"
 #include "api/pd_http/pd_requests.h"

@@ -8,7 +8,6 @@
 #include <functional>
 #include <nlohmann/json.hpp>
 #include <string>
-#include <string_view>
 
 #include "api/pd_http/pd_routes.h"
 #include "api/pd_http/region_operators.h"

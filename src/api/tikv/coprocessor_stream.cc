@@ -1,6 +1,5 @@
 #include "api/tikv/coprocessor_stream.h"
 
-#include <algorithm>
 #include <string>
 #include <utility>
 

@@ -1,5 +1,7 @@
 #include "api/tikv/import_service.h"
 
+#include <fmt/core.h>
+
 #include <optional>
 #include <string>
 #include <string_view>
@@ -63,7 +65,7 @@ class ImportWriteStream final : public transport::TypedStreamHandler<Request>,
   void OnPart(const transport::Message& part) override { this->OnMessage(part); }
   void OnLargeField(std::string_view /*head*/, std::size_t bytes) override {
     Fail(Status(Code::kResourceExhausted,
-                "a message of " + std::to_string(bytes) + " bytes exceeds the size limit"));
+                fmt::format("a message of {} bytes exceeds the size limit", bytes)));
   }
   void OnPartsEnd() override {}
   bool ProcessPending() override { return stream_ == nullptr || !stream_->is_backlogged(); }

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <utility>
 #include <vector>
 
 #include "api/common/convert.h"
@@ -93,8 +92,9 @@ Result<std::vector<txn::Mutation>> ToMutations(
     const std::optional<txn::Mutation::Kind> kind = KindOf(mutation.op());
     if (!kind) {
       return Status(Code::kInvalidArgument,
-                    "invalid prewrite operation " + std::to_string(mutation.op()) +
-                        "; use Put, Insert, Del, Lock, SharedLock or CheckNotExists");
+                    fmt::format("invalid prewrite operation {}; use Put, Insert, Del, Lock, "
+                                "SharedLock or CheckNotExists",
+                                static_cast<int>(mutation.op())));
     }
     out.push_back({.kind = *kind,
                    .key = mutation.key(),
@@ -120,9 +120,9 @@ Result<mvcc::View> ToView(const kvrpcpb::Context& context, std::uint64_t version
     case kvrpcpb::RC: view.ignores_locks = true; return view;
     default: break;
   }
-  return Status(Code::kInvalidArgument, "reads at isolation level " +
-                                            std::to_string(context.isolation_level()) +
-                                            " are not supported; use SI or RC");
+  return Status(Code::kInvalidArgument,
+                fmt::format("reads at isolation level {} are not supported; use SI or RC",
+                            static_cast<int>(context.isolation_level())));
 }
 
 Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::PrewriteRequest& request) {
@@ -184,9 +184,11 @@ Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& req
   for (const kvrpcpb::Mutation& mutation : request.mutations()) {
     const bool is_shared = mutation.op() == kvrpcpb::SharedPessimisticLock;
     if (mutation.op() != kvrpcpb::PessimisticLock && !is_shared) {
-      return Status(Code::kInvalidArgument, "invalid pessimistic lock operation " +
-                                                std::to_string(mutation.op()) +
-                                                "; use PessimisticLock or SharedPessimisticLock");
+      return Status(
+          Code::kInvalidArgument,
+          fmt::format(
+              "invalid pessimistic lock operation {}; use PessimisticLock or SharedPessimisticLock",
+              static_cast<int>(mutation.op())));
     }
     out.lock.keys.push_back({.key = mutation.key(),
                              .must_not_exist = mutation.assertion() == kvrpcpb::NotExist,

@@ -1,6 +1,5 @@
 // The views of the cluster and its nodes as they are now.
 
-#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
 

@@ -1,5 +1,7 @@
 // The views of regions. They come from this node's routes, which every leader keeps up to date.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <nlohmann/json.hpp>
@@ -189,7 +191,7 @@ Result<Json> RegionView(Gatherer& cluster, const HttpRequest& request) {
   const std::optional<Route> route = cluster.node().placement().regions().FindRoute(RegionId(id));
   if (!route) {
     return Status(Code::kNotFound,
-                  "no data region has id " + std::to_string(id) + "; it may have been merged");
+                  fmt::format("no data region has id {}; it may have been merged", id));
   }
   std::set<StoreId> stores;
   for (const store::Peer& peer : route->region.peers) stores.insert(peer.store);

@@ -1,6 +1,8 @@
 // Chooses the handler for an ANALYZE request, with which TiDB collects statistics.
 #include "cop/analyze/analyze.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 #include "cop/codec/request_parser.h"
@@ -54,8 +56,9 @@ Result<RequestHandlerPtr> MakeAnalyzeHandler(std::string_view request, std::uint
     case tipb::TypeFullSampling:
       return MakeRowSampling(parsed.col_req(), seed, resources, std::move(memory.strings));
     default:
-      return Status(Code::kUnimplemented,
-                    "ANALYZE requests of type " + std::to_string(type) + " are not supported");
+      return Status(
+          Code::kUnimplemented,
+          fmt::format("ANALYZE requests of type {} are not supported", static_cast<int>(type)));
   }
 }
 

@@ -1,5 +1,7 @@
 // The handler for ADMIN CHECKSUM TABLE, which computes the XOR of the CRC-64 of all key-value
 // pairs.
+#include <fmt/core.h>
+
 #include "codec/crc64.h"
 #include "cop/codec/request_parser.h"
 #include "cop/request_handler.h"
@@ -56,8 +58,8 @@ Result<RequestHandlerPtr> MakeChecksumHandler(std::string_view request,
   tipb::ChecksumRequest parsed;
   RUTILE_ASSIGN_OR_RETURN(ParsedMemory memory, ParseRequest(request, resources.memory, &parsed));
   if (parsed.algorithm() != tipb::Crc64_Xor) {
-    return Status(Code::kUnimplemented,
-                  "checksum algorithm " + std::to_string(parsed.algorithm()) + " is not supported");
+    return Status(Code::kUnimplemented, fmt::format("checksum algorithm {} is not supported",
+                                                    static_cast<int>(parsed.algorithm())));
   }
   return RequestHandlerPtr(
       std::make_unique<ChecksumHandler>(parsed.rule(), std::move(memory.strings)));

@@ -1,5 +1,7 @@
 #include "cop/collation/collation.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 
@@ -191,9 +193,10 @@ bool Collation::is_supported() const { return id_ >= 0 || definition_->id != 0; 
 
 Status Collation::CheckSupported() const {
   if (is_supported()) return {};
-  return Status(Code::kUnimplemented, "comparing texts by collation " +
-                                          std::to_string(-std::int64_t{id_}) +
-                                          " (SHOW COLLATION has its name) is not supported");
+  return Status(
+      Code::kUnimplemented,
+      fmt::format("comparing texts by collation {} (SHOW COLLATION has its name) is not supported",
+                  -std::int64_t{id_}));
 }
 
 Charset Collation::charset() const {

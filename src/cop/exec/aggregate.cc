@@ -1,5 +1,7 @@
 #include "cop/exec/aggregate.h"
 
+#include <fmt/core.h>
+
 #include <cmath>
 #include <functional>
 #include <optional>
@@ -291,9 +293,10 @@ Result<AggregatePtr> BuildOne(const tipb::Expr& function, ExpressionBuilder& bui
     case tipb::Agg_BitOr: return BuildBits<std::bit_or<>, 0>(argument, builder);
     case tipb::Agg_BitXor: return BuildBits<std::bit_xor<>, 0>(argument, builder);
     default:
-      return Status(Code::kUnimplemented, "the aggregate function " +
-                                              tipb::ExprType_Name(function.tp()) + " (" +
-                                              std::to_string(function.tp()) + ") is not supported");
+      return Status(
+          Code::kUnimplemented,
+          fmt::format("the aggregate function {} ({}) is not supported",
+                      tipb::ExprType_Name(function.tp()), static_cast<int>(function.tp())));
   }
 }
 

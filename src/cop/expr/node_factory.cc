@@ -1,5 +1,7 @@
 #include "cop/expr/node_factory.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -125,8 +127,8 @@ Result<ExpressionPtr> NodeFactory::MakeConstant(const tipb::Expr& expr) {
   if (expr.tp() == tipb::Null) return MakeNull(std::move(type));
   const std::optional<EvalType> eval_type = EvalTypeOfConstant(expr.tp());
   if (!eval_type) {
-    return Status(Code::kUnimplemented,
-                  "expressions of type " + std::to_string(expr.tp()) + " are not supported here");
+    return Status(Code::kUnimplemented, fmt::format("expressions of type {} are not supported here",
+                                                    static_cast<int>(expr.tp())));
   }
   if (type.eval_type != *eval_type) {
     type = FieldType::Of(*eval_type);

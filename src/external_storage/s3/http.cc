@@ -1,6 +1,7 @@
 #include "external_storage/s3/http.h"
 
 #include <curl/curl.h>
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -95,9 +96,10 @@ Status TransportError(CURLcode code, const std::string& detail, std::size_t max_
                         "with the authority that signed the server's certificate");
     case CURLE_FILESIZE_EXCEEDED:
     case CURLE_WRITE_ERROR:
-      return Status(Code::kFailedPrecondition,
-                    "the response is too large; check the endpoint (the limit is " +
-                        std::to_string(max_bytes) + " bytes)");
+      return Status(
+          Code::kFailedPrecondition,
+          fmt::format("the response is too large; check the endpoint (the limit is {} bytes)",
+                      max_bytes));
     default: return Status(Code::kUnavailable, detail);
   }
 }

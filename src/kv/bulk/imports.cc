@@ -1,5 +1,7 @@
 #include "kv/bulk/imports.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 #include <variant>
 
@@ -27,7 +29,7 @@ store::Command CommandOfBatch(const ImportBatch& batch) {
 }
 
 std::string StagedId(const std::string& id, Imports::Variant variant) {
-  return variant == 0 ? id : id + "/variant-" + std::to_string(variant);
+  return variant == 0 ? id : fmt::format("{}/variant-{}", id, variant);
 }
 
 Status NoIngestionError() {

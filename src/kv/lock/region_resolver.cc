@@ -1,6 +1,5 @@
 #include "kv/lock/region_resolver.h"
 
-#include <set>
 #include <utility>
 #include <variant>
 

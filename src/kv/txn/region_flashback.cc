@@ -1,6 +1,5 @@
 #include "kv/txn/region_flashback.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 

@@ -1,5 +1,7 @@
 #include "kv/txn/txn_validator.h"
 
+#include <fmt/core.h>
+
 #include <initializer_list>
 
 namespace rutile::kv {
@@ -8,8 +10,8 @@ Status TxnValidator::CheckKey(std::string_view key) const {
   if (key.empty()) return Status(Code::kInvalidArgument, "the key is empty");
   if (key.size() <= limits_.max_key_bytes) return {};
   return Status(Code::kInvalidArgument,
-                "the key has " + std::to_string(key.size()) + " bytes, the limit is " +
-                    std::to_string(limits_.max_key_bytes) + " (option max-key-bytes)");
+                fmt::format("the key has {} bytes, the limit is {} (option max-key-bytes)",
+                            key.size(), limits_.max_key_bytes.get()));
 }
 
 Status TxnValidator::CheckKeys(const std::vector<std::string>& keys) const {
@@ -20,8 +22,8 @@ Status TxnValidator::CheckKeys(const std::vector<std::string>& keys) const {
 Status TxnValidator::CheckValue(std::string_view value) const {
   if (value.size() <= limits_.max_value_bytes) return {};
   return Status(Code::kInvalidArgument,
-                "the value has " + std::to_string(value.size()) + " bytes, the limit is " +
-                    std::to_string(limits_.max_value_bytes) + " (option max-value-bytes)");
+                fmt::format("the value has {} bytes, the limit is {} (option max-value-bytes)",
+                            value.size(), limits_.max_value_bytes.get()));
 }
 
 Status TxnValidator::CheckRange(std::string_view start, std::string_view end) const {
@@ -37,8 +39,8 @@ Status TxnValidator::CheckRange(std::string_view start, std::string_view end) co
 Status TxnValidator::CheckScanLimit(std::uint64_t limit) const {
   if (limit <= limits_.max_scan_limit) return {};
   return Status(Code::kInvalidArgument,
-                "the scan requests " + std::to_string(limit) + " keys, the limit is " +
-                    std::to_string(limits_.max_scan_limit) + " (option max-scan-limit)");
+                fmt::format("the scan requests {} keys, the limit is {} (option max-scan-limit)",
+                            limit, limits_.max_scan_limit.get()));
 }
 
 }  // namespace rutile::kv

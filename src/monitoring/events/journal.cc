@@ -70,9 +70,4 @@ EventCursor EventJournal::cursor() const {
   return cursor_;
 }
 
-std::uint64_t EventJournal::arrivals() const {
-  MutexLock lock(mutex_);
-  return arrivals_;
-}
-
 }  // namespace rutile::monitoring

@@ -45,8 +45,6 @@ class EventJournal {
   std::vector<EventPtr> After(const EventCursor& cursor, std::size_t limit = SIZE_MAX) const;
   // Returns a cursor that covers all events that have arrived.
   EventCursor cursor() const;
-  // Returns how many events have arrived, including the evicted ones.
-  std::uint64_t arrivals() const;
 
  private:
   void Add(ClusterEvent event) REQUIRES(mutex_);

@@ -1,5 +1,7 @@
 #include "monitoring/events/journal_file.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string_view>
 #include <utility>
@@ -41,7 +43,7 @@ Status JournalFile::Load() {
     if (record.empty() || checksum != codec::Crc32c(record) ||
         !event.ParseFromString(std::string(record))) {
       return Status(Code::kCorruption,
-                    std::string(kPath) + " is torn or damaged at offset " + std::to_string(offset));
+                    fmt::format("{} is torn or damaged at offset {}", kPath, offset));
     }
     journal_.Merge(event);
   }

@@ -1,5 +1,7 @@
 #include "monitoring/history/segment_log.h"
 
+#include <fmt/core.h>
+
 #include <charconv>
 
 #include "codec/crc32c.h"
@@ -69,7 +71,7 @@ Status SegmentLog::Append(std::string_view record) {
 }
 
 std::string SegmentLog::PathOf(std::uint64_t segment) const {
-  return directory_ + "/" + std::to_string(segment);
+  return fmt::format("{}/{}", directory_, segment);
 }
 
 Status SegmentLog::BeginSegment() {

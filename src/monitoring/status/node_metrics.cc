@@ -9,7 +9,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "feed/feeds.h"
 #include "monitoring/status/backup_metrics.h"

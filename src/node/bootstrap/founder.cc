@@ -1,7 +1,6 @@
 #include "node/bootstrap/founder.h"
 
 #include <algorithm>
-#include <utility>
 
 namespace rutile::node {
 namespace {

@@ -1,5 +1,7 @@
 #include "placement/cluster/store_tracker.h"
 
+#include <fmt/core.h>
+
 #include <memory>
 #include <utility>
 
@@ -23,8 +25,8 @@ std::string StoreStatus::RutileVersion() const {
 }
 
 std::string VersionAgreement::ExplainBelow(std::uint64_t needed) const {
-  return "the cluster is held at version " + std::to_string(version) + " by node " + held_by +
-         ", and this needs version " + std::to_string(needed) +
+  return fmt::format("the cluster is held at version {} by node {}, and this needs version {}",
+                     version, held_by, needed) +
          (is_known ? ": upgrade that node and run it without --cluster-version"
                    : ": that node has not sent a heartbeat yet; start it, or run `rutile recover " +
                          held_by + "` if it is permanently lost");

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <set>
-#include <utility>
 
 #include "base/printable.h"
 #include "env/posix/posix_clock.h"

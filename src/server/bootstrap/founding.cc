@@ -7,7 +7,6 @@
 #include <set>
 #include <thread>
 #include <utility>
-#include <vector>
 
 #include "base/mutex.h"
 #include "base/printable.h"

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <string>
-#include <utility>
 
 #include "base/host_port.h"
 #include "env/posix/posix_files.h"

@@ -1,6 +1,6 @@
 #include "server/settings/node_settings.h"
 
-#include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
@@ -174,9 +174,7 @@ Status NodeSettings::Check(const SetSettingRequest& request, const placement::Se
 }
 
 void NodeSettings::Describe(GetSettingsResponse* response) const {
-  std::string joined;
-  for (const std::string& warning : warnings()) joined += (joined.empty() ? "" : "; ") + warning;
-  response->set_error(joined);
+  response->set_error(fmt::format("{}", fmt::join(warnings(), "; ")));
   const std::vector<Setting> current = effective();
   for (std::size_t i = 0; i < current.size(); ++i) {
     NodeSetting& out = *response->add_settings();
