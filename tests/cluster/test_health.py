@@ -7,7 +7,7 @@ import urllib.error
 
 import releases
 from features import without
-from harness import ClusterTest, endpoints, free_port, page, run, wait_until
+from harness import NEWEST_VERSION, ClusterTest, endpoints, free_port, page, run, wait_until
 
 COMMANDS = (('status',), ('status', '--json'), ('node', 'list'), ('node', 'list', '--json'))
 
@@ -60,6 +60,8 @@ class Health(ClusterTest):
         patterns = ('wal/*.log', 'kv/MANIFEST-*', 'IDENTITY', 'no such file')
         nodes = self.start([self.node(f'data{i}') for i in range(len(patterns))])
         for node, pattern in zip(nodes, patterns):
+            # The node rewrites IDENTITY when the version rises.
+            wait_until('the cluster version', lambda: (node.status() or {}).get('cluster_version') == NEWEST_VERSION)
             wait_until('the node to be ready', lambda: is_ready(node))
             for path in pathlib.Path(node.directory).glob(pattern):
                 path.unlink()
