@@ -86,7 +86,7 @@ class CoprocessorReader : public std::enable_shared_from_this<CoprocessorReader>
   const Done done_;
   CoprocessorRead rest_;                  // Its range has the keys that are still to be read.
   std::set<client::Timestamp> bypassed_;  // The transactions whose locks it may ignore.
-  client::Backoff backoff_;
+  Backoff backoff_ = core_->NewBackoff();
   std::vector<std::string> results_;
 };
 

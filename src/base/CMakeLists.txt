@@ -19,6 +19,7 @@ rutile_library(base
 
 rutile_test(base
   SOURCES
+    backoff_test.cc
     bytes_test.cc
     diagnostics/log_test.cc
     diagnostics/metrics_test.cc

@@ -151,7 +151,7 @@ class Round : public std::enable_shared_from_this<Round> {
   }
 
   void ContinueScan(const std::optional<std::string>& next) {
-    backoff_ = {};
+    backoff_.Reset();
     // The remaining locks are left to the round that does advance the safe point.
     if (CannotAdvance()) return done_(std::move(result_));
     if (next) return ScanLocksFrom(*next);
@@ -236,7 +236,7 @@ class Round : public std::enable_shared_from_this<Round> {
   // it.
   Timestamp target_ = {};
   RegionId region_ = {};  // The region of the last page.
-  Backoff backoff_ = {};
+  Backoff backoff_ = core_->NewBackoff();
   // Until the final update, its safe_point is the one that placement had before the round.
   GcRoundResult result_;
 };

@@ -57,9 +57,8 @@ Status PlacementClient::StatusOf(const pdpb::Error& error) {
 }
 
 void PlacementClient::Submit(PlacementRequest request) {
-  auto pending = std::make_shared<PendingRequest>();
-  pending->request = std::move(request);
-  pending->keep_alive = shared_from_this();
+  const auto pending = std::make_shared<PendingRequest>(PendingRequest{
+      .request = std::move(request), .backoff = NewBackoff(), .keep_alive = shared_from_this()});
   executor_.Post([this, pending] { Advance(pending); });
 }
 
@@ -122,8 +121,7 @@ void PlacementClient::Advance(const std::shared_ptr<PendingRequest>& pending) {
   }
   pending->tried.clear();
   pending->has_looked_up_leader = false;
-  pending->backoff = std::clamp(2 * pending->backoff, options_.backoff_min, options_.backoff_max);
-  executor_.PostAfter(std::min(pending->backoff, deadline - now), MakeContinuation(pending));
+  executor_.PostAfter(std::min(pending->backoff.Next(), deadline - now), MakeContinuation(pending));
 }
 
 void PlacementClient::SendToMember(const std::shared_ptr<PendingRequest>& pending,

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/backoff.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "client/channel.h"
@@ -88,6 +89,7 @@ class PlacementClient : public std::enable_shared_from_this<PlacementClient> {
   const Clock& clock() const { return clock_; }
   Executor& executor() const { return executor_; }
   Connections& connections() { return connections_; }
+  Backoff NewBackoff() const { return {options_.backoff_min, options_.backoff_max}; }
 
  private:
   // Runs a callback when it is destroyed.
@@ -105,12 +107,12 @@ class PlacementClient : public std::enable_shared_from_this<PlacementClient> {
   // The state of one request across all its attempts.
   struct PendingRequest {
     PlacementRequest request;
+    Backoff backoff;
     // Keeps the client alive until the request finishes. Attempts that are still outstanding then
     // do not keep it alive.
     std::shared_ptr<PlacementClient> keep_alive = {};
     std::set<std::string> tried = {};   // The addresses that were tried in this round.
     bool has_looked_up_leader = false;  // It is reset for each round.
-    Duration backoff = {};
     Status last_error = {};
     bool may_have_executed = false;  // An attempt of an `is_once` request is in progress.
     bool is_finished = false;

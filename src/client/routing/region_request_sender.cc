@@ -211,8 +211,7 @@ void RegionRequestSender::Retry(const std::shared_ptr<RequestState>& state, Stat
   state->last_error = std::move(why);
   const bool is_immediate = state->has_hint && !state->had_hint;
   state->had_hint = std::exchange(state->has_hint, false);
-  const Duration pause = is_immediate ? Duration() : state->backoff;
-  if (!is_immediate) state->backoff = std::min(state->backoff * 2, options_.backoff_max);
+  const Duration pause = is_immediate ? Duration() : state->backoff.Next();
   if (clock().Now() + pause >= state->deadline) {
     const bool may_have_executed =
         state->may_have_executed && state->spec.effect != RequestSpec::Effect::kNone;

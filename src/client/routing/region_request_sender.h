@@ -79,7 +79,7 @@ class RegionRequestSender : public PlacementClient {
     RequestSpec spec;
     Instant began = {};
     Instant deadline = {};
-    Duration backoff = {};
+    Backoff backoff = {{}, {}};
     Status last_error;
     // Whether the last region error, and the one before it, named a new leader or new regions. A
     // retry that follows such a hint skips the backoff, unless the previous retry had a hint too.
@@ -142,7 +142,7 @@ void RegionRequestSender::Run(RequestSpec spec, Request request, Fill fill, Done
   if (state->spec.deadline) {
     state->deadline = std::min(state->deadline, *state->spec.deadline);
   }
-  state->backoff = options_.backoff_min;
+  state->backoff = NewBackoff();
   auto shared = std::make_shared<Request>(std::move(request));
   auto shared_done = std::make_shared<Done>(std::move(done));
   state->encode = [this, spec = state->spec, shared, fill = std::move(fill)](const Route& route,

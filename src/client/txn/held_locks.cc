@@ -216,7 +216,7 @@ class HeldLocks::Statement : public std::enable_shared_from_this<Statement> {
   std::set<std::string> missing_;   // The keys that are not locked yet.
   std::set<std::string> acquired_;  // The keys that this statement has locked.
   bool chose_primary_ = false;
-  Backoff backoff_;
+  Backoff backoff_ = core_->NewBackoff();
   // The remaining fields describe the current round of requests.
   std::size_t pending_keys_ = 0;
   std::vector<EncounteredLock> locks_;

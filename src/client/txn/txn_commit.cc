@@ -413,7 +413,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
       std::make_shared<std::atomic<bool>>(false);
   Timestamp async_commit_ts_;  // The highest min_commit_ts that the prewrites have returned.
   std::size_t pending_prewrites_ = 0;  // The number of keys that are not prewritten yet.
-  Backoff backoff_;
+  Backoff backoff_ = core_->NewBackoff();
   Instant commit_deadline_ = {};
   bool is_finished_ = false;
 };

@@ -69,13 +69,10 @@ void TxnCore::CheckSafePoint(Timestamp start_ts, Instant deadline,
 void TxnCore::RetryAfterBackoff(Backoff* backoff, Instant deadline,
                                 const std::function<void()>& retry,
                                 const std::function<void()>& on_timeout) {
-  backoff->next = std::clamp(2 * backoff->next, txn_options_.backoff_min, txn_options_.backoff_max);
-  // Jitter keeps clients that wait for the same lock from retrying at the same time.
-  const auto half = static_cast<std::uint64_t>(backoff->next.count()) / 2;
-  const Duration pause(static_cast<Duration::rep>(half + random_.Below(half + 1)));
+  const Duration pause = backoff->Next(random_);
   // The retry needs time too. If the deadline interrupted it, the caller would report that the
   // cluster is unavailable instead of what it has been waiting for.
-  const Duration retry_time = std::min<Duration>(backoff->next, Milliseconds(100));
+  const Duration retry_time = std::min<Duration>(backoff->last(), Milliseconds(100));
   if (Now() + pause + retry_time >= deadline) return on_timeout();
   executor().PostAfter(pause, [self = Self(), retry] { retry(); });
 }

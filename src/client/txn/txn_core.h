@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/backoff.h"
 #include "base/random.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -20,11 +21,6 @@
 #include "env/env.h"
 
 namespace rutile::client {
-
-// The state of an exponential backoff across the retries of one operation.
-struct Backoff {
-  Duration next = {};  // The base of the last delay. It is zero before the first retry.
-};
 
 // The services that all transactions of a client share: timestamps, requests that are routed and
 // batched by key, and backoff. It takes keys as requests carry them, and converts them to the
@@ -65,6 +61,7 @@ class TxnCore : public RegionRequestSender {
   void CallPlacement(const std::string& method, const std::string& what, const Request& request,
                      Instant deadline, Done done);
 
+  using PlacementClient::NewBackoff;
   // Runs `retry` after a jittered backoff, or runs `on_timeout` immediately if too little time
   // would be left for the retry. Must be called on the executor.
   void RetryAfterBackoff(Backoff* backoff, Instant deadline, const std::function<void()>& retry,

@@ -63,7 +63,7 @@ class Read {
 
  private:
   std::set<Timestamp> bypassed_;  // The transactions whose locks this read may ignore.
-  Backoff backoff_;
+  Backoff backoff_ = core_->NewBackoff();
 };
 
 // Reads a set of keys from all their regions concurrently, and then rereads the locked ones.

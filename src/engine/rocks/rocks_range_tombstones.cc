@@ -10,6 +10,8 @@
 #include <optional>
 #include <vector>
 
+#include "base/backoff.h"
+
 namespace rutile::engine {
 namespace {
 
@@ -133,7 +135,7 @@ RangeTombstoneRemover::~RangeTombstoneRemover() {
 }
 
 void RangeTombstoneRemover::Run() {
-  for (auto backoff = kInitialBackoff;; backoff = std::min(2 * backoff, kMaxBackoff)) {
+  for (Backoff backoff(kInitialBackoff, kMaxBackoff);;) {
     bool done = true;
     for (rocksdb::ColumnFamilyHandle* family : families_.handles) {
       if (is_stopping_) return;
@@ -143,7 +145,7 @@ void RangeTombstoneRemover::Run() {
       families_.may_have_range_tombstones.store(false, std::memory_order_release);
       return;
     }
-    if (!WaitUnlessStopped(backoff)) return;
+    if (!WaitUnlessStopped(backoff.Next())) return;
   }
 }
 
@@ -165,7 +167,7 @@ bool RangeTombstoneRemover::RemoveFrom(rocksdb::ColumnFamilyHandle* family) {
   return clean;
 }
 
-bool RangeTombstoneRemover::WaitUnlessStopped(std::chrono::milliseconds time) {
+bool RangeTombstoneRemover::WaitUnlessStopped(std::chrono::nanoseconds time) {
   std::unique_lock lock(mutex_);
   return !stop_requested_.wait_for(lock, time, [this] { return is_stopping_.load(); });
 }

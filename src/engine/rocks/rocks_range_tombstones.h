@@ -36,7 +36,7 @@ class RangeTombstoneRemover {
   // Compacts the SSTs that have range tombstones. Returns true only if it found none.
   bool RemoveFrom(rocksdb::ColumnFamilyHandle* family);
   // Sleeps for `time`. Returns false if the remover is stopping.
-  bool WaitUnlessStopped(std::chrono::milliseconds time);
+  bool WaitUnlessStopped(std::chrono::nanoseconds time);
 
   RocksColumnFamilies& families_;
   std::atomic<bool> is_stopping_ = false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/backoff.h"
 #include "env/posix/posix_clock.h"
 #include "external_storage/s3/errors.h"
 #include "external_storage/s3/signing.h"
@@ -47,7 +48,7 @@ Status Client::CheckCredentialSource() {
 }
 
 Result<HttpResponse> Client::Call(const HttpRequest& request, const Validator& is_valid) {
-  Duration backoff = kFirstBackoff;
+  Backoff backoff(kFirstBackoff, kMaxBackoff);
   bool has_renewed = false;
   for (int failures = 0;;) {
     Attempt attempt = TryOnce(request, is_valid);
@@ -58,8 +59,7 @@ Result<HttpResponse> Client::Call(const HttpRequest& request, const Validator& i
     if (error.code() != Code::kUnavailable || is_canceled || ++failures >= settings_.max_attempts) {
       return std::move(error).WithContext(request.method + " " + request.url.ToString());
     }
-    system_.Sleep(WithJitter(std::max(backoff, attempt.retry_after)));
-    backoff = std::min(2 * backoff, kMaxBackoff);
+    system_.Sleep(WithJitter(std::max(backoff.Next(), attempt.retry_after)));
   }
 }
 

@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/mutex.h"
 #include "proto/rutile/node.pb.h"
@@ -47,8 +48,7 @@ struct PeerTransport::Shared {
   // Returns a random duration between half of `backoff` and all of it.
   Duration WithJitter(Duration backoff) {
     MutexLock lock(mutex);
-    const Duration half = backoff / 2;
-    return half + Duration(random->Below(static_cast<std::uint64_t>(half.count()) + 1));
+    return Backoff::WithJitter(backoff, *random);
   }
 
   // Logs `line`, unless a message about the same store was logged within kLogInterval.
@@ -176,6 +176,8 @@ class PeerTransport::Peer {
   std::shared_ptr<const std::string> sent_introduction_ GUARDED_BY(mutex_);
   // The number of consecutive streams that ended before they wrote anything.
   int failures_ GUARDED_BY(mutex_) = 0;
+  Backoff backoff_ GUARDED_BY(mutex_) = {shared_->options.backoff_min,
+                                         shared_->options.backoff_max};
 };
 
 // Handles the events of an outgoing stream, by passing them to its Peer.
@@ -350,6 +352,7 @@ void PeerTransport::Peer::OnDrained(const std::shared_ptr<Peer>& peer, std::uint
     if (peer->generation_ != generation || peer->state_ != State::kOpen) return;
     peer->writing_ = false;
     peer->failures_ = 0;
+    peer->backoff_.Reset();
     sender = peer->sender_;
     batch = peer->TakeBatch();
   }
@@ -375,10 +378,7 @@ void PeerTransport::Peer::OnClosed(const std::shared_ptr<Peer>& peer, std::uint6
     peer->queue_.clear();
     peer->queued_bytes_ = 0;
     // A store that rejects these messages will keep doing so, so it gets the maximum backoff.
-    if (status.code() != Code::kFailedPrecondition) {
-      backoff =
-          std::min(backoff, shared.options.backoff_min * (1 << std::min(peer->failures_, 10)));
-    }
+    if (status.code() != Code::kFailedPrecondition) backoff = peer->backoff_.Next();
     is_unreachable = ++peer->failures_ >= kFailuresBeforeLogging;
   }
   if (status.code() == Code::kFailedPrecondition) {

@@ -9,8 +9,6 @@ namespace rutile::server {
 namespace {
 
 constexpr Duration kFinderPollInterval = Milliseconds(250);
-constexpr Duration kMinFinderBackoff = Milliseconds(500);
-constexpr Duration kMaxFinderBackoff = Seconds(8);
 // Nodes send a heartbeat every second.
 constexpr Duration kDisconnectedAfter = Seconds(3);
 constexpr std::size_t kLiveNodesPerRound = 2;
@@ -45,7 +43,7 @@ void PeerFinder::Poll() {
   if (is_removed_) return deps_.on_removed();
 
   if (std::ranges::none_of(stores, IsDisconnected)) {
-    backoff_ = {};
+    backoff_.Reset();
     channels_.clear();
   } else if (deps_.clock.Now() >= next_round_) {
     StartRound(stores);
@@ -54,8 +52,7 @@ void PeerFinder::Poll() {
 }
 
 void PeerFinder::StartRound(const std::vector<placement::StoreStatus>& stores) {
-  backoff_ = std::clamp(2 * backoff_, kMinFinderBackoff, kMaxFinderBackoff);
-  next_round_ = deps_.clock.Now() + backoff_;
+  next_round_ = deps_.clock.Now() + backoff_.Next();
   asked_ = std::exchange(hints_, {});
   asked_.insert(deps_.seeds.begin(), deps_.seeds.end());
   std::vector<std::string> live;
@@ -76,7 +73,7 @@ void PeerFinder::StartRound(const std::vector<placement::StoreStatus>& stores) {
   const std::string query = deps_.query.SerializeAsString();
   for (const std::string& address : asked_) {
     channels_.push_back(deps_.connect(address));
-    channels_.back()->Call("/rutile.Node/Join", query, backoff_,
+    channels_.back()->Call("/rutile.Node/Join", query, backoff_.last(),
                            [inbox = inbox_](const Status& status, const std::string& bytes) {
                              JoinResponse response;
                              if (!status.ok() || !response.ParseFromString(bytes)) return;
@@ -101,7 +98,7 @@ void PeerFinder::HandleResponse(const JoinResponse& response,
                  {"old_address", known->info.address}, {"address", node.address()});
       deps_.placement.membership().LearnAddress(known->info.id, node.address());
     } else if (hints_.insert(node.address()).second && !asked_.contains(node.address())) {
-      next_round_ = std::min(next_round_, deps_.clock.Now() + kMinFinderBackoff);
+      next_round_ = std::min(next_round_, deps_.clock.Now() + kMinBackoff);
     }
   }
 }

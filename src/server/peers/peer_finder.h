@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/backoff.h"
 #include "base/diagnostics/log.h"
 #include "base/ids.h"
 #include "base/time.h"
@@ -56,7 +57,8 @@ class PeerFinder {
   std::set<std::string> asked_;  // The addresses of the current round.
   std::set<std::string> hints_;  // Addresses for the next round.
   Instant next_round_ = {};
-  Duration backoff_ = {};
+  static constexpr Duration kMinBackoff = Milliseconds(500);
+  Backoff backoff_{kMinBackoff, Seconds(8)};
   std::size_t rounds_ = 0;
   bool is_removed_ = false;
 };

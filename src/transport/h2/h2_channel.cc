@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/backoff.h"
 #include "env/posix/posix_clock.h"
 #include "transport/h2/connector.h"
 #include "transport/h2/grpc_framing.h"
@@ -260,7 +261,7 @@ class Core final : public std::enable_shared_from_this<Core> {
   bool connecting_ = false;                 // Set from name resolution until the attempt ends.
   std::vector<SocketAddress> addresses_;    // The addresses not tried yet, in reverse order.
   std::vector<std::shared_ptr<ClientCall>> waiting_;  // The calls that wait for the connection.
-  int failures_ = 0;                                  // The number of consecutive failed attempts.
+  Backoff backoff_{kBackoffMin, kBackoffMax};
   Instant retry_at_ = {};  // Until this time, calls fail immediately with last_failure_.
   Status last_failure_;
   std::multimap<Instant, std::weak_ptr<ClientUnary>> deadlines_;
@@ -357,13 +358,13 @@ void Core::TryNextAddress() {
     return;
   }
   connecting_ = false;
-  retry_at_ = Now() + std::min(kBackoffMax, kBackoffMin * (1 << std::min(failures_++, 10)));
+  retry_at_ = Now() + backoff_.Next();
   FailWaiting(last_failure_);
 }
 
 void Core::OnConnected() {
   connecting_ = false;
-  failures_ = 0;
+  backoff_.Reset();
   addresses_.clear();
   std::vector<std::shared_ptr<ClientCall>> waiting;
   waiting.swap(waiting_);
