@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "client/routing/region_cursor.h"
 #include "client/txn/lock_resolver.h"
 #include "cop/query.h"
 #include "proto/coprocessor.pb.h"
@@ -98,9 +99,6 @@ void RunCoprocessorRead(std::shared_ptr<client::TxnCore> core, CoprocessorRead r
       ->ReadNextPage();
 }
 
-KeyRange TxnRangeOf(const client::Route& route) {
-  return {.lower = client::TxnCore::RegionStartKey(route).value_or(""),
-          .upper = client::TxnCore::RegionEndKey(route).value_or("")};
-}
+KeyRange TxnRangeOf(const client::Route& route) { return client::RegionCursor({}, {}).Clip(route); }
 
 }  // namespace rutile::sim

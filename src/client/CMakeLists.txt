@@ -9,6 +9,7 @@ rutile_library(client
     routing/placement_client.cc
     routing/region_admin_client.cc
     routing/region_cache.cc
+    routing/region_cursor.cc
     routing/region_request_sender.cc
     txn/held_locks.cc
     txn/lock_resolver.cc
@@ -54,6 +55,7 @@ rutile_test(client
     routing/key_codec_test.cc
     routing/placement_client_test.cc
     routing/region_cache_test.cc
+    routing/region_cursor_test.cc
     txn/held_locks_test.cc
     txn/txn_commit_test.cc
     txn_client_test.cc

@@ -6,6 +6,7 @@
 
 #include "client/raw/raw_batch.h"
 #include "client/raw/raw_core.h"
+#include "client/routing/region_cursor.h"
 #include "proto/kvrpcpb.pb.h"
 
 namespace rutile::client {
@@ -13,14 +14,6 @@ RawCore::RawCore(const RawClientOptions& options, Connect connect, const Clock& 
                  Executor& executor)
     : RegionRequestSender(options, std::move(connect), clock, executor),
       key_codec_(options.api, codec::KeyMode::kRaw, options.keyspace) {}
-
-Result<std::string> RawCore::NextRangeStart(const Route& route, const std::string& end,
-                                            bool reverse) const {
-  RUTILE_ASSIGN_OR_RETURN(std::string boundary,
-                          key_codec_.DecodeRegionKey(reverse ? route.start_key : route.end_key));
-  const bool is_past_end = !end.empty() && (reverse ? boundary <= end : boundary >= end);
-  return is_past_end ? std::string() : boundary;
-}
 
 RawClient::RawClient(const RawClientOptions& options, Connect connect, const Clock& clock,
                      Executor& executor)
@@ -133,22 +126,19 @@ class RangeDeletion : public std::enable_shared_from_this<RangeDeletion> {
   RangeDeletion(std::shared_ptr<RawCore> core, std::string from, std::string end,
                 RawClient::StatusDone done)
       : core_(std::move(core)),
-        end_(std::move(end)),
         done_(std::move(done)),
-        from_(std::move(from)) {}
+        cursor_({std::move(from), std::move(end)},
+                {.is_encoded = !core_->key_codec().is_identity()}) {}
 
   void Run() {
     core_->Run<kvrpcpb::RawDeleteRangeResponse>(
         {.method = "/tikvpb.Tikv/RawDeleteRange",
-         .key = core_->key_codec().EncodeRegionKey(from_),
+         .key = cursor_.RegionKey(),
          .effect = RequestSpec::Effect::kWrite},
         kvrpcpb::RawDeleteRangeRequest(),
         [self = shared_from_this()](const Route& route, kvrpcpb::RawDeleteRangeRequest* request) {
-          request->set_start_key(self->from_);
-          // An invalid boundary is reported by OnResponse(), which decodes it again.
-          const Result<std::string> next =
-              self->core_->NextRangeStart(route, self->end_, /*reverse=*/false);
-          request->set_end_key(next.ok() && !next.value().empty() ? next.value() : self->end_);
+          request->set_start_key(self->cursor_.start());
+          request->set_end_key(self->cursor_.Clip(route).upper);
         },
         [self = shared_from_this()](const Result<kvrpcpb::RawDeleteRangeResponse>& reply,
                                     const Route& route) { self->OnResponse(reply, route); });
@@ -158,23 +148,21 @@ class RangeDeletion : public std::enable_shared_from_this<RangeDeletion> {
   void OnResponse(const Result<kvrpcpb::RawDeleteRangeResponse>& reply, const Route& route) {
     if (!reply.ok()) return Fail(reply.status());
     if (!reply.value().error().empty()) return Fail(StoreError(reply.value().error()));
-    Result<std::string> next = core_->NextRangeStart(route, end_, /*reverse=*/false);
-    if (!next.ok()) return Fail(next.status());
-    if (next.value().empty()) return done_(Status());
-    from_ = std::move(next).value();
+    cursor_.SkipRegion(route);
+    if (cursor_.is_done()) return done_(Status());
     has_deleted_some_ = true;
     Run();
   }
   void Fail(const Status& why) {
     if (!has_deleted_some_) return done_(why);
     done_(Status(why.code(), std::string(why.message()) + "; the keys below " +
-                                 DisplayKey(core_->key_codec().DecodeKey(from_)) + " are deleted"));
+                                 DisplayKey(core_->key_codec().DecodeKey(cursor_.start())) +
+                                 " are deleted"));
   }
 
   const std::shared_ptr<RawCore> core_;
-  const std::string end_;
   const RawClient::StatusDone done_;
-  std::string from_;  // The encoded start key of the remaining range.
+  RegionCursor cursor_;
   bool has_deleted_some_ = false;
 };
 

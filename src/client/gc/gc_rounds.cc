@@ -10,6 +10,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "base/hex.h"
+#include "client/routing/region_cursor.h"
 #include "client/txn/lock_resolver.h"
 #include "client/txn/txn_core.h"
 #include "proto/kvrpcpb.pb.h"
@@ -106,13 +107,11 @@ class Round : public std::enable_shared_from_this<Round> {
     }
     if (result_.regions == 0 || route.region != region_) ++result_.regions;
     region_ = route.region;
-    std::optional<std::string> next;
-    if (page.locks_size() > 0 && static_cast<std::size_t>(page.locks_size()) >= page_limit_) {
-      next = page.locks(page.locks_size() - 1).key() + '\0';
-    } else {
-      next = TxnCore::RegionEndKey(route);
-    }
-    if (next && !end_.empty() && *next >= end_) next.reset();
+    RegionCursor cursor({key, end_}, {});
+    const bool is_full =
+        page.locks_size() > 0 && static_cast<std::size_t>(page.locks_size()) >= page_limit_;
+    is_full ? cursor.SkipKey(page.locks().rbegin()->key()) : cursor.SkipRegion(route);
+    const std::optional<std::string> next = cursor.next();
     std::vector<EncounteredLock> locks;
     for (const kvrpcpb::LockInfo& lock : page.locks()) locks.push_back(ToEncounteredLock(lock));
     if (locks.empty()) return ContinueScan(next);

@@ -19,12 +19,6 @@ class RawCore : public RegionRequestSender {
   const KeyCodec& key_codec() const { return key_codec_; }
   using RegionRequestSender::options;
 
-  // Returns the key at which a range operation continues after the region of `route`, in the given
-  // direction. Returns an empty string if that region reaches `end`. Both keys are encoded for
-  // requests.
-  Result<std::string> NextRangeStart(const Route& route, const std::string& end,
-                                     bool reverse) const;
-
  private:
   const KeyCodec key_codec_;
 };

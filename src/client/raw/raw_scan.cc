@@ -8,6 +8,7 @@
 #include "client/raw/raw_core.h"
 #include "client/raw_client.h"
 #include "client/routing/page_size.h"
+#include "client/routing/region_cursor.h"
 #include "proto/kvrpcpb.pb.h"
 
 namespace rutile::client {
@@ -20,6 +21,13 @@ Status CheckRange(const std::string& start, const std::string& end, bool reverse
   return StoreError(reverse
                         ? "the range is empty: the start of a reverse scan must be above its end"
                         : "the range is empty: its start is not below its end");
+}
+
+RegionCursor NewCursor(const KeyCodec& keys, const std::string& start, const std::string& end,
+                       bool reverse) {
+  return {reverse ? KeyRange{keys.EncodeKey(end), keys.EncodeReverseStartKey(start)}
+                  : KeyRange{keys.EncodeKey(start), keys.EncodeEndKey(end)},
+          {.is_encoded = !keys.is_identity(), .is_reverse = reverse}};
 }
 
 std::uint64_t PairLimit(const ScanOptions& options) {
@@ -37,10 +45,7 @@ class RawScan::State : public std::enable_shared_from_this<State> {
       : core_(std::move(core)),
         options_(options),
         range_status_(CheckRange(start, end, options.reverse)),
-        from_(options.reverse ? core_->key_codec().EncodeReverseStartKey(start)
-                              : core_->key_codec().EncodeKey(start)),
-        end_(options.reverse ? core_->key_codec().EncodeKey(end)
-                             : core_->key_codec().EncodeEndKey(end)),
+        cursor_(NewCursor(core_->key_codec(), start, end, options.reverse)),
         remaining_(PairLimit(options)),
         page_(core_->options().page_bytes, options.key_only) {}
 
@@ -50,14 +55,14 @@ class RawScan::State : public std::enable_shared_from_this<State> {
     const std::uint32_t limit =
         static_cast<std::uint32_t>(std::min<std::uint64_t>(remaining_, page_.pairs()));
     kvrpcpb::RawScanRequest request;
-    request.set_start_key(from_);
-    request.set_end_key(end_);
+    request.set_start_key(cursor_.start());
+    request.set_end_key(cursor_.end());
     request.set_limit(limit);
     request.set_key_only(options_.key_only);
     request.set_reverse(options_.reverse);
     core_->Run<kvrpcpb::RawScanResponse>(
         {.method = "/tikvpb.Tikv/RawScan",
-         .key = core_->key_codec().EncodeRegionKey(from_),
+         .key = cursor_.RegionKey(),
          .is_end_key = options_.reverse},
         std::move(request),
         [self = shared_from_this(), limit, done = std::move(done)](
@@ -88,35 +93,19 @@ class RawScan::State : public std::enable_shared_from_this<State> {
                          std::move(*pair.mutable_value()));
       last = std::move(*pair.mutable_key());
     }
-    if (found.size() >= limit) {
-      AdvancePast(std::move(last));
-    } else {
-      Result<std::string> next = core_->NextRangeStart(route, end_, options_.reverse);
-      if (!next.ok()) return done(next.status());
-      from_ = std::move(next).value();
-      is_exhausted_ = from_.empty();
-    }
-    remaining_ = is_exhausted_ ? 0 : remaining_ - std::min<std::uint64_t>(remaining_, found.size());
+    found.size() >= limit ? cursor_.SkipKey(last) : cursor_.SkipRegion(route);
+    remaining_ =
+        cursor_.is_done() ? 0 : remaining_ - std::min<std::uint64_t>(remaining_, found.size());
     page_.OnPage(found.size(), bytes);
     // An empty page would signal the end of the scan, so skip regions without keys.
     if (found.empty() && remaining_ > 0) return Next(done);
     done(std::move(found));
   }
 
-  // Continues right after `last`, because a full page means that its region may have more keys.
-  void AdvancePast(std::string last) {
-    from_ = std::move(last);
-    if (!options_.reverse) from_ += '\0';
-    is_exhausted_ = options_.reverse ? from_ <= end_ : !end_.empty() && from_ >= end_;
-  }
-
   const std::shared_ptr<RawCore> core_;
   const ScanOptions options_;
   const Status range_status_;
-  // The bounds of the remaining range, encoded for requests.
-  std::string from_;
-  const std::string end_;
-  bool is_exhausted_ = false;
+  RegionCursor cursor_;
   std::uint64_t remaining_;  // How many more pairs the scan may return.
   PageSize page_;
 };

@@ -27,15 +27,6 @@ std::string KeyCodec::EncodeRegionKey(std::string_view encoded) const {
   return is_api_v2_ ? codec::EncodeMemcomparable(encoded) : std::string(encoded);
 }
 
-Result<std::string> KeyCodec::DecodeRegionKey(std::string_view boundary) const {
-  if (!is_api_v2_ || boundary.empty()) return std::string(boundary);
-  std::optional<std::string> key = codec::DecodeMemcomparable(&boundary);
-  if (key) return *std::move(key);
-  return Status(Code::kInternal,
-                "a region boundary is not a valid API V2 key; the cluster may use API V1, so try "
-                "without a keyspace");
-}
-
 std::string DisplayKey(std::string_view key) {
   constexpr std::size_t kMaxDisplayBytes = 64;
   const std::string text = "'" + EscapeBytes(key.substr(0, kMaxDisplayBytes));

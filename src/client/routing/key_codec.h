@@ -41,9 +41,6 @@ class KeyCodec {
 
   // Converts an encoded key to a region key.
   std::string EncodeRegionKey(std::string_view encoded) const;
-  // Converts a region boundary to an encoded key. An empty boundary, which is unbounded, stays
-  // empty.
-  Result<std::string> DecodeRegionKey(std::string_view boundary) const;
 
  private:
   const bool is_api_v2_;            // True with API V2.

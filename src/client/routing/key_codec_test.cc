@@ -18,7 +18,6 @@ TEST(KeyCodec, InV1AKeyIsTheSameEverywhere) {
   EXPECT_GT(key_codec.EncodeReverseStartKey(""), std::string(8192, '\xff'));
   EXPECT_EQ(key_codec.EncodeReverseStartKey("k"), "k");
   EXPECT_EQ(key_codec.EncodeRegionKey("k"), "k");
-  EXPECT_EQ(key_codec.DecodeRegionKey("any bytes").value(), "any bytes");
   EXPECT_EQ(key_codec.DecodeKey("k"), "k");
   EXPECT_TRUE(key_codec.IsInKeyspace("k"));
   EXPECT_TRUE(key_codec.is_identity());
@@ -42,9 +41,6 @@ TEST(KeyCodec, InV2RegionKeysAreMemcomparable) {
   const KeyCodec key_codec(codec::ApiVersion::kV2, codec::KeyMode::kRaw, 7);
   const std::string region_key = key_codec.EncodeRegionKey(key_codec.EncodeKey("k"));
   EXPECT_EQ(region_key, codec::EncodeMemcomparable("r\0\0\7k"s));
-  EXPECT_EQ(key_codec.DecodeRegionKey(region_key).value(), "r\0\0\7k"s);
-  EXPECT_EQ(key_codec.DecodeRegionKey("").value(), "");
-  EXPECT_FALSE(key_codec.DecodeRegionKey("m").ok());
 }
 
 }  // namespace

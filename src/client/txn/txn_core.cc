@@ -91,10 +91,6 @@ std::optional<std::string> TxnCore::RegionEndKey(const Route& route) {
   return KeyAtBoundary(route.end_key);
 }
 
-std::optional<std::string> TxnCore::RegionStartKey(const Route& route) {
-  return KeyAtBoundary(route.start_key);
-}
-
 RequestSpec TxnCore::MakeSpec(const Call& call, const std::string& key) const {
   return {.method = "/tikvpb.Tikv/" + call.method,
           .key = codec::EncodeMemcomparable(key),

@@ -98,8 +98,6 @@ class TxnCore : public RegionRequestSender {
 
   // Returns the first key after the region, or nullopt if the region has no end.
   static std::optional<std::string> RegionEndKey(const Route& route);
-  // Returns the first key of the region, or nullopt if the region starts at the lowest key.
-  static std::optional<std::string> RegionStartKey(const Route& route);
 
  private:
   template <class Response, class Request, class Fill, class Handler>

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "client/routing/region_cursor.h"
 #include "client/txn/lock_resolver.h"
 #include "proto/kvrpcpb.pb.h"
 #include "transport/message_text.h"
@@ -154,7 +155,8 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
   PageRead(std::shared_ptr<TxnCore> core, Timestamp read_ts, Range range, std::size_t limit,
            std::shared_ptr<PageSize> size, TxnDone<Page> done)
       : Read(std::move(core), read_ts),
-        range_(std::move(range)),
+        is_reverse_(range.is_reverse),
+        cursor_({std::move(range.from), std::move(range.to)}, {.is_reverse = is_reverse_}),
         max_pairs_(limit),
         size_(std::move(size)),
         done_(std::move(done)) {}
@@ -163,18 +165,19 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
     limit_ = std::min<std::size_t>(max_pairs_, size_->pairs());
     // In the protocol, start_key is where the scan starts, so it is the upper bound of a reverse
     // scan.
-    const std::string& first = range_.is_reverse ? range_.to : range_.from;
+    const std::string& first = cursor_.start();
     kvrpcpb::ScanRequest scan;
     scan.set_start_key(first);
-    scan.set_reverse(range_.is_reverse);
+    scan.set_reverse(is_reverse_);
     scan.set_limit(static_cast<std::uint32_t>(limit_));
     TxnCore::Call call = CallOf("KvScan");
-    call.is_end_key = range_.is_reverse;
+    call.is_end_key = is_reverse_;
     core_->Send<kvrpcpb::ScanResponse>(
         call, first, std::move(scan),
         [self = shared_from_this()](const Route& route, kvrpcpb::ScanRequest* request) {
           self->SetReadContext(request);
-          request->set_end_key(self->EndKeyIn(route));
+          const KeyRange part = self->cursor_.Clip(route);
+          request->set_end_key(self->is_reverse_ ? part.lower : part.upper);
         },
         [self = shared_from_this()](Result<kvrpcpb::ScanResponse> reply, const Route& route) {
           if (reply.ok()) return self->OnResponse(std::move(reply).value(), route);
@@ -185,14 +188,6 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
   }
 
  private:
-  // Returns where the scan ends in the region of `route`. TiKV rejects a bound outside the region.
-  std::string EndKeyIn(const Route& route) const {
-    if (range_.is_reverse) {
-      return std::max(range_.from, TxnCore::RegionStartKey(route).value_or(std::string()));
-    }
-    const std::optional<std::string> end = TxnCore::RegionEndKey(route);
-    return end && (range_.to.empty() || *end < range_.to) ? *end : range_.to;
-  }
   void OnResponse(kvrpcpb::ScanResponse response, const Route& route) {
     std::vector<EncounteredLock> locks;
     std::optional<TxnError> error;
@@ -219,24 +214,13 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
           locks, [self = shared_from_this()] { self->Run(); },
           [self = shared_from_this()](TxnError why) { self->done_(std::move(why)); });
     }
-    page.next = NextRangeStart(page, route);
+    page.pairs.size() >= limit_ ? cursor_.SkipKey(page.pairs.back().first)
+                                : cursor_.SkipRegion(route);
+    page.next = cursor_.next();
     done_(std::move(page));
   }
-  // Returns the value for Page::next.
-  std::optional<std::string> NextRangeStart(const Page& page, const Route& route) const {
-    const bool is_full = page.pairs.size() >= limit_;
-    std::optional<std::string> next;
-    if (range_.is_reverse) {
-      next = is_full ? page.pairs.back().first : TxnCore::RegionStartKey(route);
-      if (next && *next <= range_.from) next.reset();
-      return next;
-    }
-    next = is_full ? page.pairs.back().first + '\0' : TxnCore::RegionEndKey(route);
-    if (next && !range_.to.empty() && *next >= range_.to) next.reset();
-    return next;
-  }
-
-  const Range range_;
+  const bool is_reverse_;
+  RegionCursor cursor_;
   const std::size_t max_pairs_;
   const std::shared_ptr<PageSize> size_;
   std::size_t limit_ = 0;  // The limit of the current request.
