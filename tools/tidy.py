@@ -37,7 +37,7 @@ LAYERS = {
     'transport': {'base'},
     'transport_h2': {'base', 'env', 'proto', 'transport'},
     'client': {'base', 'codec', 'env', 'proto', 'transport'},
-    'client_grpc': {'base', 'client', 'env', 'transport_h2'},
+    'client_grpc': {'base', 'client', 'env', 'transport', 'transport_h2'},
     'transport_http': {'base', 'env', 'transport_h2'},
     'external_storage': {'base', 'env', 'crypto'},
     'job': {'base', 'codec', 'codec_pairs', 'env', 'crypto', 'client', 'client_grpc', 'proto', 'transport'},
@@ -92,7 +92,7 @@ MACHINE = re.compile(r'thread|future|condition_variable|semaphore|latch|barrier|
                      r'|sched\.h|netdb\.h|netinet/.*|arpa/.*|net/.*')
 MACHINE_ALLOWED = REAL + ('src/base/mutex.h', 'src/testing/', 'fuzz/')
 # Rooms of their own inside another, by how their paths begin.
-INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/rpc/dispatch/': 'rpc_dispatch',
+INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/client/grpc/': 'client_grpc', 'src/rpc/dispatch/': 'rpc_dispatch',
                'src/transport/http/': 'transport_http', 'src/transport/h2/': 'transport_h2',
                'src/codec/crc': 'codec_crc', 'src/codec/pair_list.': 'codec_pairs',
                'src/api/admin/': 'api_admin', 'src/api/pd_http/': 'api_admin', 'src/api/br/': 'api_br',

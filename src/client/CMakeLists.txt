@@ -39,7 +39,7 @@ rutile_library(client
 
 # The raw and transactional clients with a real clock and a gRPC transport. Applications link this.
 rutile_library(client_grpc
-  SOURCES client.cc
+  SOURCES client.cc grpc/network.cc
   DEPS base client env transport_h2)
 # The public API is described in docs/client.md. Applications cannot use the core library on its own.
 rutile_install(client IN client NAME client_core

@@ -21,7 +21,8 @@ namespace rutile::client {
 struct ClientOptions {
   // Any nodes of the cluster, as "host:port". List several, so that one of them may be down.
   std::vector<std::string> endpoints = {};
-  // If any file is set, connections are encrypted and the cluster's certificates are verified.
+  // If any file is set, connections are encrypted and the cluster's certificates are verified. The
+  // files are reloaded when they change.
   TlsFiles tls = {};
   // Options of the raw and transactional clients. Their endpoints are replaced by those above.
   RawClientOptions raw = {};
@@ -29,6 +30,11 @@ struct ClientOptions {
   // Authenticates the caller to a cluster with access control. If it is empty, the client
   // certificate does, if there is one.
   std::string token = {};
+  // If set, this is called every second, and returns the token for later calls.
+  std::function<Result<std::string>()> reload_token = {};
+  // Receives a message when credentials have been reloaded or could not be. Neither callback may
+  // block.
+  std::function<void(const std::string&)> on_note = [](const std::string&) {};
 };
 
 // An RPC to the placement leader, for methods that RawClient and TxnClient do not cover.

@@ -18,6 +18,8 @@
 
 namespace rutile::client {
 
+class KnownCluster;
+
 // Selects the cluster, and sets the timeouts and size limits of a RawClient.
 struct RawClientOptions {
   std::vector<std::string> endpoints = {};  // Placement addresses, as "host:port".
@@ -44,6 +46,7 @@ struct RawClientOptions {
   // The approximate size of one page of a scan or batch read. The number of pairs per page is
   // estimated from earlier pages, so a page is larger if its values are much larger than theirs.
   std::size_t page_bytes = std::size_t{1} << 20;
+  std::shared_ptr<KnownCluster> known = {};  // It is internal, and set by Client.
 };
 
 // Controls which pairs of a range a scan returns.

@@ -21,6 +21,7 @@
 namespace rutile::client {
 
 class HeldLocks;
+class KnownCluster;
 class TxnCore;
 
 // Selects the locking mode and the commit protocols of one transaction.
@@ -93,6 +94,7 @@ struct TxnClientOptions {
   std::uint32_t keyspace = 0;  // The keyspace that transactions use. API V2 only.
   // Called repeatedly while a lock blocks an operation. It runs on the executor and must not block.
   std::function<void(const BlockingLock&)> on_wait = {};
+  std::shared_ptr<KnownCluster> known = {};  // It is internal, and set by Client.
 };
 
 // Options of Transaction::Lock().

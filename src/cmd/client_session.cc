@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cstdio>
 #include <map>
 #include <thread>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "base/trim.h"
 #include "config/address_url.h"
 #include "env/posix/posix_clock.h"
+#include "env/posix/read_file.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
 #include "server/security/secrets.h"
@@ -167,6 +169,12 @@ client::ClientOptions ClientFlags::ToOptions() const {
   client::ClientOptions options{.endpoints = EndpointList(), .tls = tls, .token = token};
   options.raw.timeout = Milliseconds(timeout_ms);
   options.txn.timeout = Milliseconds(timeout_ms);
+  options.on_note = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); };
+  if (!posix::IsRegularFile(token_file)) return options;
+  options.reload_token = [path = token_file]() -> Result<std::string> {
+    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> tokens, server::ReadSecrets(path));
+    return tokens.front();
+  };
   return options;
 }
 

@@ -4,6 +4,8 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "base/status.h"
 #include "base/time.h"
@@ -27,6 +29,8 @@ struct ChannelOptions {
   // A client-side context (transport/h2/tls.h). If it is null, the connection is not encrypted.
   std::shared_ptr<const TlsContext> tls = {};
   std::string token = {};  // The bearer token that is sent with every call, if not empty.
+  // If set, this returns the custom headers of each call, in place of the one for `token`.
+  std::function<std::vector<std::pair<std::string, std::string>>()> metadata = {};
 };
 
 // A connection to one server. It connects on first use and reconnects when the connection is lost.

@@ -9,6 +9,7 @@ namespace rutile::client {
 namespace {
 
 constexpr char kScheme[] = "://";
+constexpr Duration kMembersInterval = Seconds(3);
 
 std::string AddressOf(const pdpb::Member& member) {
   if (member.client_urls_size() == 0) return {};
@@ -39,6 +40,10 @@ bool IsNotLeader(const Status& status) {
 bool IsDenial(const Status& status) {
   return status.code() == Code::kFailedPrecondition &&
          status.message().find("access denied") != std::string_view::npos;
+}
+
+bool IsOtherCluster(const Status& status) {
+  return status.message().find("mismatch cluster id") != std::string_view::npos;
 }
 
 Status PlacementClient::StatusOf(const pdpb::Error& error) {
@@ -116,9 +121,12 @@ void PlacementClient::Advance(const std::shared_ptr<PendingRequest>& pending) {
     return FindLeader(MakeContinuation(pending));
   }
   // There is no leader, or it is unreachable. Another member may be able to respond.
-  for (const std::string& member : members_) {
+  for (const std::string& member : Members()) {
     if (!pending->tried.contains(member)) return SendToMember(pending, member);
   }
+  // A single address can pass to another cluster while this one lives on at the others.
+  const Status other = std::exchange(pending->other_cluster, {});
+  if (!std::exchange(pending->may_be_alive, false) && !other.ok()) return Finish(*pending, other);
   pending->tried.clear();
   pending->has_looked_up_leader = false;
   executor_.PostAfter(std::min(pending->backoff.Next(), deadline - now), MakeContinuation(pending));
@@ -135,7 +143,7 @@ void PlacementClient::SendToMember(const std::shared_ptr<PendingRequest>& pendin
   const Duration timeout = request.is_once ? left : std::min(left, options_.attempt_timeout);
   pending->may_have_executed = request.is_once;
   connections_.To(address).Call(
-      request.method, request.encode(cluster_id_), timeout,
+      request.method, request.encode(cluster_id()), timeout,
       [weak = weak_from_this(), pending, address, resume, end = began + timeout](
           Status status, std::string bytes) {
         const auto self = weak.lock();
@@ -157,13 +165,27 @@ void PlacementClient::OnResponse(PendingRequest& pending, const std::string& add
                                  const std::string& bytes) {
   pending.may_have_executed = false;
   if (status.ok()) status = pending.request.on_response(bytes);
-  if (status.ok()) return Finish(pending, {});
+  if (status.ok()) {
+    if (clock_.Now() >= members_due_ || cluster_id() == 0)
+      GetMembers(address, [](const std::string&) {});
+    return Finish(pending, {});
+  }
+  const bool is_foreign = IsOtherCluster(status) && cluster_id() != 0;
+  if (is_foreign) {
+    status = pending.other_cluster =
+        Status(Code::kFailedPrecondition,
+               address + " now belongs to another cluster (" + std::string(status.message()) +
+                   "); a rebuilt cluster has none of the earlier data, so start over with it");
+  }
+  pending.may_be_alive |= !is_foreign && status.code() != Code::kIoError;
   // A request without the cluster ID is rejected for that reason alone, and can succeed once the ID
   // is known.
   const bool lacks_cluster_id =
-      cluster_id_ == 0 && status.code() == Code::kFailedPrecondition && !IsDenial(status);
-  if (IsFinal(status) && !lacks_cluster_id) return Finish(pending, std::move(status));
-  const bool was_not_executed = status.code() == Code::kIoError || IsNotLeader(status);
+      cluster_id() == 0 && status.code() == Code::kFailedPrecondition && !IsDenial(status);
+  if (IsFinal(status) && !lacks_cluster_id && !is_foreign)
+    return Finish(pending, std::move(status));
+  const bool was_not_executed =
+      status.code() == Code::kIoError || IsNotLeader(status) || is_foreign;
   if (pending.request.is_once && !was_not_executed) {
     return Finish(pending, Status(Code::kDeadlineExceeded,
                                   "the outcome is unknown: " + std::string(status.message())));
@@ -177,7 +199,7 @@ void PlacementClient::FindLeader(Step then) {
   if (lookup != nullptr && !lookup->is_finished) return lookup->waiting.push_back(std::move(then));
   lookup_ = lookup = std::make_shared<LeaderLookup>();
   lookup->waiting.push_back(std::move(then));
-  lookup->members = members_;
+  lookup->members = Members();
   if (lookup->members.empty()) return FinishLookup(*lookup);
   // Each lookup starts with a different member, because a partitioned member may report a stale
   // leader.
@@ -194,39 +216,49 @@ void PlacementClient::QueryNextMember(const std::shared_ptr<LeaderLookup>& looku
       WithHedgeTimer(clock_.Now() + options_.hedge_delay, [weak = weak_from_this(), lookup] {
         if (const auto self = weak.lock()) self->QueryNextMember(lookup);
       });
-  connections_.To(lookup->members[lookup->next++])
-      .Call("/pdpb.PD/GetMembers", {}, options_.attempt_timeout,
-            [weak = weak_from_this(), lookup, resume](const Status& status, std::string bytes) {
-              const auto self = weak.lock();
-              if (self == nullptr) return;
-              self->executor_.Post(
-                  [self, lookup, resume, is_ok = status.ok(), bytes = std::move(bytes)] {
-                    if (is_ok) self->OnMembers(*lookup, bytes);
-                    resume();
-                  });
-            });
+  GetMembers(lookup->members[lookup->next++], [this, lookup, resume](std::string leader) {
+    // A late response may be stale, so it does not replace a known leader.
+    if (!leader.empty() && (!lookup->is_finished || leader_.empty())) {
+      leader_ = std::move(leader);
+      FinishLookup(*lookup);
+    }
+    resume();
+  });
 }
 
-void PlacementClient::OnMembers(LeaderLookup& lookup, const std::string& bytes) {
+void PlacementClient::GetMembers(const std::string& address,
+                                 std::function<void(std::string)> then) {
+  members_due_ = clock_.Now() + kMembersInterval;
+  connections_.To(address).Call(
+      "/pdpb.PD/GetMembers", {}, options_.attempt_timeout,
+      [weak = weak_from_this(), then = std::move(then)](const Status& status, std::string bytes) {
+        const auto self = weak.lock();
+        if (self == nullptr) return;
+        self->executor_.Post([self, then, is_ok = status.ok(), bytes = std::move(bytes)] {
+          then(is_ok ? self->OnMembers(bytes) : "");
+        });
+      });
+}
+
+std::string PlacementClient::OnMembers(const std::string& bytes) {
   pdpb::GetMembersResponse response;
-  if (!response.ParseFromString(bytes) || response.header().has_error()) return;
-  // Ignore a member of another cluster that was started at one of the known addresses.
-  if (cluster_id_ != 0 && response.header().cluster_id() != cluster_id_) return;
-  // A late response may be stale, so it does not replace a known leader.
-  if (lookup.is_finished && !leader_.empty()) return;
-  UpdateMembers(response);
-  if (!leader_.empty() && !lookup.is_finished) FinishLookup(lookup);
+  if (!response.ParseFromString(bytes) || !known_->Accept(response.header().cluster_id()) ||
+      response.header().has_error()) {
+    return {};
+  }
+  std::vector<std::string> members;
+  for (const pdpb::Member& member : response.members()) members.push_back(AddressOf(member));
+  known_->SetMembers(std::move(members));
+  return AddressOf(response.leader());
 }
 
-void PlacementClient::UpdateMembers(const pdpb::GetMembersResponse& response) {
-  cluster_id_ = response.header().cluster_id();
-  members_ = options_.endpoints;
-  for (const pdpb::Member& member : response.members()) {
-    std::string address = AddressOf(member);
-    const bool is_new = std::ranges::find(members_, address) == members_.end();
-    if (!address.empty() && is_new) members_.push_back(std::move(address));
+std::vector<std::string> PlacementClient::Members() const {
+  std::vector<std::string> all = options_.endpoints;
+  for (std::string& address : known_->members()) {
+    if (!address.empty() && std::ranges::count(all, address) == 0)
+      all.push_back(std::move(address));
   }
-  leader_ = AddressOf(response.leader());
+  return all;
 }
 
 void PlacementClient::FinishLookup(LeaderLookup& lookup) {

@@ -14,17 +14,19 @@
 #include "base/time.h"
 #include "client/channel.h"
 #include "client/routing/connections.h"
+#include "client/routing/known_cluster.h"
 #include "env/env.h"
 
 namespace pdpb {
 class Error;
-class GetMembersResponse;
 }  // namespace pdpb
 
 namespace rutile::client {
 
 // Returns whether access control has rejected a call. Retrying does not help.
 bool IsDenial(const Status& status);
+// Returns whether a node has rejected a call because it belongs to another cluster.
+bool IsOtherCluster(const Status& status);
 
 // The initial endpoints and the timeouts of a PlacementClient.
 struct PlacementOptions {
@@ -35,12 +37,14 @@ struct PlacementOptions {
   Duration hedge_delay = Milliseconds(500);
   Duration backoff_min = Milliseconds(10);
   Duration backoff_max = Milliseconds(500);
+  std::shared_ptr<KnownCluster> known = {};  // If it is null, the client shares nothing.
 };
 
 // Sends requests to the placement leader, like the PD client of client-go. It learns the leader,
 // the members and the cluster ID, which every request must carry, by calling GetMembers on any
 // member. If the leader fails or is slow, it tries the other members, and then starts a new round
-// after a backoff.
+// after a backoff. While it is in use, it also asks for the members every few seconds, so it
+// outlasts the replacement of all nodes.
 //
 // Internal to this module. Thread-safe: its state is accessed only on the executor, where callbacks
 // run too.
@@ -51,7 +55,7 @@ class PlacementClient : public std::enable_shared_from_this<PlacementClient> {
         clock_(clock),
         executor_(executor),
         connections_(std::move(connect)),
-        members_(options_.endpoints) {}
+        known_(options_.known ? options_.known : std::make_shared<KnownCluster>()) {}
   virtual ~PlacementClient() = default;
   PlacementClient(const PlacementClient&) = delete;
   PlacementClient& operator=(const PlacementClient&) = delete;
@@ -60,6 +64,8 @@ class PlacementClient : public std::enable_shared_from_this<PlacementClient> {
   void SetOnDestroyed(std::function<void()> on_destroyed) {
     on_destroyed_.run = std::move(on_destroyed);
   }
+
+  std::uint64_t cluster_id() const { return known_->id(); }  // It is zero until it is known.
 
   // One request to placement, with callbacks that hide its message types.
   struct PlacementRequest {
@@ -114,6 +120,9 @@ class PlacementClient : public std::enable_shared_from_this<PlacementClient> {
     std::set<std::string> tried = {};   // The addresses that were tried in this round.
     bool has_looked_up_leader = false;  // It is reset for each round.
     Status last_error = {};
+    // The answer of another cluster in this round, and whether any other address could be reached.
+    Status other_cluster = {};
+    bool may_be_alive = false;
     bool may_have_executed = false;  // An attempt of an `is_once` request is in progress.
     bool is_finished = false;
   };
@@ -135,8 +144,12 @@ class PlacementClient : public std::enable_shared_from_this<PlacementClient> {
                   const std::string& bytes);
   void FindLeader(Step then);
   void QueryNextMember(const std::shared_ptr<LeaderLookup>& lookup);
-  void OnMembers(LeaderLookup& lookup, const std::string& bytes);
-  void UpdateMembers(const pdpb::GetMembersResponse& response);
+  // Asks `address` for the members, and passes their leader to `then`. It is empty if it is
+  // unknown.
+  void GetMembers(const std::string& address, std::function<void(std::string leader)> then);
+  std::string OnMembers(const std::string& bytes);
+  // Returns the configured endpoints, followed by the other members.
+  std::vector<std::string> Members() const;
   static void FinishLookup(LeaderLookup& lookup);
   // Returns a function that runs `step` at most once. The caller invokes it when an attempt
   // completes, and a timer invokes it after the hedge delay or at `deadline`, whichever is earlier.
@@ -149,9 +162,10 @@ class PlacementClient : public std::enable_shared_from_this<PlacementClient> {
   const Clock& clock_;
   Executor& executor_;
   Connections connections_;
+  const std::shared_ptr<KnownCluster> known_;
+
   // The remaining fields are accessed only on the executor.
-  std::uint64_t cluster_id_ = 0;       // Zero until it is known.
-  std::vector<std::string> members_;   // The configured endpoints come first.
+  Instant members_due_ = {};           // When to ask for the members again.
   std::string leader_ = {};            // Empty if the leader is unknown.
   std::size_t next_lookup_start_ = 0;  // Selects the member that the next lookup queries first.
   std::weak_ptr<LeaderLookup> lookup_ = {};  // The most recent lookup.

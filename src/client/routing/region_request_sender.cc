@@ -27,12 +27,14 @@ bool IsTransient(const errorpb::Error& error) {
 
 RegionRequestSender::RegionRequestSender(const RawClientOptions& options, Connect connect,
                                          const Clock& clock, Executor& executor)
-    : PlacementClient({.endpoints = options.endpoints,
-                       .attempt_timeout = options.attempt_timeout,
-                       .hedge_delay = std::min(options.attempt_timeout, options.timeout) / 10,
-                       .backoff_min = options.backoff_min,
-                       .backoff_max = options.backoff_max},
-                      std::move(connect), clock, executor),
+    : PlacementClient(
+          {.endpoints = options.endpoints,
+           .attempt_timeout = options.attempt_timeout,
+           .hedge_delay = std::min({options.attempt_timeout, options.timeout, Seconds(5)}) / 10,
+           .backoff_min = options.backoff_min,
+           .backoff_max = options.backoff_max,
+           .known = options.known},
+          std::move(connect), clock, executor),
       options_(options) {}
 
 std::optional<Route> RegionRequestSender::FindCachedRoute(const RequestSpec& spec) const {
@@ -129,6 +131,9 @@ void RegionRequestSender::Send(const std::shared_ptr<RequestState>& state, const
 
 void RegionRequestSender::OnSendFailed(const std::shared_ptr<RequestState>& state,
                                        const Route& route, Status status) {
+  // Placement tells whether only this store has moved, or the whole cluster is gone.
+  if (IsOtherCluster(status))
+    status = Status(Code::kIoError, "a store's address belongs to another cluster");
   switch (status.code()) {
     case Code::kIoError:
       // The request was certainly not executed. The store may have a new address.
@@ -207,7 +212,8 @@ std::optional<Status> RegionRequestSender::OnRegionError(RequestState& state, co
 }
 
 void RegionRequestSender::Retry(const std::shared_ptr<RequestState>& state, Status why) {
-  if (IsDenial(why)) return FailPermanently(*state, std::move(why), Route());
+  if (IsDenial(why) || (IsOtherCluster(why) && cluster_id() != 0))
+    return FailPermanently(*state, std::move(why), Route());
   state->last_error = std::move(why);
   const bool is_immediate = state->has_hint && !state->had_hint;
   state->had_hint = std::exchange(state->has_hint, false);
@@ -250,6 +256,7 @@ void RegionRequestSender::SetContext(const RequestSpec& spec, const Route& route
                                      kvrpcpb::Context* context) const {
   context->set_replica_read(spec.effect == RequestSpec::Effect::kNone && options_.follower_reads);
   if (options_.api == codec::ApiVersion::kV2) context->set_api_version(kvrpcpb::V2);
+  context->set_cluster_id(cluster_id());
   context->set_region_id(route.region.value());
   context->mutable_region_epoch()->set_conf_ver(route.conf_version);
   context->mutable_region_epoch()->set_version(route.version);

@@ -19,7 +19,8 @@ RawClientOptions ToRawOptions(const TxnClientOptions& options) {
           .backoff_max = options.backoff_max,
           .repeat_writes = true,
           .follower_reads = options.follower_reads,
-          .api = options.api};
+          .api = options.api,
+          .known = options.known};
 }
 
 Timestamp ToTimestamp(const pdpb::Timestamp& timestamp) {

@@ -6,6 +6,9 @@
 
 namespace rutile::posix {
 
+// Returns whether `path` can be read repeatedly, unlike a pipe from the shell's <(...).
+bool IsRegularFile(const std::string& path);
+
 // Reads a whole file that the user has named, or standard input if `path` is "-". On failure,
 // including when `path` is a directory, returns kInvalidArgument with the path and the reason.
 Result<std::string> ReadFile(const std::string& path, std::size_t max_bytes = std::string::npos);

@@ -67,6 +67,7 @@ struct ServerOptions {
   // ConnectionLimit.
   std::size_t max_connections = 0;
   ForwardOptions forward = {};
+  std::string cluster_id = {};  // If it is set, calls that name another cluster are rejected.
   // Receives log messages for the operator, on any thread. It may be null.
   std::function<void(std::string_view)> log = {};
   // If set, a call that has no method fails with UNAVAILABLE and this text instead of

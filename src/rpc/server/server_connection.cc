@@ -315,13 +315,19 @@ class ServerStream final : public transport::H2Stream {
     } else if (name == "grpc-timeout") {
       timeout_ = transport::DecodeTimeout(value);
     } else if (name == "grpc-encoding") {
-      is_encoding_supported_ = transport::IsSupportedEncoding(value);
+      if (transport::IsSupportedEncoding(value)) return;
+      header_error_ =
+          Status(Code::kUnimplemented, "unsupported grpc-encoding; use identity, gzip or deflate");
     } else if (name == "tikv-forwarded-host" || name == "pd-forwarded-host") {
       forwarded_host_ = value;
     } else if (name == transport::kAuthorization) {
       credentials_.token = transport::BearerToken(value);
     } else if (name == transport::kOnBehalfOf) {
       credentials_.on_behalf_of = value;
+    } else if (name == transport::kClusterId) {
+      const std::string& own = shared_.options.cluster_id;
+      if (own.empty() || own == value) return;
+      header_error_ = Status(Code::kFailedPrecondition, "mismatch cluster id, need " + own);
     } else if (name == "features") {
       features_ = value;
     } else {
@@ -355,10 +361,7 @@ class ServerStream final : public transport::H2Stream {
       Reject(shared_.connections.Refuse(connection_.peer(), now));
       return connection_.Close(Status());
     }
-    if (!is_encoding_supported_) {
-      return Reject(
-          Status(Code::kUnimplemented, "unsupported grpc-encoding; use identity, gzip or deflate"));
-    }
+    if (!header_error_.ok()) return Reject(header_error_);
     if (!forwarded_host_.empty()) {
       const auto node = FindForwardTarget(shared_.options.forward, forwarded_host_);
       if (!node.ok()) return Reject(node.status());
@@ -583,11 +586,12 @@ class ServerStream final : public transport::H2Stream {
   std::string other_method_;  // The HTTP method, unless it is POST.
   decltype(HttpRequest::headers) http_headers_;
   bool is_grpc_ = false;
-  bool is_encoding_supported_ = true;  // The grpc-encoding is absent or known.
-  bool has_headers_ = false;           // The request headers have been processed.
-  bool is_rejected_ = false;           // Further input is ignored.
-  bool has_request_ = false;           // A unary call's request has arrived.
-  std::string deferred_request_;       // The encoded request, while the call is deferred.
+  Status header_error_;       // Why a header makes the call unacceptable.  // The grpc-encoding is
+                              // absent or known.
+  bool has_headers_ = false;  // The request headers have been processed.
+  bool is_rejected_ = false;  // Further input is ignored.
+  bool has_request_ = false;  // A unary call's request has arrived.
+  std::string deferred_request_;  // The encoded request, while the call is deferred.
   QuotaCharge deferred_charge_;
   const Methods::Method* method_ = nullptr;
   std::string forwarded_host_;  // The node to forward to, or empty.

@@ -140,6 +140,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
 
   rpc::ServerOptions options;
   options.listen = address;
+  options.cluster_id = ToString(membership_.identity().cluster);
   options.tls = security.server_tls();
   options.guard = &security.guard();
   options.slow = &deps_.telemetry.slow_requests();

@@ -307,7 +307,8 @@ void Core::Start(std::shared_ptr<ClientCall> call) {
   if (!call->is_pending()) return;
   call->SetCore(shared_from_this());
   if (!connecting_ && connection_ != nullptr && connection_->is_open()) {
-    connection_->Request(address_, call->path(), call->timeout(), metadata_, call);
+    connection_->Request(address_, call->path(), call->timeout(),
+                         options_.metadata ? options_.metadata() : metadata_, call);
     if (call->is_open()) call->OnOpened();
     return;
   }

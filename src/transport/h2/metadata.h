@@ -16,6 +16,9 @@ using Metadata = std::vector<std::pair<std::string, std::string>>;
 // A token is sent as "authorization: Bearer TOKEN".
 inline constexpr std::string_view kAuthorization = "authorization";
 inline constexpr std::string_view kBearer = "Bearer ";
+// Has the id of the cluster that the caller expects, in decimal. Any other cluster rejects the
+// call.
+inline constexpr std::string_view kClusterId = "rutile-cluster-id";
 // Names the user for whom a node forwards a call.
 inline constexpr std::string_view kOnBehalfOf = "rutile-on-behalf-of";
 

@@ -1,0 +1,120 @@
+#include "client/grpc/network.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "env/posix/descriptor.h"
+#include "env/posix/read_file.h"
+#include "transport/h2/h2_channel.h"
+#include "transport/h2/listen_address.h"
+#include "transport/h2/metadata.h"
+
+namespace rutile::client {
+
+using transport::TlsContext;
+
+Result<std::unique_ptr<Network>> Network::Open(const ClientOptions& options) {
+  if (options.endpoints.empty()) {
+    return Status(Code::kInvalidArgument,
+                  "no endpoint is given: list nodes of the cluster as host:port");
+  }
+  for (const std::string& endpoint : options.endpoints) {
+    RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(endpoint).WithContext("endpoint"));
+  }
+  if (!std::ranges::all_of(options.token, [](char c) { return c > ' ' && c <= '~'; })) {
+    return Status(Code::kInvalidArgument, "the token must be printable ASCII without spaces");
+  }
+  std::unique_ptr<Network> network(new Network(options));
+  if (!options.tls.empty()) {
+    RUTILE_ASSIGN_OR_RETURN(network->tls_,
+                            TlsContext::Load(options.tls, TlsContext::Side::kClient));
+  }
+  if (network->tls_ || options.reload_token) network->PollCredentials();
+  return network;
+}
+
+WatchEnvironment Network::Environment(TxnClientOptions options) {
+  options.endpoints = options_.endpoints;
+  options.known = known_;
+  const auto connect = [this](const std::string& address) {
+    return NewChannel(address, /*names_cluster=*/true);
+  };
+  // Each stream has its own connection, which closes when the stream ends.
+  const auto open_stream = [connect](const std::string& address, const std::string& method,
+                                     const transport::Message& received,
+                                     std::unique_ptr<transport::StreamHandler> handler) {
+    return connect(address)->OpenStream(method, received, std::move(handler));
+  };
+  const auto create_file = []() -> Result<TemporaryFile> {
+    std::uint64_t free_bytes = 0;
+    RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<File> file, posix::CreateUnnamedFile(&free_bytes));
+    return TemporaryFile{.file = std::move(file), .max_bytes = free_bytes / 2};
+  };
+  return {.cluster = std::move(options),
+          .connect = connect,
+          .open_stream = open_stream,
+          .clock = clock_,
+          .random = random_,
+          .executor = executor_,
+          .create_temporary_file = create_file};
+}
+
+std::unique_ptr<transport::Channel> Network::NewChannel(const std::string& address,
+                                                        bool names_cluster) {
+  const auto metadata = [this, names_cluster] {
+    MutexLock lock(mutex_);
+    transport::Metadata headers = transport::MakeAuthMetadata(token_);
+    if (names_cluster && known_->id() != 0) {
+      headers.emplace_back(transport::kClusterId, std::to_string(known_->id()));
+    }
+    return headers;
+  };
+  // Other gRPC servers treat more frequent pings as an attack.
+  return transport::NewH2Channel(
+      address, loop_, {.keepalive_interval = Seconds(10), .tls = tls_, .metadata = metadata});
+}
+
+std::string Network::ReadTlsFiles() const {
+  std::string contents;
+  for (const std::string& path : {options_.tls.ca, options_.tls.cert, options_.tls.key}) {
+    const Result<std::string> bytes =
+        posix::IsRegularFile(path) ? posix::ReadFile(path) : std::string();
+    if (bytes.ok()) contents += bytes.value();
+  }
+  return contents;
+}
+
+void Network::PollCredentials() {
+  executor_.PostAfter(Seconds(1), [this] {
+    PollCredentials();
+    const Result<bool> reloaded = ReloadCredentials();
+    const std::string error(reloaded.status().message());
+    if (std::exchange(last_error_, error) != error && !reloaded.ok()) {
+      options_.on_note(
+          "warning: the certificate or token files have changed, but the old ones stay in use "
+          "until the new ones are valid: " +
+          error);
+    } else if (reloaded.ok() && reloaded.value()) {
+      options_.on_note("reloaded the certificate or token files");
+    }
+  });
+}
+
+// After an error the change stays pending, because a certificate and its key are not replaced in
+// one step.
+Result<bool> Network::ReloadCredentials() {
+  const std::string files = ReadTlsFiles();
+  const bool has_changed = files != tls_files_;
+  if (has_changed) {
+    RUTILE_ASSIGN_OR_RETURN(const auto loaded,
+                            TlsContext::Load(options_.tls, TlsContext::Side::kClient));
+    tls_->SwapWith(*loaded);
+    tls_files_ = files;
+  }
+  if (!options_.reload_token) return has_changed;
+  RUTILE_ASSIGN_OR_RETURN(const std::string token, options_.reload_token());
+  MutexLock lock(mutex_);
+  return std::exchange(token_, token) != token || has_changed;
+}
+
+}  // namespace rutile::client
