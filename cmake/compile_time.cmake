@@ -25,7 +25,7 @@ function(rutile_size_unity_units target)
   # Each unit of these targets spends many seconds on the headers of a whole node, of JSON or of CLI11.
   if(target MATCHES "^rutile_(${RUTILE_UNOPTIMIZED})(_|$)")
     set(unit_bytes 120000)
-  elseif(CMAKE_BUILD_TYPE STREQUAL "Release" AND target MATCHES "^rutile_(cmd|sim|server|api|api_admin)$")
+  elseif(CMAKE_BUILD_TYPE STREQUAL "Release" AND target MATCHES "^rutile_(cmd|sim|server|api|api_admin|transfer)$")
     math(EXPR unit_bytes "2 * ${unit_bytes}")
   endif()
   math(EXPR units "${bytes} / ${unit_bytes} + 1")

@@ -1,11 +1,8 @@
 // Fuzzes the state file of `rutile copy`. A state that is accepted must survive being saved.
 
-#include <fmt/core.h>
-
 #include <string_view>
 
 #include "base/check.h"
-#include "codec/crc64.h"
 #include "fuzz/input.h"
 #include "transfer/copy/state.h"
 
@@ -13,9 +10,7 @@ namespace rutile::fuzz {
 namespace {
 
 void Check(std::string_view body) {
-  copy::DecodeState(body);
-  // A fuzzer cannot guess the checksum, so it is supplied.
-  const auto state = copy::DecodeState(fmt::format("{}end {:016x}\n", body, codec::Crc64(body)));
+  const auto state = copy::DecodeState(body);
   RUTILE_CHECK(!state || copy::DecodeState(copy::EncodeState(*state)) == state);
 }
 

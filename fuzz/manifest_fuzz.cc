@@ -15,9 +15,9 @@
 #include "base/check.h"
 #include "crypto/digest.h"
 #include "fuzz/input.h"
-#include "job/ranges.h"
 #include "transfer/repository/layers.h"
 #include "transfer/repository/prune.h"
+#include "transfer/repository/ranges.h"
 #include "transfer/repository/repository.h"
 
 namespace rutile::fuzz {
@@ -99,7 +99,7 @@ void TryBackup(std::string_view input) {
     RUTILE_CHECK(pairs.ok() ? pairs.value().pairs.size() == span.pairs()
                             : pairs.status().code() == Code::kCorruption);
   }
-  const Status pruned = backup::Prune(repository, {.keep = 1}).status();
+  const Status pruned = backup::Prune(repository, {.keep = 1, .allows_empty = true}).status();
   RUTILE_CHECK(pruned.ok() || pruned.code() == Code::kCorruption);
 }
 

@@ -40,8 +40,8 @@ LAYERS = {
     'client_grpc': {'base', 'client', 'env', 'transport', 'transport_h2'},
     'transport_http': {'base', 'env', 'transport_h2'},
     'external_storage': {'base', 'env', 'crypto'},
-    'job': {'base', 'codec', 'codec_pairs', 'env', 'crypto', 'client', 'client_grpc', 'proto', 'transport'},
-    'transfer': {'base', 'codec', 'codec_pairs', 'env', 'crypto', 'client', 'client_grpc', 'external_storage', 'job',
+    'job': {'base', 'codec', 'codec_crc', 'env', 'crypto', 'client', 'client_grpc', 'proto', 'transport'},
+    'transfer': {'base', 'codec', 'codec_pairs', 'env', 'crypto', 'client', 'external_storage', 'job',
                  'codec_crc', 'proto', 'transport'},
     'transfer_formats': {'base', 'env'},
     'access': {'base', 'codec', 'proto', 'transport'},
@@ -85,7 +85,7 @@ DOUBLE = re.compile(r'env/sim/.*|.*testing[/.].*')
 # runs in the simulated world too, where one seed must give one run.
 REAL = ('src/env/posix/', 'src/rpc/', 'src/transport/h2/', 'src/transport/http/', 'src/server/', 'src/cmd/',
         'src/engine/rocks/', 'src/api/admin/', 'src/api/br/', 'src/api/pd_http/', 'src/monitoring/status/',
-        'src/console/', 'src/external_storage/', 'src/job/', 'src/transfer/', 'src/transfer/formats/', 'bench/',
+        'src/console/', 'src/external_storage/', 'src/job/posix/', 'src/transfer/formats/', 'bench/',
         'tests/', 'fuzz/')
 MACHINE = re.compile(r'thread|future|condition_variable|semaphore|latch|barrier|stop_token|random|ctime|time\.h'
                      r'|fstream|filesystem|csignal|signal\.h|sys/.*|unistd\.h|fcntl\.h|poll\.h|dirent\.h|pthread\.h'
@@ -134,7 +134,7 @@ BANNED = (
     Rule('environment', r'\b(std::)?(secure_)?getenv\(|\bgetpid\(|\bgethostname\(', 'take it as an option',
          REAL, tests=False),
     Rule('console', r'\bstd::(cout|cerr|clog|endl)\b|\bf?printf\(', 'use RUTILE_LOG, or return it',
-         ('src/cmd/', 'bench/', 'tests/', 'fuzz/', 'src/base/check.cc'), tests=False),
+         ('src/cmd/', 'src/job/posix/', 'bench/', 'tests/', 'fuzz/', 'src/base/check.cc'), tests=False),
     Rule('simulated', r'(?i)\bif \(.*(simulat|is_sim\b)', 'the code must not know where it runs', ('sim/', 'src/env/sim/')),
     Rule('json', r'(?<!\])(\.|->)dump\(|\b[Jj]son::parse\(', 'use DumpJson or ParseJson (base/json.h)',
          ('src/base/json.h',), tests=False),
@@ -238,7 +238,7 @@ def check_includes(path, lines):
         if path.suffix == '.h' and not is_test(path):
             if HEAVY.fullmatch(named) and room != 'cmd':
                 yield i, f'<{named}> is too heavy for a header'
-            if FOREIGN.fullmatch(named) and room not in ('console', 'rpc') and path.name != 'rocks_compat.h':
+            if FOREIGN.fullmatch(named) and named != 'nlohmann/json_fwd.hpp' and room != 'rpc' and path.name != 'rocks_compat.h':
                 yield i, f'{named} belongs into a .cc file'
 
 

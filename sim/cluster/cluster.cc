@@ -34,12 +34,12 @@ std::vector<placement::Member> MembersOf(std::size_t nodes) {
   return members;
 }
 
-node::ClusterSpec SpecOf(std::size_t founders, std::size_t replicas) {
+node::ClusterSpec SpecOf(std::size_t founders, std::size_t replicas, const std::string& name) {
   std::string list;
   for (const placement::Member& one : MembersOf(founders)) {
     list += (list.empty() ? "" : ",") + one.name + "=" + one.address;
   }
-  return node::ClusterSpec::Parse(list, "sim", replicas).value();
+  return node::ClusterSpec::Parse(list, name, replicas).value();
 }
 
 }  // namespace
@@ -77,7 +77,7 @@ Cluster::Cluster(World& world, Options options)
       nodes_(MembersOf(options_.machines.size())),
       spec_(SpecOf(
           options_.founders == 0 ? nodes_.size() : std::min(options_.founders, nodes_.size()),
-          options_.replicas)),
+          options_.replicas, options_.name)),
       network_(world, options_.network),
       processes_(options_.machines.size()) {
   for (std::size_t i = 0; i < size(); ++i) {
@@ -230,6 +230,7 @@ Status Cluster::Open(std::size_t index) {
     started.node = std::move(started.recovered);
     ++started.times_up;
     started.services = std::make_shared<Services>(*started.node);
+    if (options_.register_calls) options_.register_calls(*started.node, &started.services->methods);
     started.node->Start();
   });
   return {};

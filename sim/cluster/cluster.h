@@ -66,6 +66,9 @@ class Cluster {
     bool probes_disks = false;
     LogLevel log_level = LogLevel::kWarn;
     std::function<void(const std::string&)> log = {};  // Receives the log lines of all nodes.
+    std::string name = "sim";                          // The cluster id is derived from it.
+    // If set, this adds further calls to each node that starts.
+    std::function<void(node::Node&, rpc::Methods*)> register_calls = {};
   };
 
   Cluster(World& world, Options options);

@@ -1,5 +1,6 @@
 rutile_library(client
   SOURCES
+    gc/gc_barrier.cc
     gc/gc_coordinator.cc
     gc/gc_rounds.cc
     raw/raw_batch.cc
@@ -24,7 +25,6 @@ rutile_library(client
     watch/change_buffer.cc
     watch/feed_connection.cc
     watch/feed_messages.cc
-    watch/gc_barrier.cc
     watch/lock_sweeper.cc
     watch/new_watch.cc
     watch/range_feed.cc

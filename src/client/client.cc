@@ -85,18 +85,7 @@ std::unique_ptr<Watch> Client::StartWatch(WatchOptions options) {
 }
 
 void Client::CallPlacement(PlacementCall call, std::function<void(Result<std::string>)> done) {
-  impl_->placement->Submit(
-      {.method = call.method,
-       .what = "a response to " + call.method,
-       .deadline = impl_->env.clock.Now() + call.timeout,
-       .is_once = call.is_once,
-       .encode = std::move(call.request),
-       .on_response =
-           [done](const std::string& bytes) {
-             done(bytes);
-             return Status();
-           },
-       .fail = [done = std::move(done)](Status status) { done(std::move(status)); }});
+  impl_->placement->CallEncoded(std::move(call), std::move(done));
 }
 
 Connect Client::connect() {

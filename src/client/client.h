@@ -37,18 +37,6 @@ struct ClientOptions {
   std::function<void(const std::string&)> on_note = [](const std::string&) {};
 };
 
-// An RPC to the placement leader, for methods that RawClient and TxnClient do not cover.
-struct PlacementCall {
-  std::string method = {};  // The form is "/package.Service/Call".
-  // Serializes the request, whose header must carry the given cluster ID. It is called for each
-  // attempt, and never after the call has completed.
-  std::function<std::string(std::uint64_t cluster)> request = {};
-  Duration timeout = Seconds(10);
-  // Set this if the call is not idempotent. If an attempt may have been executed, the call then
-  // fails with kDeadlineExceeded and is not retried.
-  bool is_once = false;
-};
-
 // The entry point of the client library. It owns a RawClient, a TxnClient and two threads: one for
 // its connections, which no other Client shares, and one for timers and callbacks.
 //

@@ -10,10 +10,8 @@ rutile_library(cmd SOURCES
   backup/backup_command.cc
   backup/backup_events.cc
   backup/backup_text.cc
-  backup/client_files.cc
   backup/copy_command.cc
   backup/copy_follow.cc
-  backup/log_backup_loop.cc
   client_session.cc
   cluster/cluster_health.cc
   cluster/cluster_table.cc
@@ -57,7 +55,6 @@ rutile_library(cmd SOURCES
   kv/txn_shell.cc
   kv/watch_command.cc
   kv/watch_printer.cc
-  kv/watch_progress.cc
   main.cc
   options.cc
   output.cc
@@ -75,7 +72,6 @@ rutile_library(cmd SOURCES
   sim/sim_run.cc
   sim/sim_scenarios.cc
   sim/sim_totals.cc
-  stop_signals.cc
   wal/wal_command.cc
   wal/wal_dump.cc
   wal/wal_stats.cc
@@ -99,7 +95,5 @@ rutile_test(cmd
     doctor/rules_test.cc
     kv/watch_printer.cc
     kv/watch_printer_test.cc
-    kv/watch_progress.cc
-    kv/watch_progress_test.cc
   DEPS base env proto transfer_formats
   LIBS nlohmann_json::nlohmann_json)

@@ -9,11 +9,11 @@
 #include <thread>
 #include <utility>
 
-#include "base/mutex.h"
 #include "base/trim.h"
 #include "config/address_url.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/read_file.h"
+#include "job/cluster.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
 #include "server/security/secrets.h"
@@ -238,40 +238,8 @@ std::vector<Result<std::string>> ClientSession::CallAll(const std::vector<std::s
                                                         const std::string& method,
                                                         const std::string& request,
                                                         Duration timeout) {
-  // This state is shared with the callbacks of the calls in progress.
-  struct Responses {
-    Mutex mutex;
-    std::vector<Result<std::string>> all GUARDED_BY(mutex);
-    std::size_t pending GUARDED_BY(mutex) = 0;
-  };
-  if (addresses.empty()) return {};
-  const auto responses = std::make_shared<Responses>();
-  {
-    MutexLock lock(responses->mutex);
-    responses->all.assign(addresses.size(), Result<std::string>(std::string()));
-    responses->pending = addresses.size();
-  }
-  return client::Await<std::vector<Result<std::string>>>([&](const auto& done) {
-    for (std::size_t i = 0; i < addresses.size(); ++i) {
-      connections_->To(addresses[i])
-          .Call(method, request, timeout,
-                [responses, i, done](Status status, std::string response) {
-                  // To the caller, an I/O error just means that the server is unreachable.
-                  if (status.code() == Code::kIoError) {
-                    status = Status(Code::kUnavailable, status.message());
-                  }
-                  std::vector<Result<std::string>> all;
-                  {
-                    MutexLock lock(responses->mutex);
-                    responses->all[i] = status.ok() ? Result<std::string>(std::move(response))
-                                                    : Result<std::string>(std::move(status));
-                    if (--responses->pending > 0) return;
-                    all.swap(responses->all);
-                  }
-                  done(std::move(all));
-                });
-    }
-  });
+  return job::Cluster::CallAll(job::ThisProcess(), *connections_, addresses, method, request,
+                               timeout);
 }
 
 }  // namespace rutile::cmd

@@ -14,6 +14,7 @@
 #include "cmd/help/help_text.h"
 #include "cmd/help/invocation.h"
 #include "cmd/options.h"
+#include "job/posix/signals.h"
 
 namespace rutile::cmd {
 namespace {
@@ -108,6 +109,7 @@ int ParseAndRun(CLI::App& app, const CommandInfo& root, const std::vector<std::s
 
 int Main(std::vector<std::string> words) {
   ReserveStandardStreams();
+  job::ExitOnSignals();
   // Data directories, backups, audit logs and debug bundles hold users' data. The umask also covers
   // the files that RocksDB and child processes create.
   ::umask(S_IRWXG | S_IRWXO);
@@ -128,7 +130,10 @@ int Main(std::vector<std::string> words) {
   if (first == "__complete" || first == "__parse") words.erase(words.begin());
   if (first == "__complete") return PrintAndFinish(Complete(root, std::move(words)));
   if (first == "__parse") app.parse_complete_callback([] { throw CLI::Success(); });
-  return ParseAndRun(app, root, words, &exit_code);
+  exit_code = ParseAndRun(app, root, words, &exit_code);
+  // An interrupted watch has exit codes of its own.
+  if (exit_code != kExitOk && first != "watch") job::ExitIfInterrupted();
+  return exit_code;
 }
 
 }  // namespace

@@ -1,57 +1,54 @@
 #include "job/work.h"
 
 #include <algorithm>
-#include <condition_variable>
-#include <mutex>
-#include <thread>
-#include <utility>
 #include <vector>
 
 #include "base/exceptions.h"
-#include "env/posix/thread_priority.h"
 
-namespace rutile::backup {
+namespace rutile::job {
 namespace {
 
 constexpr Duration kTickInterval = Milliseconds(200);
-constexpr int kNice = 10;
+constexpr Duration kCheckpointInterval = Seconds(1);
 
 }  // namespace
 
-Status WorkRunner::Run(std::size_t count, const std::function<Status(std::size_t)>& job,
-                       const std::function<Status()>& on_tick) {
-  std::mutex mutex;
-  std::condition_variable ended;
-  // `mutex` guards `first_error` and `running`.
-  Status first_error;
-  std::size_t running = std::min(count, options_.threads);
-  const auto record_status = [&](Status status) {
-    const std::lock_guard lock(mutex);
-    if (!status.ok() && !has_failed_.exchange(true)) first_error = std::move(status);
-  };
-  std::atomic<std::size_t> next = 0;
-  std::vector<std::jthread> threads(running);
-  for (std::jthread& thread : threads) {
-    thread = std::jthread([&] {
-      posix::RunInBackground(kNice);  // The command often runs beside a node.
+void WorkRunner::Record(Status status) {
+  if (!status.ok() && !has_failed_.exchange(true)) error_ = std::move(status);
+}
+
+Status WorkRunner::Run(std::size_t count, const std::function<Status(std::size_t)>& task,
+                       const std::function<Status()>& checkpoint) {
+  RUTILE_RETURN_IF_ERROR(process_.CheckStop());
+  const std::shared_ptr<Event> ended = process_.NewEvent();
+  std::atomic<std::size_t> next = 0, running = std::min(count, options_.threads);
+  std::vector<Process::Thread> threads(running);
+  for (Process::Thread& thread : threads) {
+    thread = process_.StartThread(/*is_worker=*/true, [&] {
       for (std::size_t i = next++; i < count && !has_failed_; i = next++) {
-        record_status(CatchExceptions("running a backup job", [&] { record_status(job(i)); }));
+        Record(CatchExceptions("running a job", [&] { Record(task(i)); }));
       }
-      const std::lock_guard lock(mutex);
-      if (--running == 0) ended.notify_one();
+      if (--running == 0) ended->Set();
     });
   }
-  std::unique_lock lock(mutex);
-  while (!ended.wait_for(lock, kTickInterval, [&] { return running == 0; })) {
-    lock.unlock();
-    record_status(on_tick());
+  for (Instant checkpoint_due = {}; count > 0 && !ended->Wait(kTickInterval);) {
+    Record(process_.CheckStop());
+    Record(options_.check());
+    const Instant now = process_.Now();
+    if (now >= checkpoint_due) {
+      Record(checkpoint());
+      checkpoint_due = now + std::max(kCheckpointInterval, 10 * (process_.Now() - now));
+    }
     const double fraction =
-        static_cast<double>(weight_) / static_cast<double>(std::max<std::uint64_t>(total_, 1));
-    options_.on_progress(
-        {.fraction = std::min(fraction, 0.99), .bytes = bytes_, .elapsed = clock_.Now() - began_});
-    lock.lock();
+        static_cast<double>(weight_) / std::max(static_cast<double>(total_), 1.0);
+    options_.on_progress({.phase = phase_,
+                          .fraction = std::min(fraction, 0.99),
+                          .bytes = bytes_,
+                          .elapsed = now - began_});
   }
-  return first_error;
+  threads.clear();
+  if (has_failed_) Record(checkpoint());
+  return error_;
 }
 
 Status WorkRunner::ReportProgress(std::uint64_t weight, std::uint64_t bytes) {
@@ -60,11 +57,11 @@ Status WorkRunner::ReportProgress(std::uint64_t weight, std::uint64_t bytes) {
   if (options_.bytes_per_second > 0) {
     const Instant due =
         began_ + Milliseconds(static_cast<std::int64_t>(so_far * 1000 / options_.bytes_per_second));
-    while (!has_failed_ && clock_.Now() < due) {
-      std::this_thread::sleep_for(std::min(due - clock_.Now(), kTickInterval));
+    while (!has_failed_ && process_.Now() < due) {
+      Record(process_.Sleep(std::min(due - process_.Now(), kTickInterval)));
     }
   }
-  return has_failed_ ? Status(Code::kUnavailable, "another job has failed") : Status();
+  return has_failed_ ? Status(Code::kUnavailable, "another task has failed") : Status();
 }
 
-}  // namespace rutile::backup
+}  // namespace rutile::job

@@ -1,58 +1,63 @@
 #pragma once
 
 #include <atomic>
-#include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <string>
+#include <string_view>
+#include <utility>
 
 #include "base/status.h"
-#include "base/time.h"
-#include "env/posix/posix_clock.h"
+#include "job/process.h"
+#include "job/progress.h"
 
-namespace rutile::backup {
-
-struct Progress {
-  double fraction = 0;  // An estimate, from 0 to 1.
-  std::uint64_t bytes = 0;
-  Duration elapsed = {};
-};
+namespace rutile::job {
 
 struct WorkOptions {
+  Process* process = &ThisProcess();
   std::size_t threads = 4;
   std::uint64_t bytes_per_second = 0;  // The rate limit. Zero means unlimited.
-  // Both callbacks run on the caller's thread. `on_progress` is called several times a second, and
-  // `on_note` with each message for the operator.
+  // These two are called several times a second, on the thread that runs the work. An error from
+  // `check`, such as a lost GC barrier, ends the work.
+  std::function<Status()> check = [] { return Status(); };
   std::function<void(const Progress&)> on_progress = [](const Progress&) {};
-  std::function<void(const std::string&)> on_note = [](const std::string&) {};
+  OnNote on_note = IgnoreNote;
 };
 
-// Runs jobs on a set of low-priority threads, limits their combined rate, and reports their
-// progress. One thread calls Run(); the jobs call ReportProgress() concurrently.
+// Runs one phase of a job as tasks on worker threads. It limits their combined rate, reports their
+// progress, decides when to save the checkpoint, and stops them when the job is interrupted.
+//
+// One thread calls Run(); the tasks call ReportProgress() concurrently.
 class WorkRunner {
  public:
-  // `total` is the expected sum of all weights passed to ReportProgress(). `options` is copied.
-  WorkRunner(const WorkOptions& options, std::uint64_t total)
-      : options_(options), total_(total), began_(clock_.Now()) {}
+  // `total` is the expected sum of all weights passed to ReportProgress().
+  WorkRunner(WorkOptions options, std::uint64_t total, std::string_view phase = {})
+      : options_(std::move(options)), total_(total), phase_(phase) {}
 
-  // Runs `job` for each index below `count`, starting them in order. Meanwhile calls `on_tick` on
-  // this thread several times a second. After an error from either, starts no more jobs. Returns
-  // the first error once all running jobs have ended.
+  // Runs `task` for each index below `count`, starting them in order. After an error it starts no
+  // more, and returns that error once all running tasks have ended.
+  //
+  // `checkpoint` saves what the tasks have completed. It runs on this thread: each second unless
+  // that would take a tenth of the time, and after an error.
   Status Run(
-      std::size_t count, const std::function<Status(std::size_t)>& job,
-      const std::function<Status()>& on_tick = [] { return Status(); });
-  // Records that a job has completed `weight` and transferred `bytes`, and sleeps as the rate limit
-  // requires. Returns an error if another job has failed; the caller must then return it.
+      std::size_t count, const std::function<Status(std::size_t)>& task,
+      const std::function<Status()>& checkpoint = [] { return Status(); });
+
+  // Records that a task has completed `weight` and transferred `bytes`, and sleeps as the rate
+  // limit requires. Returns an error if the work has failed; the task must then return it.
   Status ReportProgress(std::uint64_t weight, std::uint64_t bytes);
 
  private:
+  void Record(Status status);
+
   const WorkOptions options_;
-  const posix::PosixClock clock_;
-  const std::uint64_t total_;  // The sum of weights at which the work is complete.
-  const Instant began_;
+  Process& process_ = *options_.process;
+  const std::uint64_t total_;
+  const std::string_view phase_;
+  const Instant began_ = process_.Now();
   std::atomic<std::uint64_t> weight_ = 0;  // The sum of the weights reported so far.
   std::atomic<std::uint64_t> bytes_ = 0;
   std::atomic<bool> has_failed_ = false;
+  Status error_;  // Only the thread that sets `has_failed_` writes it.
 };
 
-}  // namespace rutile::backup
+}  // namespace rutile::job

@@ -21,6 +21,7 @@ rutile_test(formats
 
 rutile_library(transfer
   SOURCES
+    backup/cluster_calls.cc
     backup/create.cc
     backup/progress_records.cc
     backup/snapshot.cc
@@ -28,15 +29,12 @@ rutile_library(transfer
     copy/comparison.cc
     copy/copy.cc
     copy/expiry.cc
-    copy/follow/blocking_watch.cc
     copy/follow/follow.cc
     copy/follow/follow_status.cc
     copy/follow/replicator.cc
-    copy/follow/source_keeper.cc
     copy/passes.cc
     copy/raw_format.cc
     copy/raw_side.cc
-    copy/safe_point.cc
     copy/segments.cc
     copy/session.cc
     copy/state.cc
@@ -45,6 +43,7 @@ rutile_library(transfer
     log_backup/commit_export.cc
     log_backup/feed_copier.cc
     log_backup/log_backup.cc
+    log_backup/log_backup_loop.cc
     log_backup/segment_writer.cc
     repository/bulk_changes.cc
     repository/catalog.cc
@@ -52,12 +51,13 @@ rutile_library(transfer
     repository/file_check.cc
     repository/layers.cc
     repository/location_lock.cc
-    repository/process_id.cc
     repository/prune.cc
+    repository/ranges.cc
     repository/repository.cc
     repository/verify.cc
     restore/restore.cc
     restore/restore_plan.cc
+    restore/row_source.cc
     restore/rules.cc
     restore/sst_target.cc
     restore/target.cc
@@ -81,5 +81,6 @@ rutile_test(transfer
     repository/layers_test.cc
     repository/location_lock_test.cc
     repository/prune_test.cc
+    repository/ranges_test.cc
     restore/rules_test.cc
   DEPS transfer proto)

@@ -67,6 +67,21 @@ void PlacementClient::Submit(PlacementRequest request) {
   executor_.Post([this, pending] { Advance(pending); });
 }
 
+void PlacementClient::CallEncoded(PlacementCall call,
+                                  std::function<void(Result<std::string>)> done) {
+  Submit({.method = call.method,
+          .what = "a response to " + call.method,
+          .deadline = clock_.Now() + call.timeout,
+          .is_once = call.is_once,
+          .encode = std::move(call.request),
+          .on_response =
+              [done](const std::string& bytes) {
+                done(bytes);
+                return Status();
+              },
+          .fail = [done = std::move(done)](Status status) { done(std::move(status)); }});
+}
+
 void PlacementClient::Finish(PendingRequest& pending, Status why) {
   pending.is_finished = true;
   const std::shared_ptr<PlacementClient> self = std::move(pending.keep_alive);

@@ -84,6 +84,8 @@ class PlacementClient : public std::enable_shared_from_this<PlacementClient> {
   // A timeout is kUnavailable. If the request `is_once` and its outcome is unknown, the error is
   // kDeadlineExceeded.
   void Submit(PlacementRequest request);
+  // Like Submit(), but passes the serialized response to `done`.
+  void CallEncoded(PlacementCall call, std::function<void(Result<std::string>)> done);
 
   // Like Submit(), for messages with pdpb headers. `check(response)` returns an error to reject a
   // response, and `done(result)` receives the result.

@@ -78,20 +78,6 @@ void TxnCore::RetryAfterBackoff(Backoff* backoff, Instant deadline,
   executor().PostAfter(pause, [self = Self(), retry] { retry(); });
 }
 
-namespace {
-
-// Returns the first key at or after a region boundary, or nullopt if the boundary is unbounded.
-std::optional<std::string> KeyAtBoundary(std::string_view boundary) {
-  if (boundary.empty()) return std::nullopt;
-  return codec::MemcomparableLowerBound(boundary);  // A boundary may also be a raw key.
-}
-
-}  // namespace
-
-std::optional<std::string> TxnCore::RegionEndKey(const Route& route) {
-  return KeyAtBoundary(route.end_key);
-}
-
 RequestSpec TxnCore::MakeSpec(const Call& call, const std::string& key) const {
   return {.method = "/tikvpb.Tikv/" + call.method,
           .key = codec::EncodeMemcomparable(key),

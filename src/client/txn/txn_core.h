@@ -96,9 +96,6 @@ class TxnCore : public RegionRequestSender {
   std::vector<std::vector<std::string>> GroupByRegion(const Call& call,
                                                       std::vector<std::string> keys) const;
 
-  // Returns the first key after the region, or nullopt if the region has no end.
-  static std::optional<std::string> RegionEndKey(const Route& route);
-
  private:
   template <class Response, class Request, class Fill, class Handler>
   void SendBatch(Call call, std::vector<std::string> keys, Fill fill, Handler handler);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
+#include "client/routing/region_cursor.h"
 #include "client/txn/lock_resolver.h"
 #include "proto/kvrpcpb.pb.h"
 
@@ -55,9 +56,10 @@ void LockSweeper::ScanPage() {
 }
 
 void LockSweeper::OnPage(const kvrpcpb::ScanLockResponse& page, const Route& route) {
-  const std::optional<std::string> next = page.locks_size() >= kSweptLocksPerPage
-                                              ? page.locks().rbegin()->key() + '\0'
-                                              : TxnCore::RegionEndKey(route);
+  RegionCursor cursor(ranges_.back(), {});
+  page.locks_size() >= kSweptLocksPerPage ? cursor.SkipKey(page.locks().rbegin()->key())
+                                          : cursor.SkipRegion(route);
+  const std::optional<std::string> next = cursor.next();
   // A resolver handles one transaction at a time, so the transactions are dealt out to several.
   std::map<std::uint64_t, std::size_t> numbers;
   std::map<std::size_t, std::vector<EncounteredLock>> groups;
@@ -80,7 +82,7 @@ void LockSweeper::OnPage(const kvrpcpb::ScanLockResponse& page, const Route& rou
 }
 
 void LockSweeper::Continue(const std::optional<std::string>& key) {
-  if (key && ranges_.back().Contains(*key)) {
+  if (key) {
     ranges_.back().lower = *key;
   } else {
     ranges_.pop_back();

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "base/diagnostics/probe.h"
+#include "client/gc/gc_barrier.h"
 #include "client/txn/txn_core.h"
 #include "client/watch/batch_queue.h"
 #include "client/watch/change_buffer.h"
-#include "client/watch/gc_barrier.h"
 #include "client/watch/lock_sweeper.h"
 #include "client/watch/range_feed.h"
 #include "client/watch/snapshot_reader.h"

@@ -13,17 +13,20 @@
 #include "base/json.h"
 #include "cmd/backup/backup_events.h"
 #include "cmd/backup/backup_text.h"
-#include "cmd/backup/log_backup_loop.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "external_storage/s3/storage.h"
-#include "job/ranges.h"
+#include "job/posix/progress_line.h"
+#include "job/posix/signals.h"
 #include "server/storage/data_encryption.h"
+#include "transfer/backup/cluster_calls.h"
 #include "transfer/backup/create.h"
 #include "transfer/backup/progress_records.h"
 #include "transfer/formats/text.h"
 #include "transfer/log_backup/log_backup.h"
+#include "transfer/log_backup/log_backup_loop.h"
 #include "transfer/repository/prune.h"
+#include "transfer/repository/ranges.h"
 #include "transfer/repository/verify.h"
 #include "transfer/restore/restore.h"
 
@@ -65,6 +68,7 @@ struct BackupFlags {
   std::uint32_t every_seconds = 60;
   std::uint32_t checkpoint_seconds = 3;
   std::size_t buffer_bytes = backup::LogBackup::Options().buffer_bytes;
+  bool is_dry_run = false;
   bool once = false;
   bool end = false;
   bool as_json = false;
@@ -74,27 +78,28 @@ struct BackupFlags {
 struct BackupJob {
   const BackupFlags& flags;
   backup::Repository& repository;
-  ProgressLine& progress;
-  backup::WorkOptions work = {};
-  std::unique_ptr<backup::Cluster> cluster = {};  // Null until Connect() succeeds.
-  std::optional<BackupEvents> events = {};        // Set by Begin().
-  std::string result = {};                        // What the event log says about a successful job.
+  job::ProgressLine& progress;
+  job::WorkOptions work = {};
+  std::shared_ptr<job::Cluster> cluster = {};  // Null until Connect() succeeds.
+  std::optional<BackupEvents> events = {};     // Set by Begin().
+  std::string result = {};                     // What the event log says about a successful job.
 
   Status Connect() {
     RUTILE_RETURN_IF_ERROR(CheckEndpointsAgree(flags.client));
-    RUTILE_ASSIGN_OR_RETURN(cluster, backup::Cluster::Open(flags.client.ToOptions()));
-    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, cluster->StoreAddresses());
+    RUTILE_ASSIGN_OR_RETURN(cluster, backup::OpenCluster(*work.process, flags.client.ToOptions()));
+    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, backup::StoreAddresses(*cluster));
     if (flags.jobs == 0) work.threads = std::clamp<std::size_t>(2 * nodes.size(), 4, 32);
     return {};
   }
   // Records in the event log that `activity` starts. RunBackupCommand() records how it ends.
   void Begin(const char* activity) {
-    events.emplace(flags.client, activity, repository.storage().location());
+    if (!flags.is_dry_run) events.emplace(flags.client, activity, repository.storage().location());
   }
   // Prints a result. JSON takes one line, because a log backup has a result for each segment.
-  void Print(const std::string& text, const std::string& json) const {
+  void Print(const std::string& text, OrderedJson json) const {
+    if (flags.is_dry_run) json["dry_run"] = true;
     progress.Clear();
-    PrintLine(flags.as_json ? json : text);
+    PrintLine(flags.as_json ? DumpJson(json) : text);
   }
 };
 
@@ -115,7 +120,8 @@ Result<std::unique_ptr<external::Storage>> OpenStorage(const BackupFlags& flags)
 // Returns the key ranges that --keys and --keyspace select.
 Result<std::vector<BackupRange>> ScopeOf(const BackupJob& job) {
   const std::string& name = job.flags.client.keyspace;
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<BackupKeyspace> keyspaces, job.cluster->Keyspaces());
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<BackupKeyspace> keyspaces,
+                          backup::ListKeyspaces(*job.cluster));
   const auto keyspace = std::ranges::find(keyspaces, name, &BackupKeyspace::name);
   if (!name.empty() && keyspace == keyspaces.end()) {
     return Status(Code::kInvalidArgument,
@@ -144,7 +150,6 @@ Status CreateBackup(BackupJob& job) {
   options.allows_empty =
       job.flags.allow_empty || (job.flags.keys == "all" && job.flags.client.keyspace.empty());
   options.check = CheckDepthOf(job.flags);
-  options.leader_timeout = Milliseconds(job.flags.client.timeout_ms);
   options.work = job.work;
   job.Begin("backup");
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest manifest,
@@ -152,7 +157,7 @@ Status CreateBackup(BackupJob& job) {
   job.result = fmt::format("backup {}: {}", manifest.timestamp(), FormatBackupSize(manifest));
   job.Print(fmt::format("backup {} of {}: {}", manifest.timestamp(),
                         backup::FormatTimestamp(manifest.timestamp()), FormatBackupSize(manifest)),
-            FormatBackupJson(manifest));
+            BackupJson(manifest));
   const Status recorded =
       backup::RecordBackup(*job.cluster, job.repository.storage().location(), manifest.timestamp());
   if (!recorded.ok()) {
@@ -163,34 +168,29 @@ Status CreateBackup(BackupJob& job) {
 }
 
 Status RunLogBackup(BackupJob& job) {
-  ClientFiles files(job.flags.client);
   RUTILE_RETURN_IF_ERROR(job.Connect());
-  job.work.on_progress = [](const backup::Progress&) {};
+  job.work.on_progress = [](const job::Progress&) {};
   backup::LogBackup log_backup(*job.cluster, job.repository,
                                {.span_bytes = job.flags.create.span_bytes,
                                 .buffer_bytes = job.flags.buffer_bytes,
                                 .work = job.work});
   job.Begin(job.flags.end ? "removal of a log backup" : "log backup");
   if (job.flags.end) {
-    RUTILE_ASSIGN_OR_RETURN(
-        const bool had_checkpoint,
-        backup::RemoveLogCheckpoint(*job.cluster, job.repository.storage().location()));
-    // The GC barrier of a log backup that stopped long ago has expired by itself.
-    Status ended = log_backup.End();
-    return had_checkpoint && ended.code() == Code::kNotFound ? Status() : std::move(ended);
+    RUTILE_RETURN_IF_ERROR(log_backup.End(job.flags.is_dry_run));
+    if (job.flags.is_dry_run) job.Print("would end the log backup", {});
+    return {};
   }
   const auto print = [&job](const BackupManifest& segment) {
     const std::string until = backup::FormatTimestamp(segment.timestamp());
-    job.Print("archived up to " + until + ": " + FormatBackupSize(segment),
-              FormatBackupJson(segment));
+    job.Print("archived up to " + until + ": " + FormatBackupSize(segment), BackupJson(segment));
     return FlushOutput();
   };
-  return LogBackupLoop(log_backup, *job.cluster, job.repository, files,
-                       {.interval = Seconds(job.flags.every_seconds),
-                        .checkpoint_interval = Seconds(job.flags.checkpoint_seconds),
-                        .once = job.flags.once,
-                        .on_segment = print,
-                        .on_note = job.work.on_note})
+  return backup::LogBackupLoop(log_backup, *job.cluster, job.repository,
+                               {.interval = Seconds(job.flags.every_seconds),
+                                .checkpoint_interval = Seconds(job.flags.checkpoint_seconds),
+                                .once = job.flags.once,
+                                .on_segment = print,
+                                .on_note = job.work.on_note})
       .Run();
 }
 
@@ -218,21 +218,24 @@ Status RestoreBackup(BackupJob& job) {
   KeepFreedMemory();
   RUTILE_RETURN_IF_ERROR(job.Connect());
   options.work = job.work;
+  options.is_dry_run = job.flags.is_dry_run;
   job.Begin("restore");
   RUTILE_ASSIGN_OR_RETURN(const backup::RestoreResult done,
-                          backup::Restore(*job.cluster, job.repository, options));
-  std::string line = fmt::format("restored {} pairs, {}, as of {}", done.pairs,
-                                 FormatMebibytes(done.bytes), backup::FormatTimestamp(done.at));
+                          backup::Restore(job.cluster, job.repository, options));
+  std::string line =
+      fmt::format("{} {} pairs, {}, as of {}", options.is_dry_run ? "would restore" : "restored",
+                  done.pairs, FormatMebibytes(done.bytes), backup::FormatTimestamp(done.at));
   if (done.at != done.raw_at) line += "; raw keys as of " + backup::FormatTimestamp(done.raw_at);
   if (done.expired > 0) line += fmt::format("; {} had expired", done.expired);
+  if (options.is_dry_run) line += fmt::format("; {} would replace other values", done.replaced);
   job.result = line;
-  job.Print(line, DumpJson(OrderedJson{{"backup", std::to_string(done.backup)},
-                                       {"timestamp", std::to_string(done.at)},
-                                       {"time", backup::FormatTimestamp(done.at)},
-                                       {"raw_timestamp", std::to_string(done.raw_at)},
-                                       {"pairs", done.pairs},
-                                       {"bytes", done.bytes},
-                                       {"expired", done.expired}}));
+  job.Print(line, {{"backup", std::to_string(done.backup)},
+                   {"timestamp", std::to_string(done.at)},
+                   {"time", backup::FormatTimestamp(done.at)},
+                   {"raw_timestamp", std::to_string(done.raw_at)},
+                   {"pairs", done.pairs},
+                   {"bytes", done.bytes},
+                   {"expired", done.expired}});
   return {};
 }
 
@@ -244,10 +247,10 @@ Status VerifyBackups(BackupJob& job) {
           ? fmt::format("whole: {} backups and {} segments of the archive, {}", report.backups,
                         report.segments, FormatMebibytes(report.bytes))
           : fmt::format("{}", fmt::join(report.damage, "\n"));
-  job.Print(text, DumpJson(OrderedJson{{"backups", report.backups},
-                                       {"segments", report.segments},
-                                       {"bytes", report.bytes},
-                                       {"damage", report.damage}}));
+  job.Print(text, {{"backups", report.backups},
+                   {"segments", report.segments},
+                   {"bytes", report.bytes},
+                   {"damage", report.damage}});
   if (report.damage.empty()) return {};
   return Status(Code::kCorruption,
                 "found damage or gaps: " + report.damage.front() +
@@ -256,15 +259,15 @@ Status VerifyBackups(BackupJob& job) {
 
 Status PruneBackups(BackupJob& job) {
   backup::PruneOptions options = job.flags.prune;
+  options.is_dry_run = job.flags.is_dry_run;
+  const std::string verb = options.is_dry_run ? "would remove" : "removed";
   options.check = CheckDepthOf(job.flags);
   options.work = job.work;
   RUTILE_ASSIGN_OR_RETURN(const backup::PruneResult pruned, backup::Prune(job.repository, options));
-  if (pruned.unfinished) job.progress.PrintNote("removed an unfinished backup");
-  job.Print(
-      fmt::format("removed {} backups, {} segments of the archive and {} files", pruned.backups,
-                  pruned.segments, pruned.files),
-      DumpJson(OrderedJson{
-          {"backups", pruned.backups}, {"segments", pruned.segments}, {"files", pruned.files}}));
+  if (pruned.unfinished) job.progress.PrintNote(verb + " an unfinished backup");
+  job.Print(fmt::format("{} {} backups, {} segments of the archive and {} files", verb,
+                        pruned.backups, pruned.segments, pruned.files),
+            {{"backups", pruned.backups}, {"segments", pruned.segments}, {"files", pruned.files}});
   return {};
 }
 
@@ -279,12 +282,12 @@ Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) 
     cipher.emplace(std::move(keys));
   }
   backup::Repository repository(std::move(storage), std::move(cipher));
-  ProgressLine progress;
+  job::ProgressLine progress;
   BackupJob job{.flags = flags, .repository = repository, .progress = progress};
   if (flags.jobs > 0) job.work.threads = flags.jobs;
   job.work.bytes_per_second = static_cast<std::uint64_t>(flags.mib_per_second * (1 << 20));
-  job.work.on_progress = [&progress](const backup::Progress& now) { progress.Show(now); };
-  job.work.on_note = [&progress](const std::string& line) { progress.PrintNote(line); };
+  progress.Attach(&job.work);
+  job::CatchSignals();
   Status status = action(job);
   if (job.events) job.events->RecordEnd(status, job.result);
   return status;
@@ -337,12 +340,20 @@ void AddQuickCheck(CLI::App& command, BackupFlags& flags) {
                    "Only check that earlier backup files exist, without verifying their checksums");
 }
 
+CLI::Option* AddBackupDryRun(CLI::App& command, BackupFlags& flags) {
+  return command.add_flag("--dry-run", flags.is_dry_run,
+                          "Only print what the command would change");
+}
+
 void AddPruneOptions(CLI::App& command, BackupFlags& flags) {
   command.add_option("--keep", flags.prune.keep, "Number of most recent backups to keep")
       ->check(CLI::PositiveNumber)
       ->required();
   command.add_flag("--keep-unfinished", flags.prune.keeps_unfinished,
                    "Keep an unfinished backup, so that `create` can resume it");
+  command.add_flag("--allow-empty", flags.prune.allows_empty,
+                   "Remove backups that have keys even if all newer ones are empty");
+  AddBackupDryRun(command, flags);
   AddQuickCheck(command, flags);
   AddThrottleOptions(command, flags);
 }
@@ -366,6 +377,7 @@ void AddLogBackupOptions(CLI::App& command, BackupFlags& flags) {
       ->capture_default_str();
   command.add_flag("--once", flags.once, "Write one segment, up to the current time, and exit");
   command.add_flag("--end", flags.end, "End the log backup and release its GC barrier");
+  AddBackupDryRun(command, flags)->needs("--end");
 }
 
 void AddRestoreOptions(CLI::App& command, BackupFlags& flags) {
@@ -395,6 +407,9 @@ void AddRestoreOptions(CLI::App& command, BackupFlags& flags) {
   command.add_flag(
       "--overwrite", flags.restore.overwrites,
       "Restore even if the target range is not empty; keys that are not in the backup are kept");
+  command.add_flag("--take-over", flags.restore.takes_over,
+                   "End another copy or restore that owns the target range");
+  AddBackupDryRun(command, flags);
   command
       .add_option("--region-bytes", flags.restore.region_bytes,
                   "Pre-split the target range into regions of this size")

@@ -1,12 +1,9 @@
 #include "cmd/backup/backup_text.h"
 
 #include <fmt/core.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <charconv>
-#include <cmath>
 #include <cstdio>
 #include <ctime>
 #include <nlohmann/json.hpp>
@@ -34,19 +31,6 @@ Totals TotalsOf(const BackupManifest& manifest) {
     totals.bytes += span.bytes();
   }
   return totals;
-}
-
-OrderedJson BackupJson(const BackupManifest& manifest) {
-  const Totals totals = TotalsOf(manifest);
-  // Ids are strings because many JSON parsers lose the precision of 64-bit numbers.
-  OrderedJson json = {{"id", std::to_string(manifest.timestamp())},
-                      {"time", backup::FormatTimestamp(manifest.timestamp())},
-                      {"is_full", manifest.is_full()},
-                      {"pairs", totals.pairs},
-                      {"bytes", totals.bytes},
-                      {"written_bytes", manifest.written_bytes()}};
-  if (!manifest.key_id().empty()) json["key_id"] = manifest.key_id();
-  return json;
 }
 
 // Adds to a backup's line and JSON how far the log backup extends it, given that its segments reach
@@ -108,9 +92,7 @@ Result<backup::RestorePoint> ParseRestorePoint(const std::string& text) {
 }
 
 std::string FormatMebibytes(std::uint64_t bytes) {
-  std::array<char, 32> text = {};
-  std::snprintf(text.data(), text.size(), "%.1f MiB", static_cast<double>(bytes) / (1 << 20));
-  return text.data();
+  return fmt::format("{:.1f} MiB", static_cast<double>(bytes) / (1 << 20));
 }
 
 std::string FormatBackupSize(const BackupManifest& manifest) {
@@ -119,8 +101,17 @@ std::string FormatBackupSize(const BackupManifest& manifest) {
                      FormatMebibytes(manifest.written_bytes()));
 }
 
-std::string FormatBackupJson(const BackupManifest& manifest) {
-  return DumpJson(BackupJson(manifest));
+OrderedJson BackupJson(const BackupManifest& manifest) {
+  const Totals totals = TotalsOf(manifest);
+  // Ids are strings because many JSON parsers lose the precision of 64-bit numbers.
+  OrderedJson json = {{"id", std::to_string(manifest.timestamp())},
+                      {"time", backup::FormatTimestamp(manifest.timestamp())},
+                      {"is_full", manifest.is_full()},
+                      {"pairs", totals.pairs},
+                      {"bytes", totals.bytes},
+                      {"written_bytes", manifest.written_bytes()}};
+  if (!manifest.key_id().empty()) json["key_id"] = manifest.key_id();
+  return json;
 }
 
 Status PrintBackups(backup::Repository& repository, bool as_json) {
@@ -172,52 +163,6 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
                  backup::FormatTimestamp(gap.since).c_str(), gap.Reason().c_str());
   }
   return {};
-}
-
-ProgressLine::ProgressLine() : is_terminal_(::isatty(STDERR_FILENO) != 0) {}
-
-void ProgressLine::Show(const backup::Progress& progress) { ShowPhase({}, progress); }
-
-void ProgressLine::ShowPhase(std::string_view phase, const backup::Progress& progress) {
-  if (progress.elapsed < shown_at_) shown_at_ = {};  // The work has restarted.
-  if (progress.elapsed - shown_at_ < Seconds(is_terminal_ || shown_at_ == Duration() ? 1 : 5))
-    return;
-  shown_at_ = progress.elapsed;
-  const double seconds = ToSeconds(progress.elapsed);
-  const auto rate = static_cast<std::uint64_t>(static_cast<double>(progress.bytes) / seconds);
-  Clear();
-  if (!phase.empty()) {
-    constexpr std::size_t kBarWidth = 20;
-    const std::string filled(static_cast<std::size_t>(progress.fraction * kBarWidth), '#');
-    const std::string bar = is_terminal_ ? fmt::format(" [{:<{}}]", filled, kBarWidth) : ":";
-    std::fputs(fmt::format("{}{} ", phase, bar).c_str(), stderr);
-  }
-  std::fprintf(stderr, "%.0f %%, %s, %s/s", 100 * progress.fraction,
-               FormatMebibytes(progress.bytes).c_str(), FormatMebibytes(rate).c_str());
-  if (progress.fraction > 0) {
-    const auto left = std::lround(seconds / progress.fraction - seconds);
-    std::fprintf(stderr, ", %ld:%02ld:%02ld to go", left / 3600, left / 60 % 60, left % 60);
-  }
-  is_shown_ = is_terminal_;
-  if (!is_terminal_) std::fputc('\n', stderr);
-}
-
-void ProgressLine::ShowText(const std::string& line, Duration elapsed) {
-  const bool is_first = shown_at_ == Duration() || elapsed < shown_at_;
-  if (!is_terminal_ && !is_first && elapsed - shown_at_ < Seconds(10)) return;
-  shown_at_ = elapsed;
-  Clear();
-  std::fprintf(stderr, is_terminal_ ? "%s" : "%s\n", line.c_str());
-  is_shown_ = is_terminal_;
-}
-
-void ProgressLine::PrintNote(const std::string& line) {
-  Clear();
-  std::fprintf(stderr, "%s\n", line.c_str());
-}
-
-void ProgressLine::Clear() {
-  if (std::exchange(is_shown_, false)) std::fputs("\r\x1b[K", stderr);
 }
 
 }  // namespace rutile::cmd

@@ -18,6 +18,8 @@
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "config/address_url.h"
+#include "job/posix/progress_line.h"
+#include "job/posix/signals.h"
 #include "server/security/secrets.h"
 #include "transfer/copy/copy.h"
 #include "transfer/formats/text.h"
@@ -74,7 +76,7 @@ Result<copy::Options> CopyOptionsOf(const CopyFlags& flags) {
   }
   options.preserves_ttls = !flags.drops_ttls;
   options.safe_point_ttl = Seconds(flags.safe_point_ttl_seconds);
-  options.bytes_per_second = static_cast<std::uint64_t>(flags.mib_per_second * (1 << 20));
+  options.work.bytes_per_second = static_cast<std::uint64_t>(flags.mib_per_second * (1 << 20));
   RUTILE_ASSIGN_OR_RETURN(options.source, SideOptionsOf(flags.from, "--from", flags.timeout_ms));
   RUTILE_ASSIGN_OR_RETURN(options.destination, SideOptionsOf(flags.to, "--to", flags.timeout_ms));
   return options;
@@ -131,6 +133,19 @@ void PrintCopyReport(const copy::Report& report, const copy::Options& options) {
   PrintLine(line);
 }
 
+Status PrintCopyDryRun(const copy::Totals& totals, bool as_json) {
+  if (as_json) {
+    PrintJson(nlohmann::ordered_json{{"dry_run", true},
+                                     {"written_pairs", totals.written_pairs},
+                                     {"written_bytes", totals.written_bytes},
+                                     {"deleted_keys", totals.deleted_keys}});
+  } else {
+    PrintLine(fmt::format("would write {} pairs, {}; would delete {} keys", totals.written_pairs,
+                          FormatMebibytes(totals.written_bytes), totals.deleted_keys));
+  }
+  return {};
+}
+
 Status MismatchError(const std::vector<copy::Mismatch>& mismatches, const copy::Options& options) {
   std::uint64_t keys = 0;
   for (const copy::Mismatch& one : mismatches) keys += one.keys;
@@ -154,14 +169,15 @@ Status MismatchError(const std::vector<copy::Mismatch>& mismatches, const copy::
 Status RunCopyCommand(const CopyFlags& flags) {
   if (flags.status_path) return PrintCopyStatus(*flags.status_path, flags.as_json);
   RUTILE_ASSIGN_OR_RETURN(copy::Options options, CopyOptionsOf(flags));
-  if (flags.follows) return RunCopyFollow(options, flags.buffer_bytes, flags.as_json);
-  ProgressLine progress;
-  options.on_progress = [&progress](std::string_view phase, const backup::Progress& now) {
-    progress.ShowPhase(phase, now);
-  };
-  options.on_note = [&progress](const std::string& line) { progress.PrintNote(line); };
+  job::ProgressLine progress;
+  progress.Attach(&options.work);
+  if (flags.follows && !options.is_dry_run) {
+    return RunCopyFollow(options, flags.buffer_bytes, flags.as_json, progress);
+  }
+  job::CatchSignals();
   RUTILE_ASSIGN_OR_RETURN(const copy::Report report, copy::Copy(options));
   progress.Clear();
+  if (options.is_dry_run) return PrintCopyDryRun(report.totals, flags.as_json);
   if (!report.totals.source_checksum || !report.totals.destination_checksum) {
     progress.PrintNote(
         "warning: a cluster does not compute checksums, or not for this user, so the keys were "
@@ -243,9 +259,14 @@ void AddCopy(CLI::App& app, int* exit_code) {
       "File that records the copy for later runs (default: rutile-copy-HASH.state)");
   command->add_flag("--overwrite", options.overwrites,
                     "Replace or delete keys in the destination that this copy did not write");
+  command->add_flag("--allow-empty", options.allows_empty,
+                    "Let a source without keys delete all keys in the destination's range");
+  command->add_flag("--take-over", options.takes_over,
+                    "End another copy or restore that owns the destination's range");
+  command->add_flag("--dry-run", options.is_dry_run, "Only count what the copy would change");
   command->add_flag("--verify", options.only_verifies, "Only compare the two sides; write nothing")
-      ->excludes("--overwrite", "--state");
-  command->add_option("--jobs", options.jobs, "Number of concurrent jobs")
+      ->excludes("--overwrite", "--state", "--allow-empty", "--take-over", "--dry-run");
+  command->add_option("--jobs", options.work.threads, "Number of concurrent jobs")
       ->check(CLI::Range(1, 256))
       ->capture_default_str();
   command

@@ -7,12 +7,10 @@
 #include <nlohmann/json.hpp>
 #include <string_view>
 
-#include "base/mutex.h"
 #include "cmd/backup/backup_text.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
-#include "cmd/stop_signals.h"
-#include "env/posix/posix_clock.h"
+#include "job/posix/signals.h"
 #include "transfer/copy/follow/follow.h"
 #include "transfer/repository/repository.h"
 
@@ -51,14 +49,15 @@ std::string FormatFollowLag(const copy::FollowStatus& status) {
 }
 
 // Says what the destination has. REQUIRES: `status.timestamp` is not zero.
-std::string DescribeFollowDestination(const copy::FollowStatus& status) {
+std::string DescribeFollowDestination(const copy::FollowStatus& status, bool is_verified = false) {
   const std::string when =
       fmt::format("{} (timestamp {})", backup::FormatTimestamp(status.timestamp), status.timestamp);
+  if (is_verified) return "the destination equals the source as of " + when;
   if (!status.is_consistent) {
     return "the destination has the changes up to " + when +
-           ", but does not yet equal the source at any timestamp";
+           ", but is not a consistent state of the source";
   }
-  std::string line = "the destination equals the source as of " + when;
+  std::string line = "the copy has applied exactly the changes up to " + when;
   if (status.pending == 0) return line;
   return fmt::format("{}, unless a write up to timestamp {} has been applied", line,
                      status.pending);
@@ -66,55 +65,50 @@ std::string DescribeFollowDestination(const copy::FollowStatus& status) {
 
 void PrintFollowReport(const copy::FollowReport& report, const copy::Options& options) {
   if (report.status.timestamp != 0) {
-    PrintLine(DescribeFollowDestination(report.status) +
+    PrintLine(DescribeFollowDestination(report.status, report.caught_up.ok()) +
               (options.preserves_ttls ? "" : ", apart from TTLs"));
   } else if (report.caught_up.ok()) {
-    PrintLine(
-        "the change feed has no more changes. Without raw history, no timestamp proves that the "
-        "sides are equal; to check, run the command with --verify in place of --follow");
+    PrintLine("the destination equals the source, provided that its writers had stopped");
   }
 }
 
 }  // namespace
 
-Status RunCopyFollow(copy::Options options, std::size_t buffer_bytes, bool as_json) {
+Status RunCopyFollow(const copy::Options& options, std::size_t buffer_bytes, bool as_json,
+                     job::ProgressLine& progress) {
   ::signal(SIGPIPE, SIG_IGN);  // The copy must outlast the reader of its status.
-  const posix::BootClock clock;
-  const Instant began = clock.Now();
-  Mutex mutex;  // Guards `progress` and stdout, because the callbacks run on several threads.
-  ProgressLine progress;
-  options.on_progress = [&](std::string_view phase, const backup::Progress& now) {
-    MutexLock lock(mutex);
-    progress.ShowPhase(phase, now);
-  };
-  options.on_note = [&](const std::string& line) {
-    MutexLock lock(mutex);
-    progress.PrintNote(line);
-  };
-  const auto show = [&](const copy::FollowStatus& status) {
-    MutexLock lock(mutex);
+  job::CatchSignals(job::Stop::kCutOver);
+  const Clock& clock = job::ThisProcess();
+  const auto show = [&, began = clock.Now()](const copy::FollowStatus& status) {
     if (as_json) {
       progress.Clear();
       PrintLine(DumpJson(FollowStatusToJson(status)));
       // The copy goes on without a reader. The error is reported again for the last line.
       static_cast<void>(FlushOutput());
     } else if (status.phase == FollowPhase::kFollowing) {
-      progress.ShowText(FormatFollowLag(status), clock.Now() - began);
+      progress.Show({.elapsed = clock.Now() - began, .lag = FormatFollowLag(status)});
     }
   };
-  const copy::FollowOptions follow{
-      .buffer_bytes = buffer_bytes, .should_stop = CatchStopSignals(), .on_status = show};
+  const copy::FollowOptions follow{.buffer_bytes = buffer_bytes, .on_status = show};
   RUTILE_ASSIGN_OR_RETURN(const copy::FollowReport report, copy::Follow(options, follow));
   progress.Clear();
   if (as_json) {
     nlohmann::ordered_json json = FollowStatusToJson(report.status);
     json["caught_up"] = report.caught_up.ok();
+    json["equal"] = report.caught_up.ok() && !report.differing_key;
     json["state"] = report.state_path;
     PrintLine(DumpJson(json));
-  } else {
+  } else if (!report.differing_key) {
     PrintFollowReport(report, options);
   }
   RUTILE_RETURN_IF_ERROR(FlushOutput());
+  if (report.differing_key) {
+    return Status(
+        Code::kFailedPrecondition,
+        "the destination differs from the source, starting with the key " +
+            client::DisplayKey(*report.differing_key) +
+            "; stop all other writers of both sides, and run the command again with --overwrite");
+  }
   if (report.caught_up.ok()) return {};
   return Status(Code::kFailedPrecondition,
                 fmt::format("stopped before catching up, so the destination may lack the source's "
@@ -123,17 +117,16 @@ Status RunCopyFollow(copy::Options options, std::size_t buffer_bytes, bool as_js
 }
 
 Status PrintCopyStatus(const std::string& path, bool as_json) {
-  const Result<copy::State> state = copy::ReadState(path);
-  if (state.status().code() == Code::kNotFound) {
+  RUTILE_ASSIGN_OR_RETURN(const auto state, copy::LoadState({job::ThisProcess(), path}));
+  if (!state) {
     return Status(Code::kNotFound, path + " does not exist; give the --state file of a copy");
   }
-  RUTILE_RETURN_IF_ERROR(state.status());
   if (!state.value().follow) {
     return Status(Code::kFailedPrecondition,
                   path + " belongs to a copy without --follow, which has no lag");
   }
   const copy::FollowStatus status =
-      copy::FollowStatusOf(state.value(), posix::PosixClock().WallMillis());
+      copy::FollowStatusOf(state.value(), job::ThisProcess().WallMillis());
   if (as_json) {
     PrintJson(FollowStatusToJson(status));
     return {};

@@ -23,10 +23,10 @@
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/kv/watch_printer.h"
-#include "cmd/kv/watch_progress.h"
-#include "cmd/stop_signals.h"
 #include "env/posix/posix_clock.h"
-#include "transfer/copy/follow/blocking_watch.h"
+#include "job/blocking_watch.h"
+#include "job/posix/progress_line.h"
+#include "job/posix/signals.h"
 #include "transfer/formats/text.h"
 
 namespace rutile::cmd {
@@ -133,24 +133,18 @@ bool HasOutputLostItsReader() {
 }
 
 // Prints until the printer is done, a signal arrives, the reader leaves or the watch fails.
-Status PrintWatch(copy::BlockingWatch& watch, const WatchFlags& flags) {
+Status PrintWatch(job::BlockingWatch& watch, const WatchFlags& flags) {
   const posix::BootClock clock;
   Instant printed_at = clock.Now();
   WatchPrinter printer(flags.output, [&](std::string_view line) {
     PrintLine(line);
     printed_at = clock.Now();
   });
-  const std::function<bool()> is_interrupted = CatchStopSignals();
-  WatchProgress progress;
+  job::CatchSignals();
   while (true) {
-    const Instant asked_at = clock.Now();
     const Result<std::optional<client::WatchBatch>> batch = watch.Next(kWatchStopCheckInterval);
-    if (batch.ok()) {
-      const auto note = progress.OnWait(clock.Now() - asked_at, batch.value());
-      if (note) std::fprintf(stderr, "%s\n", note->c_str());
-      if (batch.value()) printer.Add(*batch.value());
-    }
-    const bool ends = !batch.ok() || printer.is_done() || is_interrupted();
+    if (batch.ok() && batch.value()) printer.Add(*batch.value());
+    const bool ends = !batch.ok() || printer.is_done() || !job::ThisProcess().CheckStop().ok();
     if (ends || clock.Now() - printed_at >= Milliseconds(flags.resolved_ms)) {
       printer.PrintProgress();
     }
@@ -174,7 +168,8 @@ Status RunWatchCommand(WatchFlags flags) {
                           OpenClient(flags.client, flags.client.ToOptions()));
   if (!flags.until.empty()) RUTILE_RETURN_IF_ERROR(BoundWatch(flags, *client));
   flags.output.since = flags.watch.since;
-  copy::BlockingWatch watch(client->StartWatch(flags.watch));
+  job::BlockingWatch watch(job::ThisProcess(), client->StartWatch(flags.watch),
+                           [](const std::string& note) { job::ProgressLine().PrintNote(note); });
   return PrintWatch(watch, flags);
 }
 

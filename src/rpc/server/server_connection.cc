@@ -586,11 +586,10 @@ class ServerStream final : public transport::H2Stream {
   std::string other_method_;  // The HTTP method, unless it is POST.
   decltype(HttpRequest::headers) http_headers_;
   bool is_grpc_ = false;
-  Status header_error_;       // Why a header makes the call unacceptable.  // The grpc-encoding is
-                              // absent or known.
-  bool has_headers_ = false;  // The request headers have been processed.
-  bool is_rejected_ = false;  // Further input is ignored.
-  bool has_request_ = false;  // A unary call's request has arrived.
+  Status header_error_;           // Why a header makes the call unacceptable.
+  bool has_headers_ = false;      // The request headers have been processed.
+  bool is_rejected_ = false;      // Further input is ignored.
+  bool has_request_ = false;      // A unary call's request has arrived.
   std::string deferred_request_;  // The encoded request, while the call is deferred.
   QuotaCharge deferred_charge_;
   const Methods::Method* method_ = nullptr;

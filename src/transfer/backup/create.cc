@@ -3,14 +3,16 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <mutex>
 #include <utility>
 
-#include "job/ranges.h"
+#include "base/mutex.h"
+#include "job/gc_barrier.h"
+#include "transfer/backup/cluster_calls.h"
 #include "transfer/backup/snapshot.h"
 #include "transfer/repository/catalog.h"
 #include "transfer/repository/layers.h"
 #include "transfer/repository/location_lock.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 namespace {
@@ -22,7 +24,6 @@ constexpr std::uint64_t kMaxSpanPairs = 200'000;
 constexpr int kMaxLayers = 16;
 // Each attempt after the first follows a retryable failure, such as the loss of a node.
 constexpr int kMaxSnapshotAttempts = 4;
-constexpr Duration kSaveInterval = Seconds(1);
 constexpr Duration kRenewInterval = kSnapshotTtl / 10;
 
 // One job of a backup: copy `range` in full or, if `earlier` is set, update that span of an earlier
@@ -35,12 +36,12 @@ struct CopyTask {
 // Copies the ranges that a manifest does not cover yet, reading from the manifest's snapshot.
 //
 // It divides them into tasks that worker threads run concurrently, each adding spans to the
-// manifest. Meanwhile the thread that called Run() renews the snapshot and periodically saves the
+// manifest. Meanwhile it renews the snapshot and periodically saves the
 // unfinished manifest, so that an interrupted backup can resume.
 class Copier {
  public:
-  Copier(Cluster& cluster, Repository& repository, LocationLock& lock, const CreateOptions& options,
-         BackupManifest* manifest)
+  Copier(job::Cluster& cluster, Repository& repository, LocationLock& lock,
+         const CreateOptions& options, BackupManifest* manifest)
       : cluster_(cluster),
         repository_(repository),
         location_lock_(lock),
@@ -52,18 +53,19 @@ class Copier {
     RUTILE_ASSIGN_OR_RETURN(const std::vector<CopyTask> tasks, PlanTasks());
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t total, EstimateDiskBytes(cluster_, missing_));
     work_.emplace(options_.work, total);
+    const job::Process::Thread renewer = cluster_.process().Every(kRenewInterval, [this] {
+      // The error is ignored here, because a task that needs a lost snapshot fails on its own.
+      if (raw_tasks_left_ > 0) static_cast<void>(RenewRawSnapshots(cluster_, initial_));
+    });
     Status status = work_->Run(
-        tasks.size(), [&](std::size_t i) { return RunTask(tasks[i]); }, [this] { return Tick(); });
+        tasks.size(), [&](std::size_t i) { return RunTask(tasks[i]); },
+        [this] { return SaveProgress(); });
     Sort(manifest_.mutable_spans());
-    // A failure to save is ignored, because the original error is more informative.
-    if (!status.ok()) static_cast<void>(SaveProgress());
     return status;
   }
 
  private:
   Result<std::vector<CopyTask>> PlanTasks() {
-    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> boundaries,
-                            cluster_.SampleRegionBoundaries());
     const Spans planned = Overlay(initial_.spans(), initial_.earlier());
     std::vector<CopyTask> tasks;
     for (const BackupSpan& span : initial_.earlier()) {
@@ -73,15 +75,13 @@ class Copier {
       }
     }
     for (const BackupRange& whole : initial_.scope()) {
-      std::vector<std::string> keys;
-      keys.reserve(boundaries.size());
-      for (const std::string& boundary : boundaries)
-        keys.push_back(cluster_.KeyAtBoundary(whole.is_raw(), boundary));
-      for (const BackupRange& missing : Gaps(whole, initial_.spans())) {
-        *missing_.add_ranges() = missing;
-        for (const BackupRange& gap : Gaps(missing, planned)) {
-          for (BackupRange& subrange : SplitRangeAt(gap, keys))
-            tasks.push_back({.range = std::move(subrange)});
+      for (const BackupRange& gap : Gaps(whole, initial_.spans())) *missing_.add_ranges() = gap;
+      RUTILE_ASSIGN_OR_RETURN(const auto parts,
+                              cluster_.DivideAtRegions(whole.is_raw(), KeysOf(whole)));
+      for (const KeyRange& part : parts) {
+        for (const BackupRange& missing : Gaps(RangeOf(whole.is_raw(), part), initial_.spans())) {
+          for (BackupRange& gap : Gaps(missing, planned))
+            tasks.push_back({.range = std::move(gap)});
         }
       }
     }
@@ -114,9 +114,11 @@ class Copier {
     const CutPart* const region =
         request->range().is_raw() ? FindPinnedRegion(cluster_, initial_, request->range().lower())
                                   : nullptr;
-    RUTILE_ASSIGN_OR_RETURN(ExportResponse page,
-                            region != nullptr ? cluster_.ExportRaw(region->address(), *request)
-                                              : cluster_.ExportTransactional(request));
+    RUTILE_ASSIGN_OR_RETURN(
+        ExportResponse page,
+        region != nullptr ? std::move(cluster_.CallNodes<ExportResponse>(
+                                {region->address()}, kExportCall, *request, cluster_.timeout())[0])
+                          : ExportTransactional(cluster_, request));
     RUTILE_RETURN_IF_ERROR(
         work_->ReportProgress(page.disk_bytes(), page.pairs().size() + page.kept_bytes()));
     request->mutable_range()->set_lower(page.next());
@@ -195,49 +197,33 @@ class Copier {
     if (!added.empty() || !removed.empty()) {
       RUTILE_ASSIGN_OR_RETURN(written, AddLayer(repository_, initial_, added, removed, &span));
     }
-    const std::lock_guard lock(mutex_);
+    MutexLock lock(mutex_);
     manifest_.set_written_bytes(manifest_.written_bytes() + written);
     *manifest_.add_spans() = std::move(span);
     return {};
   }
 
-  Status Tick() {
-    if (clock_.Now() >= next_renewal_) {
-      next_renewal_ = clock_.Now() + kRenewInterval;
-      RUTILE_RETURN_IF_ERROR(RenewGcBarrier(cluster_, initial_));
-      // The error is ignored here, because a task that needs a lost snapshot fails on its own.
-      if (raw_tasks_left_ > 0) static_cast<void>(RenewRawSnapshots(cluster_, initial_));
-    }
-    return clock_.Now() >= next_save_ ? SaveProgress() : Status();
-  }
-
   Status SaveProgress() {
     RUTILE_RETURN_IF_ERROR(location_lock_.Check());
-    const Instant began = clock_.Now();
     BackupManifest copy;
     {
-      const std::lock_guard lock(mutex_);
+      MutexLock lock(mutex_);
       copy = manifest_;
     }
     Sort(copy.mutable_spans());
-    copy.set_saved_at(clock_.WallMillis() / 1000);
-    RUTILE_RETURN_IF_ERROR(repository_.SaveUnfinished(copy));
-    next_save_ = clock_.Now() + std::max(kSaveInterval, 10 * (clock_.Now() - began));
-    return {};
+    copy.set_saved_at(cluster_.process().WallMillis() / 1000);
+    return repository_.SaveUnfinished(copy);
   }
 
-  Cluster& cluster_;
+  job::Cluster& cluster_;
   Repository& repository_;
   LocationLock& location_lock_;
   const CreateOptions& options_;
-  const posix::PosixClock clock_;
   const BackupManifest initial_;  // A copy of the manifest from before copying started.
   CutRequest missing_;            // The ranges that `initial_` does not cover.
-  std::optional<WorkRunner> work_;
+  std::optional<job::WorkRunner> work_;
   std::atomic<std::size_t> raw_tasks_left_ = 0;
-  Instant next_save_ = {};
-  Instant next_renewal_ = clock_.Now() + kRenewInterval;
-  std::mutex mutex_;
+  Mutex mutex_;
   BackupManifest& manifest_;  // Guarded by mutex_.
 };
 
@@ -279,7 +265,7 @@ Status BuildOnNewest(Repository& repository, const Catalog& catalog, const Creat
 
 // Returns the manifest to fill: that of an unfinished backup if it can be resumed, and otherwise a
 // new one that builds on the newest backup.
-Result<BackupManifest> LoadOrStartManifest(Cluster& cluster, Repository& repository,
+Result<BackupManifest> LoadOrStartManifest(job::Cluster& cluster, Repository& repository,
                                            const CreateOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
   RUTILE_RETURN_IF_ERROR(CheckOwner(repository, catalog, cluster.id()));
@@ -293,7 +279,7 @@ Result<BackupManifest> LoadOrStartManifest(Cluster& cluster, Repository& reposit
                       ", which is later than the cluster's clock; back up to a new location");
   }
   RUTILE_ASSIGN_OR_RETURN(BackupManifest manifest, NewManifest(cluster, options.scope));
-  manifest.set_seed(posix::RandomSeed());
+  manifest.set_seed(cluster.process().NewSeed());
   manifest.set_is_full(true);
   if (newest != 0) RUTILE_RETURN_IF_ERROR(BuildOnNewest(repository, catalog, options, &manifest));
   RUTILE_ASSIGN_OR_RETURN(std::optional<BackupManifest> unfinished, repository.LoadUnfinished());
@@ -324,26 +310,22 @@ Status DropDamagedSpans(Repository& repository, const CreateOptions& options, Sp
   return {};
 }
 
-// Renews the manifest's snapshot. Returns whether the cluster still has every part of it that
-// remains to be copied.
-bool TryRenewSnapshot(Cluster& cluster, const BackupManifest& manifest) {
-  if (manifest.timestamp() == 0 || !RenewGcBarrier(cluster, manifest).ok()) return false;
+// Returns whether the cluster still has the snapshot of the raw keys that remain to be copied.
+bool TryRenewRawKeys(job::Cluster& cluster, const BackupManifest& manifest) {
   const bool lacks_raw_keys = std::ranges::any_of(manifest.scope(), [&](const BackupRange& range) {
     return range.is_raw() && !Gaps(range, manifest.spans()).empty();
   });
   return !lacks_raw_keys || RenewRawSnapshots(cluster, manifest).ok();
 }
 
-// Releases the manifest's snapshot, if it has one, and takes a new one. The spans copied so far
+// Releases the manifest's raw snapshots, and takes a new snapshot. The spans copied so far
 // become the base that the new attempt updates incrementally.
-Status ReplaceSnapshot(Cluster& cluster, const CreateOptions& options, BackupManifest* manifest) {
-  if (manifest->timestamp() != 0) {
-    ReleaseRawSnapshots(cluster, *manifest);
-    RemoveGcBarrier(cluster, *manifest);
-  }
+Status ReplaceSnapshot(job::Cluster& cluster, const CreateOptions& options,
+                       BackupManifest* manifest) {
+  ReleaseRawSnapshots(cluster, *manifest);
   *manifest->mutable_earlier() = Overlay(manifest->spans(), manifest->earlier());
   manifest->clear_spans();
-  RUTILE_RETURN_IF_ERROR(TakeBackupSnapshot(cluster, options.leader_timeout, manifest));
+  RUTILE_RETURN_IF_ERROR(TakeBackupSnapshot(cluster, manifest));
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest now, NewManifest(cluster, options.scope));
   *manifest->mutable_keyspaces() = now.keyspaces();
   return {};
@@ -372,8 +354,7 @@ void FinalizeManifest(BackupManifest* manifest) {
 // Publishes a complete manifest as the newest backup.
 Status Publish(Repository& repository, LocationLock& lock, const CreateOptions& options,
                const BackupManifest& manifest) {
-  const auto has_pairs = [](const BackupSpan& span) { return span.pairs() > 0; };
-  if (std::ranges::none_of(manifest.spans(), has_pairs)) {
+  if (!HasPairs(manifest.spans())) {
     if (!options.allows_empty) {
       RUTILE_RETURN_IF_ERROR(repository.RemoveUnfinished());
       return Status(Code::kNotFound,
@@ -393,13 +374,13 @@ Status Publish(Repository& repository, LocationLock& lock, const CreateOptions& 
 
 }  // namespace
 
-Result<BackupManifest> NewManifest(Cluster& cluster, const std::vector<BackupRange>& scope) {
+Result<BackupManifest> NewManifest(job::Cluster& cluster, const std::vector<BackupRange>& scope) {
   BackupManifest manifest;
   manifest.set_format(Repository::kFormat);
   manifest.set_cluster_id(cluster.id());
   manifest.set_api_version(static_cast<std::uint32_t>(cluster.api()));
   manifest.mutable_scope()->Add(scope.begin(), scope.end());
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<BackupKeyspace> keyspaces, cluster.Keyspaces());
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<BackupKeyspace> keyspaces, ListKeyspaces(cluster));
   for (const BackupKeyspace& keyspace : keyspaces) {
     const auto contains_keyspace = [&](const BackupRange& range) {
       const auto mode = range.is_raw() ? codec::KeyMode::kRaw : codec::KeyMode::kTransactional;
@@ -410,30 +391,46 @@ Result<BackupManifest> NewManifest(Cluster& cluster, const std::vector<BackupRan
   return manifest;
 }
 
-Result<BackupManifest> Create(Cluster& cluster, Repository& repository,
+Result<BackupManifest> Create(job::Cluster& cluster, Repository& repository,
                               const CreateOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(
       const std::unique_ptr<LocationLock> lock,
       LocationLock::Acquire(repository.storage(), LocationLock::Purpose::kCreate,
-                            {.on_note = options.work.on_note}));
+                            {.work = options.work}));
   RUTILE_ASSIGN_OR_RETURN(BackupManifest manifest,
                           LoadOrStartManifest(cluster, repository, options));
   RUTILE_RETURN_IF_ERROR(DropDamagedSpans(repository, options, manifest.mutable_earlier()));
   RUTILE_RETURN_IF_ERROR(DropDamagedSpans(repository, options, manifest.mutable_spans()));
   // A backup that is resumed much later should contain current data, even if the cluster still has
   // the old snapshot.
-  const auto idle_seconds = static_cast<std::int64_t>(posix::PosixClock().WallMillis() / 1000) -
+  const auto idle_seconds = static_cast<std::int64_t>(cluster.process().WallMillis() / 1000) -
                             static_cast<std::int64_t>(manifest.saved_at());
+  std::optional<job::GcBarrier> barrier;
+  const auto hold = [&] {
+    barrier.emplace(cluster, fmt::format("{}{}", kBackupBarrierPrefix, manifest.timestamp()),
+                    kSnapshotTtl, options.work.on_note);
+    const bool is_raw = std::ranges::all_of(manifest.scope(), &BackupRange::is_raw);
+    return is_raw ? Status() : barrier->Hold(manifest.timestamp());
+  };
+  CreateOptions checked = options;
+  checked.work.check = [&] { return barrier->Check(); };
   for (int attempt = 1;; ++attempt) {
-    const bool keeps_snapshot = (attempt > 1 || Seconds(idle_seconds) < kSnapshotTtl) &&
-                                TryRenewSnapshot(cluster, manifest);
+    const bool keeps_snapshot = manifest.timestamp() != 0 && hold().ok() &&
+                                (attempt > 1 || Seconds(idle_seconds) < kSnapshotTtl) &&
+                                TryRenewRawKeys(cluster, manifest);
     if (manifest.timestamp() != 0) {
       options.work.on_note("resuming the backup started at " +
                            FormatTimestamp(manifest.timestamp()) +
                            (keeps_snapshot ? "" : ", from a new snapshot"));
     }
-    if (!keeps_snapshot) RUTILE_RETURN_IF_ERROR(ReplaceSnapshot(cluster, options, &manifest));
-    const Status status = Copier(cluster, repository, *lock, options, &manifest).Run();
+    if (!keeps_snapshot) {
+      if (barrier) barrier->Release();
+      RUTILE_RETURN_IF_ERROR(ReplaceSnapshot(cluster, options, &manifest));
+      RUTILE_RETURN_IF_ERROR(hold());
+    }
+    Status status = Copier(cluster, repository, *lock, checked, &manifest).Run();
+    if (status.ok()) status = hold();  // This proves that GC has not affected any read.
+    if (client::IsOtherCluster(status)) return status;
     if (status.ok()) break;
     const Code code = status.code();
     const bool is_retryable = code == Code::kUnavailable || code == Code::kNotFound ||
@@ -447,7 +444,7 @@ Result<BackupManifest> Create(Cluster& cluster, Repository& repository,
   }
   FinalizeManifest(&manifest);
   const Status published = Publish(repository, *lock, options, manifest);
-  RemoveGcBarrier(cluster, manifest);
+  barrier->Release();
   RUTILE_RETURN_IF_ERROR(published);
   return manifest;
 }

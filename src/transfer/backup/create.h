@@ -16,8 +16,7 @@ struct CreateOptions {
   bool allows_empty = true;             // If false, a backup without keys fails with kNotFound.
   CheckDepth check = CheckDepth::kChecksum;           // How to check the files that it reuses.
   std::uint64_t span_bytes = std::uint64_t{8} << 20;  // The target size of a span.
-  Duration leader_timeout = Seconds(60);  // How long to wait for all keys to have a leader.
-  WorkOptions work = {};
+  job::WorkOptions work = {};
 };
 
 // Creates a backup while the cluster serves traffic, and returns its manifest. The backup is
@@ -29,11 +28,11 @@ struct CreateOptions {
 //
 // Returns kFailedPrecondition if the location is locked, or has backups of another cluster or
 // scope.
-Result<BackupManifest> Create(Cluster& cluster, Repository& repository,
+Result<BackupManifest> Create(job::Cluster& cluster, Repository& repository,
                               const CreateOptions& options);
 
 // Returns a manifest with the fields that backups and log segments share: the format, the cluster's
 // id and API version, the scope, and the keyspaces that currently exist in it.
-Result<BackupManifest> NewManifest(Cluster& cluster, const std::vector<BackupRange>& scope);
+Result<BackupManifest> NewManifest(job::Cluster& cluster, const std::vector<BackupRange>& scope);
 
 }  // namespace rutile::backup

@@ -11,13 +11,14 @@
 namespace rutile::backup {
 
 // Records a complete backup. Only the 16 most recently used locations are kept.
-Status RecordBackup(Cluster& cluster, const std::string& location, std::uint64_t timestamp);
+Status RecordBackup(job::Cluster& cluster, const std::string& location, std::uint64_t timestamp);
 
 // Records that the log backup has all commits up to `timestamp`.
-Status RecordLogCheckpoint(Cluster& cluster, const std::string& location, std::uint64_t timestamp);
+Status RecordLogCheckpoint(job::Cluster& cluster, const std::string& location,
+                           std::uint64_t timestamp);
 
 // Removes the checkpoint of a log backup that has ended, so that it no longer counts as lagging.
 // Returns whether there was one.
-Result<bool> RemoveLogCheckpoint(Cluster& cluster, const std::string& location);
+Result<bool> RemoveLogCheckpoint(job::Cluster& cluster, const std::string& location);
 
 }  // namespace rutile::backup

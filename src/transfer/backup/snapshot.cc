@@ -4,9 +4,10 @@
 
 #include <algorithm>
 #include <set>
-#include <thread>
 
-#include "job/ranges.h"
+#include "job/retry.h"
+#include "transfer/backup/cluster_calls.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 namespace {
@@ -14,22 +15,12 @@ namespace {
 constexpr Duration kStepTimeout = Seconds(2);
 // If one node does not respond to HOLD, raw writes on the other nodes are paused for this long.
 constexpr Duration kHoldTimeout = Milliseconds(400);
-constexpr Duration kSnapshotRetryDelay = Milliseconds(500);
 
 CutRequest MakeStepRequest(CutRequest::Step step, const BackupManifest& manifest) {
   CutRequest request;
   request.set_step(step);
   request.set_cut(manifest.cut());
   return request;
-}
-
-bool HasKeys(const BackupManifest& manifest, bool is_raw) {
-  return std::ranges::any_of(manifest.scope(),
-                             [&](const BackupRange& range) { return range.is_raw() == is_raw; });
-}
-
-std::string BarrierServiceOf(const BackupManifest& manifest) {
-  return fmt::format("{}{}", kBackupBarrierPrefix, manifest.timestamp());
 }
 
 std::vector<std::string> AddressesOf(const BackupManifest& manifest) {
@@ -40,11 +31,12 @@ std::vector<std::string> AddressesOf(const BackupManifest& manifest) {
 
 // Sends `request` to `addresses` and returns those on which it succeeded. If any fails, stores its
 // error in `last_error`.
-std::vector<std::string> BroadcastStep(Cluster& cluster, const std::vector<std::string>& addresses,
+std::vector<std::string> BroadcastStep(job::Cluster& cluster,
+                                       const std::vector<std::string>& addresses,
                                        const CutRequest& request, Duration timeout,
                                        Status* last_error) {
   const std::vector<Result<CutResponse>> responses =
-      cluster.BroadcastCut(addresses, request, timeout);
+      cluster.CallNodes<CutResponse>(addresses, kCutCall, request, timeout);
   std::vector<std::string> succeeded;
   for (std::size_t i = 0; i < responses.size(); ++i) {
     if (responses[i].ok()) {
@@ -57,13 +49,13 @@ std::vector<std::string> BroadcastStep(Cluster& cluster, const std::vector<std::
 }
 
 // Returns the first raw key of the scope that is in no pinned region.
-std::optional<std::string> FirstUncovered(const Cluster& cluster, const BackupManifest& manifest) {
+std::optional<std::string> FirstUncovered(const job::Cluster& cluster,
+                                          const BackupManifest& manifest) {
   for (const BackupRange& range : manifest.scope()) {
-    for (KeyRange rest = KeysOf(range); range.is_raw() && !rest.empty();) {
-      const CutPart* const part = FindPinnedRegion(cluster, manifest, rest.lower);
-      if (part == nullptr) return rest.lower;
-      if (part->range().upper().empty()) break;
-      rest.lower = cluster.KeyAtBoundary(true, part->range().upper());
+    for (auto cursor = cluster.Walk(true, KeysOf(range)); range.is_raw() && !cursor.is_done();) {
+      const CutPart* const part = FindPinnedRegion(cluster, manifest, cursor.start());
+      if (part == nullptr) return cursor.start();
+      cursor.SkipRegion({.end_key = part->range().upper()});
     }
   }
   return std::nullopt;
@@ -71,19 +63,19 @@ std::optional<std::string> FirstUncovered(const Cluster& cluster, const BackupMa
 
 // Makes one attempt: pauses raw writes on all nodes (HOLD), takes the timestamp, and has each node
 // pin the regions that it leads (PIN), which also resumes the writes.
-Status TakeRawSnapshots(Cluster& cluster, BackupManifest* manifest) {
-  manifest->set_cut(posix::RandomSeed());
+Status TakeRawSnapshots(job::Cluster& cluster, BackupManifest* manifest) {
+  manifest->set_cut(cluster.process().NewSeed());
   manifest->clear_parts();
   Status last_error;
-  RUTILE_ASSIGN_OR_RETURN(std::vector<std::string> nodes, cluster.StoreAddresses());
+  RUTILE_ASSIGN_OR_RETURN(std::vector<std::string> nodes, StoreAddresses(cluster));
   // Open the connections and skip unreachable nodes before any write is paused.
   nodes = BroadcastStep(cluster, nodes, CutRequest(), kStepTimeout, &last_error);
   RUTILE_RETURN_IF_ERROR(cluster.GetTimestamp().status());
   nodes = BroadcastStep(cluster, nodes, MakeStepRequest(CutRequest::HOLD, *manifest), kHoldTimeout,
                         &last_error);
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster.GetTimestamp());
-  const auto pinned =
-      cluster.BroadcastCut(nodes, MakeStepRequest(CutRequest::PIN, *manifest), kStepTimeout);
+  const auto pinned = cluster.CallNodes<CutResponse>(
+      nodes, kCutCall, MakeStepRequest(CutRequest::PIN, *manifest), kStepTimeout);
   manifest->set_timestamp(now);
   // A write that had passed the hold may be in the snapshot with a timestamp above `now`.
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t after_pin, cluster.GetTimestamp());
@@ -99,7 +91,8 @@ Status TakeRawSnapshots(Cluster& cluster, BackupManifest* manifest) {
       *part.mutable_range() = region;
     }
   }
-  cluster.BroadcastCut(idle, MakeStepRequest(CutRequest::RELEASE, *manifest), kStepTimeout);
+  cluster.CallNodes<CutResponse>(idle, kCutCall, MakeStepRequest(CutRequest::RELEASE, *manifest),
+                                 kStepTimeout);
   std::sort(
       manifest->mutable_parts()->pointer_begin(), manifest->mutable_parts()->pointer_end(),
       [](const CutPart* a, const CutPart* b) { return a->range().lower() < b->range().lower(); });
@@ -115,46 +108,32 @@ Status TakeRawSnapshots(Cluster& cluster, BackupManifest* manifest) {
 
 }  // namespace
 
-Status TakeBackupSnapshot(Cluster& cluster, Duration leader_timeout, BackupManifest* manifest) {
-  if (!HasKeys(*manifest, /*is_raw=*/true)) {
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster.GetTimestamp());
-    manifest->set_timestamp(now);
-    return RenewGcBarrier(cluster, *manifest);
+Status TakeBackupSnapshot(job::Cluster& cluster, BackupManifest* manifest) {
+  if (std::ranges::any_of(manifest->scope(), &BackupRange::is_raw)) {
+    // An attempt fails if a region splits or changes its leader concurrently. Each one pauses raw
+    // writes.
+    return job::Retry(cluster.process(), cluster.timeout(),
+                      [&] { return TakeRawSnapshots(cluster, manifest); },
+                      {Milliseconds(500), Seconds(1)});
   }
-  const posix::PosixClock clock;
-  const Instant deadline = clock.Now() + leader_timeout;
-  while (true) {
-    // An attempt fails if a region splits or changes its leader concurrently.
-    Status status = TakeRawSnapshots(cluster, manifest);
-    if (status.ok()) return RenewGcBarrier(cluster, *manifest);
-    if (status.code() != Code::kUnavailable || clock.Now() >= deadline) return status;
-    std::this_thread::sleep_for(kSnapshotRetryDelay);
-  }
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster.GetTimestamp());
+  manifest->set_timestamp(now);
+  return {};
 }
 
-Status RenewGcBarrier(Cluster& cluster, const BackupManifest& manifest) {
-  if (!HasKeys(manifest, /*is_raw=*/false)) return {};
-  return cluster.SetGcBarrier(BarrierServiceOf(manifest), manifest.timestamp(), kSnapshotTtl);
-}
-
-Status RenewRawSnapshots(Cluster& cluster, const BackupManifest& manifest) {
+Status RenewRawSnapshots(job::Cluster& cluster, const BackupManifest& manifest) {
   Status last_error;
   BroadcastStep(cluster, AddressesOf(manifest), MakeStepRequest(CutRequest::KEEP, manifest),
                 kStepTimeout, &last_error);
   return last_error;
 }
 
-void RemoveGcBarrier(Cluster& cluster, const BackupManifest& manifest) {
-  static_cast<void>(
-      cluster.SetGcBarrier(BarrierServiceOf(manifest), manifest.timestamp(), Duration()));
+void ReleaseRawSnapshots(job::Cluster& cluster, const BackupManifest& manifest) {
+  cluster.CallNodes<CutResponse>(AddressesOf(manifest), kCutCall,
+                                 MakeStepRequest(CutRequest::RELEASE, manifest), kStepTimeout);
 }
 
-void ReleaseRawSnapshots(Cluster& cluster, const BackupManifest& manifest) {
-  cluster.BroadcastCut(AddressesOf(manifest), MakeStepRequest(CutRequest::RELEASE, manifest),
-                       kStepTimeout);
-}
-
-const CutPart* FindPinnedRegion(const Cluster& cluster, const BackupManifest& manifest,
+const CutPart* FindPinnedRegion(const job::Cluster& cluster, const BackupManifest& manifest,
                                 const std::string& key) {
   const std::string region_key = cluster.ToRegionKey(true, key);
   const auto after =
@@ -165,10 +144,11 @@ const CutPart* FindPinnedRegion(const Cluster& cluster, const BackupManifest& ma
   return KeysOf(part.range()).Contains(region_key) ? &part : nullptr;
 }
 
-Result<std::uint64_t> EstimateDiskBytes(Cluster& cluster, const CutRequest& request) {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, cluster.StoreAddresses());
+Result<std::uint64_t> EstimateDiskBytes(job::Cluster& cluster, const CutRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, StoreAddresses(cluster));
   std::uint64_t bytes = 0;
-  for (const Result<CutResponse>& response : cluster.BroadcastCut(nodes, request, kStepTimeout)) {
+  for (const Result<CutResponse>& response :
+       cluster.CallNodes<CutResponse>(nodes, kCutCall, request, kStepTimeout)) {
     if (response.ok()) bytes += response.value().disk_bytes();
   }
   return bytes;

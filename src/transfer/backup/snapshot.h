@@ -4,6 +4,7 @@
 #include <string>
 
 #include "job/cluster.h"
+#include "proto/rutile/backup.pb.h"
 
 // Takes and holds the consistent snapshot that a backup copies. For transactional keys, it is a
 // timestamp protected by a GC barrier. Raw keys have no versions, so each node pins an engine
@@ -23,20 +24,17 @@ inline constexpr Duration kSnapshotTtl = Seconds(600);
 
 // Takes a snapshot of the manifest's scope, and stores it in the fields `timestamp`,
 // `raw_upper_ts`, `cut` and `parts`. Returns kUnavailable if some raw keys had no leader for all of
-// `leader_timeout`.
-Status TakeBackupSnapshot(Cluster& cluster, Duration leader_timeout, BackupManifest* manifest);
-// These two functions keep the transactional and the raw part of the snapshot for another
-// kSnapshotTtl. After an error, that part must be considered lost.
-Status RenewGcBarrier(Cluster& cluster, const BackupManifest& manifest);
-Status RenewRawSnapshots(Cluster& cluster, const BackupManifest& manifest);
-// These two functions ignore errors, because whatever they fail to release expires on its own.
-void RemoveGcBarrier(Cluster& cluster, const BackupManifest& manifest);
-void ReleaseRawSnapshots(Cluster& cluster, const BackupManifest& manifest);
+// the timeout. The caller must protect the timestamp from GC.
+Status TakeBackupSnapshot(job::Cluster& cluster, BackupManifest* manifest);
+// Keeps the raw part of the snapshot for another kSnapshotTtl. After an error, it may be lost.
+Status RenewRawSnapshots(job::Cluster& cluster, const BackupManifest& manifest);
+// Ignores errors, because whatever it fails to release expires on its own.
+void ReleaseRawSnapshots(job::Cluster& cluster, const BackupManifest& manifest);
 
 // Returns the pinned region that contains the raw key `key`, or null if there is none.
-const CutPart* FindPinnedRegion(const Cluster& cluster, const BackupManifest& manifest,
+const CutPart* FindPinnedRegion(const job::Cluster& cluster, const BackupManifest& manifest,
                                 const std::string& key);
 // Estimates the disk space that one replica of the ranges in `request` occupies.
-Result<std::uint64_t> EstimateDiskBytes(Cluster& cluster, const CutRequest& request);
+Result<std::uint64_t> EstimateDiskBytes(job::Cluster& cluster, const CutRequest& request);
 
 }  // namespace rutile::backup

@@ -5,8 +5,6 @@
 #include <cstddef>
 
 #include "client/routing/placement_client.h"
-#include "job/ranges.h"
-#include "proto/keyspacepb.pb.h"
 
 namespace rutile::copy {
 namespace {
@@ -17,26 +15,23 @@ constexpr std::size_t kChecksumEndBytes = 256;
 
 }  // namespace
 
-Result<ClusterSide::Connection> ClusterSide::Connect(const SideOptions& options) {
+Result<ClusterSide::Connection> ClusterSide::Connect(job::Process& process,
+                                                     const SideOptions& options) {
   client::ClientOptions client = options.client;
   if (!options.keyspace.empty()) client.txn.api = codec::ApiVersion::kV2;
   Connection connection;
-  RUTILE_ASSIGN_OR_RETURN(connection.cluster, backup::Cluster::OpenAsTikv(client));
+  RUTILE_ASSIGN_OR_RETURN(connection.cluster, job::Cluster::Open(process, client));
   if (options.keyspace.empty()) return connection;
-  keyspacepb::LoadKeyspaceRequest request;
-  request.set_name(options.keyspace);
-  const auto found = connection.cluster->CallPlacementLeader<keyspacepb::LoadKeyspaceResponse>(
-      "/keyspacepb.Keyspace/LoadKeyspace", request);
-  if (!found.ok()) return found.status().WithContext("keyspace " + options.keyspace);
-  connection.keyspace = found.value().keyspace().id();
+  RUTILE_ASSIGN_OR_RETURN(connection.keyspace, connection.cluster->FindKeyspace(options.keyspace));
   return connection;
 }
 
 ClusterSide::ClusterSide(Connection connection, codec::KeyMode mode)
     : cluster_(std::move(connection.cluster)),
-      keyspace_(connection.keyspace),
+      keyspace_(connection.keyspace.value_or(0)),
       is_raw_(mode == codec::KeyMode::kRaw),
-      key_codec_(cluster_->api(), mode, keyspace_) {}
+      key_codec_(connection.keyspace ? codec::ApiVersion::kV2 : codec::ApiVersion::kV1, mode,
+                 keyspace_) {}
 
 std::string ClusterSide::Name() const {
   const std::string name = fmt::format("cluster {}", cluster_->id());
@@ -48,13 +43,12 @@ std::string ClusterSide::RegionKeyOf(const std::string& key) const {
 }
 
 ClusterSide::RegionPart ClusterSide::Clip(const KeyRange& range, const client::Route& route) const {
-  RegionPart part{
-      .encoded = {key_codec_.EncodeKey(range.lower), key_codec_.EncodeEndKey(range.upper)}};
-  if (route.end_key.empty()) return part;
-  std::string end = cluster_->KeyAtBoundary(is_raw_, route.end_key);
-  if (!part.encoded.Contains(end)) return part;
-  if (key_codec_.IsInKeyspace(end)) part.next = key_codec_.DecodeKey(end);
-  part.encoded.upper = std::move(end);
+  client::RegionCursor cursor = cluster_->Walk(is_raw_, Encode(range));
+  RegionPart part{.encoded = cursor.Clip(route)};
+  cursor.SkipRegion(route);
+  if (!cursor.is_done() && key_codec_.IsInKeyspace(cursor.start())) {
+    part.next = key_codec_.DecodeKey(cursor.start());
+  }
   return part;
 }
 
@@ -120,16 +114,30 @@ Result<std::optional<Checksum>> ClusterSide::ComputeChecksum(const KeyRange& ran
   return std::optional(total);
 }
 
-Result<std::vector<KeyRange>> ClusterSide::DivideAtRegions(const KeyRange& range) {
-  RUTILE_ASSIGN_OR_RETURN(const auto boundaries, cluster_->SampleRegionBoundaries());
-  std::vector<std::string> keys;
-  for (const std::string& boundary : boundaries) {
-    const std::string key = cluster_->KeyAtBoundary(is_raw_, boundary);
-    if (key_codec_.IsInKeyspace(key)) keys.push_back(key_codec_.DecodeKey(key));
+Result<std::optional<Checksum>> ClusterSide::ComputeChecksum(const std::vector<KeyRange>& ranges,
+                                                             const job::WorkOptions& work) {
+  std::vector<std::optional<Checksum>> parts(ranges.size());
+  job::WorkRunner runner(work, parts.size(), "checking");
+  RUTILE_RETURN_IF_ERROR(runner.Run(parts.size(), [&](std::size_t i) {
+    RUTILE_ASSIGN_OR_RETURN(parts[i], ComputeChecksum(ranges[i]));
+    return runner.ReportProgress(1, 0);
+  }));
+  Checksum total;
+  for (const std::optional<Checksum>& part : parts) {
+    if (!part) return part;
+    total.Add(*part);
   }
+  return std::optional(total);
+}
+
+Result<std::vector<KeyRange>> ClusterSide::DivideAtRegions(const KeyRange& range) {
+  RUTILE_ASSIGN_OR_RETURN(const auto parts, cluster_->DivideAtRegions(is_raw_, Encode(range)));
   std::vector<KeyRange> ranges;
-  for (const BackupRange& part : backup::SplitRangeAt(backup::RangeOf(is_raw_, range), keys)) {
-    ranges.push_back(backup::KeysOf(part));
+  for (const KeyRange& part : parts) {
+    if (!key_codec_.IsInKeyspace(part.lower)) continue;
+    const std::string start = key_codec_.DecodeKey(part.lower);
+    if (!ranges.empty()) ranges.back().upper = start;
+    ranges.push_back({start, range.upper});
   }
   return ranges;
 }

@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "client/client.h"
 #include "client/routing/key_codec.h"
 #include "job/cluster.h"
+#include "job/work.h"
 #include "proto/kvrpcpb.pb.h"
 #include "transfer/copy/side.h"
 
@@ -28,25 +28,39 @@ class ClusterSide : public Side {
  public:
   // A connection to a cluster, and the id of the selected keyspace.
   struct Connection {
-    std::unique_ptr<backup::Cluster> cluster = {};
-    std::uint32_t keyspace = 0;
+    std::shared_ptr<job::Cluster> cluster = {};
+    std::optional<std::uint32_t> keyspace = {};  // Without one, keys include any keyspace prefix.
   };
-  static Result<Connection> Connect(const SideOptions& options);
+  static Result<Connection> Connect(job::Process& process, const SideOptions& options);
 
   Result<Page> Read(const KeyRange& range, client::PageSize* size) override;
   Result<std::optional<std::string>> FirstKey(const KeyRange& range) override;
+  // Returns those of the sorted `keys` that exist, with their values. REQUIRES: there is no
+  // keyspace.
+  using Values = std::map<std::string, std::string>;
+  virtual Result<Values> Get(std::vector<std::string> keys) = 0;
+  // Makes `guard` decide before each request whether it may still write. Not thread-safe.
+  void GuardWrites(std::function<Status()> guard) { write_guard_ = std::move(guard); }
+
   // Has the stores compute the checksum of `range`. Returns nullopt if they do not offer that call,
   // or not to this user.
   Result<std::optional<Checksum>> ComputeChecksum(const KeyRange& range);
+  // The same for the union of `ranges`, which are read concurrently.
+  Result<std::optional<Checksum>> ComputeChecksum(const std::vector<KeyRange>& ranges,
+                                                  const job::WorkOptions& work);
   // Returns the bytes before each key that the CRC covers. If they differ between two sides, only
   // the numbers of pairs and bytes are comparable.
   virtual std::string ChecksumPrefix() const = 0;
-  // Divides `range` at region boundaries, into at most 1,025 ranges.
+  // Divides `range` at region boundaries, into at most 1,024 ranges.
   Result<std::vector<KeyRange>> DivideAtRegions(const KeyRange& range);
 
-  backup::Cluster& cluster() const { return *cluster_; }
+  job::Cluster& cluster() const { return *cluster_; }
   bool is_raw() const { return is_raw_; }
   std::uint32_t keyspace() const { return keyspace_; }
+  // Returns `range` as requests carry it.
+  KeyRange Encode(const KeyRange& range) const {
+    return {key_codec_.EncodeKey(range.lower), key_codec_.EncodeEndKey(range.upper)};
+  }
   // Identifies the cluster and the keyspace.
   std::string Name() const;
 
@@ -75,15 +89,17 @@ class ClusterSide : public Side {
   // Encodes a user key in the format of region boundaries.
   std::string RegionKeyOf(const std::string& key) const;
   const client::KeyCodec& key_codec() const { return key_codec_; }
+  Status CheckMayWrite() const { return write_guard_ ? write_guard_() : Status(); }
 
  private:
   Result<Page> Scan(const KeyRange& range, std::uint32_t limit, bool keys_only);
   RegionPart Clip(const KeyRange& range, const client::Route& route) const;
 
-  const std::unique_ptr<backup::Cluster> cluster_;
+  const std::shared_ptr<job::Cluster> cluster_;
   const std::uint32_t keyspace_;
   const bool is_raw_;
   const client::KeyCodec key_codec_;
+  std::function<Status()> write_guard_;
 };
 
 template <class Response, class Request, class SetBounds>

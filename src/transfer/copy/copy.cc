@@ -7,9 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "env/posix/posix_clock.h"
+#include "job/gc_barrier.h"
 #include "transfer/copy/expiry.h"
-#include "transfer/copy/safe_point.h"
 #include "transfer/copy/segments.h"
 #include "transfer/copy/session.h"
 #include "transfer/copy/state.h"
@@ -18,21 +17,19 @@
 namespace rutile::copy {
 namespace {
 
-constexpr Duration kSaveInterval = Seconds(1);
 // Segments differ in size, so each job needs several. They are also the unit of the progress bar.
 constexpr std::size_t kSegmentsPerJob = 8;
 constexpr std::size_t kMaxWantedSegments = 512;
-
-std::uint64_t UnixNow() { return posix::PosixClock().WallMillis() / 1000; }
 
 // One run of a copy, from the earlier state to the final one. Not thread-safe.
 class Run {
  public:
   Run(const Options& options, const Session& session)
       : options_(options),
+        session_(session),
         source_(session.source.get()),
         destination_(session.destination.get()),
-        file_(session.file.get()),
+        file_(options.is_dry_run ? nullptr : session.file.get()),
         state_{.identity = session.identity},
         report_{.state_path = session.state_path} {}
 
@@ -51,11 +48,11 @@ class Run {
     Status status = report_.is_resumed ? Status() : Begin(earlier);
     const bool is_resumable = status.ok() && file_ != nullptr;
     if (status.ok()) status = RunPasses();
-    if (!status.ok() && is_resumable) {
+    if (!status.ok() && is_resumable && !client::IsOtherCluster(status)) {
       return Status(status.code(), std::string(status.message()) +
                                        "; run the same command again to resume the copy");
     }
-    if (safe_point_) safe_point_->Remove();
+    if (safe_point_ && !(options_.is_dry_run && report_.is_resumed)) safe_point_->Release();
     RUTILE_RETURN_IF_ERROR(status);
     return report_;
   }
@@ -70,19 +67,18 @@ class Run {
     } else {
       RUTILE_RETURN_IF_ERROR(DivideRange());
       if (!plan.owns_destination) RUTILE_RETURN_IF_ERROR(CheckDestination(earlier));
+      RUTILE_RETURN_IF_ERROR(session_.CheckSourceIsIntact(options_));
     }
     RUTILE_RETURN_IF_ERROR(Save());
     Passes passes(*source_, *destination_, state_.segments);
     RUTILE_RETURN_IF_ERROR(Transfer(passes));
     // Raw keys differ wherever they have been written since, until the feed has been replayed.
-    if (!options_.is_raw) {
-      RUTILE_RETURN_IF_ERROR(passes.Verify(WorkFor("comparing"), [this] { return Tick(); }));
-    }
+    if (!options_.is_raw) RUTILE_RETURN_IF_ERROR(passes.Verify(work_));
     state_.segments.clear();
     const Totals totals = passes.totals();
     if (totals.mismatches.empty()) {
-      options_.on_note(fmt::format("copied the range: read {} pairs, wrote {}, deleted {} keys",
-                                   totals.pairs, totals.written_pairs, totals.deleted_keys));
+      work_.on_note(fmt::format("copied the range: read {} pairs, wrote {}, deleted {} keys",
+                                totals.pairs, totals.written_pairs, totals.deleted_keys));
       return state_;
     }
     // The next run must notice the mismatch, as after a plain copy.
@@ -101,8 +97,10 @@ class Run {
  private:
   // Protects the source's transactional keys at `timestamp`, and reads them there from now on.
   Status HoldSnapshot(std::uint64_t timestamp) {
-    safe_point_.emplace(source_->cluster(), timestamp, options_.safe_point_ttl);
-    RUTILE_RETURN_IF_ERROR(safe_point_->Renew().WithContext("the source's service safe point"));
+    safe_point_.emplace(source_->cluster(), fmt::format("copy-{}", timestamp),
+                        options_.safe_point_ttl, work_.on_note);
+    RUTILE_RETURN_IF_ERROR(safe_point_->Hold(timestamp).WithContext("the source"));
+    work_.check = [this] { return safe_point_->Check(); };
     static_cast<TxnSide&>(*source_).ReadAt(timestamp);
     report_.timestamp = state_.timestamp = timestamp;
     return {};
@@ -114,7 +112,7 @@ class Run {
     if (!options_.is_raw) {
       const Status held = HoldSnapshot(earlier->timestamp);
       if (held.code() == Code::kOutOfRange) {
-        safe_point_->Remove();
+        safe_point_->Release();
         if (options_.overwrites) return false;
         return Status(Code::kFailedPrecondition,
                       "GC has passed the timestamp of the interrupted copy. If nothing else has "
@@ -124,9 +122,10 @@ class Run {
       RUTILE_RETURN_IF_ERROR(held);
     }
     state_.segments = earlier->segments;
-    options_.on_note(
+    work_.on_note(
         "resuming the copy that " + report_.state_path +
         " records; it replaces anything that others have written to the destination since");
+    RUTILE_RETURN_IF_ERROR(Save());
     return true;
   }
 
@@ -138,6 +137,7 @@ class Run {
     RUTILE_RETURN_IF_ERROR(DivideRange());
     if (options_.only_verifies) return {};
     RUTILE_RETURN_IF_ERROR(CheckDestination(earlier));
+    RUTILE_RETURN_IF_ERROR(session_.CheckSourceIsIntact(options_));
     return Save();
   }
 
@@ -146,11 +146,9 @@ class Run {
                             source_->DivideAtRegions(options_.range));
     const Result<std::vector<KeyRange>> ranges =
         DivideRanges(*source_, std::move(regions),
-                     std::min(kSegmentsPerJob * options_.jobs, kMaxWantedSegments));
+                     std::min(kSegmentsPerJob * work_.threads, kMaxWantedSegments));
     RUTILE_RETURN_IF_ERROR(ranges.status().WithContext("reading the source"));
-    for (const KeyRange& range : ranges.value()) {
-      state_.segments.push_back({.range = range, .next = range.lower});
-    }
+    state_.segments = NewSegments(ranges.value());
     return {};
   }
 
@@ -174,28 +172,19 @@ class Run {
   // Keeps a repeated command from destroying what applications have written since the switch.
   Status CheckDestinationIsUnchanged(const State& earlier) {
     const auto warn = [this] {
-      options_.on_note(
+      work_.on_note(
           "warning: without checksums, this run cannot tell whether others have written to the "
           "destination");
       return Status();
     };
     if (!earlier.destination) return warn();
-    std::vector<std::optional<Checksum>> parts(state_.segments.size());
-    backup::WorkRunner runner(WorkFor("checking"), parts.size());
-    const auto compute = [&](std::size_t i) -> Status {
-      RUTILE_ASSIGN_OR_RETURN(parts[i], destination_->ComputeChecksum(state_.segments[i].range));
-      return runner.ReportProgress(1, 0);
-    };
-    RUTILE_RETURN_IF_ERROR(runner.Run(parts.size(), compute, [this] { return Tick(); }));
-    Checksum now;
-    for (const std::optional<Checksum>& part : parts) {
-      if (!part) return warn();
-      now.Add(*part);
-    }
+    RUTILE_ASSIGN_OR_RETURN(const auto ranges, destination_->DivideAtRegions(options_.range));
+    RUTILE_ASSIGN_OR_RETURN(const auto now, destination_->ComputeChecksum(ranges, work_));
+    if (!now) return warn();
     const Checksum& then = *earlier.destination;
     if (now == then) return {};
-    if (earlier.first_expiry != 0 && earlier.first_expiry <= UnixNow() && now.pairs < then.pairs) {
-      options_.on_note(
+    if (earlier.first_expiry != 0 && earlier.first_expiry <= UnixNow() && now->pairs < then.pairs) {
+      work_.on_note(
           "warning: keys may have expired, so this run cannot tell whether others have written to "
           "the destination");
       return {};
@@ -208,13 +197,13 @@ class Run {
 
   Status RunPasses() {
     Passes passes(*source_, *destination_, state_.segments);
-    if (file_ != nullptr) RUTILE_RETURN_IF_ERROR(Transfer(passes));
-    RUTILE_RETURN_IF_ERROR(passes.Verify(WorkFor("comparing"), [this] { return Tick(); }));
+    if (!options_.only_verifies) RUTILE_RETURN_IF_ERROR(Transfer(passes));
+    if (!options_.is_dry_run) RUTILE_RETURN_IF_ERROR(passes.Verify(work_));
     // This proves that GC has not affected any read.
-    if (safe_point_) RUTILE_RETURN_IF_ERROR(safe_point_->Renew());
+    if (safe_point_) RUTILE_RETURN_IF_ERROR(safe_point_->Hold(state_.timestamp));
     report_.totals = passes.totals();
     if (report_.totals.pairs == 0 && !report_.is_resumed) {
-      options_.on_note(
+      work_.on_note(
           "warning: the source has no keys of this kind in the range; check --keys, the range and "
           "its --format");
     }
@@ -224,7 +213,9 @@ class Run {
     // A snapshot does not change, so a mismatch is another writer's. The next run must notice it.
     if (!options_.is_raw && !report_.totals.mismatches.empty()) state_.destination = Checksum();
     state_.first_expiry = FirstExpiry();
-    return Save();
+    RUTILE_RETURN_IF_ERROR(Save());
+    session_.ownership->Finish();
+    return session_.ownership->lost();
   }
 
   // Returns a Unix time before which no key of the destination expires, or zero if none ever does.
@@ -242,49 +233,38 @@ class Run {
 
   Status Transfer(Passes& passes) {
     if (safe_point_) {
-      options_.on_note(fmt::format(
+      work_.on_note(fmt::format(
           "reading at timestamp {}; after an interruption, the service safe point {} holds back "
           "the source's GC for {} s",
           state_.timestamp, safe_point_->service(),
           ToMilliseconds(options_.safe_point_ttl) / 1000));
     }
-    const posix::BootClock clock;
-    Instant saved_at = clock.Now();
     const auto save = [&] {
-      saved_at = clock.Now();
       state_.segments = passes.segments();
       return Save();
     };
-    const Status transferred = passes.Transfer(WorkFor("copying"), [&]() -> Status {
-      RUTILE_RETURN_IF_ERROR(Tick());
-      return clock.Now() - saved_at < kSaveInterval ? Status() : save();
-    });
-    const Status saved = save();
-    return transferred.ok() ? saved : transferred;
+    RUTILE_RETURN_IF_ERROR(passes.Transfer(work_, save, options_.is_dry_run));
+    return save();
   }
 
-  Status Save() { return plan_ != nullptr ? plan_->save(state_) : file_->Save(state_); }
-
-  Status Tick() {
-    if (plan_ != nullptr) return plan_->on_tick();
-    return safe_point_ ? safe_point_->RenewIfDue() : Status();
+  // The first call claims the destination, because a state lets a later run skip the checks.
+  Status Save() {
+    if (file_ == nullptr) return {};
+    RUTILE_RETURN_IF_ERROR(session_.ownership->Claim());
+    return plan_ != nullptr ? plan_->save(state_) : file_->Save(EncodeState(state_));
   }
 
-  backup::WorkOptions WorkFor(std::string_view phase) const {
-    return {.threads = options_.jobs,
-            .bytes_per_second = options_.bytes_per_second,
-            .on_progress = [this, phase](const backup::Progress& progress) {
-              options_.on_progress(phase, progress);
-            }};
-  }
+  std::uint64_t UnixNow() const { return work_.process->WallMillis() / 1000; }
 
   const Options& options_;
+  const Session& session_;
+  job::WorkOptions work_ = options_.work;
   const std::uint64_t started_at_ = UnixNow();
   ClusterSide* const source_;
   ClusterSide* const destination_;
-  StateFile* const file_;                // It is null if the run only verifies.
-  const InitialCopy* plan_ = nullptr;    // It is null in a plain copy.
-  std::optional<SafePoint> safe_point_;  // Only a plain copy of transactional keys has one.
+  job::StateFile* const file_;                // It is null if the run writes nothing.
+  const InitialCopy* plan_ = nullptr;         // It is null in a plain copy.
+  std::optional<job::GcBarrier> safe_point_;  // Only a plain copy of transactional keys has one.
   State state_;
   Report report_;
 };
@@ -292,9 +272,8 @@ class Run {
 }  // namespace
 
 Result<Report> Copy(const Options& options) {
-  RUTILE_ASSIGN_OR_RETURN(const Session session, Session::Open(options));
-  RUTILE_ASSIGN_OR_RETURN(std::optional<State> earlier, session.LoadState());
-  return Run(options, session).Execute(std::move(earlier));
+  RUTILE_ASSIGN_OR_RETURN(const Session session, Session::Open(options, /*follows=*/false));
+  return Run(options, session).Execute(session.earlier);
 }
 
 Result<State> CopyToFollow(const Options& options, const Session& session,

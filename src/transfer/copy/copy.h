@@ -26,18 +26,16 @@ struct Options {
   bool preserves_ttls = true;
   // Allows deleting and replacing keys in the destination that this copy did not write.
   bool overwrites = false;
+  bool allows_empty = false;  // Allows a source without keys to empty the destination.
+  bool takes_over = false;    // Allows replacing another job; see Session::Open().
+  bool is_dry_run = false;    // Makes all checks and counts the differences, but writes nothing.
   // Only compares the two sides. It writes neither to the destination nor to a state file.
   bool only_verifies = false;
   // If this is empty, the file is in the working directory and named after the sides and the range.
   std::string state_path = {};
   // How long the source keeps the snapshot of transactional keys after an interruption.
   Duration safe_point_ttl = Seconds(3600);
-  std::size_t jobs = 8;
-  std::uint64_t bytes_per_second = 0;  // Limits the reads from the source. Zero means unlimited.
-  // Both callbacks run on the caller's thread.
-  std::function<void(std::string_view phase, const backup::Progress&)> on_progress =
-      [](std::string_view, const backup::Progress&) {};
-  std::function<void(const std::string&)> on_note = [](const std::string&) {};
+  job::WorkOptions work = {.threads = 8};  // Its rate limits the reads from the source.
 };
 
 struct Report {
@@ -61,7 +59,6 @@ struct InitialCopy {
   bool resumes = false;           // Continues the segments of the earlier state.
   bool owns_destination = false;  // Skips the checks for keys that others have written.
   std::function<Status(const State&)> save = {};
-  std::function<Status()> on_tick = {};  // An error interrupts the copy.
 };
 
 // Runs the initial copy, and returns the state from which to follow, which it has not saved.

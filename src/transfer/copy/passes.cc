@@ -16,6 +16,13 @@ void AddChecksum(const std::optional<Checksum>& part, std::optional<Checksum>* t
 
 }  // namespace
 
+std::vector<Segment> NewSegments(const std::vector<KeyRange>& ranges) {
+  std::vector<Segment> segments;
+  segments.reserve(ranges.size());
+  for (const KeyRange& range : ranges) segments.push_back({.range = range, .next = range.lower});
+  return segments;
+}
+
 Passes::Passes(ClusterSide& source, ClusterSide& destination, std::vector<Segment> segments)
     : source_(source),
       destination_(destination),
@@ -34,23 +41,26 @@ Totals Passes::totals() const {
   return totals;
 }
 
-Status Passes::Transfer(const backup::WorkOptions& work, const Tick& on_tick) {
+Status Passes::Transfer(const job::WorkOptions& work, const std::function<Status()>& checkpoint,
+                        bool is_dry_run) {
+  is_dry_run_ = is_dry_run;
   has_transferred_ = true;
   const std::vector<Segment> all = segments();
   const auto remaining =
       std::ranges::count_if(all, [](const Segment& one) { return one.next.has_value(); });
-  backup::WorkRunner runner(work, static_cast<std::uint64_t>(remaining));
+  job::WorkRunner runner(work, static_cast<std::uint64_t>(remaining), "copying");
   return runner.Run(
-      all.size(), [&](std::size_t index) { return TransferSegment(index, runner); }, on_tick);
+      all.size(), [&](std::size_t index) { return TransferSegment(index, runner); }, checkpoint);
 }
 
-Status Passes::Verify(const backup::WorkOptions& work, const Tick& on_tick) {
-  backup::WorkRunner runner(work, unverified_.size());
-  return runner.Run(
-      unverified_.size(), [&](std::size_t index) { return VerifySegment(index, runner); }, on_tick);
+Status Passes::Verify(const job::WorkOptions& work, std::uint64_t max_bytes) {
+  max_compared_bytes_ = max_bytes;
+  job::WorkRunner runner(work, unverified_.size(), "comparing");
+  return runner.Run(unverified_.size(),
+                    [&](std::size_t index) { return VerifySegment(index, runner); });
 }
 
-Status Passes::TransferSegment(std::size_t index, backup::WorkRunner& runner) {
+Status Passes::TransferSegment(std::size_t index, job::WorkRunner& runner) {
   const Segment segment = [&] {
     MutexLock lock(mutex_);
     return segments_[index];
@@ -69,7 +79,7 @@ Status Passes::TransferSegment(std::size_t index, backup::WorkRunner& runner) {
     const std::size_t deletes = step.changes.deletes.size();
     std::uint64_t written_bytes = 0;
     for (const Pair& pair : step.changes.puts) written_bytes += pair.key.size() + pair.value.size();
-    if (puts + deletes > 0) {
+    if (puts + deletes > 0 && !is_dry_run_) {
       RUTILE_RETURN_IF_ERROR(
           destination_.Write(std::move(step.changes)).WithContext("writing to the destination"));
     }
@@ -90,31 +100,32 @@ Status Passes::TransferSegment(std::size_t index, backup::WorkRunner& runner) {
   return {};
 }
 
-Result<bool> Passes::CompareChecksums(const KeyRange& range) {
+Result<bool> Passes::CompareChecksums(const KeyRange& range, std::vector<KeyRange>* unverified) {
   const Result<std::optional<Checksum>> source = source_.ComputeChecksum(range);
   RUTILE_RETURN_IF_ERROR(source.status().WithContext("the source"));
   const Result<std::optional<Checksum>> destination = destination_.ComputeChecksum(range);
   RUTILE_RETURN_IF_ERROR(destination.status().WithContext("the destination"));
   const std::optional<Checksum>& a = source.value();
   const std::optional<Checksum>& b = destination.value();
-  {
-    MutexLock lock(mutex_);
-    AddChecksum(a, &totals_.source_checksum);
-    AddChecksum(b, &totals_.destination_checksum);
-  }
-  if (!a || !b) return true;
-  if (source_.ChecksumPrefix() == destination_.ChecksumPrefix()) return *a == *b;
-  return a->pairs == b->pairs && a->bytes == b->bytes;
+  const bool has_crcs = a && b && source_.ChecksumPrefix() == destination_.ChecksumPrefix();
+  const bool match = has_crcs ? a == b : !a || !b || (a->pairs == b->pairs && a->bytes == b->bytes);
+  MutexLock lock(mutex_);
+  AddChecksum(a, &totals_.source_checksum);
+  AddChecksum(b, &totals_.destination_checksum);
+  const bool suffices =
+      has_crcs && totals_.source_checksum.value_or(*a).bytes > max_compared_bytes_;
+  if (!match || !(has_transferred_ || suffices)) *unverified = {range};
+  return match;
 }
 
-Status Passes::VerifySegment(std::size_t index, backup::WorkRunner& runner) {
+Status Passes::VerifySegment(std::size_t index, job::WorkRunner& runner) {
   Mismatch mismatch;
   {
     MutexLock lock(mutex_);
     mismatch.range = segments_[index].range;
   }
-  RUTILE_ASSIGN_OR_RETURN(const bool checksums_match, CompareChecksums(mismatch.range));
-  if (!checksums_match || !has_transferred_) unverified_[index] = {mismatch.range};
+  RUTILE_ASSIGN_OR_RETURN(const bool checksums_match,
+                          CompareChecksums(mismatch.range, &unverified_[index]));
   for (const KeyRange& range : unverified_[index]) {
     Comparison comparison(source_, destination_, range, Comparison::Expiring::kIgnore, clock_);
     while (comparison.next()) {
@@ -128,6 +139,10 @@ Status Passes::VerifySegment(std::size_t index, backup::WorkRunner& runner) {
         totals_.min_ttl_seconds = std::min(totals_.min_ttl_seconds, step.min_ttl_seconds);
         totals_.pairs += has_transferred_ ? 0 : step.source_pairs;
         totals_.bytes += has_transferred_ ? 0 : step.source_bytes;
+        if (totals_.differing.size() < kMaxListedKeys) {
+          for (const Pair& pair : step.changes.puts) totals_.differing.insert(pair.key);
+          totals_.differing.insert(step.changes.deletes.begin(), step.changes.deletes.end());
+        }
       }
       RUTILE_RETURN_IF_ERROR(runner.ReportProgress(0, step.source_bytes));
     }

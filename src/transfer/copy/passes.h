@@ -4,13 +4,13 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "base/key_range.h"
 #include "base/mutex.h"
 #include "base/status.h"
-#include "env/posix/posix_clock.h"
 #include "job/work.h"
 #include "transfer/copy/cluster_side.h"
 #include "transfer/copy/comparison.h"
@@ -34,10 +34,15 @@ struct Totals {
   std::uint64_t deleted_keys = 0;
   std::uint64_t min_ttl_seconds = kNoTtl;
   std::vector<Mismatch> mismatches = {};  // There is at most one for each segment, in key order.
+  std::set<std::string> differing =
+      {};  // The keys of the mismatches, up to Passes::kMaxListedKeys.
   // The checksums of the whole range, if the stores computed them.
   std::optional<Checksum> source_checksum = Checksum();
   std::optional<Checksum> destination_checksum = Checksum();
 };
+
+// Returns segments in which nothing has been copied.
+std::vector<Segment> NewSegments(const std::vector<KeyRange>& ranges);
 
 // The two passes of a run over its segments, each with one job for each segment.
 //
@@ -46,31 +51,37 @@ struct Totals {
 // remain to be copied. Verify() compares those that were written, or skipped because an earlier
 // process had copied them, and every segment whose checksums differ.
 //
-// One thread runs the passes. Their `on_tick` callbacks run on it, and may call segments().
+// One thread runs the passes. The `checkpoint` callback runs on it, and may call segments().
 class Passes {
  public:
-  using Tick = std::function<Status()>;
+  static constexpr std::size_t kMaxListedKeys = 1 << 20;
 
   Passes(ClusterSide& source, ClusterSide& destination, std::vector<Segment> segments);
 
   // Writes the differences in the parts of the segments that remain to be copied.
-  Status Transfer(const backup::WorkOptions& work, const Tick& on_tick);
-  // Records differences as mismatches. Without an earlier Transfer(), it compares all keys.
-  Status Verify(const backup::WorkOptions& work, const Tick& on_tick);
+  // A dry run only counts them.
+  Status Transfer(const job::WorkOptions& work, const std::function<Status()>& checkpoint,
+                  bool is_dry_run = false);
+  // Records differences as mismatches. Without an earlier Transfer(), it compares all keys. But for
+  // the segments beyond `max_bytes`, equal checksums suffice.
+  Status Verify(const job::WorkOptions& work, std::uint64_t max_bytes = UINT64_MAX);
 
   std::vector<Segment> segments() const;
   Totals totals() const;
 
  private:
-  Status TransferSegment(std::size_t index, backup::WorkRunner& runner);
-  Status VerifySegment(std::size_t index, backup::WorkRunner& runner);
-  // Adds both checksums of `range` to the totals, and returns false if they differ.
-  Result<bool> CompareChecksums(const KeyRange& range);
+  Status TransferSegment(std::size_t index, job::WorkRunner& runner);
+  Status VerifySegment(std::size_t index, job::WorkRunner& runner);
+  // Adds both checksums of a segment to the totals, and returns false if they differ. It also
+  // decides what Verify() must compare.
+  Result<bool> CompareChecksums(const KeyRange& range, std::vector<KeyRange>* unverified);
 
   ClusterSide& source_;
   ClusterSide& destination_;
-  const posix::BootClock clock_;
+  const Clock& clock_ = source_.cluster();
+  bool is_dry_run_ = false;
   bool has_transferred_ = false;
+  std::uint64_t max_compared_bytes_ = 0;
   // For each segment, the ranges that Verify() must compare. Only the segment's job uses them.
   std::vector<std::vector<KeyRange>> unverified_;
   mutable Mutex mutex_;

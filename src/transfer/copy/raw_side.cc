@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "client/await.h"
 #include "client/raw/raw_core.h"
 #include "transfer/copy/expiry.h"
 #include "transport/message_text.h"
@@ -25,7 +24,7 @@ constexpr Duration kMaxTtlWriteTime = kExpiryTolerance - Seconds(1);
 constexpr int kMaxSlowWrites = 3;
 
 // Reads the key "" with the given API version, and returns the store's error.
-Result<std::string> ErrorOfRawGet(backup::Cluster& cluster, kvrpcpb::APIVersion api) {
+Result<std::string> ErrorOfRawGet(job::Cluster& cluster, kvrpcpb::APIVersion api) {
   kvrpcpb::RawGetRequest request;
   if (api == kvrpcpb::V2) request.set_key(codec::KeyspacePrefix(codec::KeyMode::kRaw, 0));
   const Result<kvrpcpb::RawGetResponse> response = cluster.SendToRegion<kvrpcpb::RawGetResponse>(
@@ -38,7 +37,7 @@ Result<std::string> ErrorOfRawGet(backup::Cluster& cluster, kvrpcpb::APIVersion 
   return response.value().error();
 }
 
-Result<RawFormat> DetectRawFormat(backup::Cluster& cluster, const SideOptions& options,
+Result<RawFormat> DetectRawFormat(job::Cluster& cluster, const SideOptions& options,
                                   bool reads_ttls) {
   if (!options.keyspace.empty()) return RawFormat{.has_ttls = true};
   RUTILE_ASSIGN_OR_RETURN(const std::string rejection, ErrorOfRawGet(cluster, kvrpcpb::V2));
@@ -83,12 +82,12 @@ bool SetItems(std::span<const std::string> keys, const client::KeyCodec& key_cod
 
 }  // namespace
 
-Result<std::unique_ptr<RawSide>> RawSide::Open(const SideOptions& options, bool reads_ttls) {
-  RUTILE_ASSIGN_OR_RETURN(Connection connection, Connect(options));
+Result<std::unique_ptr<RawSide>> RawSide::Open(Connection connection, const SideOptions& options,
+                                               bool reads_ttls) {
   RUTILE_ASSIGN_OR_RETURN(RawFormat format,
                           DetectRawFormat(*connection.cluster, options, reads_ttls));
   format.has_ttls &= reads_ttls;
-  return std::unique_ptr<RawSide>(new RawSide(std::move(connection), format));
+  return std::make_unique<RawSide>(std::move(connection), format);
 }
 
 Result<ClusterSide::KvPairs> RawSide::ScanRegion(const KeyRange& range, std::uint32_t limit,
@@ -122,7 +121,7 @@ Result<bool> RawSide::IsOwnKey(const std::string& key) {
                           cluster().SendToRegion<kvrpcpb::MvccGetByKeyResponse>(
                               {.method = "/tikvpb.Tikv/MvccGetByKey",
                                .key = cluster().ToRegionKey(/*is_raw=*/false, *versioned)},
-                              request, [](const client::Route&, kvrpcpb::MvccGetByKeyRequest*) {}));
+                              request));
   if (!response.error().empty()) return client::StoreError(response.error());
   return response.info().writes().empty() && !response.info().has_lock();
 }
@@ -148,12 +147,12 @@ Status RawSide::ReadTtls(std::span<Pair> pairs, std::span<char> is_gone) {
   // Each callback writes only its own elements, and the last one wakes this thread.
   std::vector<Status> errors(pairs.size());
   std::atomic<std::size_t> pending = pairs.size();
-  client::Await<bool>([&](const auto& done) {
-    for (std::size_t i = 0; i < pairs.size(); ++i) {
+  cluster().Await<bool>([&, count = pairs.size()](const auto& core, const auto& done) {
+    for (std::size_t i = 0; i < count; ++i) {
       kvrpcpb::RawGetKeyTTLRequest request;
       request.set_key(key_codec().EncodeKey(pairs[i].key));
       pairs[i].ttl.asked = clock_.Now();
-      cluster().StartSendToRegion<Response>(
+      core->template Run<Response>(
           {.method = "/tikvpb.Tikv/RawGetKeyTTL", .key = RegionKeyOf(pairs[i].key)},
           std::move(request), [&, i, done](const Result<Response>& reply, const client::Route&) {
             if (!reply.ok()) {
@@ -178,6 +177,7 @@ template <class Request, class Response, class Item>
 Status RawSide::WriteBatches(const char* method, std::span<const Item> items) {
   std::size_t max_items = items.size();
   for (int slow_writes = 0; !items.empty();) {
+    RUTILE_RETURN_IF_ERROR(CheckMayWrite());
     std::size_t count = 0;
     bool has_ttls = false;
     Instant sent_at = {};
@@ -206,6 +206,27 @@ Status RawSide::WriteBatches(const char* method, std::span<const Item> items) {
     if (!is_slow || ++slow_writes > kMaxSlowWrites) items = items.subspan(count);
   }
   return {};
+}
+
+Result<ClusterSide::Values> RawSide::Get(std::vector<std::string> keys) {
+  Values values;
+  for (auto first = keys.begin(), end = first; first != keys.end(); first = end) {
+    const auto fill = [&](const client::Route& route, kvrpcpb::RawBatchGetRequest* request) {
+      request->clear_keys();
+      for (end = first; end != keys.end() && route.Contains(RegionKeyOf(*end)); ++end) {
+        request->add_keys(*end);
+      }
+    };
+    RUTILE_ASSIGN_OR_RETURN(auto response,
+                            cluster().SendToRegion<kvrpcpb::RawBatchGetResponse>(
+                                {.method = "/tikvpb.Tikv/RawBatchGet", .key = RegionKeyOf(*first)},
+                                kvrpcpb::RawBatchGetRequest(), fill));
+    for (kvrpcpb::KvPair& pair : *response.mutable_pairs()) {
+      if (pair.has_error()) return client::StoreError(pair.error().abort());
+      values[pair.key()] = std::move(*pair.mutable_value());
+    }
+  }
+  return values;
 }
 
 Status RawSide::Write(Changes changes) {

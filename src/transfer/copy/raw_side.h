@@ -6,7 +6,6 @@
 #include <span>
 #include <string>
 
-#include "env/posix/posix_clock.h"
 #include "transfer/copy/cluster_side.h"
 #include "transfer/copy/raw_format.h"
 
@@ -17,16 +16,17 @@ namespace rutile::copy {
 class RawSide final : public ClusterSide {
  public:
   // Unless `reads_ttls` is set, all keys appear to have no TTL.
-  static Result<std::unique_ptr<RawSide>> Open(const SideOptions& options, bool reads_ttls);
+  static Result<std::unique_ptr<RawSide>> Open(Connection connection, const SideOptions& options,
+                                               bool reads_ttls);
+  RawSide(Connection connection, RawFormat format)
+      : ClusterSide(std::move(connection), codec::KeyMode::kRaw), format_(format) {}
 
   Result<Page> Read(const KeyRange& range, client::PageSize* size) override;
+  Result<Values> Get(std::vector<std::string> keys) override;
   Status Write(Changes changes) override;
   std::string ChecksumPrefix() const override { return key_codec().EncodeKey(""); }
 
  private:
-  RawSide(Connection connection, RawFormat format)
-      : ClusterSide(std::move(connection), codec::KeyMode::kRaw), format_(format) {}
-
   Result<KvPairs> ScanRegion(const KeyRange& range, std::uint32_t limit, bool keys_only,
                              RegionPart* part) override;
   Result<Checksum> ChecksumRegion(const KeyRange& range, RegionPart* part) override;
@@ -38,7 +38,7 @@ class RawSide final : public ClusterSide {
   Status WriteBatches(const char* method, std::span<const Item> items);
 
   const RawFormat format_;
-  const posix::BootClock clock_;
+  const Clock& clock_ = cluster();
 };
 
 }  // namespace rutile::copy

@@ -5,27 +5,35 @@
 #include <string>
 
 #include "base/status.h"
+#include "job/ownership.h"
 #include "transfer/copy/cluster_side.h"
 #include "transfer/copy/copy.h"
 #include "transfer/copy/state.h"
 
 namespace rutile::copy {
 
-// What a copy holds for as long as its process runs: the connections to both sides, and the lock on
-// its state file. Not thread-safe.
+// What a copy holds for as long as its process runs: the connections to both sides, the lock on its
+// state file, and the ownership of the destination's range. Not thread-safe.
 struct Session {
-  // Fails if both sides are the same, or if another copy uses the state file.
-  static Result<Session> Open(const Options& options);
-  // Returns the state of an earlier run, if there is one. Fails if it belongs to another copy.
-  Result<std::optional<State>> LoadState() const;
+  // Fails if both sides are the same, or if the state file is another copy's. Unless the copy takes
+  // over, it also fails if another job owns the destination, or if the source follows it.
+  static Result<Session> Open(const Options& options, bool follows);
+
+  // Fails if the source seems to have lost the keys that the destination still has.
+  Status CheckSourceIsIntact(const Options& options) const;
+  // Records whose changes reach the source through other copies. Fails if the destination's do,
+  // because they would circle. It may run on another thread.
+  Status TraceSources(const Options& options, Duration timeout) const;
 
   std::unique_ptr<ClusterSide> source = {};
   std::unique_ptr<ClusterSide> destination = {};
   std::string identity = {};  // See State::identity.
   std::string name = {};      // It has the form "copy-HASH", and is derived from the identity.
-  // A run that only verifies has no state file.
+  // A run that only verifies has none of the following.
   std::string state_path = {};
-  std::unique_ptr<StateFile> file = {};
+  std::unique_ptr<job::StateFile> file = {};
+  std::optional<State> earlier = {};  // The state of the last run.
+  std::unique_ptr<job::Ownership> ownership = {};
 };
 
 }  // namespace rutile::copy

@@ -2,12 +2,10 @@
 
 #include <fmt/core.h>
 
-#include <filesystem>
 #include <sstream>
 #include <utility>
 
 #include "base/hex.h"
-#include "codec/crc64.h"
 
 namespace rutile::copy {
 namespace {
@@ -22,10 +20,6 @@ std::string KeyToWord(const std::string& key) { return "x" + ToHex(key); }
 
 std::optional<std::string> WordToKey(std::string_view word) {
   return word.starts_with('x') ? FromHex(word.substr(1)) : std::nullopt;
-}
-
-std::string TrailerOf(std::string_view body) {
-  return fmt::format("end {:016x}\n", codec::Crc64(body));
 }
 
 std::optional<Segment> ReadSegment(std::istream& in) {
@@ -65,10 +59,6 @@ bool ReadFollowLine(const std::string& word, std::istream& in, FollowState* foll
   return true;
 }
 
-std::string DirectoryOfState(const std::filesystem::path& path) {
-  return path.has_parent_path() ? path.parent_path().string() : ".";
-}
-
 }  // namespace
 
 std::string EncodeState(const State& state) {
@@ -83,15 +73,11 @@ std::string EncodeState(const State& state) {
     text += fmt::format("segment {} {} {}\n", KeyToWord(range.lower), KeyToWord(range.upper),
                         next ? KeyToWord(*next) : std::string(kDone));
   }
-  return text + TrailerOf(text);
+  return text;
 }
 
 std::optional<State> DecodeState(std::string_view text) {
-  const std::size_t trailer_bytes = TrailerOf("").size();
-  if (text.size() < trailer_bytes) return std::nullopt;
-  const std::string body(text.substr(0, text.size() - trailer_bytes));
-  if (!text.ends_with(TrailerOf(body))) return std::nullopt;
-  std::istringstream in(body);
+  std::istringstream in{std::string(text)};
   State state;
   std::string word;
   std::getline(in, word);
@@ -116,47 +102,12 @@ std::optional<State> DecodeState(std::string_view text) {
   return state;
 }
 
-Result<State> ReadState(const std::string& path) {
-  const std::filesystem::path parts(path);
-  posix::PosixFileSystem files(DirectoryOfState(parts));
-  RUTILE_ASSIGN_OR_RETURN(const std::string text, files.ReadAll(parts.filename()));
-  if (std::optional<State> state = DecodeState(text)) return *std::move(state);
-  return Status(Code::kFailedPrecondition, path + " is damaged or is not the state of a copy");
-}
-
-StateFile::StateFile(std::string path, const std::string& directory, std::string name)
-    : path_(std::move(path)), name_(std::move(name)), files_(directory) {}
-
-Result<std::unique_ptr<StateFile>> StateFile::Open(const std::string& path) {
-  const std::filesystem::path parts(path);
-  std::unique_ptr<StateFile> file(new StateFile(path, DirectoryOfState(parts), parts.filename()));
-  Result<std::unique_ptr<DirectoryLock>> lock = file->files_.Lock(file->name_ + ".lock");
-  if (lock.status().code() == Code::kAlreadyExists) {
-    return lock.status().WithContext("another `rutile copy` is using " + path);
-  }
-  if (!lock.ok()) {
-    return Status(Code::kInvalidArgument,
-                  fmt::format("cannot keep the copy's state in {}: {}; choose another --state",
-                              path, lock.status().message()));
-  }
-  file->lock_ = std::move(lock).value();
-  return file;
-}
-
-Result<std::optional<State>> StateFile::Load() {
-  const Result<std::string> text = files_.ReadAll(name_);
-  if (text.status().code() == Code::kNotFound) return std::optional<State>();
-  RUTILE_RETURN_IF_ERROR(text.status());
-  std::optional<State> state = DecodeState(text.value());
-  if (state) return state;
+Result<std::optional<State>> LoadState(const job::StateFile& file) {
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> text, file.Load());
+  std::optional<State> state = text ? DecodeState(*text) : std::nullopt;
+  if (state || !text) return state;
   return Status(Code::kFailedPrecondition,
-                path_ +
-                    " is damaged or is not the state of a copy; choose another --state, and "
-                    "add --overwrite to keep what the destination already has in common");
-}
-
-Status StateFile::Save(const State& state) {
-  return WriteFileAtomically(files_, ".", name_, EncodeState(state));
+                file.path() + " is not the state of a copy, or a newer version of rutile wrote it");
 }
 
 }  // namespace rutile::copy

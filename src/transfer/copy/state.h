@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -9,7 +8,7 @@
 
 #include "base/key_range.h"
 #include "base/status.h"
-#include "env/posix/posix_files.h"
+#include "job/state_file.h"
 #include "transfer/copy/side.h"
 
 namespace rutile::copy {
@@ -66,29 +65,9 @@ struct State {
 };
 
 std::string EncodeState(const State& state);
-// Returns nullopt if `text` is not a complete and undamaged state.
+// Returns nullopt if `text` is not a state.
 std::optional<State> DecodeState(std::string_view text);
-// Reads the state at `path` without locking it. Returns kNotFound if there is no such file.
-Result<State> ReadState(const std::string& path);
-
-// The file that holds a State. It is locked against other copies while this object exists. Not
-// thread-safe.
-class StateFile {
- public:
-  static Result<std::unique_ptr<StateFile>> Open(const std::string& path);
-
-  // Returns nullopt if the file does not exist.
-  Result<std::optional<State>> Load();
-  // Replaces the file atomically and durably.
-  Status Save(const State& state);
-
- private:
-  StateFile(std::string path, const std::string& directory, std::string name);
-
-  const std::string path_;
-  const std::string name_;
-  posix::PosixFileSystem files_;
-  std::unique_ptr<DirectoryLock> lock_;
-};
+// Returns nullopt if the file does not exist.
+Result<std::optional<State>> LoadState(const job::StateFile& file);
 
 }  // namespace rutile::copy

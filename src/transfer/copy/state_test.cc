@@ -4,8 +4,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <fstream>
 #include <optional>
 #include <string>
+
+#include "env/posix/posix_files.h"
+#include "env/testing/temporary_directory.h"
 
 namespace rutile::copy {
 namespace {
@@ -20,7 +24,24 @@ State ExampleState() {
           .first_expiry = 1};
 }
 
-TEST(CopyState, HasGoldenBytes) {
+class CopyState : public ::testing::Test {
+ protected:
+  std::string Saved(const State& state) {
+    EXPECT_TRUE(file_.Save(EncodeState(state)).ok());
+    return posix::PosixFileSystem(directory_.path()).ReadAll("state").value();
+  }
+  std::optional<State> Loaded(const std::string& bytes) {
+    std::ofstream(file_.path()) << bytes;
+    const Result<std::optional<State>> state = LoadState(file_);
+    EXPECT_TRUE(!state.ok() || state.value());
+    return state.ok() ? state.value() : std::nullopt;
+  }
+
+  const rutile::testing::TemporaryDirectory directory_;
+  job::StateFile file_{job::ThisProcess(), directory_.path() + "/state"};
+};
+
+TEST_F(CopyState, HasGoldenBytes) {
   const std::string golden =
       "rutile copy state 1\n"
       "raw keys in [, ) from cluster 1 to cluster 2\n"
@@ -31,11 +52,11 @@ TEST(CopyState, HasGoldenBytes) {
       "segment x61 x620a done\n"
       "segment x620a x x63\n"
       "end 212a1c0646937475\n";
-  EXPECT_EQ(EncodeState(ExampleState()), golden);
-  EXPECT_EQ(DecodeState(golden), ExampleState());
+  EXPECT_EQ(Saved(ExampleState()), golden);
+  EXPECT_EQ(Loaded(golden), ExampleState());
 }
 
-TEST(CopyState, HasGoldenBytesWhenItFollows) {
+TEST_F(CopyState, HasGoldenBytesWhenItFollows) {
   const State state{
       .identity = "raw keys in [, ) from cluster 1 to cluster 2",
       .timestamp = 7,
@@ -54,17 +75,17 @@ TEST(CopyState, HasGoldenBytesWhenItFollows) {
       "stopped 1\n"
       "lag 11 12\n"
       "end 02f3a1454a2767d9\n";
-  EXPECT_EQ(EncodeState(state), golden);
-  EXPECT_EQ(DecodeState(golden), state);
+  EXPECT_EQ(Saved(state), golden);
+  EXPECT_EQ(Loaded(golden), state);
 }
 
-TEST(CopyState, RejectsEveryTruncationAndChangedByte) {
-  const std::string text = EncodeState(ExampleState());
+TEST_F(CopyState, RejectsEveryTruncationAndChangedByte) {
+  const std::string text = Saved(ExampleState());
   for (std::size_t i = 0; i < text.size(); ++i) {
     std::string changed = text;
     changed[i] ^= 1;
-    EXPECT_EQ(DecodeState(changed), std::nullopt) << i;
-    EXPECT_EQ(DecodeState(text.substr(0, i)), std::nullopt) << i;
+    EXPECT_EQ(Loaded(changed), std::nullopt) << i;
+    EXPECT_EQ(Loaded(text.substr(0, i)), std::nullopt) << i;
   }
 }
 

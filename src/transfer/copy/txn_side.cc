@@ -2,12 +2,12 @@
 
 #include <fmt/core.h>
 
-#include <thread>
 #include <utility>
 #include <variant>
 
-#include "client/await.h"
-#include "env/posix/posix_clock.h"
+#include "client/txn/txn_commit.h"
+#include "client/txn/txn_reads.h"
+#include "job/retry.h"
 #include "proto/coprocessor.pb.h"
 #include "proto/tipb.pb.h"
 #include "transport/message_text.h"
@@ -16,58 +16,26 @@ namespace rutile::copy {
 namespace {
 
 constexpr std::int64_t kChecksumRequestType = 105;
-constexpr int kMaxCommitAttempts = 4;
-constexpr Duration kLockRetryDelay = Milliseconds(50);
 // TiCDC marks its writes with the source id of its upstream cluster, which is 1 by default.
 constexpr std::uint64_t kReplicatedSource = 1;
 
-client::TxnResult<client::Timestamp> CommitChanges(client::TxnClient& writer,
-                                                   const Changes& changes, std::uint64_t source) {
-  using Begun = client::TxnResult<std::shared_ptr<client::Transaction>>;
-  Begun begun =
-      client::Await<Begun>([&](const auto& done) { writer.Begin({.source = source}, done); });
-  if (auto* error = std::get_if<client::TxnError>(&begun)) return std::move(*error);
-  client::Transaction& txn = *std::get<0>(begun);
-  for (const Pair& pair : changes.puts) txn.Put(pair.key, pair.value);
-  for (const std::string& key : changes.deletes) txn.Delete(key);
-  return client::Await(txn, &client::Transaction::Commit);
+template <class T>
+Result<T> ToResult(client::TxnResult<T> result) {
+  const auto* error = std::get_if<client::TxnError>(&result);
+  if (error == nullptr) return std::get<0>(std::move(result));
+  const bool is_final =
+      error->code == client::TxnCode::kRefused || error->code == client::TxnCode::kInternal;
+  return Status(is_final ? Code::kFailedPrecondition : Code::kUnavailable, ToString(*error));
 }
 
 }  // namespace
 
-Result<std::unique_ptr<TxnSide>> TxnSide::Open(const SideOptions& options) {
-  RUTILE_ASSIGN_OR_RETURN(Connection connection, Connect(options));
-  return std::unique_ptr<TxnSide>(new TxnSide(std::move(connection), options.client.txn.timeout));
-}
-
-TxnSide::TxnSide(Connection connection, Duration timeout)
-    : ClusterSide(std::move(connection), codec::KeyMode::kTransactional),
-      timeout_(timeout),
-      writer_(cluster().NewTxnClient(keyspace())) {}
-
 Status TxnSide::ReadPastLocks(const ReadAttempt& attempt) {
-  std::uint64_t timestamp = timestamp_;
-  if (timestamp == 0) {
-    RUTILE_ASSIGN_OR_RETURN(timestamp, cluster().GetTimestamp());
-  }
-  const posix::BootClock clock;
-  Instant deadline = clock.Now() + timeout_;
-  kvrpcpb::Context context;
-  while (true) {
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, ReadTimestamp());
+  for (kvrpcpb::Context context;;) {
     RUTILE_ASSIGN_OR_RETURN(const Locks locks, attempt(timestamp, context));
     if (locks.empty()) return {};
-    RUTILE_ASSIGN_OR_RETURN(const bool is_resolved,
-                            cluster().ResolveLocks(locks, timestamp, &context));
-    if (is_resolved) {
-      deadline = clock.Now() + timeout_;
-    } else if (clock.Now() < deadline) {
-      std::this_thread::sleep_for(kLockRetryDelay);
-    } else {
-      return Status(Code::kUnavailable,
-                    fmt::format("transaction {} is still running and holds a lock on the key {}; "
-                                "give a longer --timeout-ms",
-                                locks[0].lock_version(), client::DisplayKey(locks[0].key())));
-    }
+    RUTILE_RETURN_IF_ERROR(cluster().AwaitLocks(locks, timestamp, &context));
   }
 }
 
@@ -137,23 +105,32 @@ Result<Checksum> TxnSide::ChecksumRegion(const KeyRange& range, RegionPart* part
       .crc64_xor = sums.checksum(), .pairs = sums.total_kvs(), .bytes = sums.total_bytes()};
 }
 
+Result<ClusterSide::Values> TxnSide::Get(std::vector<std::string> keys) {
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, ReadTimestamp());
+  return ToResult(cluster().Await<client::TxnResult<Values>>([&](const auto& core, auto done) {
+    client::ReadKeys(core, client::Timestamp(timestamp), std::move(keys), std::move(done));
+  }));
+}
+
+// The changes are blind writes, so even a commit with an unknown outcome can be repeated.
 Status TxnSide::Write(Changes changes) {
-  // The changes are blind writes, so even a commit with an unknown outcome can be repeated.
-  for (int attempts = 1;; ++attempts) {
-    const client::TxnResult<client::Timestamp> result =
-        CommitChanges(*writer_, changes, is_replica_ ? kReplicatedSource : 0);
-    const auto* error = std::get_if<client::TxnError>(&result);
-    if (error == nullptr) return {};
-    using client::TxnCode;
-    if (error->code == TxnCode::kUnavailable) return Status(Code::kUnavailable, ToString(*error));
-    const bool is_transient = error->code == TxnCode::kUndetermined ||
-                              error->code == TxnCode::kWriteConflict ||
-                              error->code == TxnCode::kRolledBack;
-    if (!is_transient || attempts == kMaxCommitAttempts) {
-      const bool may_retry = is_replica_ && (is_transient || error->code == TxnCode::kLocked);
-      return Status(may_retry ? Code::kUnavailable : Code::kFailedPrecondition, ToString(*error));
+  return job::Retry(cluster().process(), cluster().timeout(), [&] {
+    RUTILE_RETURN_IF_ERROR(CheckMayWrite());
+    client::CommitArgs args{.began = cluster().Now(),
+                            .options = {.source = is_replica_ ? kReplicatedSource : 0}};
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t start_ts, cluster().GetTimestamp());
+    args.start_ts = client::Timestamp(start_ts);
+    for (const Pair& pair : changes.puts) {
+      args.writes[key_codec().EncodeKey(pair.key)].value = pair.value;
     }
-  }
+    for (const std::string& key : changes.deletes) {
+      args.writes[key_codec().EncodeKey(key)].kind = client::BufferedWrite::Kind::kDelete;
+    }
+    const auto commit = [&](const auto& core, const auto& done) {
+      client::CommitTransaction(core, std::move(args), done);
+    };
+    return ToResult(cluster().Await<client::TxnResult<client::Timestamp>>(commit)).status();
+  });
 }
 
 }  // namespace rutile::copy

@@ -15,15 +15,16 @@ namespace rutile::copy {
 // Write() is one transaction. Thread-safe, except for ReadAt() and WriteAsReplica().
 class TxnSide final : public ClusterSide {
  public:
-  static Result<std::unique_ptr<TxnSide>> Open(const SideOptions& options);
+  explicit TxnSide(Connection connection)
+      : ClusterSide(std::move(connection), codec::KeyMode::kTransactional) {}
 
   // Makes all later reads use `timestamp`, which the caller must protect from GC. Until then, each
   // read takes a new timestamp.
   void ReadAt(std::uint64_t timestamp) { timestamp_ = timestamp; }
-  // Marks all later writes as replicated in their txn_source. A write then also fails with
-  // kUnavailable if it met a conflict or its outcome is unknown, so that the caller tries again.
+  // Marks all later writes as replicated in their txn_source.
   void WriteAsReplica() { is_replica_ = true; }
 
+  Result<Values> Get(std::vector<std::string> keys) override;
   Status Write(Changes changes) override;
   // The coprocessor can leave out the keyspace prefix.
   std::string ChecksumPrefix() const override { return {}; }
@@ -33,7 +34,9 @@ class TxnSide final : public ClusterSide {
   // One attempt of a read, with its timestamp and context. It returns the locks that blocked it.
   using ReadAttempt = std::function<Result<Locks>(std::uint64_t, const kvrpcpb::Context&)>;
 
-  TxnSide(Connection connection, Duration timeout);
+  Result<std::uint64_t> ReadTimestamp() {
+    return timestamp_ != 0 ? timestamp_ : cluster().GetTimestamp();
+  }
 
   Result<KvPairs> ScanRegion(const KeyRange& range, std::uint32_t limit, bool keys_only,
                              RegionPart* part) override;
@@ -41,8 +44,6 @@ class TxnSide final : public ClusterSide {
   // Repeats `attempt` until no lock blocks it.
   Status ReadPastLocks(const ReadAttempt& attempt);
 
-  const Duration timeout_;
-  const std::shared_ptr<client::TxnClient> writer_;
   std::uint64_t timestamp_ = 0;
   bool is_replica_ = false;
 };

@@ -2,11 +2,13 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
 
 #include "base/status.h"
 #include "base/time.h"
 #include "client/watch.h"
+#include "job/blocking_watch.h"
 
 namespace rutile::backup {
 
@@ -19,11 +21,15 @@ namespace rutile::backup {
 class ChangeStream {
  public:
   // `watch` delivers the changes above `since`.
-  ChangeStream(std::shared_ptr<client::Watch> watch, std::uint64_t since, std::size_t max_bytes);
-  ~ChangeStream();
-  ChangeStream(const ChangeStream&) = delete;
-  ChangeStream& operator=(const ChangeStream&) = delete;
+  ChangeStream(job::Process& process, std::shared_ptr<client::Watch> watch, std::uint64_t since,
+               std::size_t max_bytes)
+      : process_(process),
+        watch_(process, std::move(watch), job::IgnoreNote),
+        max_bytes_(max_bytes),
+        position_(since) {}
 
+  // Reads the batches that are ready. Returns false if the stream is full.
+  bool ReadAhead();
   // Waits for the watch's first batch. Returns the watch's error, or kDeadlineExceeded.
   Status AwaitEstablished(Duration timeout);
   // Returns the next changes up to `until`, and the new position() as `resolved_ts`. A gap that
@@ -34,13 +40,19 @@ class ChangeStream {
 
   // All changes up to this timestamp have been taken.
   std::uint64_t position() const { return position_; }
-  bool IsFull() const;
 
  private:
-  struct State;
+  // Reads until everything up to `timestamp` has arrived. `why` explains a timeout.
+  Status Await(std::uint64_t timestamp, Duration timeout, const char* why);
+  bool Read(Duration wait);
 
-  const std::shared_ptr<client::Watch> watch_;
-  const std::shared_ptr<State> state_;  // It is shared with the watch's pending callback.
+  job::Process& process_;
+  job::BlockingWatch watch_;
+  const std::size_t max_bytes_;
+  std::deque<client::Change> changes_;  // They are sorted by commit_ts.
+  std::size_t bytes_ = 0;
+  std::uint64_t resolved_ = 0;
+  Status error_;
   std::uint64_t position_;
 };
 

@@ -4,27 +4,26 @@
 #include <utility>
 #include <vector>
 
-#include "job/ranges.h"
+#include "transfer/backup/cluster_calls.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 
 Status CommitExport::Run(const BackupRange& scope, std::uint64_t since, SegmentWriter& writer) {
   if (since != tokens_ts_) change_tokens_.clear();
   RUTILE_RETURN_IF_ERROR(writer.BeginSpans());
-  RUTILE_ASSIGN_OR_RETURN(std::vector<std::string> keys, cluster_.SampleRegionBoundaries());
-  for (std::string& key : keys) key = cluster_.KeyAtBoundary(false, key);
-  const std::vector<BackupRange> subranges = SplitRangeAt(scope, keys);
+  RUTILE_ASSIGN_OR_RETURN(const auto subranges, cluster_.DivideAtRegions(false, KeysOf(scope)));
   ChangeTokens change_tokens;
-  WorkRunner work(work_, 0);
+  job::WorkRunner work(work_, 0);
   RUTILE_RETURN_IF_ERROR(work.Run(subranges.size(), [&](std::size_t i) {
-    return CopyRange(subranges[i], since, work, writer, &change_tokens);
+    return CopyRange(RangeOf(false, subranges[i]), since, work, writer, &change_tokens);
   }));
   change_tokens_ = std::move(change_tokens);
   tokens_ts_ = writer.timestamp();
   return {};
 }
 
-Status CommitExport::CopyRange(const BackupRange& range, std::uint64_t since, WorkRunner& work,
+Status CommitExport::CopyRange(const BackupRange& range, std::uint64_t since, job::WorkRunner& work,
                                SegmentWriter& writer, ChangeTokens* change_tokens) {
   ExportRequest request;
   *request.mutable_range() = range;
@@ -37,7 +36,7 @@ Status CommitExport::CopyRange(const BackupRange& range, std::uint64_t since, Wo
     const std::string range_key = request.range().SerializeAsString();
     const auto token = change_tokens_.find(range_key);
     request.set_unchanged_since(token == change_tokens_.end() ? "" : token->second);
-    RUTILE_ASSIGN_OR_RETURN(const ExportResponse page, cluster_.ExportTransactional(&request));
+    RUTILE_ASSIGN_OR_RETURN(const ExportResponse page, ExportTransactional(cluster_, &request));
     RUTILE_RETURN_IF_ERROR(work.ReportProgress(0, page.pairs().size()));
     list += page.pairs();
     has_more = page.has_next();
@@ -49,7 +48,7 @@ Status CommitExport::CopyRange(const BackupRange& range, std::uint64_t since, Wo
                           has_more ? page.next() : range.upper()};
       RUTILE_RETURN_IF_ERROR(writer.AddSpan(RangeOf(false, keys), std::exchange(list, {})));
     }
-    const std::lock_guard lock(mutex_);
+    MutexLock lock(mutex_);
     if (!page.mark().empty()) (*change_tokens)[range_key] = page.mark();
   }
   return {};

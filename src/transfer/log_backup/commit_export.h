@@ -2,9 +2,9 @@
 
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <string>
 
+#include "base/mutex.h"
 #include "job/cluster.h"
 #include "job/work.h"
 #include "transfer/log_backup/segment_writer.h"
@@ -19,7 +19,7 @@ namespace rutile::backup {
 class CommitExport {
  public:
   // `cluster` must outlive this object.
-  CommitExport(Cluster& cluster, std::uint64_t span_bytes, WorkOptions work)
+  CommitExport(job::Cluster& cluster, std::uint64_t span_bytes, job::WorkOptions work)
       : cluster_(cluster), span_bytes_(span_bytes), work_(std::move(work)) {}
 
   // Adds the commits of `scope` in (since, writer.timestamp()] to `writer`.
@@ -30,15 +30,15 @@ class CommitExport {
   // node returned for it. A node skips the scan if the token shows that the region is unchanged.
   using ChangeTokens = std::map<std::string, std::string>;
 
-  Status CopyRange(const BackupRange& range, std::uint64_t since, WorkRunner& work,
+  Status CopyRange(const BackupRange& range, std::uint64_t since, job::WorkRunner& work,
                    SegmentWriter& writer, ChangeTokens* change_tokens);
 
-  Cluster& cluster_;
+  job::Cluster& cluster_;
   const std::uint64_t span_bytes_;
-  const WorkOptions work_;
+  const job::WorkOptions work_;
   ChangeTokens change_tokens_;  // They are valid for a run that begins at `tokens_ts_`.
   std::uint64_t tokens_ts_ = 0;
-  std::mutex mutex_;  // Guards the tokens that the jobs of a run fill.
+  Mutex mutex_;  // Guards the tokens that the jobs of a run fill.
 };
 
 }  // namespace rutile::backup

@@ -4,8 +4,8 @@
 
 #include "client/routing/placement_client.h"
 #include "client/watch/change_buffer.h"
-#include "job/ranges.h"
 #include "transfer/repository/bulk_changes.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 namespace {
@@ -40,7 +40,8 @@ Status FeedCopier::Open(std::uint64_t since, bool bulk_only) {
                                                 .spans_keyspaces = true,
                                                 .gc_ttl = {},  // The log backup has a GC barrier.
                                                 .max_buffer_bytes = options_.buffer_bytes}));
-  auto stream = std::make_unique<ChangeStream>(std::move(watch), since, options_.buffer_bytes / 4);
+  auto stream = std::make_unique<ChangeStream>(*options_.work.process, std::move(watch), since,
+                                               options_.buffer_bytes / 4);
   RUTILE_RETURN_IF_ERROR(stream->AwaitEstablished(std::max(options_.timeout, kMinFeedScanTimeout)));
   stream_ = std::move(stream);
   scanned_since_ = since;
@@ -49,7 +50,7 @@ Status FeedCopier::Open(std::uint64_t since, bool bulk_only) {
 
 Result<FeedCopier::Outcome> FeedCopier::CopyTo(SegmentWriter& writer) {
   using Kind = client::Change::Kind;
-  WorkRunner rate_limiter(options_.work, 0);
+  job::WorkRunner rate_limiter(options_.work, 0);
   bool has_warned = false;
   std::uint64_t backlog_bytes = 0;  // It counts transactional commits, as the watch's buffer does.
   const auto fail = [&](Status status) {

@@ -28,7 +28,7 @@ class FeedCopier {
     BackupRange scope = {};
     std::size_t buffer_bytes = 0;  // See WatchOptions::max_buffer_bytes.
     Duration timeout = {};         // How long the feed may make no progress.
-    WorkOptions work = {};
+    job::WorkOptions work = {};
     std::function<Result<std::shared_ptr<client::Watch>>(client::WatchOptions)> start_watch = {};
   };
 
@@ -50,8 +50,8 @@ class FeedCopier {
   };
   Result<Outcome> CopyTo(SegmentWriter& writer);
 
-  // Returns whether the feed has stopped reading ahead until the next CopyTo().
-  bool IsFull() const { return is_open() && stream_->IsFull(); }
+  // Keeps the feed flowing. Returns false if it has to wait for the next CopyTo().
+  bool ReadAhead() { return !is_open() || stream_->ReadAhead(); }
   const BackupRange& scope() const { return options_.scope; }
 
  private:

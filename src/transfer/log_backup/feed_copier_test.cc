@@ -8,9 +8,9 @@
 #include <thread>
 
 #include "env/testing/temporary_directory.h"
-#include "job/ranges.h"
 #include "transfer/repository/catalog.h"
 #include "transfer/repository/layers.h"
+#include "transfer/repository/ranges.h"
 #include "transfer/repository/verify.h"
 #include "transfer/restore/restore_plan.h"
 
@@ -96,7 +96,9 @@ class LogFromFeed : public ::testing::Test {
   }
 
   std::unique_ptr<SegmentWriter> WriterTo(std::uint64_t until) {
-    return SegmentWriter::Open(repository_, checkpoint_, HeaderAt(until), span_bytes_).value();
+    return SegmentWriter::Open(repository_, checkpoint_, HeaderAt(until), span_bytes_,
+                               job::ThisProcess())
+        .value();
   }
 
   void AdvanceTo(std::uint64_t until, bool must_seal) {

@@ -3,16 +3,18 @@
 #include <algorithm>
 
 #include "crypto/digest.h"
-#include "job/ranges.h"
+#include "transfer/backup/cluster_calls.h"
 #include "transfer/backup/create.h"
+#include "transfer/backup/progress_records.h"
 #include "transfer/repository/bulk_changes.h"
 #include "transfer/repository/catalog.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 namespace {
 
 // Seals the open segment that an earlier run has left, and adds it to `catalog`.
-Status SealLeftover(Repository& repository, std::uint64_t span_bytes, Catalog* catalog) {
+Status SealLeftover(Repository& repository, const LogBackup::Options& options, Catalog* catalog) {
   const BackupManifest& open = catalog->checkpoint;
   const bool is_sealed =
       !catalog->segments.empty() && catalog->segments.back().until >= open.timestamp();
@@ -22,7 +24,8 @@ Status SealLeftover(Repository& repository, std::uint64_t span_bytes, Catalog* c
   header.clear_gaps();
   header.clear_key_id();
   RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<SegmentWriter> writer,
-                          SegmentWriter::Open(repository, open, std::move(header), span_bytes));
+                          SegmentWriter::Open(repository, open, std::move(header),
+                                              options.span_bytes, *options.work.process));
   RUTILE_RETURN_IF_ERROR(writer->Finish(/*must_seal=*/true).status());
   catalog->segments.push_back({.since = open.since(), .until = open.timestamp()});
   return {};
@@ -37,7 +40,7 @@ std::string LogBackup::BarrierService() const {
 Status LogBackup::Begin() {
   RUTILE_ASSIGN_OR_RETURN(Catalog catalog, Catalog::Load(repository_));
   RUTILE_RETURN_IF_ERROR(CheckOwner(repository_, catalog, cluster_.id()));
-  RUTILE_RETURN_IF_ERROR(SealLeftover(repository_, options_.span_bytes, &catalog));
+  RUTILE_RETURN_IF_ERROR(SealLeftover(repository_, options_, &catalog));
   RUTILE_ASSIGN_OR_RETURN(const BulkChanges gaps, SummarizeGaps(repository_, catalog));
   std::vector<std::uint64_t> candidates;
   if (!catalog.segments.empty()) candidates.push_back(catalog.segments.back().until);
@@ -83,7 +86,8 @@ void LogBackup::ChooseScope(const BackupManifest* backup) {
                                        .timeout = cluster_.timeout(),
                                        .work = options_.work,
                                        .start_watch = [this](client::WatchOptions watch) {
-                                         return cluster_.StartWatch(std::move(watch));
+                                         return std::shared_ptr(
+                                             cluster_.StartWatch(std::move(watch)));
                                        }});
   }
 }
@@ -91,40 +95,42 @@ void LogBackup::ChooseScope(const BackupManifest* backup) {
 Result<std::uint64_t> LogBackup::SetFirstBarrier(const std::vector<std::uint64_t>& candidates) {
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster_.GetTimestamp());
   for (const std::uint64_t candidate : candidates) {
-    const Status status = cluster_.SetGcBarrier(BarrierService(), candidate, options_.keep);
+    const Status status = barrier_.Hold(candidate);
     if (status.ok()) return candidate;
     if (status.code() != Code::kOutOfRange) return status;
     options_.work.on_note("the cluster no longer has the commits since " +
                           FormatTimestamp(candidate));
   }
-  RUTILE_RETURN_IF_ERROR(cluster_.SetGcBarrier(BarrierService(), now, options_.keep));
+  RUTILE_RETURN_IF_ERROR(barrier_.Hold(now));
   options_.work.on_note(
       "point-in-time recovery with this log backup is possible from the next backup on");
   return now;
 }
 
-Status LogBackup::End() {
-  RUTILE_ASSIGN_OR_RETURN(const auto services, cluster_.ListGcBarriers());
-  if (services.contains(BarrierService())) {
-    return cluster_.SetGcBarrier(BarrierService(), 0, Duration());
+Status LogBackup::End(bool is_dry_run) {
+  RUTILE_ASSIGN_OR_RETURN(const auto services, ListGcBarriers(cluster_));
+  const std::string& location = repository_.storage().location();
+  RUTILE_ASSIGN_OR_RETURN(const bool had_checkpoint,
+                          is_dry_run ? false : RemoveLogCheckpoint(cluster_, location));
+  // The barrier of a log backup that stopped long ago has expired by itself.
+  if (had_checkpoint || services.contains(BarrierService())) {
+    return is_dry_run ? Status() : barrier_.Remove(cluster_.timeout());
   }
   const bool has_other = std::ranges::any_of(
       services, [](const auto& service) { return service.first.starts_with("archive-"); });
   return Status(Code::kNotFound,
-                "the cluster keeps no commits for a log backup to " +
-                    repository_.storage().location() +
+                "the cluster keeps no commits for a log backup to " + location +
                     (has_other ? ", but it does for another location; spell the location as the "
                                  "log backup was started with it"
                                : "; it has already ended, or never ran"));
 }
 
 Status LogBackup::RenewBarrier() {
-  if (checkpoint() != 0)
-    return cluster_.SetGcBarrier(BarrierService(), checkpoint(), options_.keep);
-  RUTILE_ASSIGN_OR_RETURN(const auto services, cluster_.ListGcBarriers());
+  if (checkpoint() != 0) return barrier_.Hold(checkpoint());
+  RUTILE_ASSIGN_OR_RETURN(const auto services, ListGcBarriers(cluster_));
   const auto barrier = services.find(BarrierService());
   if (barrier == services.end()) return {};
-  Status renewed = cluster_.SetGcBarrier(BarrierService(), barrier->second, options_.keep);
+  Status renewed = barrier_.Hold(barrier->second);
   // If it has expired just now, Begin() reports the gap.
   return renewed.code() == Code::kOutOfRange ? Status() : std::move(renewed);
 }
@@ -134,9 +140,7 @@ void LogBackup::CloseFeeds() {
   if (raw_) raw_->Close();
 }
 
-bool LogBackup::IsBacklogged() const {
-  return (transactional_ && transactional_->IsFull()) || (raw_ && raw_->IsFull());
-}
+bool LogBackup::ReadAhead() { return transactional_->ReadAhead() && (!raw_ || raw_->ReadAhead()); }
 
 Result<std::optional<BackupManifest>> LogBackup::Advance(bool must_seal) {
   Result<std::optional<BackupManifest>> sealed = TryAdvance(must_seal);
@@ -154,9 +158,9 @@ Result<std::optional<BackupManifest>> LogBackup::TryAdvance(bool must_seal) {
   scope.push_back(transactional_->scope());
   RUTILE_ASSIGN_OR_RETURN(BackupManifest header, NewManifest(cluster_, scope));
   header.set_timestamp(now);
-  RUTILE_ASSIGN_OR_RETURN(
-      const std::unique_ptr<SegmentWriter> writer,
-      SegmentWriter::Open(repository_, checkpoint_, std::move(header), options_.span_bytes));
+  RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<SegmentWriter> writer,
+                          SegmentWriter::Open(repository_, checkpoint_, std::move(header),
+                                              options_.span_bytes, cluster_.process()));
   RUTILE_RETURN_IF_ERROR(CopyTransactional(*writer));
   RUTILE_RETURN_IF_ERROR(CopyRaw(*writer));
   RUTILE_ASSIGN_OR_RETURN(SegmentWriter::Outcome outcome, writer->Finish(must_seal));
@@ -201,7 +205,7 @@ Status LogBackup::CopyTransactional(SegmentWriter& writer) {
 
 Result<std::uint64_t> LogBackup::OpenRawFeed(std::uint64_t until) {
   if (!has_feeds_) return until;
-  RUTILE_ASSIGN_OR_RETURN(const bool has_history, cluster_.HasRawHistory());
+  RUTILE_ASSIGN_OR_RETURN(const bool has_history, HasRawHistory(cluster_));
   if (!has_history) return until;
   // If the history began after the checkpoint, it may still reach back to a backup.
   RUTILE_ASSIGN_OR_RETURN(std::vector<std::uint64_t> backups, repository_.Backups());

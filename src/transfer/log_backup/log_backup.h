@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "job/cluster.h"
+#include "job/gc_barrier.h"
 #include "job/work.h"
 #include "transfer/log_backup/commit_export.h"
 #include "transfer/log_backup/feed_copier.h"
@@ -32,11 +33,11 @@ class LogBackup {
     Duration keep = Seconds(std::int64_t{6} * 3600);
     std::uint64_t span_bytes = std::uint64_t{8} << 20;
     std::size_t buffer_bytes = std::size_t{256} << 20;  // The memory that each feed sorts in.
-    WorkOptions work = {};
+    job::WorkOptions work = {};
   };
 
   // `cluster` and `repository` must outlive this object.
-  LogBackup(Cluster& cluster, Repository& repository, Options options)
+  LogBackup(job::Cluster& cluster, Repository& repository, Options options)
       : cluster_(cluster),
         repository_(repository),
         options_(std::move(options)),
@@ -50,20 +51,21 @@ class LogBackup {
   // does if `must_seal` or if the open segment is large. It may be retried after an error, but
   // after kOutOfRange or kNotFound, Begin() must be called first.
   Result<std::optional<BackupManifest>> Advance(bool must_seal);
-  // Removes the GC barrier. Returns kNotFound if the cluster has none for this location.
-  Status End();
+  // Removes the GC barrier and the recorded checkpoint. Returns kNotFound if the cluster has
+  // neither.
+  Status End(bool is_dry_run);
   // Makes the cluster keep the commits after the checkpoint for another `Options::keep`. It does
   // not use the storage. Before Begin(), it renews the barrier of an earlier run, if there is one.
   Status RenewBarrier();
-  // Makes the next Advance() open new feeds, with the cluster's current credentials.
+  // Makes the next Advance() open new feeds.
   void CloseFeeds();
 
   // The location has all changes up to this timestamp. It is zero before Begin().
   std::uint64_t checkpoint() const { return checkpoint_.timestamp(); }
   // It is false while the cluster has no change feeds, so that each Advance() scans.
   bool has_feeds() const { return has_feeds_; }
-  // Returns whether a feed waits for the next Advance(), because its queue is full.
-  bool IsBacklogged() const;
+  // Keeps the feeds flowing. Returns false if one has to wait for the next Advance().
+  bool ReadAhead();
 
  private:
   // Returns the name of the GC barrier, which is derived from the location.
@@ -81,10 +83,11 @@ class LogBackup {
   // Tells the operator when raw keys begin or cease to be covered.
   void ReportRawCoverage(bool is_covered);
 
-  Cluster& cluster_;
+  job::Cluster& cluster_;
   Repository& repository_;
   const Options options_;
   CommitExport export_;
+  job::GcBarrier barrier_{cluster_, BarrierService(), options_.keep, job::IgnoreNote};
   std::optional<FeedCopier> transactional_;  // It is set by Begin().
   std::optional<FeedCopier> raw_;            // It is unset if the backups have no raw keys.
   BackupManifest checkpoint_;                // SegmentWriter::Open() continues from it.

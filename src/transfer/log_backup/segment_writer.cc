@@ -4,10 +4,10 @@
 #include <utility>
 #include <vector>
 
-#include "job/ranges.h"
 #include "transfer/repository/bulk_changes.h"
 #include "transfer/repository/file_check.h"
 #include "transfer/repository/layers.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 namespace {
@@ -36,8 +36,9 @@ bool FitsFirstFormat(const BackupManifest& segment) {
 Result<std::unique_ptr<SegmentWriter>> SegmentWriter::Open(Repository& repository,
                                                            const BackupManifest& checkpoint,
                                                            BackupManifest header,
-                                                           std::uint64_t span_bytes) {
-  std::unique_ptr<SegmentWriter> writer(new SegmentWriter(repository, span_bytes));
+                                                           std::uint64_t span_bytes,
+                                                           job::Process& process) {
+  std::unique_ptr<SegmentWriter> writer(new SegmentWriter(repository, span_bytes, process));
   writer->checkpoint_.set_format(Repository::kFormat);
   writer->checkpoint_.set_cluster_id(header.cluster_id());
   writer->checkpoint_.set_timestamp(header.timestamp());
@@ -99,7 +100,8 @@ Status SegmentWriter::BeginSpans() {
 Status SegmentWriter::Lock() {
   if (lock_ != nullptr) return lock_->Check();
   RUTILE_ASSIGN_OR_RETURN(
-      lock_, LocationLock::Acquire(repository_.storage(), LocationLock::Purpose::kLogBackup, {}));
+      lock_, LocationLock::Acquire(repository_.storage(), LocationLock::Purpose::kLogBackup,
+                                   {.work = {.process = &process_}}));
   return {};
 }
 
@@ -110,7 +112,7 @@ Status SegmentWriter::AddSpan(const BackupRange& range, std::string_view list) {
   // AddLayer() reads only the timestamps of the manifest, which no thread modifies.
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t written,
                           AddLayer(repository_, segment_, list, {}, &span));
-  const std::lock_guard lock(mutex_);
+  MutexLock lock(mutex_);
   segment_.set_written_bytes(segment_.written_bytes() + written);
   *segment_.add_spans() = std::move(span);
   return {};

@@ -3,11 +3,11 @@
 #include <array>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 
+#include "base/mutex.h"
 #include "client/watch.h"
 #include "transfer/repository/location_lock.h"
 #include "transfer/repository/repository.h"
@@ -31,7 +31,8 @@ class SegmentWriter {
   static Result<std::unique_ptr<SegmentWriter>> Open(Repository& repository,
                                                      const BackupManifest& checkpoint,
                                                      BackupManifest header,
-                                                     std::uint64_t span_bytes);
+                                                     std::uint64_t span_bytes,
+                                                     job::Process& process);
   ~SegmentWriter();
   SegmentWriter(const SegmentWriter&) = delete;
   SegmentWriter& operator=(const SegmentWriter&) = delete;
@@ -56,8 +57,8 @@ class SegmentWriter {
   std::uint64_t timestamp() const { return segment_.timestamp(); }
 
  private:
-  SegmentWriter(Repository& repository, std::uint64_t span_bytes)
-      : repository_(repository), span_bytes_(span_bytes) {}
+  SegmentWriter(Repository& repository, std::uint64_t span_bytes, job::Process& process)
+      : repository_(repository), span_bytes_(span_bytes), process_(process) {}
 
   Status Lock();
   // Turns the buffered commits into a span, with a file unless `is_inline`.
@@ -67,12 +68,13 @@ class SegmentWriter {
 
   Repository& repository_;
   const std::uint64_t span_bytes_;
+  job::Process& process_;
   BackupManifest segment_;
   BackupManifest checkpoint_;           // It has the summary of gaps, and no segment.
   std::array<std::string, 2> buffers_;  // The unsorted lists of commits, indexed by `is_raw`.
   std::unique_ptr<LocationLock> lock_;  // It is held from the first file on.
   bool is_sealed_ = false;
-  std::mutex mutex_;  // Guards `segment_` between concurrent calls of AddSpan().
+  Mutex mutex_;  // Guards `segment_` between concurrent calls of AddSpan().
 };
 
 }  // namespace rutile::backup

@@ -41,7 +41,7 @@ std::vector<const BackupObject*> ObjectsOf(const BackupSpan& span) {
 }
 
 Result<std::vector<Status>> CheckFiles(Repository& repository, const SpanList& spans,
-                                       CheckDepth depth, const WorkOptions& options) {
+                                       CheckDepth depth, const job::WorkOptions& options) {
   // A file that is absent from the listing is read, so a stale listing causes no false alarm.
   std::set<std::string> listed;
   if (depth == CheckDepth::kPresence) {
@@ -52,7 +52,7 @@ Result<std::vector<Status>> CheckFiles(Repository& repository, const SpanList& s
     for (const BackupObject* object : ObjectsOf(*span)) total += object->bytes();
   }
   std::vector<Status> found(spans.size());
-  WorkRunner work(options, total);
+  job::WorkRunner work(options, total);
   const auto check_span = [&](std::size_t i) {
     for (const BackupObject* object : ObjectsOf(*spans[i])) {
       if (listed.contains(object->name())) continue;
@@ -71,7 +71,7 @@ Result<std::vector<Status>> CheckFiles(Repository& repository, const SpanList& s
 }
 
 Status RequireFiles(Repository& repository, const SpanList& spans, CheckDepth depth,
-                    const WorkOptions& options) {
+                    const job::WorkOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(const std::vector<Status> found,
                           CheckFiles(repository, spans, depth, options));
   for (const Status& status : found) RUTILE_RETURN_IF_ERROR(status);

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "job/ranges.h"
 #include "job/work.h"
+#include "transfer/repository/ranges.h"
 #include "transfer/repository/repository.h"
 
 // Checks the stored files of spans without decoding them. Verify() also decodes.
@@ -22,10 +22,10 @@ SpanList ListOf(const Spans& spans);
 // Returns a status for each span: OK, or kCorruption naming a missing or damaged file. Any other
 // failure of the storage fails the whole call.
 Result<std::vector<Status>> CheckFiles(Repository& repository, const SpanList& spans,
-                                       CheckDepth depth, const WorkOptions& options);
+                                       CheckDepth depth, const job::WorkOptions& options);
 // Returns the first error that CheckFiles() finds.
 Status RequireFiles(Repository& repository, const SpanList& spans, CheckDepth depth,
-                    const WorkOptions& options);
+                    const job::WorkOptions& options);
 
 // Returns the files that a span refers to.
 std::vector<const BackupObject*> ObjectsOf(const BackupSpan& span);

@@ -4,7 +4,7 @@
 #include <iterator>
 
 #include "codec/integers.h"
-#include "job/ranges.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 namespace {

@@ -3,11 +3,12 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <condition_variable>
 #include <optional>
 #include <sstream>
 #include <utility>
 #include <vector>
+
+#include "base/backoff.h"
 
 namespace rutile::backup {
 namespace {
@@ -18,7 +19,7 @@ using Purpose = LocationLock::Purpose;
 struct LockFile {
   std::string path = {};
   std::string command = {};
-  ProcessId process = {};
+  job::ProcessId process = {};
   std::string nonce = {};
 };
 
@@ -36,33 +37,34 @@ class LiveNonces {
     return instance;
   }
   void Add(const std::string& nonce) {
-    const std::lock_guard lock(mutex_);
+    MutexLock lock(mutex_);
     nonces_.insert(nonce);
   }
   void Remove(const std::string& nonce) {
-    const std::lock_guard lock(mutex_);
+    MutexLock lock(mutex_);
     nonces_.erase(nonce);
   }
   bool Contains(const std::string& nonce) {
-    const std::lock_guard lock(mutex_);
+    MutexLock lock(mutex_);
     return nonces_.contains(nonce);
   }
 
  private:
-  std::mutex mutex_;
+  Mutex mutex_;
   std::set<std::string> nonces_;
 };
 
-ProcessId::State StateOf(const LockFile& file, const LockOptions& options) {
+job::ProcessId::State StateOf(const LockFile& file, const LockOptions& options) {
   if (file.process.machine.empty() || file.process != options.process) {
-    const ProcessId::State state = file.process.GetState();
+    const job::ProcessId::State state = file.process.GetState();
     // A log backup outlives its locks, and may have left this file during an outage.
     const bool is_log_backup = file.command == CommandOf(Purpose::kLogBackup);
-    return is_log_backup && state == ProcessId::State::kRunning ? ProcessId::State::kUnknown
-                                                                : state;
+    return is_log_backup && state == job::ProcessId::State::kRunning
+               ? job::ProcessId::State::kUnknown
+               : state;
   }
-  return LiveNonces::Get().Contains(file.nonce) ? ProcessId::State::kRunning
-                                                : ProcessId::State::kExited;
+  return LiveNonces::Get().Contains(file.nonce) ? job::ProcessId::State::kRunning
+                                                : job::ProcessId::State::kExited;
 }
 
 std::string HolderOf(const LockFile& file) {
@@ -100,26 +102,27 @@ Result<std::vector<LockFile>> ListLocks(external::Storage& storage, Purpose purp
 // Returns a lock whose holder is alive. If there is none, it removes the stale ones.
 Result<std::optional<LockFile>> FindHolderOrRemoveStale(external::Storage& storage, Purpose purpose,
                                                         const LockOptions& options) {
-  const posix::PosixClock clock;
+  job::Process& process = *options.work.process;
   RUTILE_ASSIGN_OR_RETURN(const std::vector<LockFile> first, ListLocks(storage, purpose));
-  const Instant deadline = clock.Now() + options.expiry;
+  const Instant deadline = process.Now() + options.expiry;
   std::vector<LockFile> files = first;
   for (bool is_first = true, has_expired = false;; is_first = false) {
     const LockFile* undecided = nullptr;
     for (const LockFile& file : files) {
-      const ProcessId::State state = StateOf(file, options);
-      if (state == ProcessId::State::kExited) continue;
+      const job::ProcessId::State state = StateOf(file, options);
+      if (state == job::ProcessId::State::kExited) continue;
       const bool is_renewed = std::ranges::find(first, file.path, &LockFile::path) == first.end();
-      if (state == ProcessId::State::kRunning || is_renewed) return std::optional(file);
+      if (state == job::ProcessId::State::kRunning || is_renewed) return std::optional(file);
       undecided = &file;
     }
     if (undecided == nullptr || has_expired) break;
     if (is_first) {
-      options.on_note(fmt::format("waiting up to {} s to see whether {} is still running",
-                                  ToMilliseconds(options.expiry) / 1000, HolderOf(*undecided)));
+      options.work.on_note(fmt::format("waiting up to {} s to see whether {} is still running",
+                                       ToMilliseconds(options.expiry) / 1000,
+                                       HolderOf(*undecided)));
     }
-    std::this_thread::sleep_for(options.renew_every / 10);
-    has_expired = clock.Now() >= deadline;
+    RUTILE_RETURN_IF_ERROR(process.Sleep(options.renew_every / 10));
+    has_expired = process.Now() >= deadline;
     RUTILE_ASSIGN_OR_RETURN(files, ListLocks(storage, purpose));
   }
   for (const LockFile& file : files) RUTILE_RETURN_IF_ERROR(storage.Remove(file.path));
@@ -132,7 +135,7 @@ LocationLock::LocationLock(external::Storage& storage, Purpose purpose, LockOpti
     : storage_(storage),
       purpose_(purpose),
       options_(std::move(options)),
-      nonce_(std::to_string(posix::RandomSeed())) {
+      nonce_(std::to_string(options_.work.process->NewSeed())) {
   LiveNonces::Get().Add(nonce_);
 }
 
@@ -153,7 +156,7 @@ Result<std::unique_ptr<LocationLock>> LocationLock::Acquire(external::Storage& s
       RUTILE_ASSIGN_OR_RETURN(holder, FindHolderOrRemoveStale(storage, purpose, options));
     }
     if (holder) {
-      const bool is_remote = StateOf(*holder, options) == ProcessId::State::kUnknown;
+      const bool is_remote = StateOf(*holder, options) == job::ProcessId::State::kUnknown;
       if (is_remote || attempt == kAttempts) return LockedBy(storage, *holder);
     } else {
       std::unique_ptr<LocationLock> lock(new LocationLock(storage, purpose, options));
@@ -164,8 +167,9 @@ Result<std::unique_ptr<LocationLock>> LocationLock::Acquire(external::Storage& s
       }
       if (lock->lost_.ok() || attempt == kAttempts) return status;
     }
-    const auto jitter = static_cast<std::int64_t>(posix::RandomSeed() % 200);
-    std::this_thread::sleep_for(Milliseconds(20 + jitter));
+    SeededRandom random(options.work.process->NewSeed());
+    RUTILE_RETURN_IF_ERROR(
+        options.work.process->Sleep(Backoff::WithJitter(Milliseconds(200), random)));
   }
 }
 
@@ -181,7 +185,7 @@ Result<bool> LocationLock::IsLogBackupWriting(external::Storage& storage,
 }
 
 Status LocationLock::Check() {
-  const std::lock_guard lock(mutex_);
+  MutexLock lock(mutex_);
   const auto is_fresh = [this] { return clock_.Now() - renewed_at_ < options_.expiry / 2; };
   if (!lost_.ok() || is_fresh()) return lost_;
   RUTILE_RETURN_IF_ERROR(Renew());
@@ -193,7 +197,7 @@ Status LocationLock::Check() {
 Status LocationLock::Renew() {
   if (!lost_.ok()) return lost_;
   const Instant began = clock_.Now();
-  const ProcessId& process = options_.process;
+  const job::ProcessId& process = options_.process;
   const std::string path = kDirectory + ("/" + CommandOf(purpose_)) + "_" + process.host + "_" +
                            process.machine + "_" + process.pid + "_" + process.start_time + "_" +
                            nonce_ + "_" + std::to_string(++renewals_);
@@ -237,13 +241,9 @@ void LocationLock::RemoveFilesExcept(const std::string& kept) {
 }
 
 void LocationLock::StartRenewing() {
-  renewer_ = std::jthread([this](const std::stop_token& stop) {
-    std::condition_variable_any stopped;
-    std::unique_lock lock(mutex_);
-    while (!stopped.wait_for(lock, stop, options_.renew_every,
-                             [&] { return stop.stop_requested(); })) {
-      static_cast<void>(Renew());  // Check() reports a failure that lasts.
-    }
+  renewer_ = options_.work.process->Every(options_.renew_every, [this] {
+    MutexLock lock(mutex_);
+    static_cast<void>(Renew());  // Check() reports a failure that lasts.
   });
 }
 

@@ -3,24 +3,23 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <set>
 #include <string>
-#include <thread>
 
+#include "base/mutex.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "env/posix/posix_clock.h"
 #include "external_storage/storage.h"
-#include "transfer/repository/process_id.h"
+#include "job/posix/process_id.h"
+#include "job/work.h"
 
 namespace rutile::backup {
 
 struct LockOptions {
   Duration renew_every = Seconds(10);
   Duration expiry = Seconds(60);
-  ProcessId process = ProcessId::Current();
-  std::function<void(const std::string&)> on_note = [](const std::string&) {};
+  job::WorkOptions work = {};
+  job::ProcessId process = work.process->id();
 };
 
 // A lease on a backup location, in a directory or a bucket.
@@ -71,14 +70,14 @@ class LocationLock {
   const Purpose purpose_;
   const LockOptions options_;
   const std::string nonce_;  // Tells apart the locks of one process.
-  const posix::BootClock clock_;
-  std::mutex mutex_;  // Guards the next five fields.
+  const Clock& clock_ = *options_.work.process;
+  Mutex mutex_;  // Guards the next five fields.
   std::uint64_t renewals_ = 0;
   std::string current_;            // The file that holds the lock. Empty if there is none yet.
   std::set<std::string> written_;  // All files that may exist, including failed puts.
   Instant renewed_at_ = {};        // When the last successful renewal began.
   Status lost_;                    // Not OK once the lock is permanently lost.
-  std::jthread renewer_;
+  job::Process::Thread renewer_;
 };
 
 }  // namespace rutile::backup

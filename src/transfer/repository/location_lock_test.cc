@@ -110,7 +110,7 @@ TEST_F(BackupLock, TheFileOfAFormerHolderOnThisMachineIsRemovedWithoutWaiting) {
     storage_.fails_removals = false;
     ASSERT_EQ(1U, FileCount());
     const auto on_note = [](const std::string& note) { ADD_FAILURE() << note; };
-    EXPECT_TRUE(Acquire(Purpose::kCreate, {.on_note = on_note}).ok());
+    EXPECT_TRUE(Acquire(Purpose::kCreate, {.work = {.on_note = on_note}}).ok());
     EXPECT_EQ(0U, FileCount());
   }
 }

@@ -29,8 +29,8 @@ class Pruner {
     for (const char* directory : Repository::kDirectories) {
       RUTILE_ASSIGN_OR_RETURN(listed_[directory], storage_.List(directory));
     }
-    RUTILE_ASSIGN_OR_RETURN(is_log_writing_, LocationLock::IsLogBackupWriting(
-                                                 storage_, {.on_note = options_.work.on_note}));
+    RUTILE_ASSIGN_OR_RETURN(is_log_writing_,
+                            LocationLock::IsLogBackupWriting(storage_, {.work = options_.work}));
     RUTILE_ASSIGN_OR_RETURN(catalog_, Catalog::Load(repository_));
     const std::span<const std::uint64_t> ids = catalog_.backups;
     const auto kept = ids.last(std::min(options_.keep, ids.size()));
@@ -40,8 +40,7 @@ class Pruner {
 
     // Manifests go first, so that none is left without its files.
     for (const std::uint64_t id : dropped) {
-      RUTILE_RETURN_IF_ERROR(lock_.Check());
-      RUTILE_RETURN_IF_ERROR(repository_.RemoveBackup(id));
+      RUTILE_RETURN_IF_ERROR(Remove([&] { return repository_.RemoveBackup(id); }));
       ++pruned_.backups;
     }
     RUTILE_RETURN_IF_ERROR(RemoveUnfinished());
@@ -57,6 +56,12 @@ class Pruner {
   }
 
  private:
+  Status Remove(const std::function<Status()>& remove) {
+    RUTILE_RETURN_IF_ERROR(options_.work.process->CheckStop());
+    RUTILE_RETURN_IF_ERROR(lock_.Check());
+    return options_.is_dry_run ? Status() : remove();
+  }
+
   Result<std::set<std::string>> NeededFiles(std::span<const std::uint64_t> kept) {
     std::set<std::string> needed;
     const auto add = [&](const Spans& spans) {
@@ -84,20 +89,33 @@ class Pruner {
     return needed;
   }
 
-  // Backups are only removed in favor of an intact backup of the same cluster.
+  // Backups are only removed in favor of an intact backup of the same cluster that has keys.
   Status CheckCanDrop(std::span<const std::uint64_t> dropped, std::span<const std::uint64_t> kept) {
     Status damage;
     for (auto id = kept.rbegin(); id != kept.rend(); ++id) {
       RUTILE_ASSIGN_OR_RETURN(const BackupManifest manifest, repository_.LoadBackup(*id));
+      if (!HasPairs(manifest.spans()) && !options_.allows_empty && AnyHasPairs(dropped)) continue;
       damage = RequireFiles(repository_, ListOf(manifest.spans()), options_.check, options_.work);
       if (damage.ok()) return CheckSameCluster(manifest.cluster_id(), dropped);
       if (damage.code() != Code::kCorruption) return damage;
       options_.work.on_note(
           fmt::format("warning: backup {} is damaged: {}", *id, damage.message()));
     }
+    if (damage.ok()) {
+      return Status(Code::kFailedPrecondition,
+                    "every backup that would be kept is empty, while older ones have keys, so "
+                    "nothing was removed; raise --keep, or give --allow-empty to lose those keys");
+    }
     return Status(Code::kCorruption,
                   "every backup that would be kept is damaged, so nothing was removed; run `rutile "
                   "backup create` first, or raise --keep");
+  }
+
+  bool AnyHasPairs(std::span<const std::uint64_t> ids) {
+    return std::ranges::any_of(ids, [this](std::uint64_t id) {
+      const Result<BackupManifest> manifest = repository_.LoadBackup(id);
+      return !manifest.ok() || HasPairs(manifest.value().spans());
+    });
   }
 
   Status CheckSameCluster(std::uint64_t cluster_id, std::span<const std::uint64_t> ids) {
@@ -117,9 +135,8 @@ class Pruner {
     if (options_.keeps_unfinished) return {};
     const std::vector<std::string>& names = listed_[Repository::kUnfinished];
     if (std::ranges::find(names, Repository::kManifest) == names.end()) return {};
-    RUTILE_RETURN_IF_ERROR(lock_.Check());
     pruned_.unfinished = true;
-    return repository_.RemoveUnfinished();
+    return Remove([&] { return repository_.RemoveUnfinished(); });
   }
 
   // Removes the segments that end by `oldest_backup`, and objects that belong to no segment.
@@ -130,14 +147,13 @@ class Pruner {
         kept_ends.insert(segment.until);
         continue;
       }
-      RUTILE_RETURN_IF_ERROR(lock_.Check());
-      RUTILE_RETURN_IF_ERROR(repository_.RemoveSegment(segment));
+      RUTILE_RETURN_IF_ERROR(Remove([&] { return repository_.RemoveSegment(segment); }));
       ++pruned_.segments;
     }
     const bool is_checkpoint_obsolete =
         catalog_.checkpoint.timestamp() <= oldest_backup && kept_ends.empty();
     if (is_checkpoint_obsolete && !is_log_writing_ && !listed_[Repository::kCheckpoint].empty()) {
-      RUTILE_RETURN_IF_ERROR(repository_.RemoveCheckpoint());
+      RUTILE_RETURN_IF_ERROR(Remove([&] { return repository_.RemoveCheckpoint(); }));
     }
     const std::uint64_t settled =
         is_log_writing_ ? std::min(oldest_backup, catalog_.LogEnd()) : UINT64_MAX;
@@ -164,8 +180,7 @@ class Pruner {
   Status RemoveFiles(const char* directory, const Predicate& is_obsolete) {
     for (const std::string& name : listed_[directory]) {
       if (!is_obsolete(name)) continue;
-      RUTILE_RETURN_IF_ERROR(lock_.Check());
-      RUTILE_RETURN_IF_ERROR(storage_.Remove(directory + ("/" + name)));
+      RUTILE_RETURN_IF_ERROR(Remove([&] { return storage_.Remove(directory + ("/" + name)); }));
       ++pruned_.files;
     }
     return {};
@@ -200,9 +215,9 @@ Result<PruneResult> Prune(Repository& repository, const PruneOptions& options) {
   if (!has_files) {
     return Status(Code::kNotFound, storage.location() + " has no backups; check the location");
   }
-  RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<LocationLock> lock,
-                          LocationLock::Acquire(storage, LocationLock::Purpose::kPrune,
-                                                {.on_note = options.work.on_note}));
+  RUTILE_ASSIGN_OR_RETURN(
+      const std::unique_ptr<LocationLock> lock,
+      LocationLock::Acquire(storage, LocationLock::Purpose::kPrune, {.work = options.work}));
   return Pruner(repository, options, *lock).Run();
 }
 

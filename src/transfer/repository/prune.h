@@ -11,8 +11,10 @@ namespace rutile::backup {
 struct PruneOptions {
   std::size_t keep = 1;  // The number of backups to keep. REQUIRES: at least 1.
   bool keeps_unfinished = false;
+  bool allows_empty = false;                 // Allows removing the last backups that have keys.
+  bool is_dry_run = false;                   // Only counts what it would remove.
   CheckDepth check = CheckDepth::kChecksum;  // Applies to the backups that are kept.
-  WorkOptions work = {};
+  job::WorkOptions work = {};
 };
 
 // Counts what Prune() removed.

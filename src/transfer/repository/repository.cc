@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <ctime>
 
 #include "base/exceptions.h"
 #include "client/txn_error.h"
@@ -25,8 +24,7 @@ constexpr char kCheckpointName[] = "checkpoint/manifest";
 constexpr char kObjectContext[] = "object";
 
 std::string Padded(std::uint64_t timestamp) {
-  const std::string digits = std::to_string(timestamp);
-  return std::string(kTimestampDigits - digits.size(), '0') + digits;
+  return fmt::format("{:0{}}", timestamp, kTimestampDigits);
 }
 
 std::string BackupName(std::uint64_t id) { return "backups/" + Padded(id); }
@@ -92,12 +90,14 @@ std::optional<std::uint64_t> ParseTimestampPrefix(std::string_view name) {
 
 std::string FormatTimestamp(std::uint64_t timestamp) {
   const std::uint64_t millis = client::PhysicalMillis(client::Timestamp(timestamp));
-  const auto seconds = static_cast<std::time_t>(millis / 1000);
-  std::tm utc = {};
-  ::gmtime_r(&seconds, &utc);
-  std::array<char, 32> text = {};
-  std::strftime(text.data(), text.size(), "%FT%T.", &utc);
-  return text.data() + std::to_string(1000 + millis % 1000).substr(1) + "Z";
+  using std::chrono::milliseconds;
+  const std::chrono::sys_time<milliseconds> time{milliseconds(millis)};
+  const auto day = std::chrono::floor<std::chrono::days>(time);
+  const std::chrono::year_month_day date(day);
+  const std::uint64_t seconds = millis / 1000;
+  return fmt::format("{}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", int{date.year()},
+                     unsigned{date.month()}, unsigned{date.day()}, seconds / 3600 % 24,
+                     seconds / 60 % 60, seconds % 60, millis % 1000);
 }
 
 std::vector<Segment> ContiguousSegmentsFrom(std::uint64_t timestamp,

@@ -7,9 +7,9 @@
 #include <set>
 #include <utility>
 
-#include "job/ranges.h"
 #include "transfer/repository/catalog.h"
 #include "transfer/repository/layers.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 namespace {
@@ -52,8 +52,8 @@ Status CollectSpans(const Result<BackupManifest>& loaded, SpansToRead* spans,
   return {};
 }
 
-Status CheckLogCoverage(Repository& repository, const Catalog& catalog, const WorkOptions& options,
-                        VerifyReport* report) {
+Status CheckLogCoverage(Repository& repository, const Catalog& catalog,
+                        const job::WorkOptions& options, VerifyReport* report) {
   if (!catalog.checkpoint_damage.ok()) {
     report->damage.emplace_back(catalog.checkpoint_damage.message());
   }
@@ -71,7 +71,7 @@ Status CheckLogCoverage(Repository& repository, const Catalog& catalog, const Wo
 }  // namespace
 
 Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t> only,
-                            const WorkOptions& options) {
+                            const job::WorkOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
   std::vector<std::uint64_t> ids = catalog.backups;
   std::vector<Segment> segments = catalog.AllSegments();
@@ -104,7 +104,7 @@ Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t>
     spans.push_back(&entry);
     report.bytes += entry.span.bytes();
   }
-  WorkRunner work(options, report.bytes);
+  job::WorkRunner work(options, report.bytes);
   RUTILE_RETURN_IF_ERROR(work.Run(spans.size(), [&](std::size_t i) {
     SpanToRead& entry = *spans[i];
     entry.found = entry.is_log_segment ? LoadCommits(repository, entry.span).status()

@@ -24,6 +24,6 @@ struct VerifyReport {
 // A gap in the log backup counts as damage, unless the log backup was merely not running and a
 // later backup exists. Such a gap only causes a warning.
 Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t> only,
-                            const WorkOptions& options);
+                            const job::WorkOptions& options);
 
 }  // namespace rutile::backup

@@ -1,113 +1,93 @@
 #include "transfer/restore/restore.h"
 
-#include <algorithm>
-#include <atomic>
-#include <utility>
+#include <fmt/format.h>
 
-#include "job/ranges.h"
-#include "proto/pdpb.pb.h"
-#include "transfer/repository/file_check.h"
-#include "transfer/repository/layers.h"
-#include "transfer/restore/restore_plan.h"
-#include "transfer/restore/sst_target.h"
+#include <algorithm>
+#include <array>
+#include <map>
+
+#include "codec/crc64.h"
+#include "codec/integers.h"
+#include "crypto/digest.h"
+#include "job/ownership.h"
+#include "job/retry.h"
 #include "transfer/restore/target.h"
 
 namespace rutile::backup {
 namespace {
 
-// A restore merges this much of the log backup in memory, and gives each job a part of this size.
-constexpr std::uint64_t kLogRoundBytes = std::uint64_t{32} << 20;
-constexpr std::uint64_t kLogJobBytes = std::uint64_t{512} << 10;
-
-// Returns the time by which the cluster expires raw keys. The TSO has it, unless PD's reset-ts has
-// put the TSO ahead. The time of the stores' latest heartbeat reveals that.
-Result<std::uint64_t> ExpiryClockSeconds(Cluster& cluster) {
-  constexpr std::uint64_t kMaxHeartbeatAgeMs = 2000;
-  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster.GetTimestamp());
-  RUTILE_ASSIGN_OR_RETURN(const auto all,
-                          cluster.CallPlacementLeader<pdpb::GetAllStoresResponse>(
-                              "/pdpb.PD/GetAllStores", pdpb::GetAllStoresRequest()));
-  std::int64_t heartbeat_ns = 0;
-  for (const metapb::Store& store : all.stores()) {
-    heartbeat_ns = std::max(heartbeat_ns, store.last_heartbeat());
-  }
-  const std::uint64_t tso_ms = client::PhysicalMillis(client::Timestamp(timestamp));
-  const auto heartbeat_ms = static_cast<std::uint64_t>(heartbeat_ns / 1'000'000);
-  const bool is_ahead = heartbeat_ms > 0 && tso_ms > heartbeat_ms + kMaxHeartbeatAgeMs;
-  return (is_ahead ? heartbeat_ms : tso_ms) / 1000;
-}
-
-bool AppliesTo(const RewriteRule& rule, const BackupSpan& span) {
-  return span.pairs() > 0 && rule.is_raw == span.range().is_raw() &&
-         !rule.keys.Intersect(KeysOf(span.range())).empty();
-}
-
 // Tells the operator how to proceed after a restore has failed halfway.
 std::string AdviceAfter(const Status& failure) {
-  switch (failure.code()) {
-    case Code::kUnavailable:
-    case Code::kDeadlineExceeded: return "repeat it with --overwrite";
-    case Code::kCorruption:
-      return "find an intact backup with `rutile backup verify`, and restore that into an empty "
-             "cluster with --at";
-    default:
-      return "remove the cause (for example, raise max-value-bytes to what the old cluster had), "
-             "and then repeat it with --overwrite";
+  if (failure.code() == Code::kCorruption) {
+    return "find an intact backup with `rutile backup verify`, and restore that into an empty "
+           "cluster with --at";
   }
+  const bool is_too_large = failure.message().find("max-value-bytes") != std::string_view::npos;
+  return fmt::format("{}run the same command again to resume",
+                     is_too_large ? "raise max-value-bytes to what the old cluster had, and " : "");
 }
 
-// Returns how much a job may write at once: one second's worth of its share of the rate limit.
-std::size_t MaxBurstBytes(const WorkOptions& work) {
-  return work.bytes_per_second == 0 ? SIZE_MAX : work.bytes_per_second / work.threads;
-}
+// What some parts contain. That of the leading finished parts is the checkpoint.
+struct Tally {
+  std::uint64_t parts = 0;
+  std::uint64_t expired = 0;
+  std::uint64_t unmapped = 0;
+  std::array<copy::Checksum, 2> sums = {};  // They are indexed by `is_raw`.
 
-// Executes a RestorePlan. It checks that all files exist and that the target is empty, pre-splits
-// regions, and then writes the spans in rounds: the backup's transactional keys, their log, the
-// backup's raw keys, and their log. Worker threads restore the keys of one round concurrently.
+  void Add(const Tally& other) {
+    parts += other.parts;
+    expired += other.expired;
+    unmapped += other.unmapped;
+    for (const std::size_t i : {0U, 1U}) sums[i].Add(other.sums[i]);
+  }
+  // Returns the fields in the order in which they are stored, as varints.
+  auto Fields() {
+    return std::array{&parts,         &expired,       &unmapped,          &sums[0].crc64_xor,
+                      &sums[0].pairs, &sums[0].bytes, &sums[1].crc64_xor, &sums[1].pairs,
+                      &sums[1].bytes};
+  }
+};
+
+// Executes a RestorePlan. It checks the files and the target, pre-splits regions, writes the parts
+// of the RowSource on worker threads, and verifies the result.
 class Restorer {
  public:
-  Restorer(Cluster& cluster, Repository& repository, const RestoreOptions& options,
-           RestorePlan plan)
-      : cluster_(cluster),
+  Restorer(job::Cluster& cluster, RestoreTarget& target, Repository& repository,
+           const RestoreOptions& options, const RestorePlan& plan,
+           const std::vector<RewriteRule>& rules)
+      : target_(target),
         repository_(repository),
         options_(options),
-        plan_(std::move(plan)),
-        target_(cluster),
-        ssts_(cluster, MaxBurstBytes(options.work)) {}
+        plan_(plan),
+        rules_(rules),
+        source_(repository, plan, rules),
+        ownership_(cluster, record_, options.work.on_note) {}
 
   Result<RestoreResult> Run() {
-    RUTILE_ASSIGN_OR_RETURN(rules_,
-                            BuildRewriteRules(plan_.backup, options_.selection, cluster_.api(),
-                                              [this](const BackupKeyspace& keyspace) {
-                                                return target_.GetOrCreateKeyspace(keyspace);
-                                              }));
-    std::uint64_t total = 0;
-    SpanList needed;
-    for (const Round& round : PlanRounds()) {
-      for (const BackupSpan* span : round.spans) total += span->bytes();
-      needed.insert(needed.end(), round.spans.begin(), round.spans.end());
+    RUTILE_RETURN_IF_ERROR(Prepare());
+    Status status = WriteAndVerify();
+    if (status.code() == Code::kAlreadyExists || client::IsOtherCluster(status)) return status;
+    if (!status.ok()) {
+      return Status(status.code(), fmt::format("{}; some keys may be restored: {}",
+                                               status.message(), AdviceAfter(status)));
     }
-    RUTILE_RETURN_IF_ERROR(RequireFiles(repository_, needed, CheckDepth::kPresence, options_.work)
-                               .WithContext("no key was restored"));
-    if (!options_.overwrites) RUTILE_RETURN_IF_ERROR(CheckTargetIsEmpty());
-    PreSplitRegions();
-    WorkRunner work(options_.work, total);
-    for (const Round& round : PlanRounds()) {
-      const auto restore_span = [&](std::size_t i) { return RestoreSpan(*round.spans[i], work); };
-      const Status status =
-          round.is_log ? ReplayLog(round, work) : work.Run(round.spans.size(), restore_span);
-      if (status.ok()) continue;
-      return Status(status.code(), std::string(status.message()) +
-                                       "; some keys may be restored: " + AdviceAfter(status));
+    ownership_.Finish();
+    if (mismatch_) {
+      return Status(Code::kFailedPrecondition,
+                    "after the restore, the key " + client::DisplayKey(*mismatch_) +
+                        " differs from the backup; stop whatever else writes to these keys, and "
+                        "repeat the restore with --overwrite");
     }
-    if (unmapped_ > 0) {
+    copy::Checksum all = done_.sums[0];
+    all.Add(done_.sums[1]);
+    if (done_.unmapped > 0) {
       return Status(
           Code::kFailedPrecondition,
-          std::to_string(unmapped_) +
+          std::to_string(done_.unmapped) +
               " keys were left out: they are in keyspaces that were never created, and this "
               "cluster uses those ids for other keyspaces; restore into a new cluster");
     }
-    if (pairs_ == 0 && expired_ == 0) {
+    if (all.pairs == 0 && done_.expired == 0) {
       return Status(Code::kNotFound,
                     "nothing was restored: " + repository_.storage().location() +
                         " has no matching key as of " + FormatTimestamp(plan_.at) +
@@ -116,83 +96,74 @@ class Restorer {
     return RestoreResult{.backup = plan_.backup.timestamp(),
                          .at = plan_.at,
                          .raw_at = plan_.raw_at,
-                         .pairs = pairs_,
-                         .bytes = bytes_,
-                         .expired = expired_};
+                         .pairs = all.pairs,
+                         .bytes = all.bytes,
+                         .expired = done_.expired,
+                         .replaced = replaced_};
   }
 
  private:
-  // Spans that are restored together.
-  struct Round {
-    std::vector<const BackupSpan*> spans = {};
-    bool is_raw = false;
-    bool is_log = false;
-  };
-
-  // Returns whether all raw or all transactional keys are selected. A key that matches no rule must
-  // then be reported, or it would be lost unnoticed.
-  bool RestoresAllKeys(bool is_raw) const {
-    return std::ranges::any_of(rules_, [&](const RewriteRule& rule) {
-      return plan_.backup.api_version() != 1 && rule.is_raw == is_raw && rule.prefix.empty();
-    });
-  }
-
-  bool IsSelected(const BackupSpan& span, bool is_raw) const {
-    if (span.range().is_raw() != is_raw || span.pairs() == 0) return false;
-    const auto applies = [&](const RewriteRule& rule) { return AppliesTo(rule, span); };
-    return RestoresAllKeys(is_raw) || std::ranges::any_of(rules_, applies);
-  }
-
-  // Transactional keys come first: a region that splits checks for them to choose a boundary that
-  // transactional clients can decode.
-  std::vector<Round> PlanRounds() const {
-    std::vector<Round> rounds;
-    for (const bool is_raw : {false, true}) {
-      Round round{.is_raw = is_raw};
-      for (const BackupSpan& span : plan_.backup.spans()) {
-        if (IsSelected(span, is_raw)) round.spans.push_back(&span);
-      }
-      // Shuffle the spans. Adjacent ones share a region, so one leader would get all the work.
-      SeededRandom random(plan_.backup.timestamp());
-      for (std::size_t i = round.spans.size(); i > 1; --i) {
-        std::swap(round.spans[i - 1], round.spans[random.Below(i)]);
-      }
-      rounds.push_back(std::move(round));
-      if (!is_raw || plan_.raw_at == plan_.at) PlanLogRounds(is_raw, &rounds);
+  SpanList AllSpans() const {
+    SpanList spans;
+    for (const RowSource::Part& part : source_.parts()) {
+      spans.insert(spans.end(), part.spans.begin(), part.spans.end());
     }
-    return rounds;
+    return spans;
   }
 
-  void PlanLogRounds(bool is_raw, std::vector<Round>* rounds) const {
-    std::uint64_t bytes = kLogRoundBytes;
-    for (const BackupManifest& segment : plan_.segments) {
-      for (const BackupSpan& span : segment.spans()) {
-        if (!IsSelected(span, is_raw)) continue;
-        if (bytes >= kLogRoundBytes) {
-          rounds->push_back({.is_raw = is_raw, .is_log = true});
-          bytes = 0;
-        }
-        rounds->back().spans.push_back(&span);
-        bytes += span.bytes();
-      }
+  // Restores of the same state into the same keys have the same name.
+  JobRecord NewRecord() const {
+    JobRecord record;
+    record.set_description(fmt::format(
+        "the restore of {} as of {}", repository_.storage().location(), FormatTimestamp(plan_.at)));
+    std::string identity =
+        fmt::format("{} {} {}", plan_.backup.cluster_id(), plan_.backup.timestamp(), plan_.at);
+    const SpanList spans = AllSpans();
+    for (const RewriteRule& rule : rules_) {
+      if (std::ranges::none_of(spans, [&](auto* span) { return rule.AppliesTo(*span); })) continue;
+      const BackupRange& range = *record.add_ranges() = RangeOf(rule.is_raw, rule.TargetRange());
+      identity += range.SerializeAsString() + rule.prefix;
     }
+    record.set_name("restore-" + crypto::Sha256(identity).substr(0, 12));
+    return record;
+  }
+
+  Status Prepare() {
+    for (const BackupSpan* span : AllSpans()) {
+      layout_ = codec::Crc64(span->SerializeAsString(), layout_);
+    }
+    RUTILE_RETURN_IF_ERROR(
+        RequireFiles(repository_, AllSpans(), CheckDepth::kPresence, options_.work)
+            .WithContext("no key was restored"));
+    RUTILE_RETURN_IF_ERROR(ownership_.Inspect(options_.takes_over));
+    const JobRecord* const earlier = ownership_.earlier();
+    is_resumed_ = earlier != nullptr && earlier->state() <= JobRecord::INTERRUPTED;
+    if (is_resumed_) {
+      codec::Reader reader(earlier->checkpoint());
+      const bool has_same_parts = reader.Varint() == layout_;
+      for (std::uint64_t* field : done_.Fields()) *field = reader.Varint();
+      if (!reader.Done() || !has_same_parts || done_.parts > source_.parts().size()) done_ = {};
+      options_.work.on_note(fmt::format("resuming the interrupted restore after {} of {} parts",
+                                        done_.parts, source_.parts().size()));
+    } else if (!options_.overwrites) {
+      RUTILE_RETURN_IF_ERROR(CheckTargetIsEmpty());
+    }
+    RUTILE_RETURN_IF_ERROR(source_.IndexLog(options_.work).WithContext("no key was restored"));
+    if (options_.is_dry_run) return {};
+    RUTILE_RETURN_IF_ERROR(SaveCheckpoint());
+    RUTILE_RETURN_IF_ERROR(ownership_.Claim());
+    PreSplitRegions();
+    return {};
   }
 
   Status CheckTargetIsEmpty() {
-    const std::vector<Round> rounds = PlanRounds();
-    for (const RewriteRule& rule : rules_) {
-      const bool is_used = std::ranges::any_of(rounds, [&](const Round& round) {
-        return std::ranges::any_of(round.spans,
-                                   [&](const BackupSpan* span) { return AppliesTo(rule, *span); });
-      });
-      if (!is_used) continue;
-      RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> key,
-                              target_.FirstKeyIn(RangeOf(rule.is_raw, rule.TargetRange())));
+    for (const BackupRange& range : record_.ranges()) {
+      RUTILE_ASSIGN_OR_RETURN(const auto key, target_.side(range.is_raw()).FirstKey(KeysOf(range)));
       if (!key) continue;
       return Status(Code::kAlreadyExists,
-                    "the cluster already has keys in the target range, such as \"" +
+                    "the cluster already has keys in the target range, such as " +
                         client::DisplayKey(*key) +
-                        "\"; nothing was written. Restore under another prefix or into another "
+                        "; nothing was written. Restore under another prefix or into another "
                         "keyspace, or give --overwrite");
     }
     return {};
@@ -203,7 +174,7 @@ class Restorer {
     for (const RewriteRule& rule : rules_) {
       std::uint64_t bytes = 0;
       for (const BackupSpan& span : plan_.backup.spans()) {
-        if (!AppliesTo(rule, span)) continue;
+        if (!rule.AppliesTo(span)) continue;
         if (bytes >= options_.region_bytes) {
           keys.push_back(rule.Rewrite(span.range().lower()));
           bytes = 0;
@@ -214,172 +185,147 @@ class Restorer {
     target_.SplitAt(keys);
   }
 
-  const RangeDeletions& DeletionsOf(bool is_raw) const {
-    return is_raw ? plan_.raw_deletions : plan_.deletions;
-  }
-
-  Status RestoreSpan(const BackupSpan& span, WorkRunner& work) {
-    RUTILE_ASSIGN_OR_RETURN(LoadedPairs loaded, LoadPairs(repository_, span, plan_.backup.seed()));
-    const bool is_raw = span.range().is_raw();
-    std::erase_if(loaded.pairs, [&](const pairs::Pair& pair) {
-      return DeletionsOf(is_raw).Removes(pair.key, plan_.backup.timestamp());
-    });
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t written,
-                            WriteSelected(is_raw, loaded.pairs, /*is_log=*/false, work));
-    return work.ReportProgress(span.bytes() - std::min(written, span.bytes()), 0);
-  }
-
-  // Merges the spans of a round and writes only the last commit of each key, so the time that a
-  // restore takes depends on the volume of the log backup, not on the number of its segments.
-  Status ReplayLog(const Round& round, WorkRunner& work) {
-    std::vector<LoadedPairs> loaded(round.spans.size());
-    RUTILE_RETURN_IF_ERROR(work.Run(loaded.size(), [&](std::size_t i) {
-      RUTILE_ASSIGN_OR_RETURN(loaded[i], LoadCommits(repository_, *round.spans[i]));
-      return Status();
-    }));
-    const std::vector<pairs::Pair> commits = LastCommits(round.is_raw, &loaded);
-    std::vector<std::span<const pairs::Pair>> jobs;
-    std::uint64_t job_bytes = 0;
-    for (std::size_t first = 0, i = 0; i < commits.size(); ++i) {
-      job_bytes += commits[i].record.size();
-      if (job_bytes < kLogJobBytes && i + 1 < commits.size()) continue;
-      jobs.push_back(std::span(commits).subspan(first, i + 1 - first));
-      first = i + 1;
-      job_bytes = 0;
-    }
-    std::atomic<std::uint64_t> written = 0;
-    RUTILE_RETURN_IF_ERROR(work.Run(jobs.size(), [&](std::size_t i) {
-      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t bytes,
-                              WriteSelected(round.is_raw, jobs[i], /*is_log=*/true, work));
-      written += bytes;
-      return Status();
-    }));
+  Status WriteAndVerify() {
+    const std::vector<RowSource::Part>& parts = source_.parts();
+    const std::size_t skipped = done_.parts;
     std::uint64_t total = 0;
-    for (const BackupSpan* span : round.spans) total += span->bytes();
-    return work.ReportProgress(total - std::min(written.load(), total), 0);
+    for (const RowSource::Part& part : std::span(parts).subspan(skipped)) total += part.bytes;
+    job::WorkRunner work(options_.work, total);
+    // Parts of one kind run together. Transactional keys come first: a region that splits checks
+    // for them to choose a boundary that transactional clients can decode.
+    const auto kind = [&](std::size_t i) { return std::pair(parts[i].is_raw, parts[i].is_log); };
+    for (std::size_t first = skipped, end = first; first < parts.size(); first = end) {
+      while (end < parts.size() && kind(end) == kind(first)) ++end;
+      const auto restore = [&](std::size_t i) { return RestorePart(first + i, work); };
+      RUTILE_RETURN_IF_ERROR(work.Run(end - first, restore, [this] { return SaveCheckpoint(); }));
+    }
+    if (options_.is_dry_run) return {};
+    RUTILE_RETURN_IF_ERROR(SaveCheckpoint());
+    for (const bool is_raw : {false, true}) RUTILE_RETURN_IF_ERROR(Verify(is_raw));
+    if (!mismatch_ || skipped == 0) return {};
+    options_.work.on_note("keys of the interrupted restore have changed, so it starts over");
+    mismatch_.reset();
+    done_ = {};
+    return WriteAndVerify();
   }
 
-  // Returns each key's last commit after the backup and up to the restore timestamp, in key order.
-  // Raw puts get the form that they have in a backup. The result points into `loaded`.
-  std::vector<pairs::Pair> LastCommits(bool is_raw, std::vector<LoadedPairs>* loaded) const {
-    std::vector<pairs::Pair> commits;
-    for (LoadedPairs& span : *loaded) {
-      for (const pairs::Pair& commit : std::exchange(span.pairs, {})) {
-        if (commit.time > plan_.at || commit.time <= plan_.backup.timestamp()) continue;
-        if (!DeletionsOf(is_raw).Removes(commit.key, commit.time)) commits.push_back(commit);
+  Status SaveCheckpoint() {
+    std::string bytes;
+    codec::PutVarint(&bytes, layout_);
+    MutexLock lock(mutex_);
+    for (const std::uint64_t* field : done_.Fields()) codec::PutVarint(&bytes, *field);
+    ownership_.Update([&](JobRecord& record) { record.set_checkpoint(bytes); });
+    return ownership_.lost();
+  }
+
+  // Loads the rows of a part that have not expired, and counts them in `tally`.
+  Result<RowSource::Rows> LoadLive(std::size_t index, Tally* tally) {
+    const bool is_raw = source_.parts()[index].is_raw;
+    RUTILE_ASSIGN_OR_RETURN(RowSource::Rows loaded, source_.Load(index));
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, is_raw ? target_.ExpiryClock() : 0);
+    *tally = {.parts = 1, .unmapped = loaded.unmapped};
+    tally->expired = std::erase_if(loaded.rows, [now](const Row& r) { return r.HasExpired(now); });
+    for (const Row& row : loaded.rows) {
+      const std::uint64_t crc = codec::Crc64(row.value, codec::Crc64(row.key));
+      tally->sums[is_raw ? 1 : 0].Add({crc, 1, row.key.size() + row.value.size()});
+    }
+    return loaded;
+  }
+
+  Status RestorePart(std::size_t index, job::WorkRunner& work) {
+    const RowSource::Part& part = source_.parts()[index];
+    Tally tally;
+    RUTILE_ASSIGN_OR_RETURN(RowSource::Rows loaded, LoadLive(index, &tally));
+    // Applications may have begun to use the cluster since the interruption.
+    if (options_.is_dry_run || (is_resumed_ && !options_.overwrites)) {
+      RUTILE_ASSIGN_OR_RETURN(auto found, target_.Compare(part.is_raw, loaded.rows));
+      if (!found.changed.empty() && !options_.overwrites) {
+        return Status(
+            Code::kAlreadyExists,
+            "something else has written the key " + client::DisplayKey(found.changed[0].key) +
+                " since the restore was interrupted; give --overwrite to replace such keys");
       }
+      replaced_ += found.changed.size();
+      loaded.rows = options_.is_dry_run ? std::vector<Row>() : std::move(found.missing);
     }
-    SortCommits(&commits);
-    commits.erase(std::ranges::unique(commits, {}, &pairs::Pair::key).begin(), commits.end());
-    if (!is_raw) return commits;
-    for (pairs::Pair& commit : commits) {
-      // Only a deletion does not decode, because LoadCommits() has checked the puts.
-      const RawCommit put = DecodeRawCommit(commit.value).value_or(RawCommit());
-      commit.value = put.value;
-      commit.time = put.expires_at;
-    }
-    return commits;
-  }
-
-  // Writes those of the sorted `pairs` that a rule selects. Returns the bytes written.
-  Result<std::uint64_t> WriteSelected(bool is_raw, std::span<const pairs::Pair> pairs, bool is_log,
-                                      WorkRunner& work) {
-    std::size_t matched = 0;
-    std::uint64_t all = 0;
-    for (const RewriteRule& rule : rules_) {
-      if (rule.is_raw != is_raw) continue;
-      const auto first = std::ranges::lower_bound(pairs, rule.keys.lower, {}, &pairs::Pair::key);
-      const auto end = std::partition_point(first, pairs.end(), [&](const pairs::Pair& pair) {
-        return rule.keys.Contains(pair.key);
-      });
-      if (first == end) continue;
-      matched += static_cast<std::size_t>(end - first);
-      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t written, Write(rule, {first, end}, is_log, work));
-      all += written;
-    }
-    if (RestoresAllKeys(is_raw)) unmapped_ += pairs.size() - matched;
-    return all;
-  }
-
-  // Writes `pairs` under their rewritten keys, skipping expired ones. Returns the bytes written.
-  Result<std::uint64_t> Write(const RewriteRule& rule, std::span<const pairs::Pair> pairs,
-                              bool is_log, WorkRunner& work) {
-    std::uint64_t now = 0;
-    if (rule.is_raw) {
-      RUTILE_ASSIGN_OR_RETURN(now, ExpiryClockSeconds(cluster_));
-    }
-    std::vector<Row> rows;
-    rows.reserve(pairs.size());
-    for (const pairs::Pair& pair : pairs) {
-      const bool expires = rule.is_raw && pair.time != 0;
-      if (expires && pair.time <= now) {
-        ++expired_;
-        // The put has replaced a value that an earlier round may have written.
-        if (is_log) rows.push_back({.key = rule.Rewrite(pair.key), .is_deleted = true});
-        continue;
-      }
-      // A node counts a TTL from the start of the current second.
-      const std::uint64_t ttl = expires ? pair.time - now : 0;
-      rows.push_back({.key = rule.Rewrite(pair.key),
-                      .value = pair.value,
-                      .expires_at = expires ? pair.time : 0,
-                      .ttl_seconds = ttl,
-                      .is_deleted = pair.is_deleted});
-    }
-    if (!rule.is_raw || !is_log) return WriteRows(rule.is_raw, is_log, rows, work);
-    // Raw puts and deletions are different calls.
-    const auto puts = std::ranges::stable_partition(rows, &Row::is_deleted).begin();
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t deleted,
-                            WriteRows(rule.is_raw, is_log, {rows.begin(), puts}, work));
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t put,
-                            WriteRows(rule.is_raw, is_log, {puts, rows.end()}, work));
-    return deleted + put;
-  }
-
-  Result<std::uint64_t> WriteRows(bool is_raw, bool is_log, std::span<const Row> rows,
-                                  WorkRunner& work) {
-    std::uint64_t all = 0;
-    for (std::span<const Row> rest = rows; !rest.empty();) {
-      RUTILE_ASSIGN_OR_RETURN(const std::size_t count, WriteSome(is_raw, is_log, rest));
+    std::uint64_t written = 0;
+    for (std::span<const Row> rest = loaded.rows; !rest.empty();) {
+      RUTILE_RETURN_IF_ERROR(ownership_.Check());
+      RUTILE_ASSIGN_OR_RETURN(const std::size_t count, target_.WriteSome(part, rest));
       std::uint64_t bytes = 0;
       for (const Row& row : rest.first(count)) bytes += row.key.size() + row.value.size();
       rest = rest.subspan(count);
-      pairs_ += count;
-      bytes_ += bytes;
-      all += bytes;
+      written += bytes;
       RUTILE_RETURN_IF_ERROR(work.ReportProgress(bytes, bytes));
     }
-    return all;
+    RUTILE_RETURN_IF_ERROR(work.ReportProgress(part.bytes - std::min(written, part.bytes), 0));
+    MutexLock lock(mutex_);
+    finished_[index] = tally;
+    while (const auto next = finished_.extract(done_.parts)) done_.Add(next.mapped());
+    return {};
   }
 
-  // Writes some rows from the start of `rows`, and returns their number. The SSTs of a log segment
-  // would overlap all the data before it, and so fill level 0.
-  Result<std::size_t> WriteSome(bool is_raw, bool is_log, std::span<const Row> rows) {
-    if (!is_log) {
-      RUTILE_ASSIGN_OR_RETURN(const std::size_t ingested, ssts_.Ingest(is_raw, rows));
-      if (ingested > 0) return ingested;
+  // Compares the stores' checksums with those of the rows. They also differ if the ranges have
+  // other keys or if keys have expired, and then every row is read back.
+  Status Verify(bool is_raw) {
+    std::vector<KeyRange> ranges;
+    for (const BackupRange& range : record_.ranges()) {
+      if (range.is_raw() != is_raw) continue;
+      RUTILE_ASSIGN_OR_RETURN(const auto more, target_.side(is_raw).DivideAtRegions(KeysOf(range)));
+      ranges.insert(ranges.end(), more.begin(), more.end());
     }
-    if (!is_raw) return target_.Commit(rows);
-    return rows.front().is_deleted ? target_.DeleteRaw(rows) : target_.PutRaw(rows);
+    RUTILE_ASSIGN_OR_RETURN(const auto sum,
+                            target_.side(is_raw).ComputeChecksum(ranges, options_.work));
+    if (sum == done_.sums[is_raw ? 1 : 0]) return {};
+    options_.work.on_note(
+        "reading the restored keys back, because other or expired keys rule out a checksum");
+    job::WorkRunner work(options_.work, source_.parts().size(), "comparing");
+    return work.Run(source_.parts().size(), [&](std::size_t i) {
+      if (source_.parts()[i].is_raw != is_raw) return work.ReportProgress(1, 0);
+      Tally tally;
+      RUTILE_ASSIGN_OR_RETURN(const RowSource::Rows loaded, LoadLive(i, &tally));
+      RUTILE_ASSIGN_OR_RETURN(const auto found, target_.Compare(is_raw, loaded.rows));
+      for (const std::vector<Row>* rows : {&found.missing, &found.changed}) {
+        MutexLock lock(mutex_);
+        if (!rows->empty()) mismatch_ = rows->front().key;
+      }
+      return work.ReportProgress(1, tally.sums[is_raw ? 1 : 0].bytes);
+    });
   }
 
-  Cluster& cluster_;
+  RestoreTarget& target_;
   Repository& repository_;
   const RestoreOptions& options_;
-  const RestorePlan plan_;
-  RestoreTarget target_;
-  SstTarget ssts_;
-  std::vector<RewriteRule> rules_;
-  // `unmapped_` counts the selected keys that match no rule.
-  std::atomic<std::uint64_t> pairs_ = 0, bytes_ = 0, expired_ = 0, unmapped_ = 0;
+  const RestorePlan& plan_;
+  const std::vector<RewriteRule>& rules_;
+  RowSource source_;
+  const JobRecord record_ = NewRecord();
+  job::Ownership ownership_;
+  std::uint64_t layout_ = 0;  // A hash of the parts, which change when a segment is sealed.
+  bool is_resumed_ = false;
+  std::atomic<std::uint64_t> replaced_ = 0;
+  Mutex mutex_;  // Guards the fields below while tasks run.
+  Tally done_;
+  std::map<std::size_t, Tally> finished_;  // The finished parts that follow an unfinished one.
+  std::optional<std::string> mismatch_;    // A key that has failed the verification.
 };
 
 }  // namespace
 
-Result<RestoreResult> Restore(Cluster& cluster, Repository& repository,
+Result<RestoreResult> Restore(const std::shared_ptr<job::Cluster>& cluster, Repository& repository,
                               const RestoreOptions& options) {
-  RUTILE_ASSIGN_OR_RETURN(RestorePlan plan, PlanRestore(repository, cluster.api(), options));
-  return Restorer(cluster, repository, options, std::move(plan)).Run();
+  RUTILE_ASSIGN_OR_RETURN(const RestorePlan plan, PlanRestore(repository, cluster->api(), options));
+  RestoreTarget target(cluster, options.work);
+  std::uint32_t unused_id = 0xff'f000;  // A dry run creates no keyspace.
+  const auto resolve = [&](const BackupKeyspace& keyspace) {
+    Result<std::uint32_t> id = cluster->FindKeyspace(keyspace.name());
+    if (id.ok() || job::IsTransient(id.status())) return id;
+    return options.is_dry_run ? unused_id-- : target.CreateKeyspace(keyspace);
+  };
+  RUTILE_ASSIGN_OR_RETURN(
+      const std::vector<RewriteRule> rules,
+      BuildRewriteRules(plan.backup, options.selection, cluster->api(), resolve));
+  return Restorer(*cluster, target, repository, options, plan, rules).Run();
 }
 
 }  // namespace rutile::backup

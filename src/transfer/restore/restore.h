@@ -32,27 +32,31 @@ struct RestoreOptions {
   // If true, existing keys are overwritten or left in place. Otherwise the target ranges must be
   // empty.
   bool overwrites = false;
+  bool takes_over = false;  // See job::Ownership.
+  bool is_dry_run = false;
   std::uint64_t region_bytes = std::uint64_t{128} << 20;  // Regions are pre-split to this size.
-  WorkOptions work = {};
+  job::WorkOptions work = {};
 };
 
 struct RestoreResult {
   std::uint64_t backup = 0;  // The timestamp of the backup.
   std::uint64_t at = 0;      // The timestamp to which transactional keys are restored.
   std::uint64_t raw_at = 0;  // The same for raw keys. Without their history, it equals `backup`.
-  std::uint64_t pairs = 0;   // The pairs written, including commits from the log backup.
+  std::uint64_t pairs = 0;   // The restored pairs, including those of interrupted runs.
   std::uint64_t bytes = 0;
-  std::uint64_t expired = 0;  // The raw pairs that were skipped because their TTL had expired.
+  std::uint64_t expired = 0;   // The raw pairs that were skipped because their TTL had expired.
+  std::uint64_t replaced = 0;  // In a dry run, the keys that have another value in the target.
 };
 
-// Restores the newest backup that is not later than the requested timestamp, and then replays the
-// log backup up to that timestamp. Keys get new commit timestamps. The restore is not atomic: until
-// it ends, readers see only some of the keys.
+// Restores the state at the requested timestamp, from the newest backup before it and the log
+// backup, and then compares the target with that state. Keys get new commit timestamps, and none is
+// deleted. The restore is not atomic: until it ends, readers see only some of the keys. It resumes
+// an interrupted one from the checkpoint in the target.
 //
 // Returns kOutOfRange if the backups and the log backup do not cover the timestamp, kAlreadyExists
 // if the target has keys and `overwrites` is false, and kNotFound if no key matches. A missing file
 // is reported as kCorruption before any key is written.
-Result<RestoreResult> Restore(Cluster& cluster, Repository& repository,
+Result<RestoreResult> Restore(const std::shared_ptr<job::Cluster>& cluster, Repository& repository,
                               const RestoreOptions& options);
 
 }  // namespace rutile::backup

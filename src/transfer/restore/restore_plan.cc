@@ -4,11 +4,11 @@
 
 #include <algorithm>
 #include <map>
-#include <mutex>
 #include <utility>
 
-#include "job/ranges.h"
+#include "base/mutex.h"
 #include "transfer/repository/catalog.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 namespace {
@@ -51,12 +51,12 @@ Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog
 
 // Loads the manifests of `chain`, and adds the keyspaces that were created since to the backup's.
 Status LoadSegments(Repository& repository, const Catalog& catalog,
-                    const std::vector<Segment>& chain, const WorkOptions& options,
+                    const std::vector<Segment>& chain, const job::WorkOptions& options,
                     RestorePlan* plan) {
   BackupManifest& backup = plan->backup;
   const std::uint64_t id = backup.timestamp(), cluster_id = backup.cluster_id();
   plan->segments.resize(chain.size());
-  std::mutex mutex;  // Guards `first_seen`.
+  Mutex mutex;  // Guards `first_seen`.
   // Maps the id of a keyspace to the first segment that has it, and to its state there.
   std::map<std::uint32_t, std::pair<std::size_t, BackupKeyspace>> first_seen;
   const auto load = [&](std::size_t i) {
@@ -70,14 +70,16 @@ Status LoadSegments(Repository& repository, const Catalog& catalog,
     }
     google::protobuf::RepeatedPtrField<BackupKeyspace> keyspaces;
     keyspaces.Swap(segment.mutable_keyspaces());  // The plan keeps only one copy.
-    const std::lock_guard lock(mutex);
+    MutexLock lock(mutex);
     for (const BackupKeyspace& keyspace : keyspaces) {
       auto& seen = first_seen.try_emplace(keyspace.id(), i, keyspace).first->second;
       if (i < seen.first) seen = {i, keyspace};
     }
     return Status();
   };
-  RUTILE_RETURN_IF_ERROR(WorkRunner({.threads = options.threads}, 0).Run(chain.size(), load));
+  RUTILE_RETURN_IF_ERROR(
+      job::WorkRunner({.process = options.process, .threads = options.threads}, 0)
+          .Run(chain.size(), load));
   for (const BackupKeyspace& keyspace : backup.keyspaces()) first_seen.erase(keyspace.id());
   for (const auto& [keyspace_id, seen] : first_seen) *backup.add_keyspaces() = seen.second;
   return {};
@@ -126,7 +128,8 @@ Status RefuseGap(const std::string& location, const BackupBulkChange& gap, std::
                   gap.range().is_raw() ? ", as with --keys txn" : ""));
 }
 
-void PlanRangeDeletions(const BulkChanges& changes, const WorkOptions& work, RestorePlan* plan) {
+void PlanRangeDeletions(const BulkChanges& changes, const job::WorkOptions& work,
+                        RestorePlan* plan) {
   std::vector<const BackupBulkChange*> deletions;
   for (const BackupBulkChange& change : changes) {
     if (change.kind() == BackupBulkChange::DELETE_RANGE) deletions.push_back(&change);

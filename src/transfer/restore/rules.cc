@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "job/ranges.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 namespace {
@@ -93,6 +93,11 @@ void AddRulesForUnnamed(bool is_raw, const std::vector<KeyspaceMapping>& mapping
 }
 
 }  // namespace
+
+bool RewriteRule::AppliesTo(const BackupSpan& span) const {
+  return span.pairs() > 0 && is_raw == span.range().is_raw() &&
+         !keys.Intersect(KeysOf(span.range())).empty();
+}
 
 KeyRange RewriteRule::TargetRange() const {
   const bool ends_within = !keys.upper.empty() && keys.upper.starts_with(prefix);

@@ -36,6 +36,7 @@ struct RewriteRule {
   std::string Rewrite(std::string_view key) const {
     return to_prefix + std::string(key.substr(prefix.size()));
   }
+  bool AppliesTo(const BackupSpan& span) const;
   // Returns the range that `keys` is rewritten to.
   KeyRange TargetRange() const;
 };

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "job/ranges.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/exceptions.h"
 #include "codec/pair_list.h"
+#include "transfer/backup/cluster_calls.h"
 
 namespace rutile::backup {
 namespace {
@@ -16,8 +16,6 @@ constexpr std::size_t kMinIngestBytes = std::size_t{512} << 10;
 constexpr std::size_t kMaxIngestBytes = std::size_t{12} << 20;
 constexpr int kMaxStageCallsPerNode = 4;
 constexpr int kIngestAttempts = 3;
-constexpr Duration kMinIngestPause = Milliseconds(250);
-constexpr Duration kMaxIngestPause = Seconds(60);
 
 // Returns an upper bound of the row's size in a list of pairs.
 std::size_t ListBytesOf(const Row& row) { return row.key.size() + row.value.size() + 20; }
@@ -37,7 +35,7 @@ std::span<const Row> RowsForSst(std::span<const Row> rows, const std::string& en
 
 }  // namespace
 
-SstTarget::SstTarget(Cluster& cluster, std::size_t max_bytes)
+SstTarget::SstTarget(job::Cluster& cluster, std::size_t max_bytes)
     : cluster_(cluster), max_bytes_(std::min(max_bytes, kMaxIngestBytes)) {}
 
 Result<std::size_t> SstTarget::Ingest(bool is_raw, std::span<const Row> rows) {
@@ -49,8 +47,7 @@ Result<std::size_t> SstTarget::Ingest(bool is_raw, std::span<const Row> rows) {
     const Result<client::Route> route = FindRoute(cluster_.ToRegionKey(is_raw, rows[0].key));
     if (route.status().code() == Code::kUnimplemented) break;
     RUTILE_RETURN_IF_ERROR(route.status());
-    const std::string& end = route.value().end_key;
-    rows = RowsForSst(rows, end.empty() ? "" : cluster_.KeyAtBoundary(is_raw, end), max_bytes_);
+    rows = RowsForSst(rows, cluster_.Walk(is_raw, {}).Clip(route.value()).upper, max_bytes_);
     if (rows.empty()) return kDeclined;
     const Status status = StageAndIngest(route.value(), is_raw, rows);
     if (status.ok()) {
@@ -64,17 +61,16 @@ Result<std::size_t> SstTarget::Ingest(bool is_raw, std::span<const Row> rows) {
 }
 
 bool SstTarget::IsPaused() {
-  const std::lock_guard lock(mutex_);
+  MutexLock lock(mutex_);
   return clock_.Now() < paused_until_;
 }
 
 void SstTarget::RecordOutcome(bool has_succeeded) {
-  const std::lock_guard lock(mutex_);
+  MutexLock lock(mutex_);
   if (has_succeeded) {
-    pause_ = {};
+    pauses_.Reset();
   } else if (clock_.Now() >= paused_until_) {
-    pause_ = std::clamp(2 * pause_, kMinIngestPause, kMaxIngestPause);
-    paused_until_ = clock_.Now() + pause_;
+    paused_until_ = clock_.Now() + pauses_.Next();
   }
 }
 
@@ -97,7 +93,7 @@ Status SstTarget::StageAndIngest(const client::Route& route, bool is_raw,
     RUTILE_ASSIGN_OR_RETURN(commit, cluster_.GetTimestamp());
   } else {
     // An ingestion would leave a gap in a log backup that includes raw keys.
-    RUTILE_ASSIGN_OR_RETURN(const bool has_history, cluster_.HasRawHistory());
+    RUTILE_ASSIGN_OR_RETURN(const bool has_history, HasRawHistory(cluster_));
     if (has_history) RUTILE_RETURN_IF_ERROR(CheckNoBackupRuns());
   }
   IngestStagedRequest ingest;
@@ -109,19 +105,16 @@ Status SstTarget::StageAndIngest(const client::Route& route, bool is_raw,
   for (const Row& row : rows) bytes += ListBytesOf(row);
   stage.mutable_pairs()->reserve(bytes);
   for (const Row& row : rows) {
-    pairs::Append({.key = row.key,
-                   .value = row.value,
-                   .time = is_raw ? row.expires_at : commit,
-                   .is_deleted = row.is_deleted},
+    pairs::Append({.key = row.key, .value = row.value, .time = is_raw ? row.expires_at : commit},
                   stage.mutable_pairs());
   }
   RUTILE_RETURN_IF_ERROR(Stage(route, stage));
-  RUTILE_ASSIGN_OR_RETURN(const auto response,
-                          cluster_.SendToRegion<IngestStagedResponse>(
-                              {.method = kIngestCall,
-                               .key = cluster_.ToRegionKey(is_raw, rows[0].key),
-                               .effect = client::RequestSpec::Effect::kWrite},
-                              ingest, [](const client::Route&, IngestStagedRequest*) {}));
+  RUTILE_ASSIGN_OR_RETURN(
+      const auto response,
+      cluster_.SendToRegion<IngestStagedResponse>({.method = kIngestCall,
+                                                   .key = cluster_.ToRegionKey(is_raw, rows[0].key),
+                                                   .effect = client::RequestSpec::Effect::kWrite},
+                                                  ingest));
   if (!response.error().empty()) return Status(Code::kOutOfRange, response.error());
   return is_raw ? Status() : CheckNoBackupRuns();
 }
@@ -129,28 +122,28 @@ Status SstTarget::StageAndIngest(const client::Route& route, bool is_raw,
 Status SstTarget::Stage(const client::Route& route, const StageRequest& request) {
   std::vector<std::string> addresses;
   for (const client::Route::Peer& peer : route.peers) {
-    RUTILE_ASSIGN_OR_RETURN(addresses.emplace_back(), cluster_.AddressOf(peer.store));
+    RUTILE_ASSIGN_OR_RETURN(addresses.emplace_back(), AddressOf(cluster_, peer.store));
   }
-  std::unique_lock lock(mutex_);
-  call_ended_.wait(lock, [&] {
-    return std::ranges::all_of(addresses, [this](const std::string& address) {
-      return calls_[address] < kMaxStageCallsPerNode;
-    });
-  });
-  for (const std::string& address : addresses) ++calls_[address];
-  lock.unlock();
+  const auto count_calls = [&](int change) {
+    MutexLock lock(mutex_);
+    for (const std::string& address : addresses) {
+      if (calls_[address] + change > kMaxStageCallsPerNode) return false;
+    }
+    for (const std::string& address : addresses) calls_[address] += change;
+    return true;
+  };
+  while (!count_calls(1)) RUTILE_RETURN_IF_ERROR(cluster_.process().Sleep(Milliseconds(2)));
   // The calls must be counted down again even if memory runs out, or other jobs would wait forever.
-  Status status;
-  const Status caught = CatchExceptions(
-      "staging SSTs", [&] { status = cluster_.BroadcastStage(addresses, request); });
-  lock.lock();
-  for (const std::string& address : addresses) --calls_[address];
-  call_ended_.notify_all();
-  return caught.ok() ? status : caught;
+  const std::shared_ptr<void> release(nullptr, [&](void*) { count_calls(-1); });
+  for (const auto& response : cluster_.CallNodes<StageResponse>(addresses, "/rutile.Backup/Stage",
+                                                                request, cluster_.timeout())) {
+    RUTILE_RETURN_IF_ERROR(response.status());
+  }
+  return {};
 }
 
 Status SstTarget::CheckNoBackupRuns() {
-  RUTILE_ASSIGN_OR_RETURN(const auto barriers, cluster_.ListGcBarriers());
+  RUTILE_ASSIGN_OR_RETURN(const auto barriers, ListGcBarriers(cluster_));
   for (const auto& [service, timestamp] : barriers) {
     if (service.starts_with(kBackupBarrierPrefix) || service.starts_with(kLogBackupBarrierPrefix)) {
       return Status(Code::kFailedPrecondition, "a backup of the cluster is running");

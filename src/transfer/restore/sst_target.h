@@ -1,22 +1,21 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <span>
 #include <string>
 #include <vector>
 
-#include "env/posix/posix_clock.h"
+#include "base/backoff.h"
+#include "base/mutex.h"
 #include "job/cluster.h"
-#include "transfer/restore/target.h"
+#include "transfer/restore/row_source.h"
 
 namespace rutile::backup {
 
-// Restores rows as SSTs, which is several times faster than RestoreTarget's ordinary writes. It
+// Restores rows as SSTs, which is several times faster than ordinary writes. It
 // stages the rows of one region on every replica, and then asks the leader to ingest them. See
 // docs/design/ingestion.md.
 //
@@ -28,7 +27,7 @@ namespace rutile::backup {
 class SstTarget {
  public:
   // `max_bytes` limits the size of the rows that one call of Ingest() restores.
-  SstTarget(Cluster& cluster, std::size_t max_bytes);
+  SstTarget(job::Cluster& cluster, std::size_t max_bytes);
 
   // Restores some rows from the start of `rows`, and returns their number. It returns zero if the
   // caller should write the next batch itself, and an error if the region cannot be reached.
@@ -48,16 +47,15 @@ class SstTarget {
   // A failure starts a pause, which is twice as long as the last if that did not help.
   void RecordOutcome(bool has_succeeded);
 
-  Cluster& cluster_;
+  job::Cluster& cluster_;
   const std::size_t max_bytes_;
-  const posix::PosixClock clock_;
-  std::atomic<std::uint64_t> next_id_ = posix::RandomSeed();
+  const Clock& clock_ = cluster_;
+  std::atomic<std::uint64_t> next_id_ = cluster_.process().NewSeed();
 
-  std::mutex mutex_;  // Guards the fields below.
-  std::condition_variable call_ended_;
+  Mutex mutex_;                       // Guards the fields below.
   std::map<std::string, int> calls_;  // The number of Stage calls in flight to each address.
   Instant paused_until_ = {};         // All rows are declined before this time.
-  Duration pause_ = {};               // The length of the last pause, or zero after a success.
+  Backoff pauses_{Milliseconds(250), Seconds(60)};
 };
 
 }  // namespace rutile::backup

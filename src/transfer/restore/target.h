@@ -1,56 +1,48 @@
 #pragma once
 
-#include <cstdint>
-#include <map>
 #include <memory>
-#include <mutex>
-#include <optional>
 #include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "job/cluster.h"
+#include "transfer/copy/raw_side.h"
+#include "transfer/copy/txn_side.h"
+#include "transfer/restore/row_source.h"
+#include "transfer/restore/sst_target.h"
 
 namespace rutile::backup {
 
-// A pair to write, with its key already rewritten.
-struct Row {
-  std::string key = {};
-  std::string_view value = {};
-  // For raw keys only: the expiry in Unix seconds, and the time until then. Zero means no expiry.
-  std::uint64_t expires_at = 0;
-  std::uint64_t ttl_seconds = 0;
-  bool is_deleted = false;
-};
-
-// Writes restored pairs into a cluster through the ordinary client APIs, so access control, locks
-// and size limits apply as for any client. Blocking and thread-safe.
+// The cluster that a restore writes to. Access control and size limits apply as for any client.
+// Blocking and thread-safe.
 class RestoreTarget {
  public:
-  explicit RestoreTarget(Cluster& cluster) : cluster_(cluster) {}
+  RestoreTarget(const std::shared_ptr<job::Cluster>& cluster, const job::WorkOptions& work);
 
-  // Returns the id of the keyspace with this name. If there is none, creates it with the same
-  // configuration and state.
-  Result<std::uint32_t> GetOrCreateKeyspace(const BackupKeyspace& keyspace);
-  // Returns the first key that exists in `range`, if there is one.
-  Result<std::optional<std::string>> FirstKeyIn(const BackupRange& range);
+  copy::ClusterSide& side(bool is_raw) {
+    return is_raw ? static_cast<copy::ClusterSide&>(raw_) : transactional_;
+  }
+  // Creates a keyspace with the same configuration and state, and returns its id.
+  Result<std::uint32_t> CreateKeyspace(const BackupKeyspace& keyspace);
   // Splits regions at `keys` and scatters them, on a best-effort basis.
   void SplitAt(const std::vector<std::string>& keys);
-  // These functions write one batch from the start of `rows`, as raw puts, as raw deletions or in
-  // one transaction, and return the number of rows written. REQUIRES: `rows` is sorted and not
-  // empty.
-  Result<std::size_t> PutRaw(std::span<const Row> rows);
-  Result<std::size_t> DeleteRaw(std::span<const Row> rows);
-  Result<std::size_t> Commit(std::span<const Row> rows);
+  // Returns the time by which the cluster expires raw keys, in Unix seconds.
+  Result<std::uint64_t> ExpiryClock();
+
+  // Writes some of the sorted `rows` of `part`, from the start, and returns their number.
+  Result<std::size_t> WriteSome(const RowSource::Part& part, std::span<const Row> rows);
+
+  // The rows that the cluster lacks although they have not expired, and those with another value.
+  struct Differences {
+    std::vector<Row> missing = {};
+    std::vector<Row> changed = {};
+  };
+  Result<Differences> Compare(bool is_raw, std::span<const Row> rows);
 
  private:
-  std::shared_ptr<client::TxnClient> GetTxnClient(std::uint32_t keyspace);
-
-  Cluster& cluster_;
-  std::mutex mutex_;
-  // By keyspace id. Guarded by mutex_.
-  std::map<std::uint32_t, std::shared_ptr<client::TxnClient>> clients_;
+  job::Cluster& cluster_;
+  copy::RawSide raw_;
+  copy::TxnSide transactional_;
+  SstTarget ssts_;
 };
 
 }  // namespace rutile::backup

@@ -1,12 +1,12 @@
-#include "cmd/kv/watch_progress.h"
+#include "job/stall_detector.h"
 
 #include <fmt/core.h>
 
 #include <utility>
 
-namespace rutile::cmd {
+namespace rutile::job {
 
-std::optional<std::string> WatchProgress::OnWait(Duration waited,
+std::optional<std::string> StallDetector::OnWait(Duration waited,
                                                  const std::optional<client::WatchBatch>& batch) {
   // A batch without a timestamp is either data or proof that a live watch has its whole range.
   if (batch && (batch->resolved_ts == 0 || batch->resolved_ts > resolved_ts_)) {
@@ -25,4 +25,4 @@ std::optional<std::string> WatchProgress::OnWait(Duration waited,
       ToMilliseconds(stalled_for_) / 1000);
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::job

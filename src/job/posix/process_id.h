@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-namespace rutile::backup {
+namespace rutile::job {
 
 // Identifies a process so that another one on the same machine can tell whether it still runs.
 // The strings contain only letters, digits, '.' and '-', so they can be part of a file name.
@@ -22,4 +22,4 @@ struct ProcessId {
   std::string start_time = {};  // Tells apart processes that reuse a PID.
 };
 
-}  // namespace rutile::backup
+}  // namespace rutile::job

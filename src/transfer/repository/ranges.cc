@@ -1,4 +1,4 @@
-#include "job/ranges.h"
+#include "transfer/repository/ranges.h"
 
 #include <algorithm>
 
@@ -13,6 +13,8 @@ BackupRange RangeOf(bool is_raw, const KeyRange& keys) {
   range.set_upper(keys.upper);
   return range;
 }
+
+bool HasPairs(const Spans& spans) { return std::ranges::any_of(spans, &BackupSpan::pairs); }
 
 void Sort(Spans* spans) {
   std::sort(spans->pointer_begin(), spans->pointer_end(),
@@ -54,20 +56,6 @@ Spans Overlay(const Spans& newer, const Spans& older) {
   }
   Sort(&all);
   return all;
-}
-
-std::vector<BackupRange> SplitRangeAt(const BackupRange& range,
-                                      const std::vector<std::string>& keys) {
-  std::vector<BackupRange> subranges;
-  KeyRange rest = KeysOf(range);
-  for (auto key = std::ranges::upper_bound(keys, rest.lower);
-       key != keys.end() && rest.Contains(*key); ++key) {
-    if (*key == rest.lower) continue;
-    subranges.push_back(RangeOf(range.is_raw(), {rest.lower, *key}));
-    rest.lower = *key;
-  }
-  subranges.push_back(RangeOf(range.is_raw(), rest));
-  return subranges;
 }
 
 }  // namespace rutile::backup

@@ -1,4 +1,4 @@
-#include "transfer/repository/process_id.h"
+#include "job/posix/process_id.h"
 
 #include <unistd.h>
 
@@ -16,7 +16,7 @@
 
 #include "crypto/digest.h"
 
-namespace rutile::backup {
+namespace rutile::job {
 namespace {
 
 struct ProcessStat {
@@ -81,4 +81,4 @@ ProcessId::State ProcessId::GetState() const {
   return stat->is_zombie || stat->start_time != start_time ? State::kExited : State::kRunning;
 }
 
-}  // namespace rutile::backup
+}  // namespace rutile::job

@@ -15,6 +15,8 @@ using Spans = google::protobuf::RepeatedPtrField<BackupSpan>;
 KeyRange KeysOf(const BackupRange& range);
 BackupRange RangeOf(bool is_raw, const KeyRange& keys);
 
+bool HasPairs(const Spans& spans);
+
 // Sorts raw spans before transactional ones, and each group by key.
 void Sort(Spans* spans);
 // Returns the subranges of `range` that no span covers, in order. REQUIRES: `spans` is sorted.
@@ -22,8 +24,4 @@ std::vector<BackupRange> Gaps(const BackupRange& range, const Spans& spans);
 // Returns the spans of `newer`, plus those of `older` that overlap none of them. The result is
 // sorted and omits spans without pairs. REQUIRES: `newer` is sorted.
 Spans Overlay(const Spans& newer, const Spans& older);
-// Splits `range` at each of `keys` that lies inside it. REQUIRES: `keys` is sorted.
-std::vector<BackupRange> SplitRangeAt(const BackupRange& range,
-                                      const std::vector<std::string>& keys);
-
 }  // namespace rutile::backup

@@ -1,4 +1,4 @@
-#include "job/ranges.h"
+#include "transfer/repository/ranges.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -44,11 +44,6 @@ TEST(BackupRanges, AnOverlayHasNoOverlaps) {
     ranges.push_back(span.range());
   }
   EXPECT_EQ("[a,c)[c,e)[f,)", FormatRanges(ranges));
-}
-
-TEST(BackupRanges, AreSplitOnlyAtKeysInsideThem) {
-  EXPECT_EQ("[b,c)[c,e)",
-            FormatRanges(SplitRangeAt(RangeOf(true, {"b", "e"}), {"a", "b", "c", "c", "e"})));
 }
 
 TEST(BackupSegments, AChainEndsAtTheFirstGap) {

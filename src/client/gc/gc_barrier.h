@@ -11,7 +11,7 @@
 
 namespace rutile::client {
 
-// The service safe point of a watch. A user who lacks the permission for one watches without it.
+// A service safe point. For a user who lacks the permission for one, it only tells how far GC is.
 //
 // It is used on the executor.
 class GcBarrier : public std::enable_shared_from_this<GcBarrier> {
@@ -27,15 +27,21 @@ class GcBarrier : public std::enable_shared_from_this<GcBarrier> {
 
   bool is_busy() const { return is_busy_; }
 
- private:
-  // Passes the minimum service safe point to `done`.
+  const Status& denial() const {
+    return denial_;
+  }  // It is OK unless the user lacks the permission.
+     // Sets the service safe point, or removes it if the TTL is zero. Passes the minimum of all to
+     // `done`.
   void Update(std::uint64_t ts, std::int64_t ttl_seconds, Instant deadline,
               std::function<void(Result<std::uint64_t>)> done);
+
+ private:
   void Finish(const std::function<void(Result<std::uint64_t>)>& done, Result<std::uint64_t> result);
 
   const std::shared_ptr<TxnCore> core_;
   const std::string service_id_;
   std::int64_t ttl_seconds_;  // It is zero if no barrier is kept.
+  Status denial_;
   bool may_exist_ = false;
   bool is_busy_ = false;
   bool is_removed_ = false;

@@ -1,4 +1,4 @@
-#include "client/watch/gc_barrier.h"
+#include "client/gc/gc_barrier.h"
 
 #include <algorithm>
 #include <chrono>
@@ -19,6 +19,7 @@ void GcBarrier::Hold(std::uint64_t ts, Instant deadline,
   auto read_safe_point = [self = shared_from_this(), deadline,
                           done = std::move(done)](const Result<std::uint64_t>& updated) {
     if (IsDenial(updated.status())) {
+      self->denial_ = updated.status();
       self->ttl_seconds_ = 0;
       self->may_exist_ = false;
     } else if (!updated.ok()) {

@@ -1,58 +1,54 @@
-#include "cmd/backup/log_backup_loop.h"
+#include "transfer/log_backup/log_backup_loop.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <thread>
 #include <vector>
 
+#include "job/retry.h"
 #include "transfer/backup/progress_records.h"
 
-namespace rutile::cmd {
-namespace {
-
-constexpr Duration kInitialRetryBackoff = Seconds(1);
-constexpr Duration kMaxRetryBackoff = Seconds(30);
-
-}  // namespace
+namespace rutile::backup {
 
 Status LogBackupLoop::Run() {
-  Duration backoff = kInitialRetryBackoff;
+  job::Process& process = cluster_.process();
+  Backoff backoff(Seconds(1), std::min(options_.interval, Seconds(30)));
   bool was_waiting = false;
-  while (true) {
+  while (process.CheckStop().ok()) {
     const Result<std::optional<BackupManifest>> segment = Attempt();
     if (segment.ok()) {
       if (was_waiting) options_.on_note("the log backup has resumed");
       if (segment.value()) RUTILE_RETURN_IF_ERROR(options_.on_segment(*segment.value()));
       if (options_.once) return {};
-      backoff = kInitialRetryBackoff;
+      backoff.Reset();
       AwaitNextCheckpoint();
-    } else {
+    } else if (process.CheckStop().ok()) {
       if (!ShouldRetry(segment.status())) return segment.status();
       log_backup_.CloseFeeds();  // An error that they meet during the outage would be stale.
-      const Duration pause = std::min(options_.interval, backoff);
-      backoff = std::min(2 * backoff, kMaxRetryBackoff);
-      ReportWait(segment.status(), pause);
-      std::this_thread::sleep_for(pause);
+      ReportWait(segment.status(), backoff.Next());
+      static_cast<void>(process.Sleep(backoff.last()));
     }
     was_waiting = !segment.ok();
   }
+  if (options_.once || log_backup_.checkpoint() == 0) return process.CheckStop();
+  options_.on_note("stopped; the log backup is complete up to " +
+                   FormatTimestamp(log_backup_.checkpoint()) +
+                   ". Run the same command again to resume it");
+  return {};
 }
 
 void LogBackupLoop::AwaitNextCheckpoint() const {
   constexpr Duration kPollInterval = Milliseconds(50);
   Instant due = next_segment_at_;
-  if (log_backup_.has_feeds()) due = std::min(due, clock_.Now() + options_.checkpoint_interval);
-  while (clock_.Now() < due && !log_backup_.IsBacklogged()) {
-    std::this_thread::sleep_for(kPollInterval);
+  if (log_backup_.has_feeds()) due = std::min(due, cluster_.Now() + options_.checkpoint_interval);
+  while (cluster_.Now() < due && log_backup_.ReadAhead()) {
+    if (!cluster_.process().Sleep(kPollInterval).ok()) return;
   }
 }
 
 Result<std::optional<BackupManifest>> LogBackupLoop::Attempt() {
-  ReloadClientFiles();
   waiting_for_ = "the cluster";
-  // The short timeout lets the next attempt pick up a certificate that was replaced too late.
-  RUTILE_RETURN_IF_ERROR(cluster_.Ping());
+  RUTILE_RETURN_IF_ERROR(cluster_.GetTimestamp(Seconds(10)).status());  // Reports an outage early.
   RUTILE_RETURN_IF_ERROR(log_backup_.RenewBarrier());
   waiting_for_ = "its next segment in " + repository_.storage().location();
   if (log_backup_.checkpoint() == 0) {
@@ -60,28 +56,14 @@ Result<std::optional<BackupManifest>> LogBackupLoop::Attempt() {
     RecordCheckpoint();
   }
   RUTILE_RETURN_IF_ERROR(CheckLocationIsPresent());
-  const bool must_seal = !last_segment_ || clock_.Now() >= next_segment_at_;
+  const bool must_seal = !last_segment_ || cluster_.Now() >= next_segment_at_;
   RUTILE_ASSIGN_OR_RETURN(std::optional<BackupManifest> segment, log_backup_.Advance(must_seal));
   if (segment) {
-    last_segment_ = backup::Segment{.since = segment->since(), .until = segment->timestamp()};
-    next_segment_at_ = clock_.Now() + options_.interval;
+    last_segment_ = Segment{.since = segment->since(), .until = segment->timestamp()};
+    next_segment_at_ = cluster_.Now() + options_.interval;
   }
   RecordCheckpoint();
   return segment;
-}
-
-void LogBackupLoop::ReloadClientFiles() {
-  const Result<bool> reloaded = files_.ReloadIfChanged(
-      [this](const client::ClientOptions& options) { return cluster_.Reconnect(options); });
-  if (!reloaded.ok()) {
-    options_.on_note(
-        "warning: the certificate or token files have changed, but the old ones stay in use "
-        "until the new ones work: " +
-        std::string(reloaded.status().message()));
-  } else if (reloaded.value()) {
-    log_backup_.CloseFeeds();
-    options_.on_note("reconnected with the new certificate or token files");
-  }
 }
 
 // An unmounted volume looks like an empty directory. Segments written there would be missing from
@@ -101,8 +83,8 @@ Status LogBackupLoop::CheckLocationIsPresent() {
 }
 
 void LogBackupLoop::RecordCheckpoint() {
-  const Status recorded = backup::RecordLogCheckpoint(cluster_, repository_.storage().location(),
-                                                      log_backup_.checkpoint());
+  const Status recorded =
+      RecordLogCheckpoint(cluster_, repository_.storage().location(), log_backup_.checkpoint());
   if (!recorded.ok()) {
     options_.on_note("warning: the cluster's metrics will not show this checkpoint: " +
                      std::string(recorded.message()));
@@ -110,19 +92,17 @@ void LogBackupLoop::RecordCheckpoint() {
 }
 
 bool LogBackupLoop::ShouldRetry(const Status& error) const {
-  const Code code = error.code();
-  if (options_.once || code == Code::kOutOfRange) return false;
-  return last_segment_ || code == Code::kUnavailable || code == Code::kDeadlineExceeded ||
-         code == Code::kResourceExhausted || code == Code::kIoError;
+  const bool is_lost = error.code() == Code::kOutOfRange || client::IsOtherCluster(error);
+  return !options_.once && !is_lost && (last_segment_ || job::IsTransient(error));
 }
 
 void LogBackupLoop::ReportWait(const Status& error, Duration pause) const {
   std::string line = "warning: the log backup is waiting for " + waiting_for_ + ": " +
                      std::string(error.message()) + " (";
   if (const std::uint64_t checkpoint = log_backup_.checkpoint(); checkpoint != 0) {
-    line += "complete up to " + backup::FormatTimestamp(checkpoint) + ", ";
+    line += "complete up to " + FormatTimestamp(checkpoint) + ", ";
   }
   options_.on_note(fmt::format("{}next attempt in {} s)", line, ToMilliseconds(pause) / 1000));
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::backup

@@ -8,20 +8,18 @@
 
 #include "base/status.h"
 #include "base/time.h"
-#include "cmd/backup/client_files.h"
-#include "env/posix/posix_clock.h"
 #include "job/cluster.h"
 #include "transfer/log_backup/log_backup.h"
 #include "transfer/repository/repository.h"
 
-namespace rutile::cmd {
+namespace rutile::backup {
 
-// Runs a log backup until the process exits.
+// Runs a log backup until it is interrupted.
 //
 // A failed attempt is retried from the same checkpoint, and each attempt first renews the GC
 // barrier, so a storage outage of any length leaves no gap. Until the first segment is written,
 // only transient errors are retried, so that a wrong configuration fails immediately. After that,
-// every error is retried except for the loss of commits to GC.
+// every error is retried except for the loss of commits to GC, and of the cluster itself.
 //
 // Not thread-safe.
 class LogBackupLoop {
@@ -37,15 +35,14 @@ class LogBackupLoop {
   };
 
   // The references must outlive the loop.
-  LogBackupLoop(backup::LogBackup& log_backup, backup::Cluster& cluster,
-                backup::Repository& repository, ClientFiles& files, Options options)
+  LogBackupLoop(LogBackup& log_backup, job::Cluster& cluster, Repository& repository,
+                Options options)
       : log_backup_(log_backup),
         cluster_(cluster),
         repository_(repository),
-        files_(files),
         options_(std::move(options)) {}
 
-  // Returns OK only if Options::once is set. Otherwise it runs until an error that is not retried.
+  // Returns an error that is not retried. An interruption is an error only with Options::once.
   Status Run();
 
  private:
@@ -53,22 +50,19 @@ class LogBackupLoop {
   Result<std::optional<BackupManifest>> Attempt();
   // Waits until the next checkpoint is due.
   void AwaitNextCheckpoint() const;
-  void ReloadClientFiles();
   Status CheckLocationIsPresent();
   void RecordCheckpoint();
   bool ShouldRetry(const Status& error) const;
   void ReportWait(const Status& error, Duration pause) const;
 
-  backup::LogBackup& log_backup_;
-  backup::Cluster& cluster_;
-  backup::Repository& repository_;
-  ClientFiles& files_;
+  LogBackup& log_backup_;
+  job::Cluster& cluster_;
+  Repository& repository_;
   const Options options_;
-  const posix::PosixClock clock_;
   Instant next_segment_at_ = {};
-  std::optional<backup::Segment> last_segment_;  // The last segment that this process wrote.
+  std::optional<Segment> last_segment_;  // The last segment that this process wrote.
   // The resource that the current step of Attempt() needs, for the warning if it fails.
   std::string waiting_for_;
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::backup

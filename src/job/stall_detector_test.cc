@@ -1,16 +1,16 @@
-#include "cmd/kv/watch_progress.h"
+#include "job/stall_detector.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace rutile::cmd {
+namespace rutile::job {
 namespace {
 
 using ::testing::HasSubstr;
 using ::testing::Optional;
 
-TEST(WatchProgress, WarnsAtDoublingIntervalsWhileTheResolvedTimestampStandsStill) {
-  WatchProgress progress;
+TEST(StallDetector, WarnsAtDoublingIntervalsWhileTheResolvedTimestampStandsStill) {
+  StallDetector progress;
   const client::WatchBatch stalled{.resolved_ts = 100};
   EXPECT_EQ(progress.OnWait(Seconds(60), std::nullopt), std::nullopt);
   EXPECT_EQ(progress.OnWait(Seconds(1), stalled), std::nullopt);
@@ -22,8 +22,8 @@ TEST(WatchProgress, WarnsAtDoublingIntervalsWhileTheResolvedTimestampStandsStill
   EXPECT_THAT(progress.OnWait(Seconds(10), std::nullopt), Optional(HasSubstr("for 10 s")));
 }
 
-TEST(WatchProgress, ALiveWatchAdvancesWithEveryBatch) {
-  WatchProgress progress;
+TEST(StallDetector, ALiveWatchAdvancesWithEveryBatch) {
+  StallDetector progress;
   for (int i = 0; i < 3; ++i) {
     EXPECT_EQ(progress.OnWait(Seconds(9), client::WatchBatch()), std::nullopt);
   }
@@ -31,4 +31,4 @@ TEST(WatchProgress, ALiveWatchAdvancesWithEveryBatch) {
 }
 
 }  // namespace
-}  // namespace rutile::cmd
+}  // namespace rutile::job

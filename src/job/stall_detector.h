@@ -7,13 +7,13 @@
 #include "base/time.h"
 #include "client/watch.h"
 
-namespace rutile::cmd {
+namespace rutile::job {
 
 // Notices when a watch stops advancing, which its output cannot tell from keys that do not change.
 // Only the time spent waiting for batches counts, so a slow reader causes no warning.
 //
 // Not thread-safe.
-class WatchProgress {
+class StallDetector {
  public:
   // Records a wait that has ended with `batch`, or without one. Returns a line for the user when a
   // stall begins, each time that its length has doubled, and when it ends.
@@ -29,4 +29,4 @@ class WatchProgress {
   Duration warn_after_ = kFirstWarningAfter;
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::job

@@ -1,0 +1,207 @@
+#include "job/ownership.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/printable.h"
+#include "job/retry.h"
+
+namespace rutile::job {
+namespace {
+
+constexpr std::string_view kRecordPrefix = "/rutile/jobs/";
+constexpr Duration kRenewalInterval = Seconds(2);
+constexpr Duration kLease = Seconds(7);
+constexpr Duration kPresumedDeadAfter = 2 * kLease;
+constexpr std::size_t kMaxFinishedRecords = 256;
+
+bool LacksRecords(const Status& status) {
+  return status.code() == Code::kUnimplemented || client::IsDenial(status);
+}
+
+bool Overlap(const JobRecord& one, const JobRecord& other) {
+  const auto overlap = [](const BackupRange& a, const BackupRange& b) {
+    return a.is_raw() == b.is_raw() &&
+           !KeyRange{a.lower(), a.upper()}.Intersect({b.lower(), b.upper()}).empty();
+  };
+  return std::ranges::find_first_of(one.ranges(), other.ranges(), overlap) != one.ranges().end();
+}
+
+ProcessId ProcessOf(const JobRecord& record) {
+  if (record.process_size() != 4) return {};
+  return {record.process(0), record.process(1), record.process(2), record.process(3)};
+}
+
+std::string Describe(const JobRecord& record) {
+  const ProcessId process = ProcessOf(record);
+  return Printable(
+      fmt::format("{} (process {} on {})", record.description(), process.pid, process.host));
+}
+
+Status OwnedBy(const JobRecord& record) {
+  return Status(
+      Code::kFailedPrecondition,
+      fmt::format("the destination's range belongs to {}; nothing was written. {}, or pass "
+                  "--take-over to end it",
+                  Describe(record),
+                  record.follows() ? "Cut that copy over first" : "Wait until it has finished"));
+}
+
+}  // namespace
+
+Ownership::Ownership(Cluster& cluster, JobRecord record, OnNote on_note)
+    : cluster_(cluster),
+      on_note_(std::move(on_note)),
+      initial_(record),
+      key_(fmt::format("{}{:016x}", kRecordPrefix, cluster.process().NewSeed())),
+      record_(std::move(record)) {
+  const ProcessId id = cluster.process().id();
+  for (const auto& part : {id.host, id.machine, id.pid, id.start_time}) record_.add_process(part);
+}
+
+Result<std::vector<Ownership::Stored>> Ownership::List(Duration limit) {
+  std::vector<Stored> records;
+  const auto all = cluster_.ListMetadata(kRecordPrefix, limit);
+  if (LacksRecords(all.status())) return records;
+  RUTILE_RETURN_IF_ERROR(all.status());
+  for (const Cluster::Metadata& metadata : all.value()) {
+    Stored one{.metadata = metadata};
+    if (metadata.key() == key_ || !one.record.ParseFromString(metadata.value())) continue;
+    if (Overlap(one.record, initial_)) records.push_back(std::move(one));
+  }
+  return records;
+}
+
+Status Ownership::Inspect(bool takes_over) {
+  RUTILE_ASSIGN_OR_RETURN(found_, List());
+  const std::int64_t revision = found_.empty() ? 0 : found_.back().metadata.mod_revision();
+  const Instant deadline = cluster_.Now() + kPresumedDeadAfter;
+  for (int round = 0;; ++round) {
+    const JobRecord* undecided = nullptr;
+    for (const Stored& one : found_) {
+      const JobRecord& other = one.record;
+      const bool may_run = other.state() == JobRecord::RUNNING &&
+                           ProcessOf(other).GetState() != ProcessId::State::kExited;
+      const bool follows =
+          other.follows() && one.is_unfinished() && other.name() != initial_.name();
+      if (!takes_over && (follows || (may_run && one.metadata.mod_revision() > revision))) {
+        return OwnedBy(other);
+      }
+      if (may_run) undecided = &other;
+    }
+    preempts_ = takes_over && undecided != nullptr;
+    if (takes_over || undecided == nullptr || cluster_.Now() >= deadline) return {};
+    if (round == 1)
+      on_note_("waiting to see whether " + Describe(*undecided) + " is still running");
+    RUTILE_RETURN_IF_ERROR(cluster_.process().Sleep(kRenewalInterval / 4));
+    RUTILE_ASSIGN_OR_RETURN(found_, List());
+  }
+}
+
+const JobRecord* Ownership::earlier() const {
+  const JobRecord* last = nullptr;
+  for (const Stored& one : found_) {
+    if (one.record.name() == initial_.name()) last = &one.record;
+  }
+  return last;
+}
+
+// Of two jobs that claim a range at once, the later one sees the other's record and withdraws.
+Status Ownership::Claim() {
+  if (is_claimed_) return {};
+  const Status written = Renew(cluster_.timeout());
+  if (LacksRecords(written)) {
+    on_note_(
+        fmt::format("warning: other copies and restores will not notice this one, because the "
+                    "destination cannot record it: {}",
+                    written.message()));
+    is_claimed_ = true;
+    return {};
+  }
+  RUTILE_RETURN_IF_ERROR(written);
+  RUTILE_ASSIGN_OR_RETURN(const auto all, cluster_.ListMetadata(kRecordPrefix));
+  const auto own = std::ranges::find(all, key_, &Cluster::Metadata::key);
+  created_ = own == all.end() ? -1 : own->create_revision();
+  std::size_t count = all.size();
+  for (const Cluster::Metadata& metadata : all) {
+    JobRecord other;
+    if (metadata.create_revision() >= created_ || !other.ParseFromString(metadata.value())) {
+      continue;
+    }
+    const auto is_same = [&](const Stored& one) { return one.metadata.key() == metadata.key(); };
+    if (Overlap(other, initial_) && std::ranges::none_of(found_, is_same)) {
+      static_cast<void>(cluster_.DeleteMetadata(key_));
+      return OwnedBy(other);
+    }
+    if (other.state() == JobRecord::FINISHED && count-- > kMaxFinishedRecords) {
+      RUTILE_RETURN_IF_ERROR(cluster_.DeleteMetadata(metadata.key()).status());
+    }
+  }
+  for (const Stored& other : found_) RUTILE_RETURN_IF_ERROR(Replace(other));
+  is_claimed_ = true;
+  // Check() reports a failure that lasts.
+  renewer_ = cluster_.process().Every(kRenewalInterval,
+                                      [this] { static_cast<void>(Renew(kBriefTimeout)); });
+  return preempts_ ? cluster_.process().Sleep(kLease) : Status();
+}
+
+Status Ownership::Replace(const Stored& other) {
+  const std::string& key = other.metadata.key();
+  if (other.record.name() != initial_.name() && other.record.state() != JobRecord::FINISHED) {
+    // This record keeps the other job from resuming as if its writes were still there.
+    if (other.record.state() == JobRecord::DISPLACED) return {};
+    JobRecord displaced = other.record;
+    displaced.set_state(JobRecord::DISPLACED);
+    RUTILE_RETURN_IF_ERROR(
+        cluster_.PutMetadata(key + "-displaced", displaced.SerializeAsString()).status());
+  }
+  return cluster_.DeleteMetadata(key).status();
+}
+
+Status Ownership::Renew(Duration limit) {
+  RUTILE_RETURN_IF_ERROR(lost());
+  std::string value;
+  Update([&](const JobRecord& record) { value = record.SerializeAsString(); });
+  const Instant began = cluster_.Now();
+  const Result<Cluster::Metadata> before = cluster_.PutMetadata(key_, value, limit);
+  Status status = before.status().WithContext("the destination");
+  if (!status.ok() && !client::IsOtherCluster(status)) return status;
+  if (status.ok() && created_ != 0 && before.value().create_revision() != created_) {
+    static_cast<void>(cluster_.DeleteMetadata(key_));
+    status = Status(Code::kFailedPrecondition,
+                    "another copy or restore has taken over the destination's range");
+  }
+  MutexLock lock(mutex_);
+  valid_until_ = began + kLease;
+  return lost_ = status;
+}
+
+Status Ownership::Check() {
+  return Retry(cluster_.process(), cluster_.timeout(), [this] {
+    MutexLock lock(mutex_);
+    if (!lost_.ok() || cluster_.Now() < valid_until_) return lost_;
+    return Status(Code::kUnavailable,
+                  "the destination's placement does not respond; see `rutile status`");
+  });
+}
+
+Status Ownership::lost() const {
+  MutexLock lock(mutex_);
+  return lost_;
+}
+
+void Ownership::Update(const std::function<void(JobRecord&)>& change) {
+  MutexLock lock(mutex_);
+  change(record_);
+}
+
+void Ownership::End(JobRecord::State state) {
+  if (std::exchange(renewer_, nullptr) == nullptr) return;
+  Update([state](JobRecord& record) { record.set_state(state); });
+  // After an error, the record looks like that of a killed process.
+  static_cast<void>(Renew(state == JobRecord::FINISHED ? 5 * kBriefTimeout : kBriefTimeout));
+}
+
+}  // namespace rutile::job

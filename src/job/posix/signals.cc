@@ -1,0 +1,59 @@
+#include "job/posix/signals.h"
+
+#include <unistd.h>
+
+#include <atomic>
+#include <csignal>
+
+namespace rutile::job {
+namespace {
+
+constexpr unsigned kStopGraceSeconds = 8;  // Docker kills a container after ten.
+
+std::atomic<int> first_signal = 0;
+std::atomic<Stop> termination_request = Stop::kInterrupt;
+
+void HandleSignal(int signal, void (*handler)(int)) {
+  struct sigaction action = {};
+  ::sigaction(signal, nullptr, &action);
+  if (signal == SIGHUP && action.sa_handler == SIG_IGN) return;
+  action.sa_handler = handler;
+  action.sa_flags = SA_RESTART | SA_NODEFER;
+  ::sigaction(signal, &action, nullptr);
+}
+
+void ExitBySignal(int signal) {
+  HandleSignal(signal, SIG_DFL);
+  ::raise(signal);
+  ::_exit(128 + signal);  // Process 1 survives its own signals.
+}
+
+void OnStopSignal(int signal) {
+  if (first_signal.exchange(signal) != 0) ExitBySignal(signal);
+  if (RequestedStop() == Stop::kInterrupt) ::alarm(kStopGraceSeconds);
+}
+
+}  // namespace
+
+void ExitOnSignals() {
+  if (::getpid() != 1) return;
+  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) HandleSignal(signal, ExitBySignal);
+}
+
+void CatchSignals(Stop request) {
+  termination_request = request;
+  HandleSignal(SIGALRM, [](int) { ExitIfInterrupted(); });
+  for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGUSR1}) HandleSignal(signal, OnStopSignal);
+}
+
+Stop RequestedStop() {
+  const int signal = first_signal;
+  if (signal == SIGINT || signal == SIGTERM) return termination_request;
+  return signal == 0 ? Stop::kNone : Stop::kInterrupt;
+}
+
+void ExitIfInterrupted() {
+  if (RequestedStop() == Stop::kInterrupt) ExitBySignal(first_signal);
+}
+
+}  // namespace rutile::job

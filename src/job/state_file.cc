@@ -1,0 +1,52 @@
+#include "job/state_file.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "codec/crc64.h"
+
+namespace rutile::job {
+namespace {
+
+std::string TrailerOf(std::string_view text) {
+  return fmt::format("end {:016x}\n", codec::Crc64(text));
+}
+
+}  // namespace
+
+StateFile::StateFile(Process& process, const std::string& path)
+    : path_(path),
+      name_(path.substr(path.rfind('/') + 1)),
+      files_(process.OpenDirectory(name_ == path ? "." : path.substr(0, path.rfind('/')))) {}
+
+Status StateFile::Lock() {
+  Result<std::unique_ptr<DirectoryLock>> lock = files_->Lock(name_ + ".lock");
+  if (lock.status().code() == Code::kAlreadyExists) {
+    return lock.status().WithContext("another command is using " + path_);
+  }
+  if (!lock.ok()) {
+    return Status(Code::kInvalidArgument,
+                  fmt::format("cannot keep the state in {}: {}; choose another --state", path_,
+                              lock.status().message()));
+  }
+  lock_ = std::move(lock).value();
+  return {};
+}
+
+Result<std::optional<std::string>> StateFile::Load() const {
+  const Result<std::string> read = files_->ReadAll(name_);
+  if (read.status().code() == Code::kNotFound) return std::optional<std::string>();
+  RUTILE_RETURN_IF_ERROR(read.status());
+  const std::string& all = read.value();
+  std::string text = all.substr(0, all.size() - std::min(all.size(), TrailerOf("").size()));
+  if (all.ends_with(TrailerOf(text))) return std::optional(std::move(text));
+  return Status(Code::kFailedPrecondition,
+                path_ + " is damaged or is not a state file; choose another --state");
+}
+
+Status StateFile::Save(const std::string& text) {
+  return WriteFileAtomically(*files_, ".", name_, text + TrailerOf(text));
+}
+
+}  // namespace rutile::job
