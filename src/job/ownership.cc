@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "codec/cluster_history.h"
 #include "job/retry.h"
 
 namespace rutile::job {
@@ -109,8 +110,8 @@ const JobRecord* Ownership::earlier() const {
 }
 
 // Of two jobs that claim a range at once, the later one sees the other's record and withdraws.
-Status Ownership::Claim() {
-  if (is_claimed_) return {};
+Status Ownership::Claim(std::uint64_t source_cluster) {
+  if (is_claimed_) return lost();
   const Status written = Renew(cluster_.timeout());
   if (LacksRecords(written)) {
     on_note_(
@@ -140,6 +141,9 @@ Status Ownership::Claim() {
     }
   }
   for (const Stored& other : found_) RUTILE_RETURN_IF_ERROR(Replace(other));
+  if (source_cluster != cluster_.id()) {
+    RUTILE_RETURN_IF_ERROR(cluster_.PutMetadata(std::string(codec::kForeignDataKey), "1").status());
+  }
   is_claimed_ = true;
   // Check() reports a failure that lasts.
   renewer_ = cluster_.process().Every(kRenewalInterval,

@@ -43,8 +43,10 @@ class Ownership {
   const std::vector<Stored>& found() const { return found_; }
   const JobRecord* earlier() const;
 
-  // Replaces the records that Inspect() has found. It does nothing if it has succeeded before.
-  Status Claim();
+  // Replaces the records that Inspect() has found. It only returns lost() if it has succeeded
+  // before. If the keys come from another cluster, it also records that; see
+  // codec::kForeignDataKey.
+  Status Claim(std::uint64_t source_cluster);
   // Waits until the lease is valid. Call it before each write.
   Status Check();
   // Returns an error if another job has taken over or the cluster has been replaced.

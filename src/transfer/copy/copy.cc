@@ -250,7 +250,7 @@ class Run {
   // The first call claims the destination, because a state lets a later run skip the checks.
   Status Save() {
     if (file_ == nullptr) return {};
-    RUTILE_RETURN_IF_ERROR(session_.ownership->Claim());
+    RUTILE_RETURN_IF_ERROR(session_.ownership->Claim(source_->cluster().id()));
     return plan_ != nullptr ? plan_->save(state_) : file_->Save(EncodeState(state_));
   }
 

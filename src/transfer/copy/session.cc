@@ -93,7 +93,7 @@ Result<Session> Session::Open(const Options& options, bool follows) {
     job::Ownership reversal(session.source->cluster(), RecordOf(session, *session.source, options),
                             options.work.on_note);
     RUTILE_RETURN_IF_ERROR(reversal.Inspect(/*takes_over=*/true));
-    RUTILE_RETURN_IF_ERROR(reversal.Claim());
+    RUTILE_RETURN_IF_ERROR(reversal.Claim(session.source->cluster().id()));
     reversal.Finish();
     traced = session.TraceSources(options, Duration::max());
   }

@@ -92,7 +92,9 @@ void LogBackupLoop::RecordCheckpoint() {
 }
 
 bool LogBackupLoop::ShouldRetry(const Status& error) const {
-  const bool is_lost = error.code() == Code::kOutOfRange || client::IsOtherCluster(error);
+  // A watch reports a commit below its resolved timestamp as corruption. A retry would skip it.
+  const bool is_lost = error.code() == Code::kOutOfRange || error.code() == Code::kCorruption ||
+                       client::IsOtherCluster(error);
   return !options_.once && !is_lost && (last_segment_ || job::IsTransient(error));
 }
 

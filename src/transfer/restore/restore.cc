@@ -151,7 +151,7 @@ class Restorer {
     RUTILE_RETURN_IF_ERROR(source_.IndexLog(options_.work).WithContext("no key was restored"));
     if (options_.is_dry_run) return {};
     RUTILE_RETURN_IF_ERROR(SaveCheckpoint());
-    RUTILE_RETURN_IF_ERROR(ownership_.Claim());
+    RUTILE_RETURN_IF_ERROR(ownership_.Claim(plan_.backup.cluster_id()));
     PreSplitRegions();
     return {};
   }

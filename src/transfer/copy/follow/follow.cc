@@ -133,7 +133,7 @@ class Follower final : private Replicator::Host {
         state_->follow ? state_->follow->position.checkpoint : state_->timestamp;
     RUTILE_RETURN_IF_ERROR(GetSourceTimestamp().status());
     RUTILE_RETURN_IF_ERROR(barrier_.Hold(checkpoint));
-    RUTILE_RETURN_IF_ERROR(session_.ownership->Claim());
+    RUTILE_RETURN_IF_ERROR(session_.ownership->Claim(source_.id()));
     options_.work.on_note(fmt::format("resuming the copy that {} records, at timestamp {}",
                                       session_.state_path, checkpoint));
     if (!state_->segments.empty()) RUTILE_RETURN_IF_ERROR(CopyAll(checkpoint, /*resumes=*/true));
