@@ -136,6 +136,10 @@ rutile_test(sim
     workloads/transaction_records_test.cc
   DEPS base client codec engine mvcc sim)
 
+rutile_test(jobs
+  SOURCES jobs/jobs_test.cc jobs/testing/job_world.cc jobs/testing/sim_process.cc
+  DEPS api_admin sim transfer)
+
 rutile_test(majority_loss
   SOURCES system_tests/majority_loss_test.cc
   DEPS base client codec engine recovery sim)

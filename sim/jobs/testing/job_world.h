@@ -1,0 +1,76 @@
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <string>
+
+#include "job/work.h"
+#include "sim/faults/nemesis.h"
+#include "sim/faults/splits.h"
+#include "sim/jobs/testing/sim_process.h"
+#include "sim/workloads/gc_workload.h"
+#include "sim/workloads/transaction_records.h"
+#include "sim/workloads/transaction_workload.h"
+#include "sim/workloads/workload.h"
+
+namespace rutile::sim {
+
+// Two simulated clusters, named "source" and "destination", and a machine that runs jobs between
+// them. Clients write to the source, die, and are followed by GC. Both clusters split and merge
+// their regions, and have network, process and disk faults until Heal(). Failed checks fail the
+// running test.
+class JobWorld {
+ public:
+  using Pairs = std::map<std::string, std::string>;
+  using Job = std::function<Status(SimProcess&)>;
+
+  explicit JobWorld(std::uint64_t seed);
+
+  static client::ClientOptions Endpoint(const std::string& cluster);
+  // Returns options with a rate that makes even this little data take seconds.
+  job::WorkOptions WorkOf(SimProcess& process);
+  World& world() { return world_; }
+  void Heal();
+  void StopWriters();
+
+  // Runs `job` and disturbs it, with a kill, a power failure, a signal or a full disk. Returns
+  // whether it has succeeded nevertheless.
+  bool RunDisturbed(const Job& job);
+  // Runs `job` until it succeeds, and disturbs the first `disturbances` runs.
+  void RunToEnd(const Job& job, int disturbances = 0);
+
+  Pairs ReadDestination(bool is_raw);
+  // Returns the transactional keys as of `timestamp`, from all that the source has ever stored.
+  Pairs SourceAt(std::uint64_t timestamp) const;
+  // Checks that each raw key of the source may have had its value in `pairs` during the period.
+  void CheckRawKeys(Pairs pairs, Duration from, Duration to) const;
+
+ private:
+  struct Site {
+    Site(World& world, const std::string& name);
+
+    Cluster cluster;
+    Nemesis nemesis;
+    Splits splits;
+    ClientNetwork calls;
+    ClientStreams streams;
+  };
+
+  SimProcess& Start(const Job& job);
+  bool Finish(SimProcess& process);
+
+  World world_;
+  SimFileSystem disk_{world_};
+  SimProcess::Surroundings surroundings_{.world = world_, .disk = disk_};
+  std::deque<SimProcess> processes_;
+  TransactionRecords records_;
+  Site source_{world_, "source"};
+  Site destination_{world_, "destination"};
+  RegisterWorkload registers_;
+  TransactionWorkload transactions_;
+  GcWorkload gc_;
+  bool is_healed_ = false;
+};
+
+}  // namespace rutile::sim
