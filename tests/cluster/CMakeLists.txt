@@ -17,7 +17,8 @@ set(extended_cases
     test_identity.EmptiedDisks.test_two_emptied_nodes_wait_for_the_operator
     test_incidents
     test_ingestion.Restores.test_a_restore_outlives_a_killed_node_and_every_replica_has_its_keys
-    test_join.Join.test_a_node_on_its_own_becomes_a_cluster
+    test_job_contract.Faults
+  test_join.Join.test_a_node_on_its_own_becomes_a_cluster
     test_join.Join.test_a_rolling_restart_shows_clients_no_error
     test_kept.Kept.test_by_a_node_whose_disk_is_filled_while_it_starts
     test_pods.Pods.test_lost_volumes_cost_no_data
@@ -30,6 +31,7 @@ set(extended_cases
     test_upgrade
     test_watch.Transactions.test_sums_hold_through_splits_merges_leader_transfers_and_kills)
 set(soak_cases
+  test_job_contract.Replacement
     test_kept.Kept.test_on_a_disk_that_it_fills_by_itself
     test_request_limits.LargestRequests.test_every_method_answers_its_largest_requests
     test_scenarios.Scenarios.test_all_files_play)

@@ -23,9 +23,9 @@ GROUP_BALANCE = 300
 class Background:
     """A command that runs until it is stopped or the test ends. Its output goes to files, so it never blocks."""
 
-    def __init__(self, test: unittest.TestCase, *arguments: str) -> None:
+    def __init__(self, test: unittest.TestCase, *arguments: str, prefix: tuple[str, ...] = ()) -> None:
         self._stdout, self._stderr = (test.enterContext(tempfile.TemporaryFile()) for _ in range(2))
-        self.process = subprocess.Popen(harness.command(*arguments), stdin=subprocess.DEVNULL,
+        self.process = subprocess.Popen([*prefix, *harness.command(*arguments)], stdin=subprocess.DEVNULL,
                                         stdout=self._stdout, stderr=self._stderr)
         test.addCleanup(self.stop, signal.SIGKILL)
 

@@ -182,7 +182,7 @@ class LogBackup(BackupTest, TlsTest):
         self.await_output('the old ones stay in use')
         install('second')
         node.start().await_listening()
-        self.await_output('reconnected')
+        self.await_output('reloaded')
         self.assert_nothing_is_lost(node.address, serve=flags)
 
     def test_nodes_export_the_progress_after_the_command_has_died(self):
