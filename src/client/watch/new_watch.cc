@@ -100,7 +100,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
   // TiKV would silently serve what GC has left, so the client has to check.
   void OnSafePoint(const Result<std::uint64_t>& safe_point) {
     if (!safe_point.ok()) {
-      if (feed_ == nullptr) Stop(safe_point.status());
+      if (feed_ == nullptr || IsOtherCluster(safe_point.status())) Stop(safe_point.status());
       return;
     }
     const std::uint64_t needed =

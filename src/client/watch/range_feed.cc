@@ -139,7 +139,8 @@ void RangeFeed::Locate(const std::string& key) {
     self->is_locating_ = false;
     Span& span = self->spans_.Find(key)->second;
     if (!status.ok() && span.request_id == 0) {
-      self->Retry(span, IsDenial(status) ? status : Status(Code::kUnavailable, status.message()));
+      const bool is_final = IsDenial(status) || IsOtherCluster(status);
+      self->Retry(span, is_final ? status : Status(Code::kUnavailable, status.message()));
     }
     self->RegisterAt(self->core_->Now());
   });
@@ -265,8 +266,8 @@ void RangeFeed::Retry(Span& span, const Status& why, Duration min_delay) {
         Status(why).WithContext("cannot watch the keys from " + DisplayKey(place.key) + " for " +
                                 std::to_string(ToMilliseconds(now - span.outage.began)) + " ms"));
   }
-  span.retry_at = now + std::max(span.backoff, min_delay);
-  span.backoff = std::clamp(2 * span.backoff, limits.backoff_min, limits.backoff_max);
+  span.retry_at = now + std::max(span.backoff ? span.backoff->Next() : Duration(), min_delay);
+  if (!span.backoff) span.backoff = core_->NewBackoff();
   RegisterAt(span.retry_at);
 }
 
@@ -447,7 +448,7 @@ void RangeFeed::OnInitialized(Registration& registration) {
     return;
   }
   span.outage = {};
-  span.backoff = core_->txn_options().backoff_min;
+  span.backoff = core_->NewBackoff();
   if (!std::exchange(span.has_gap, false)) return;
   RUTILE_SOMETIMES(true, "client: a live watch reports a gap");
   listener_.on_change(

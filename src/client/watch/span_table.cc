@@ -28,7 +28,9 @@ Span& SpanTable::Carve(const KeyRange& range) {
     merged.is_confirmed = merged.is_confirmed && span.is_confirmed;
     merged.has_gap = merged.has_gap || span.has_gap;
     merged.quiet_since = std::min(merged.quiet_since, span.quiet_since);
-    merged.backoff = std::max(merged.backoff, span.backoff);
+    if (!merged.backoff || (span.backoff && span.backoff->last() > merged.backoff->last())) {
+      merged.backoff = span.backoff;
+    }
     if (span.outage.failures > merged.outage.failures) merged.outage = span.outage;
   }
   merged.range.upper = range.upper;

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "base/backoff.h"
 #include "base/key_range.h"
 #include "base/time.h"
 
@@ -29,7 +30,7 @@ struct Span {
     std::size_t failures = 0;
   };
   Outage outage = {};
-  Duration backoff = {};  // The delay after the next failure.
+  std::optional<Backoff> backoff = {};  // Without it, there is no delay after the next failure.
   Instant retry_at = {};
 };
 
