@@ -174,7 +174,7 @@ class Raw(CopyTest):
         pairs = rows(3000)
         self.write(self.source, pairs)
         process = self.suspended_copy()
-        self.assert_error(self.copy(), 1, 'another `rutile copy`')
+        self.assert_error(self.copy(), 1, 'another command is using')
         process.kill()
         process.wait()
         report = self.copied()

@@ -123,7 +123,7 @@ class Transactional(FollowTest):
         self.start_pair()
         self.write(self.destination, {b'other': b'v'})
         self.assert_error(self.copy('--follow'), 1, "'other'", 'nothing was written')
-        self.follow('--overwrite').stop(signal.SIGKILL)
+        self.follow('--overwrite', '--allow-empty').stop(signal.SIGKILL)
         wait_until('GC to reach the safe point', lambda: 'follow-copy-' in collect()['held_by'])
         self.follow('--safe-point-ttl', '2s').stop(signal.SIGKILL)
         written = commit(self.source, 'put k v')
