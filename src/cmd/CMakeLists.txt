@@ -18,7 +18,6 @@ rutile_library(cmd SOURCES
   cluster/debug_bundle.cc
   cluster/event_reader.cc
   cluster/events_command.cc
-  cluster/hot_table.cc
   cluster/node_command.cc
   cluster/node_settings.cc
   cluster/node_status.cc

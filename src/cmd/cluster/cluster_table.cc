@@ -1,5 +1,7 @@
 #include "cmd/cluster/cluster_table.h"
 
+#include <fmt/core.h>
+
 #include <array>
 #include <cstddef>
 #include <cstdio>
@@ -80,10 +82,7 @@ std::string FormatRoundedSize(std::uint64_t bytes) {
     amount /= 1024;
     ++unit;
   }
-  std::array<char, 32> text = {};
-  std::snprintf(text.data(), text.size(), amount < 10 && unit > 0 ? "%.1f %s" : "%.0f %s", amount,
-                kUnits[unit]);
-  return text.data();
+  return fmt::format("{:.{}f} {}", amount, amount < 10 && unit > 0 ? 1 : 0, kUnits[unit]);
 }
 
 std::optional<NodeSummary> FindNodeSummary(const std::string& cluster, const std::string& named) {

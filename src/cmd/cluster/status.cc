@@ -1,10 +1,10 @@
+#include <fmt/chrono.h>
 #include <fmt/core.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdint>
 #include <cstdio>
-#include <ctime>
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -17,7 +17,6 @@
 #include "base/json.h"
 #include "cmd/client_session.h"
 #include "cmd/cluster/cluster_health.h"
-#include "cmd/cluster/hot_table.h"
 #include "cmd/cluster/node_status.h"
 #include "cmd/cluster/node_versions.h"
 #include "cmd/cluster/region_key.h"
@@ -37,7 +36,6 @@ struct NodeResponse {
   std::string name = {};
   std::string address = {};
   std::string version = {};  // See NodeVersions.
-  std::string text = {};     // The status as serialized JSON.
   Json status = {};          // The parsed status, or null if the node did not respond.
   std::string error = {};    // The reason why the node did not respond.
 };
@@ -51,8 +49,7 @@ std::vector<NodeResponse> ParseResponses(std::vector<MemberResponse> members) {
     node.address = std::move(member.address);
     node.version = versions.at(member.store);
     if (member.status.ok()) {
-      node.text = std::move(member.status).value();
-      node.status = ParseJson<Json>(node.text);
+      node.status = ParseJson<Json>(member.status.value());
     } else {
       node.error = member.status.status().message();
     }
@@ -110,16 +107,6 @@ void PrintClusterVersion(const std::vector<NodeResponse>& nodes) {
   }
 }
 
-// Formats the physical part of a TSO timestamp.
-std::string ToUtc(mvcc::Timestamp timestamp) {
-  const auto seconds = static_cast<std::time_t>(mvcc::PhysicalMillis(timestamp) / 1000);
-  std::tm utc = {};
-  ::gmtime_r(&seconds, &utc);
-  char text[32] = {};
-  std::strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S UTC", &utc);
-  return text;
-}
-
 // Prints the GC safe point and the GC progress summed over all nodes.
 void PrintGcProgress(const std::vector<NodeResponse>& nodes) {
   mvcc::Timestamp safe_point;
@@ -132,15 +119,12 @@ void PrintGcProgress(const std::vector<NodeResponse>& nodes) {
     removed += gc.value("records_removed", 0UL);
     waiting += gc.value("waiting_regions", 0UL);
   }
-  if (safe_point.IsZero()) {
-    std::printf("\ngarbage of transactions: none is removed yet\n");
-    return;
-  }
-  std::printf(
-      "\ngarbage of transactions: up to %s; %llu records removed since the nodes started, "
-      "%llu regions to go\n",
-      ToUtc(safe_point).c_str(), static_cast<unsigned long long>(removed),
-      static_cast<unsigned long long>(waiting));
+  if (safe_point.IsZero()) return PrintLine("\ngarbage of transactions: none is removed yet");
+  const auto seconds = static_cast<std::time_t>(mvcc::PhysicalMillis(safe_point) / 1000);
+  PrintLine(
+      fmt::format("\ngarbage of transactions: up to {:%F %T} UTC; {} records removed since the "
+                  "nodes started, {} regions to go",
+                  fmt::gmtime(seconds), removed, waiting));
 }
 
 struct StatusFlags {
@@ -178,7 +162,6 @@ Status SelectRegion(std::uint64_t region, std::vector<NodeResponse>* nodes) {
     auto& replicas = node.status["replicas"].get_ref<Json::array_t&>();
     std::erase_if(replicas, [region](const Json& replica) { return replica["region"] != region; });
     node.status.erase("unlisted");
-    node.text = DumpJson(node.status);
     is_found = is_found || !replicas.empty();
   }
   if (is_found) return {};
@@ -226,6 +209,25 @@ Json CollectHotRanges(const std::vector<NodeResponse>& nodes) {
   return ranges;
 }
 
+void PrintHotRanges(const Json& ranges) {
+  if (ranges.empty()) {
+    std::printf("\nno range was busy in the last ten seconds\n");
+    return;
+  }
+  std::printf("\n%-7s %-8s %9s %9s %9s %6s  %s\n", "region", "node", "reads/s", "writes/s", "KiB/s",
+              "cores", "keys");
+  for (const Json& range : ranges) {
+    std::printf("%-7s %-8s %9.0f %9.0f %9.0f %6.2f  [\"%s\", \"%s\")\n",
+                range["region"].dump().c_str(), range.value("node", "").c_str(),
+                range.value("reads_per_second", 0.0), range.value("writes_per_second", 0.0),
+                range.value("bytes_per_second", 0.0) / 1024, range.value("processors", 0.0),
+                range.value("start_key", "").c_str(), range.value("end_key", "").c_str());
+    if (!range.contains("key")) continue;
+    std::printf("        hot key \"%s\": %.0f requests/s; no split can spread those\n",
+                range.value("key", "").c_str(), range.value("key_requests_per_second", 0.0));
+  }
+}
+
 // Every line starts with a label, so that no script takes it for the row of a node or a replica.
 void PrintOverview(const std::vector<NodeResponse>& nodes, std::size_t regions,
                    const node::Health& health, std::size_t warnings) {
@@ -257,11 +259,11 @@ void PrintStatusText(const StatusFlags& flags, const std::vector<NodeResponse>& 
   PrintNodes(nodes);
   PrintClusterVersion(nodes);
   if (flags.hot) {
-    PrintHotRanges(DumpJson(CollectHotRanges(nodes)));
+    PrintHotRanges(CollectHotRanges(nodes));
   } else {
     std::vector<NodeStatusJson> statuses;
     for (const NodeResponse& node : nodes) {
-      if (!node.status.is_null()) statuses.push_back({.name = node.name, .status = node.text});
+      if (!node.status.is_null()) statuses.push_back({node.name, DumpJson(node.status)});
     }
     PrintReplicas(statuses, regions, flags.all);
   }

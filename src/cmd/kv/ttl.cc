@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <cstddef>
 #include <functional>
+#include <future>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <utility>
 
@@ -19,38 +19,19 @@ using client::RawClient;
 
 constexpr std::size_t kMaxConcurrentCalls = 128;
 
-// Counts the completions of `count` calls, then invokes `done` with the first error or OK.
-class CallGroup {
- public:
-  CallGroup(std::size_t count, std::function<void(Status)> done)
-      : pending_(count), done_(std::move(done)) {}
-
-  // May be called on any thread.
-  void OnResponse(Status status) {
-    const std::unique_lock lock(mutex_);
-    if (first_error_.ok()) first_error_ = std::move(status);
-    if (--pending_ == 0) done_(std::move(first_error_));
-  }
-
- private:
-  std::mutex mutex_;
-  std::size_t pending_;
-  Status first_error_ = {};
-  const std::function<void(Status)> done_;
-};
-
 // Runs start(i, done) for each i below `count`, in groups of kMaxConcurrentCalls. Stops after the
 // first group in which a call fails.
 Status ForEach(std::size_t count,
                const std::function<void(std::size_t, std::function<void(Status)>)>& start) {
   for (std::size_t begin = 0; begin < count; begin += kMaxConcurrentCalls) {
-    const std::size_t end = std::min(begin + kMaxConcurrentCalls, count);
-    RUTILE_RETURN_IF_ERROR(Await<Status>([&](std::function<void(Status)> done) {
-      const auto calls = std::make_shared<CallGroup>(end - begin, std::move(done));
-      for (std::size_t i = begin; i < end; ++i) {
-        start(i, [calls](Status status) { calls->OnResponse(std::move(status)); });
-      }
-    }));
+    std::vector<std::future<Status>> calls;
+    for (std::size_t i = begin; i < std::min(begin + kMaxConcurrentCalls, count); ++i) {
+      const auto reply = std::make_shared<std::promise<Status>>();
+      calls.push_back(reply->get_future());
+      start(i, [reply](Status status) { reply->set_value(std::move(status)); });
+    }
+    for (const std::future<Status>& call : calls) call.wait();
+    for (std::future<Status>& call : calls) RUTILE_RETURN_IF_ERROR(call.get());
   }
   return {};
 }

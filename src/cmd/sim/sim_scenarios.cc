@@ -103,7 +103,7 @@ int PlayScenarios(const std::vector<std::string>& paths, const ScenarioOutputs& 
     }
     ++failed;
     std::printf("FAIL  %s\n", file.stem().c_str());
-    std::fprintf(stderr, "error: %s\n", std::string(outcome.status.message()).c_str());
+    PrintError(outcome.status.message());
     return outcome.status.code() == Code::kInvalidArgument ? kExitUsage : kExitFailed;
   });
   if (played > 1) std::printf("%d scenarios, %d failed\n", played, failed);

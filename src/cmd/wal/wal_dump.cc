@@ -103,10 +103,7 @@ class RecordPrinter {
                        {"kind", "watermark"},
                        {"synced_to", batch.header.synced_to},
                        {"first_live", batch.header.first_live}};
-    if (flags_.json) {
-      std::printf("%s\n", DumpJson(json).c_str());
-      return;
-    }
+    if (flags_.json) return PrintLine(DumpJson(json));
     std::printf("%s:%s batch %s watermark: synced to %s, first live segment %s\n",
                 segment.path.c_str(), json["offset"].dump().c_str(), json["batch"].dump().c_str(),
                 json["synced_to"].dump().c_str(), json["first_live"].dump().c_str());

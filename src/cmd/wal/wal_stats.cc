@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/json.h"
 #include "cmd/commands.h"
+#include "cmd/json_output.h"
 #include "cmd/wal/wal_flags.h"
 #include "wal/log_usage.h"
 
@@ -14,12 +14,6 @@ namespace rutile::cmd {
 namespace {
 
 using Json = nlohmann::json;
-
-Json ToJsonArray(const auto& ids) {
-  Json out = Json::array();
-  for (const auto& id : ids) out.push_back(id);
-  return out;
-}
 
 Json RegionJson(RegionId id, const wal::RegionUsage& usage) {
   Json terms = Json::array();
@@ -35,7 +29,7 @@ Json RegionJson(RegionId id, const wal::RegionUsage& usage) {
           {"terms", std::move(terms)},
           {"live_bytes", usage.live_bytes},
           {"garbage_bytes", usage.garbage_bytes},
-          {"segments", ToJsonArray(usage.segments)},
+          {"segments", usage.segments},
           {"contradicted", usage.contradicted}};
 }
 
@@ -125,12 +119,7 @@ int WalStats(const WalFlags& flags) {
     if (!usage.ok()) return Fail(usage.status());
     streams.push_back(std::move(usage).value());
   }
-  const Json json = UsageJson(streams);
-  if (flags.json) {
-    std::printf("%s\n", DumpJson(json, 2).c_str());
-  } else {
-    Print(json);
-  }
+  flags.json ? PrintJson(UsageJson(streams)) : Print(UsageJson(streams));
   return damaged ? kExitDataFailed : kExitOk;
 }
 

@@ -47,8 +47,8 @@ std::string_view NameOtherFormat(std::string_view path, std::span<const std::str
   if (HasCsvHeader(lines)) return "CSV or a spreadsheet with a header; pass --csv";
   if (any(R"(.*\t)")) return {};
   if (all(R"(\|.*\|.*\| *$)")) return "a Markdown table; save it as CSV and pass --csv";
-  if ((BeginsLike(R"(.*\.csv$)")(path) && any(".*[,;]")) ||
-      all(R"([^ ]*[,;]([ "]|[^ ]*$)|".*"[,;])")) {
+  if ((all("[^ ]*[,;]") && any("[^ ]*$")) || (BeginsLike(R"(.*\.csv$)")(path) && any(".*[,;]")) ||
+      all(R"([^ ]*[,;][ "]|".*"[,;])")) {
     return "CSV; pass --csv, and --no-header if it has none";
   }
   if (lines.size() < 2) return {};
@@ -84,12 +84,12 @@ std::string_view DescribeDoubt(const PairLayout& layout, std::span<const PairWit
     return "the input has \\xNN sequences; to decode them, pass --format escaped";
   }
   if (!is_lines) return {};
-  if (all_of(pairs, BeginsLike(R"(.*\t\d*$)"), value)) {
-    return "all values end with an empty or numeric column; remove it, or pass --ttl --format "
-           "escaped if it holds TTLs";
+  if (all_of(pairs, BeginsLike(R"(.*\t)"), value)) {
+    return "each value includes a further column; remove it, or pass --ttl --format escaped if it "
+           "holds TTLs";
   }
   if (all_of(pairs, BeginsLike(R"(".*"$)"), key) ||
-      any_of(pairs, BeginsLike(R"("[^"]*(""[^"]*)+"$)"), value)) {
+      any_of(pairs, BeginsLike(R"("[^"]*((""[^"]*)+")?$)"), value)) {
     return "the input has a spreadsheet's quotes; to decode them, add the header key, value and "
            "pass --csv";
   }

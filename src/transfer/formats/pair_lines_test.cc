@@ -114,7 +114,7 @@ TEST(PairLines, TtlColumnFollowsTheValue) {
 TEST(PairLines, OtherFormatsAreRefusedByName) {
   const Pairs inputs = {{"key,value\na,b\n", "--csv"},
                         {"key, value\nuser/1, apple\n", "--csv"},
-                        {"a;b\n", "--no-header"},
+                        {"a;b c\nd;e\n", "--no-header"},
                         {"\"a b\",\"c d\"\n", "--no-header"},
                         {"key\tvalue\r\nk\t\"a \"\"b\"\"\"\r\n", "--csv"},
                         {"Key\tValue\t\t\r\nk\tv\t\t\r\n", "--csv"},
