@@ -48,7 +48,6 @@ rutile_library(cmd SOURCES
   kv/key_commands.cc
   kv/line_editor.cc
   kv/lock_wait_reporter.cc
-  kv/progress.cc
   kv/shell_history.cc
   kv/ttl.cc
   kv/txn_shell.cc

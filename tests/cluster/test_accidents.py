@@ -3,10 +3,12 @@ import gzip
 import json
 import os
 import pathlib
+import signal
+import subprocess
 from unittest import mock
 
 from features import without
-from harness import ClusterTest, run
+from harness import PATIENCE_SECONDS, ClusterTest, command, run
 
 
 class Accidents(ClusterTest):
@@ -93,6 +95,39 @@ class Accidents(ClusterTest):
                 ('access remove-user ada', '', 'user ada'), ('access remove-role readers', '', '1 grants')):
             self.assertIn(words, self.ok(*line.split(), '--dry-run', stdin=stdin))
         self.assertEqual(state(), before)
+
+    def test_batch_put_resumes_only_with_the_same_input_and_cluster(self):
+        batch_put = ('batch-put', '--state', self.path('state'))
+        # The second pair starts another batch, and exceeds the limit on values.
+        self.assert_error(run(*batch_put, at=self.at, stdin=f'a 1\nb {"v" * (7 << 20)}\n'), 2, 'first 1 pairs')
+        self.ok('put', 'a', 'newer')
+        for at, text in ((self.at, 'a 9\nb 2\n'), (self.at, ''), (self.serving('other').address, 'a 1\nb 2\n')):
+            self.assert_error(run(*batch_put, at=at, stdin=text), 1, 'nothing was written')
+        for expected in ('a\tnewer\nb\t2\n', 'a\t1\nb\t2\n'):
+            self.assertEqual(self.ok(*batch_put, stdin='a 1\nb 2\n'), '2 pairs written\n')
+            self.assertEqual(self.ok('scan'), expected)
+
+    def start(self, *arguments):
+        return self.enterContext(subprocess.Popen(command(*arguments, '--endpoint', self.at), bufsize=0,
+                                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                                  stderr=subprocess.PIPE))
+
+    def test_a_signal_stops_bulk_commands_between_whole_pairs(self):
+        writer = self.start('batch-put')
+        # Writing begins once 64 MiB of a pipe are validated. Equal keys keep the requests small.
+        for _ in range(70):
+            writer.stdin.write(b'a ' + b'v' * 1_000_000 + b'\n')
+        writer.stdin.write(b'b cut sh')
+        writer.terminate()
+        self.assertIn(b'To resume', writer.communicate(timeout=PATIENCE_SECONDS)[1])
+        self.assertEqual((writer.returncode, self.ok('scan', '--key-only')), (-signal.SIGTERM, 'a\n'))
+
+        reader = self.start('scan')
+        self.assertEqual(reader.stdout.read(1), b'a')
+        reader.terminate()
+        output, errors = reader.communicate(timeout=PATIENCE_SECONDS)
+        self.assertEqual((reader.returncode, len(output)), (-signal.SIGTERM, 1_000_002))
+        self.assertIn(b"up to the key 'a'", errors)
 
     @without('keyspaces')  # The load generator writes keys of API V1.
     def test_a_benchmark_overwrites_only_its_own_values(self):

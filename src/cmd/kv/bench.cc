@@ -3,9 +3,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <csignal>
 #include <cstdio>
-#include <functional>
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -18,6 +16,7 @@
 #include "bench/load/runner.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
+#include "job/posix/signals.h"
 #include "transport/h2/tls.h"
 
 namespace rutile::cmd {
@@ -123,17 +122,6 @@ void FillLoadOptions(const BenchFlags& flags, bench::LoadOptions* load) {
   load->warmup = seconds(flags.warmup_seconds);
 }
 
-// Installs a SIGINT handler and returns a function that tells whether it has fired. The first
-// Ctrl-C ends the run with its result, and the second one kills the process.
-std::function<bool()> CatchInterrupt() {
-  static volatile std::sig_atomic_t is_interrupted = 0;
-  struct sigaction action = {};
-  action.sa_handler = [](int) { is_interrupted = 1; };
-  action.sa_flags = static_cast<int>(SA_RESETHAND);
-  ::sigaction(SIGINT, &action, nullptr);
-  return [] { return is_interrupted != 0; };
-}
-
 // Fails if the start of `range` has a key of the workload whose value is not from a benchmark.
 Status CheckOnlyBenchValues(const BenchFlags& flags, const bench::Workload& workload,
                             const KeyRange& range) {
@@ -188,7 +176,8 @@ Status RunBench(const BenchFlags& flags, int* exit_code) {
     RUTILE_ASSIGN_OR_RETURN(load.client.tls,
                             TlsContext::Load(flags.client.tls, TlsContext::Side::kClient));
   }
-  load.is_interrupted = CatchInterrupt();
+  job::CatchSignals();
+  load.is_interrupted = [] { return job::RequestedStop() != job::Stop::kNone; };
   const bool terminal = isatty(STDERR_FILENO) != 0;
   if (terminal || flags.progress) {
     load.progress = [terminal](const bench::LoadProgress& progress) {

@@ -15,13 +15,15 @@ struct ScanRequest {
   std::string end = {};
   client::ScanOptions options = {.limit = client::ScanOptions::kNoLimit};
   PairLayout layout = {};
-  bool progress = false;  // Reports progress on stderr; see Progress.
+  bool progress = false;  // Reports progress on stderr.
 };
 
 // Prints the pairs in a range, page by page. The scan is not a snapshot, so concurrent writes may
 // or may not appear. An error names the last key that was printed.
 Status PrintPairs(client::RawClient& client, const ScanRequest& request);
 
+// Deletes the range. A signal ends the process, because the client cannot cancel a deletion.
+Status DeleteKeyRange(client::RawClient& client, const KeyRange& range);
 // Prints how many keys `rutile delete-range` would delete, with the first and the last.
 Status PreviewRangeDeletion(client::RawClient& client, const KeyRange& range);
 
@@ -31,6 +33,8 @@ struct WriteRequest {
   PairLayout layout = {};
   bool progress = false;
   bool is_dry_run = false;
+  std::string state_path = {};   // The file for the checkpoint, if any.
+  std::string destination = {};  // Identifies the cluster and the keyspace in the checkpoint.
 };
 // Writes the pairs from a file and prints their number. If a key occurs twice, the later pair
 // wins. Malformed input writes nothing, unless it comes from a pipe and is too long to buffer; the

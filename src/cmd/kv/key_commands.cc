@@ -14,6 +14,7 @@
 #include "cmd/commands.h"
 #include "cmd/kv/copy_pairs.h"
 #include "env/posix/read_file.h"
+#include "proto/pdpb.pb.h"
 #include "transfer/formats/pair_json.h"
 #include "transfer/formats/text.h"
 
@@ -37,7 +38,7 @@ struct KeyFlags {
   bool with_ttl = false;
   bool progress = false;
   ScanRequest scan = {};
-  std::string file = "-";
+  WriteRequest write = {};
   std::optional<std::string> expected = {};
   std::optional<std::string> prefix = {};
   bool as_json = false;
@@ -125,7 +126,7 @@ Status DoDeleteRange(const KeyFlags& flags, TextFormat format, ClientSession& se
                       "--unbounded to let an empty START or END leave that side of the range open");
   }
   if (flags.is_dry_run) return PreviewRangeDeletion(session.client(), range);
-  return Await(session.client(), &RawClient::DeleteRange, range.lower, range.upper);
+  return DeleteKeyRange(session.client(), range);
 }
 
 Status DoScan(const KeyFlags& flags, TextFormat format, ClientSession& session) {
@@ -141,10 +142,17 @@ Status DoScan(const KeyFlags& flags, TextFormat format, ClientSession& session) 
 }
 
 Status DoBatchPut(const KeyFlags& flags, TextFormat format, ClientSession& session) {
-  return WritePairs(session.client(), {.path = flags.file,
-                                       .layout = LayoutOf(flags, format),
-                                       .progress = flags.progress || ::isatty(STDERR_FILENO) != 0,
-                                       .is_dry_run = flags.is_dry_run});
+  WriteRequest write = flags.write;
+  write.layout = LayoutOf(flags, format);
+  write.progress = flags.progress || ::isatty(STDERR_FILENO) != 0;
+  write.is_dry_run = flags.is_dry_run;
+  if (!write.state_path.empty()) {
+    RUTILE_ASSIGN_OR_RETURN(const auto members,
+                            session.CallPlacement<pdpb::GetMembersResponse>(
+                                "/pdpb.PD/GetMembers", pdpb::GetMembersRequest()));
+    write.destination = fmt::format("{}/{}", members.header().cluster_id(), flags.client.keyspace);
+  }
+  return WritePairs(session.client(), write);
 }
 
 Status DoCas(const KeyFlags& flags, TextFormat format, ClientSession& session) {
@@ -296,11 +304,13 @@ void AddKeyCommands(CLI::App& app, int* exit_code) {
   command = Add(app, "batch-put",
                 "Write pairs from a file with one key, a tab or space, and a value per line", flags,
                 DoBatchPut, exit_code);
-  command->add_option("file", flags->file, "Input file, or - for standard input")
+  command->add_option("file", flags->write.path, "Input file, or - for standard input")
       ->capture_default_str();
   command->add_flag(
       "--ttl", flags->with_ttl,
       "Read each key's TTL in seconds from a third column, as `scan --ttl` prints it");
+  command->add_option("--state", flags->write.state_path,
+                      "Keep a checkpoint in this file, and resume from it");
   AddSyntax(command, *flags, "Read");
   command->add_flag("--lines", flags->as_lines, "Read lines even if they look like another format")
       ->excludes("--csv", "--json");

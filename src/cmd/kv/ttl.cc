@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "client/await.h"
+#include "job/process.h"
 
 namespace rutile::cmd {
 namespace {
@@ -24,6 +25,7 @@ constexpr std::size_t kMaxConcurrentCalls = 128;
 Status ForEach(std::size_t count,
                const std::function<void(std::size_t, std::function<void(Status)>)>& start) {
   for (std::size_t begin = 0; begin < count; begin += kMaxConcurrentCalls) {
+    RUTILE_RETURN_IF_ERROR(job::ThisProcess().CheckStop());
     std::vector<std::future<Status>> calls;
     for (std::size_t i = begin; i < std::min(begin + kMaxConcurrentCalls, count); ++i) {
       const auto reply = std::make_shared<std::promise<Status>>();
