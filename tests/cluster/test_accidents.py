@@ -77,6 +77,7 @@ class Accidents(ClusterTest):
     def test_dry_runs_say_what_they_would_do_and_change_nothing(self):
         def state():
             return (self.ok('scan'), self.ok('txn', stdin='scan\n'), self.ok('access', 'show'),
+                    self.ok('config', 'show', 'gc-life'),
                     self.ok('keyspace', 'list'), json.loads(self.ok('node', 'list', '--json'))['replicas'])
         self.ok('batch-put', stdin='a 1\nb 2\nc 3\n')
         self.ok('access', 'add-user', 'ada')
@@ -91,7 +92,7 @@ class Accidents(ClusterTest):
                 ('node replace n1 n2', '', 'remove n1'), ('node replicas 5', '', 'keep 5 replicas'),
                 (f'region remove-peer 2 {peer}', '', 'the voter on store'),
                 (f'region rebuild-peer 2 {peer} --json', '', '"dry_run":true'),
-                ('keyspace set-state DEFAULT DISABLED', '', 'to DISABLED'),
+                ('keyspace set-state DEFAULT DISABLED', '', 'to DISABLED'), ('config set gc-life 1m', '', 'to 60000'),
                 ('access remove-user ada', '', 'user ada'), ('access remove-role readers', '', '1 grants')):
             self.assertIn(words, self.ok(*line.split(), '--dry-run', stdin=stdin))
         self.assertEqual(state(), before)

@@ -30,6 +30,7 @@ struct ConfigFlags {
   std::string name = {};
   std::string value = {};
   bool as_json = false;
+  bool is_dry_run = false;
 };
 
 // Accepts a setting's name with leading dashes, or with underscores as in SQL.
@@ -179,6 +180,10 @@ Status ShowSettings(const ConfigFlags& flags) {
 
 Status ChangeAndPrint(ClientSession& session, const ConfigFlags& flags,
                       const SetSettingRequest& request) {
+  if (flags.is_dry_run) {
+    const std::string value = request.has_value() ? request.value() : "its default";
+    return PrintDryRun("set the cluster's " + request.name() + " to " + value, flags.as_json);
+  }
   RUTILE_RETURN_IF_ERROR(
       session.CallPlacement<OperatorDone>("/rutile.Operator/SetSetting", request).status());
   RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(session, flags.client));
@@ -236,9 +241,9 @@ void AddConfig(CLI::App& app, int* exit_code) {
         ->required(action == SetForCluster || action == UnsetForCluster);
     if (action != Explain) flags->client.AddTo(*command);
     command->add_flag("--json", flags->as_json, "Print JSON");
-    command->callback([flags, action, exit_code] {
-      if (const Status status = action(*flags); !status.ok()) *exit_code = Fail(status);
-    });
+    if (action == SetForCluster || action == UnsetForCluster)
+      AddDryRun(*command, &flags->is_dry_run);
+    OnRun(*command, exit_code, [flags, action] { return action(*flags); });
     return command;
   };
   add("explain", "Describe a setting and how to change it, or list all settings", Explain);
