@@ -127,7 +127,9 @@ class Jobs : public ::testing::TestWithParam<std::uint64_t> {
     });
     if (!status.is_consistent) return;
     const JobWorld::Pairs found = jobs_.ReadDestination(false);
-    if (status.pending != 0 && found == jobs_.SourceAt(status.pending)) return;
+    for (const std::uint64_t commit : jobs_.CommitsBetween(status.timestamp, status.pending)) {
+      if (found == jobs_.SourceAt(commit)) return;
+    }
     EXPECT_EQ(found, jobs_.SourceAt(status.timestamp));
   }
 

@@ -77,25 +77,30 @@ Result<std::vector<Ownership::Stored>> Ownership::List(Duration limit) {
 
 Status Ownership::Inspect(bool takes_over) {
   RUTILE_ASSIGN_OR_RETURN(found_, List());
-  const std::int64_t revision = found_.empty() ? 0 : found_.back().metadata.mod_revision();
-  const Instant deadline = cluster_.Now() + kPresumedDeadAfter;
-  for (int round = 0;; ++round) {
-    const JobRecord* undecided = nullptr;
+  std::int64_t revision = 0;
+  Instant deadline = {};
+  // A single renewal may be the late request of a dead process.
+  for (int round = 0, renewals = -1;; ++round) {
+    const Stored* undecided = nullptr;
     for (const Stored& one : found_) {
       const JobRecord& other = one.record;
       const bool may_run = other.state() == JobRecord::RUNNING &&
                            ProcessOf(other).GetState() != ProcessId::State::kExited;
       const bool follows =
           other.follows() && one.is_unfinished() && other.name() != initial_.name();
-      if (!takes_over && (follows || (may_run && one.metadata.mod_revision() > revision))) {
-        return OwnedBy(other);
-      }
-      if (may_run) undecided = &other;
+      if (follows && !takes_over) return OwnedBy(other);
+      if (may_run) undecided = &one;
     }
     preempts_ = takes_over && undecided != nullptr;
-    if (takes_over || undecided == nullptr || cluster_.Now() >= deadline) return {};
+    if (takes_over || undecided == nullptr) return {};
+    if (undecided->metadata.mod_revision() > revision) {
+      if (++renewals == 2) return OwnedBy(undecided->record);
+      revision = undecided->metadata.mod_revision();
+      deadline = cluster_.Now() + kPresumedDeadAfter;
+    }
+    if (cluster_.Now() >= deadline) return {};
     if (round == 1)
-      on_note_("waiting to see whether " + Describe(*undecided) + " is still running");
+      on_note_("waiting to see whether " + Describe(undecided->record) + " is still running");
     RUTILE_RETURN_IF_ERROR(cluster_.process().Sleep(kRenewalInterval / 4));
     RUTILE_ASSIGN_OR_RETURN(found_, List());
   }

@@ -6,7 +6,7 @@ namespace rutile::job {
 
 Status Process::CheckStop() const {
   if (stop() != Stop::kInterrupt) return {};
-  return Status(Code::kFailedPrecondition, "interrupted by a signal");
+  return Status(Code::kFailedPrecondition, kInterrupted);
 }
 
 Status Process::Sleep(Duration time) {

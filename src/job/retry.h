@@ -16,6 +16,12 @@ inline bool IsTransient(const Status& status) {
          !client::IsOtherCluster(status);
 }
 
+// Returns whether an error concerns the job or its connection, and so says nothing about the data.
+inline bool EndsJob(const Status& status) {
+  return status.message() == kInterrupted || client::IsDenial(status) ||
+         client::IsOtherCluster(status);
+}
+
 // Calls `attempt` again after each transient error, with a backoff, until `budget` has passed or
 // the job is interrupted. Returns the result of the last attempt.
 template <class Attempt>

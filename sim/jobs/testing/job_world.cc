@@ -200,6 +200,17 @@ JobWorld::Pairs JobWorld::SourceAt(std::uint64_t timestamp) const {
   return pairs;
 }
 
+std::set<std::uint64_t> JobWorld::CommitsBetween(std::uint64_t from, std::uint64_t to) const {
+  std::set<std::uint64_t> commits;
+  const StoredTransactions stored = records_.Read({}).value();
+  for (const auto& [key, history] : stored.keys) {
+    for (const StoredTransactions::Version& version : history.versions) {
+      if (version.commit > from && version.commit <= to) commits.insert(version.commit);
+    }
+  }
+  return commits;
+}
+
 void JobWorld::CheckRawKeys(Pairs pairs, Duration from, Duration to) const {
   using Kind = RegisterCall::Kind;
   ASSERT_TRUE(registers_.is_idle());

@@ -3,6 +3,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 
 #include "job/work.h"
@@ -43,6 +44,8 @@ class JobWorld {
   Pairs ReadDestination(bool is_raw);
   // Returns the transactional keys as of `timestamp`, from all that the source has ever stored.
   Pairs SourceAt(std::uint64_t timestamp) const;
+  // Returns the source's commit timestamps in (from, to].
+  std::set<std::uint64_t> CommitsBetween(std::uint64_t from, std::uint64_t to) const;
   // Checks that each raw key of the source may have had its value in `pairs` during the period.
   void CheckRawKeys(Pairs pairs, Duration from, Duration to) const;
 

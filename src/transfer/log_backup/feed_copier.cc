@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "client/routing/placement_client.h"
 #include "client/watch/change_buffer.h"
+#include "job/retry.h"
 #include "transfer/repository/bulk_changes.h"
 #include "transfer/repository/ranges.h"
 
@@ -15,8 +15,7 @@ namespace {
 constexpr Duration kMinFeedScanTimeout = Seconds(3600);
 
 // Returns whether a scan should replace a feed that has delivered `bytes` of one backlog. A watch
-// reads the whole rest of a backlog again for each half of its buffer, so the time is quadratic,
-// and one such pass can exceed the timeout.
+// has to sort all of it first, which can exceed the timeout.
 bool IsBacklogTooLarge(std::uint64_t bytes, std::size_t buffer_bytes, const Status& feed) {
   if (feed.ok()) return bytes > 2 * buffer_bytes;
   return feed.code() == Code::kDeadlineExceeded && bytes > buffer_bytes / 4;
@@ -26,7 +25,7 @@ bool IsBacklogTooLarge(std::uint64_t bytes, std::size_t buffer_bytes, const Stat
 
 bool MeansNoRawHistory(const Status& status) {
   return status.code() == Code::kOutOfRange ||
-         (status.code() == Code::kFailedPrecondition && !client::IsDenial(status));
+         (status.code() == Code::kFailedPrecondition && !job::EndsJob(status));
 }
 
 Status FeedCopier::Open(std::uint64_t since, bool bulk_only) {

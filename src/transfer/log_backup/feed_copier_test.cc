@@ -255,6 +255,7 @@ TEST(RawFeedErrors, OnlyMissingHistoryIsAGap) {
   EXPECT_TRUE(MeansNoRawHistory(Status(Code::kFailedPrecondition, "raw-history is off")));
   EXPECT_TRUE(MeansNoRawHistory(Status(Code::kOutOfRange, "GC has advanced")));
   EXPECT_FALSE(MeansNoRawHistory(Status(Code::kFailedPrecondition, "access denied: no such user")));
+  EXPECT_FALSE(MeansNoRawHistory(Status(Code::kFailedPrecondition, job::kInterrupted)));
   EXPECT_FALSE(MeansNoRawHistory(Status(Code::kUnimplemented, "the cluster version is unknown")));
 }
 

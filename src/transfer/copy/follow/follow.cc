@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "client/routing/placement_client.h"
 #include "job/blocking_watch.h"
 #include "job/gc_barrier.h"
 #include "job/retry.h"
@@ -132,6 +131,8 @@ class Follower final : private Replicator::Host {
     const std::uint64_t checkpoint =
         state_->follow ? state_->follow->position.checkpoint : state_->timestamp;
     RUTILE_RETURN_IF_ERROR(GetSourceTimestamp().status());
+    // The barrier must not pass the checkpoint in the file.
+    if (state_ != session_.earlier) RUTILE_RETURN_IF_ERROR(Save(*state_));
     RUTILE_RETURN_IF_ERROR(barrier_.Hold(checkpoint));
     RUTILE_RETURN_IF_ERROR(session_.ownership->Claim(source_.id()));
     options_.work.on_note(fmt::format("resuming the copy that {} records, at timestamp {}",
@@ -243,7 +244,7 @@ class Follower final : private Replicator::Host {
                         "; run the command again with a larger --buffer-bytes, or once without "
                         "--follow and with --overwrite to get past that transaction");
     }
-    if (options_.is_raw && error.code() == Code::kFailedPrecondition && !client::IsDenial(error)) {
+    if (options_.is_raw && error.code() == Code::kFailedPrecondition && !job::EndsJob(error)) {
       must_compare_ = true;  // The source has turned its raw history off.
       return Status(Code::kUnavailable, error.message());
     }

@@ -17,7 +17,7 @@ struct FollowStatus {
   std::uint64_t timestamp = 0;
   // If this is not zero, a write that reaches this timestamp may have been applied as well.
   std::uint64_t pending = 0;
-  // The destination equals the source as of `timestamp`, or as of `pending`.
+  // The destination equals the source as of `timestamp`, or a later one up to `pending`.
   bool is_consistent = false;
   std::optional<Duration> lag = {};  // The age of `timestamp`.
   Duration age = {};                 // The time since the copy last updated its state.
