@@ -35,4 +35,4 @@ rutile_test(monitoring
     history/history_test.cc
     status/gc_reporter_test.cc
     status/http_status_test.cc
-  DEPS monitoring monitoring_status node proto)
+  DEPS console monitoring monitoring_status node proto)
