@@ -48,14 +48,18 @@ bool TimestampedWrites::PinLeadership(store::RequestHeader& header) const {
 
 void TimestampedWrites::Register(Pending write) {
   bool is_first = false;
-  bool is_admitted = false;
+  const char* refusal = nullptr;
   {
     const AbortOnException guard("registering a timestamped write");
     MutexLock lock(mutex_);
     is_first = waiting_writes_ == 0;
-    is_admitted = is_first || (waiting_writes_ < options_.max_writes &&
-                               waiting_bytes_ + write.bytes <= options_.max_bytes);
-    if (is_admitted) {
+    if (write.command.is_import) DropExpiredFences();
+    if (write.command.is_import && fences_.contains(write.header.region)) {
+      refusal = "raw keys in this region are being deleted";
+    } else if (!is_first && (waiting_writes_ >= options_.max_writes ||
+                             waiting_bytes_ + write.bytes > options_.max_bytes)) {
+      refusal = "too many writes are waiting for a timestamp from placement";
+    } else {
       ++waiting_writes_;
       waiting_bytes_ += write.bytes;
       write.sequence = ++last_sequence_;
@@ -63,12 +67,22 @@ void TimestampedWrites::Register(Pending write) {
       queue_.push_back(std::exchange(write, {}));
     }
   }
-  if (!is_admitted) {
-    return write.done(store::RegionError(
-        store::ServerIsBusy{.reason = "too many writes are waiting for a timestamp from placement",
-                            .backoff = store::kBusyBackoff}));
+  if (refusal != nullptr) {
+    return write.done(
+        store::RegionError(store::ServerIsBusy{.reason = refusal, .backoff = store::kBusyBackoff}));
   }
   if (is_first) RequestTimestamps();
+}
+
+bool TimestampedWrites::TryFenceImports(RegionId region, std::weak_ptr<const void> fence) {
+  MutexLock lock(mutex_);
+  DropExpiredFences();
+  fences_.emplace(region, std::move(fence));
+  return !in_progress_.contains(region);
+}
+
+void TimestampedWrites::DropExpiredFences() {
+  std::erase_if(fences_, [](const auto& one) { return one.second.expired(); });
 }
 
 void TimestampedWrites::RequestTimestamps() {

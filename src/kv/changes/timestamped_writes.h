@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -55,6 +56,10 @@ class TimestampedWrites {
   // write that begins after the call gets a timestamp above all that the TSO had issued before it.
   std::map<RegionId, mvcc::Timestamp> Bounds() const;
 
+  // Rejects imports into `region` with ServerIsBusy for as long as `fence` exists. Returns false
+  // if a write to the region is in progress.
+  bool TryFenceImports(RegionId region, std::weak_ptr<const void> fence);
+
   bool is_supported() const { return deps_.is_supported(); }
   Executor& executor() const { return deps_.executor; }
 
@@ -71,6 +76,7 @@ class TimestampedWrites {
   // as the header describes it.
   bool PinLeadership(store::RequestHeader& header) const;
   void Register(Pending write);
+  void DropExpiredFences() REQUIRES(mutex_);
   void RequestTimestamps();
   void Propose(std::vector<Pending> batch, const Result<mvcc::Timestamp>& last);
   void Unregister(RegionId region, std::uint64_t sequence);
@@ -87,6 +93,7 @@ class TimestampedWrites {
   // is in flight or about to be sent.
   std::size_t waiting_writes_ GUARDED_BY(mutex_) = 0;
   std::size_t waiting_bytes_ GUARDED_BY(mutex_) = 0;
+  std::multimap<RegionId, std::weak_ptr<const void>> fences_ GUARDED_BY(mutex_);
   std::uint64_t last_sequence_ GUARDED_BY(mutex_) = 0;
   mvcc::Timestamp last_timestamp_ GUARDED_BY(mutex_);
 };

@@ -7,6 +7,7 @@
 #include "kv/changes/timestamped_writes.h"
 #include "kv/raw/raw_kv.h"
 #include "kv/testing/txn_stores.h"
+#include "mvcc/records.h"
 
 namespace rutile::kv {
 namespace {
@@ -17,11 +18,13 @@ class RawAmongTransactions : public testing::TxnStores {
     TxnStores::SetUp();
     if (IsSkipped()) return;
     auto& machine = *processes_[leader_].machine;
-    writes_.emplace(TimestampedWrites::Options(),
-                    TimestampedWrites::Deps{.store = store(leader_),
-                                            .executor = machine.NewExecutor("raw"),
-                                            .timestamps = {},
-                                            .is_supported = [] { return false; }});
+    writes_.emplace(
+        TimestampedWrites::Options(),
+        TimestampedWrites::Deps{
+            .store = store(leader_),
+            .executor = machine.NewExecutor("raw"),
+            .timestamps = [this](auto, auto done) { timestamp_done_ = std::move(done); },
+            .is_supported = [] { return true; }});
     raw_.emplace(store(leader_), machine.clock(), RawLimits(), codec::ApiVersion::kV1, &*writes_,
                  &kv().scheduler());
   }
@@ -57,6 +60,7 @@ class RawAmongTransactions : public testing::TxnStores {
   std::optional<TimestampedWrites> writes_;
   std::optional<RawKv> raw_;
   std::string outcome_;
+  TimestampDone timestamp_done_;
 };
 
 TEST_F(RawAmongTransactions, ARangeDeletionRemovesOnlyTheRawKeys) {
@@ -96,6 +100,40 @@ TEST_F(RawAmongTransactions, NoPrewriteGetsBetweenTheCheckAndTheProposal) {
       Await(&TxnKv::Prewrite, Puts({key_}, long_value_, Now()))));
   raw_->hold().End();
   Write({key_}, long_value_);
+  EXPECT_EQ(Outcome(), "done");
+  EXPECT_EQ(Read(key_, Now()), long_value_);
+}
+
+TEST_F(RawAmongTransactions, AnImportIsRefusedOrKeepsItsValue) {
+  const auto start_import = [this](bool* is_refused) {
+    const mvcc::Timestamp start = Now();
+    const auto key_at = [&](mvcc::Timestamp ts) {
+      return std::string(codec::UserKey(mvcc::VersionKey(key_, ts)));
+    };
+    store::Command command{.is_import = true};
+    command.mutations = {{.key = key_at(start), .value = long_value_},
+                         {.family = engine::ColumnFamily::kWrite,
+                          .key = key_at(Now()),
+                          .value = mvcc::EncodeWrite({.start_ts = start})}};
+    writes_->Write(Header(), std::move(command), [is_refused](const store::WriteOutcome& outcome) {
+      *is_refused = std::holds_alternative<store::RegionError>(outcome);
+    });
+  };
+  bool is_refused = false;
+  raw_->hold().Begin();
+  StartDeletion();
+  start_import(&is_refused);
+  EXPECT_TRUE(is_refused);
+  raw_->hold().End();
+  EXPECT_EQ(Outcome(), "done");
+
+  // This one is applied between the deletion's check and its proposal.
+  start_import(&is_refused);
+  raw_->hold().Begin();
+  StartDeletion();
+  timestamp_done_(Now());
+  world_.RunFor(Seconds(1));
+  raw_->hold().End();
   EXPECT_EQ(Outcome(), "done");
   EXPECT_EQ(Read(key_, Now()), long_value_);
 }

@@ -445,11 +445,12 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
     if (std::string_view suffix = rest_.lower; codec::DecodeMemcomparable(&suffix)) {
       keys.lower.resize(keys.lower.size() - suffix.size());
     }
-    // No transaction writes between the check and the proposal: the fence stops those on this
-    // store, and the term and the epoch those on others.
+    // No transaction or import writes between the check and the proposal: the fence stops those on
+    // this store, and the term and the epoch those on others.
     fence_ = raw_.transactions_->TryFence(std::move(keys));
     const std::optional<store::LeaseState> state = raw_.store_.GetLeaseState(header_.region);
     if (!fence_ || !state) return OnChecked(true);
+    if (!raw_.timestamped_writes_->TryFenceImports(header_.region, fence_)) return OnChecked(true);
     if (header_.term.IsZero()) header_.term = state->term;
     if (!header_.epoch) header_.epoch = state->region->epoch;
     raw_.Read<bool>(
