@@ -4,6 +4,8 @@
 #include <atomic>
 #include <utility>
 
+#include "crypto/digest.h"
+
 namespace rutile::crypto {
 namespace {
 
@@ -182,6 +184,11 @@ class EncryptedFiles final : public FileSystem {
 std::unique_ptr<FileSystem> NewEncryptedFiles(FileSystem& base, const Keyring& keyring,
                                               std::function<FileUse(const std::string&)> use_of) {
   return std::make_unique<EncryptedFiles>(base, keyring, std::move(use_of));
+}
+
+std::unique_ptr<File> EncryptTemporaryFile(std::unique_ptr<File> file) {
+  return std::make_unique<StreamFile>(std::move(file),
+                                      FileCipher(SecureRandomBytes(32), "temporary"), "");
 }
 
 }  // namespace rutile::crypto

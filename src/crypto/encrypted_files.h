@@ -27,4 +27,7 @@ enum class FileUse : std::uint8_t {
 std::unique_ptr<FileSystem> NewEncryptedFiles(FileSystem& base, const Keyring& keyring,
                                               std::function<FileUse(const std::string&)> use_of);
 
+// Encrypts an empty, write-once file with a random key that is never stored.
+std::unique_ptr<File> EncryptTemporaryFile(std::unique_ptr<File> file);
+
 }  // namespace rutile::crypto

@@ -125,6 +125,13 @@ TEST_F(Encryption, NoPlaintextReachesTheDisk) {
   EXPECT_EQ(text, base_.ReadAll("other").value());
 }
 
+TEST_F(Encryption, OnlyItsOwnerCanReadATemporaryFile) {
+  const std::unique_ptr<File> file = EncryptTemporaryFile(base_.Create("temporary").value());
+  ASSERT_TRUE(file->WriteAt(0, "a long secret").ok());
+  EXPECT_EQ(file->ReadAt(7, 6).value(), "secret");
+  EXPECT_THAT(base_.ReadAll("temporary").value(), Not(HasSubstr("secret")));
+}
+
 TEST_F(Encryption, AReadConcurrentWithAnAppendSeesEarlierData) {
   const std::unique_ptr<File> file = files_->Create("log").value();
   ASSERT_TRUE(file->WriteAt(0, "12345678").ok());

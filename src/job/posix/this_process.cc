@@ -3,6 +3,7 @@
 #include <thread>
 
 #include "client/grpc/network.h"
+#include "crypto/encrypted_files.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_files.h"
 #include "env/posix/thread_priority.h"
@@ -49,9 +50,15 @@ class PosixProcess final : public Process {
   Result<std::shared_ptr<client::WatchEnvironment>> Connect(
       const client::ClientOptions& options) override {
     RUTILE_ASSIGN_OR_RETURN(const std::shared_ptr network, client::Network::Open(options));
-    return std::shared_ptr<client::WatchEnvironment>(
-        new auto(network->Environment(options.txn)),
-        [network](auto* environment) { delete environment; });
+    std::shared_ptr<client::WatchEnvironment> environment(
+        new auto(network->Environment(options.txn)), [network](auto* done) { delete done; });
+    // The backlog of an encrypted log backup must not reach the disk as plaintext.
+    environment->create_temporary_file = [create = environment->create_temporary_file] {
+      Result<client::TemporaryFile> made = create();
+      if (made.ok()) made.value().file = crypto::EncryptTemporaryFile(std::move(made.value().file));
+      return made;
+    };
+    return environment;
   }
 
   std::shared_ptr<FileSystem> OpenDirectory(const std::string& path) override {
