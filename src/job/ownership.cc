@@ -161,6 +161,7 @@ Status Ownership::Replace(const Stored& other) {
   if (other.record.name() != initial_.name() && other.record.state() != JobRecord::FINISHED) {
     // This record keeps the other job from resuming as if its writes were still there.
     if (other.record.state() == JobRecord::DISPLACED) return {};
+    on_note_("taking the range over from " + Describe(other.record));
     JobRecord displaced = other.record;
     displaced.set_state(JobRecord::DISPLACED);
     RUTILE_RETURN_IF_ERROR(
@@ -175,14 +176,16 @@ Status Ownership::Renew(Duration limit) {
   Update([&](const JobRecord& record) { value = record.SerializeAsString(); });
   const Instant began = cluster_.Now();
   const Result<Cluster::Metadata> before = cluster_.PutMetadata(key_, value, limit);
-  Status status = before.status().WithContext("the destination");
-  if (!status.ok() && !client::IsOtherCluster(status)) return status;
+  Status status = before.status().WithContext("the job's record in the destination");
+  const bool is_conclusive = status.ok() || client::IsOtherCluster(status);
   if (status.ok() && created_ != 0 && before.value().create_revision() != created_) {
     static_cast<void>(cluster_.DeleteMetadata(key_));
     status = Status(Code::kFailedPrecondition,
                     "another copy or restore has taken over the destination's range");
   }
   MutexLock lock(mutex_);
+  last_renewal_ = status;
+  if (!is_conclusive) return status;
   valid_until_ = began + kLease;
   return lost_ = status;
 }
@@ -191,6 +194,7 @@ Status Ownership::Check() {
   return Retry(cluster_.process(), cluster_.timeout(), [this] {
     MutexLock lock(mutex_);
     if (!lost_.ok() || cluster_.Now() < valid_until_) return lost_;
+    if (client::IsDenial(last_renewal_)) return last_renewal_;
     return Status(Code::kUnavailable,
                   "the destination's placement does not respond; see `rutile status`");
   });

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <string>
 #include <vector>
@@ -20,7 +21,7 @@ namespace rutile::job {
 // owner while it is not running. If the cluster has no such records, or not for this user, the job
 // only gets a warning.
 //
-// Check(), lost() and Update() are thread-safe.
+// Check(), is_claimed(), lost() and Update() are thread-safe.
 class Ownership {
  public:
   Ownership(Cluster& cluster, JobRecord record, OnNote on_note);
@@ -47,6 +48,7 @@ class Ownership {
   // before. If the keys come from another cluster, it also records that; see
   // codec::kForeignDataKey.
   Status Claim(std::uint64_t source_cluster);
+  bool is_claimed() const { return is_claimed_; }
   // Waits until the lease is valid. Call it before each write.
   Status Check();
   // Returns an error if another job has taken over or the cluster has been replaced.
@@ -66,12 +68,13 @@ class Ownership {
   const std::string key_;
   std::vector<Stored> found_;
   bool preempts_ = false;  // One of them may still be running.
-  bool is_claimed_ = false;
+  std::atomic<bool> is_claimed_ = false;
   std::int64_t created_ = 0;  // The revision at which the record was created.
   mutable Mutex mutex_;
   JobRecord record_ GUARDED_BY(mutex_);
   Instant valid_until_ GUARDED_BY(mutex_) = Instant::max();
   Status lost_ GUARDED_BY(mutex_);
+  Status last_renewal_ GUARDED_BY(mutex_);
   Process::Thread renewer_;
 };
 

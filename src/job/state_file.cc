@@ -23,7 +23,9 @@ StateFile::StateFile(Process& process, const std::string& path)
 Status StateFile::Lock() {
   Result<std::unique_ptr<DirectoryLock>> lock = files_->Lock(name_ + ".lock");
   if (lock.status().code() == Code::kAlreadyExists) {
-    return lock.status().WithContext("another command is using " + path_);
+    const std::string_view holder = lock.status().message();  // Its advice is meant for a node.
+    return Status(Code::kAlreadyExists, fmt::format("another command is using {}: {}", path_,
+                                                    holder.substr(0, holder.rfind(';'))));
   }
   if (!lock.ok()) {
     return Status(Code::kInvalidArgument,

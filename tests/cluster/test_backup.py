@@ -222,6 +222,10 @@ class Backups(BackupTest):
         self.assert_ok(run('keyspace', 'create', 'bank', at=target))  # With the id of the other.
         self.assert_ok(self.backup('restore', at=target))
         self.assert_ok(self.backup('restore', '--keyspace', 'shop', '--into-keyspace', 'copy', at=target))
+        into = ('restore', '--keyspace', 'shop', '--into-keyspace')
+        self.assert_error(self.backup(*into, 'a b', '--dry-run', at=target), 2, 'invalid keyspace name')
+        self.assert_error(self.backup(*into, 'unused', '--prefix', 'absent', at=target), 1, 'no matching key')
+        self.assertNotIn('unused', self.assert_ok(run('keyspace', 'list', at=target)).stdout)
         for name, value in (('shop', 'shop'), ('bank', 'bank'), ('copy', 'shop')):
             self.assertEqual(self.raw_keys(target, '--keyspace', name), f'r\t{value}\n')
             self.assertEqual(self.txn_keys(target, '--keyspace', name), f't\t{value}\n')

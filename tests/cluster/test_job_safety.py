@@ -31,6 +31,7 @@ class Copies(FollowTest):
         self.assert_error(self.copy('--overwrite'), 1, "'a'", 'nothing was written', '--allow-empty')
         self.assertIn('would delete 2 keys', self.copy('--overwrite', '--allow-empty', '--dry-run').stdout)
         self.write(self.source, {b'new': b'3'})
+        self.source = self.source.replace('127.0.0.1', 'localhost')
         self.assert_error(self.copy('--overwrite'), 1, 'may have lost those keys', '--take-over')
         self.assertEqual(self.read(self.destination), {b'a': b'1', b'b': b'2'})
         self.assertFalse(os.path.exists(self.path('txn.state')))
@@ -52,11 +53,23 @@ class Copies(FollowTest):
         self.following(b, c, '--overwrite')
         for origin in (b, c):
             self.assert_error(run(*self.between(origin, a, '--overwrite', '--follow')), 1, 'would circle')
+        forced = ('--overwrite', '--take-over')  # A job that fails its checks ends no other.
+        self.assert_error(run(*self.between(b, a, '--take-over')), 1, '--overwrite')
+        self.assert_error(run('backup', 'restore', self.path('backups'), '--prefix', 'x', *forced, at=b), 1, 'no match')
         self.write(a, {b'k': b'chained'})
         wait_until('the end of the chain', lambda: self.read(c) == {b'k': b'chained'})
-        self.assert_ok(run(*self.between(b, a, '--overwrite', '--take-over')))
+        self.assertIn('taking the range over', self.assert_ok(run(*self.between(b, a, *forced))).stderr)
         self.assert_error(first.finish(), 1, 'has taken over')
         self.assert_error(run(*self.between(a, b, '--follow')), 1, 'since this copy last ran', '--overwrite')
+
+    def test_an_old_state_file_does_not_resume_after_a_cutover_with_another(self):
+        self.start_pair()
+        self.follow().stop(signal.SIGUSR1)
+        self.write(self.source, {b'k': b'old'})
+        self.cut_over(self.following(self.source, self.destination))
+        self.write(self.destination, {b'k': b'new'})
+        self.assert_error(self.copy('--follow'), 1, 'since this copy last ran', '--overwrite')
+        self.assertEqual(self.read(self.destination), {b'k': b'new'})
 
     def test_a_cutover_finds_another_writer_even_if_the_checksum_is_the_same(self):
         self.start_pair('--raw-history', 'true')
@@ -81,8 +94,15 @@ class Restores(BackupTest):
         self.assertIn('bad', self.txn_keys(at))
         self.assert_ok(self.backup('restore', *flags, at=at))
         self.assertEqual(self.txn_keys(at), 'damaged\tgood\ngone\tnew\nreused\tnew\n')
+
+    def test_a_running_log_backup_can_be_ended(self):
+        at = self.serving().address
+        running = Background(self, 'backup', 'archive', self.folder, '--every', '1s', '--endpoint', at)
+        running.await_line('archived')
         for dry_run in (('--dry-run',), ()):
             self.assert_ok(self.backup('archive', '--end', *dry_run, at=at))
+        self.assert_error(running.finish(), 1, 'has ended this log backup')
+        self.assert_error(self.backup('archive', '--end', at=at), 1, 'already ended')
 
     def test_a_restore_is_verified_and_does_not_resume_over_other_writes(self):
         def begin(prefix):
@@ -101,6 +121,7 @@ class Restores(BackupTest):
         self.assert_error(restore.stop(signal.SIGCONT), 1, key, 'differs from the backup')
         restore, key = begin('c/')
         restore.stop(signal.SIGKILL)
+        self.assert_error(self.backup('restore', '--to-prefix', 'c/', at=at), 1, 'with --at', 'you can resume')
         again = ('restore', '--to-prefix', 'c/', '--keys', 'txn', '--json')
         self.assert_error(self.backup(*again, at=at), 1, key, '--overwrite')
         self.assertEqual(json.loads(self.assert_ok(self.backup(*again, '--overwrite', at=at)).stdout)['pairs'], 200)

@@ -18,6 +18,7 @@
 #include "external_storage/s3/storage.h"
 #include "job/posix/progress_line.h"
 #include "job/posix/signals.h"
+#include "placement/keyspace/keyspace.h"
 #include "server/storage/data_encryption.h"
 #include "transfer/backup/cluster_calls.h"
 #include "transfer/backup/create.h"
@@ -212,6 +213,9 @@ Status RestoreBackup(BackupJob& job) {
   }
   if (selection.range.empty())
     return Status(Code::kInvalidArgument, "--end must be greater than --start");
+  if (!selection.into_keyspace.empty()) {
+    RUTILE_RETURN_IF_ERROR(placement::CheckKeyspaceName(selection.into_keyspace));
+  }
   selection.keyspace = job.flags.client.keyspace;
   selection.has_raw = job.flags.keys != "txn";
   selection.has_transactional = job.flags.keys != "raw";
@@ -340,11 +344,6 @@ void AddQuickCheck(CLI::App& command, BackupFlags& flags) {
                    "Only check that earlier backup files exist, without verifying their checksums");
 }
 
-CLI::Option* AddBackupDryRun(CLI::App& command, BackupFlags& flags) {
-  return command.add_flag("--dry-run", flags.is_dry_run,
-                          "Only print what the command would change");
-}
-
 void AddPruneOptions(CLI::App& command, BackupFlags& flags) {
   command.add_option("--keep", flags.prune.keep, "Number of most recent backups to keep")
       ->check(CLI::PositiveNumber)
@@ -353,7 +352,7 @@ void AddPruneOptions(CLI::App& command, BackupFlags& flags) {
                    "Keep an unfinished backup, so that `create` can resume it");
   command.add_flag("--allow-empty", flags.prune.allows_empty,
                    "Remove backups that have keys even if all newer ones are empty");
-  AddBackupDryRun(command, flags);
+  AddDryRun(command, &flags.is_dry_run);
   AddQuickCheck(command, flags);
   AddThrottleOptions(command, flags);
 }
@@ -377,7 +376,8 @@ void AddLogBackupOptions(CLI::App& command, BackupFlags& flags) {
       ->capture_default_str();
   command.add_flag("--once", flags.once, "Write one segment, up to the current time, and exit");
   command.add_flag("--end", flags.end, "End the log backup and release its GC barrier");
-  AddBackupDryRun(command, flags)->needs("--end");
+  AddDryRun(command, &flags.is_dry_run);
+  command.get_option("--dry-run")->needs("--end");
 }
 
 void AddRestoreOptions(CLI::App& command, BackupFlags& flags) {
@@ -409,7 +409,7 @@ void AddRestoreOptions(CLI::App& command, BackupFlags& flags) {
       "Restore even if the target range is not empty; keys that are not in the backup are kept");
   command.add_flag("--take-over", flags.restore.takes_over,
                    "End another copy or restore that owns the target range");
-  AddBackupDryRun(command, flags);
+  AddDryRun(command, &flags.is_dry_run);
   command
       .add_option("--region-bytes", flags.restore.region_bytes,
                   "Pre-split the target range into regions of this size")
@@ -437,10 +437,7 @@ void AddBackup(CLI::App& app, int* exit_code) {
                      "File with the keys of an encrypted location, one per line; new files are "
                      "encrypted with the first")
         ->envname("RUTILE_BACKUP_KEY_FILE");
-    command->callback([flags, action, exit_code] {
-      if (const Status status = RunBackupCommand(*flags, action); !status.ok())
-        *exit_code = Fail(status);
-    });
+    OnRun(*command, exit_code, [flags, action] { return RunBackupCommand(*flags, action); });
     return command;
   };
   const auto files = [&](CLI::App* command) {

@@ -283,9 +283,7 @@ void AddCopy(CLI::App& app, int* exit_code) {
       ->capture_default_str();
   AddFollowOptions(*command, *flags);
   command->add_flag("--json", flags->as_json, "Print JSON");
-  command->callback([flags, exit_code] {
-    if (const Status status = RunCopyCommand(*flags); !status.ok()) *exit_code = Fail(status);
-  });
+  OnRun(*command, exit_code, [flags] { return RunCopyCommand(*flags); });
 }
 
 }  // namespace rutile::cmd

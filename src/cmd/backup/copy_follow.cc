@@ -107,6 +107,7 @@ Status RunCopyFollow(const copy::Options& options, std::size_t buffer_bytes, boo
         Code::kFailedPrecondition,
         "the destination differs from the source, starting with the key " +
             client::DisplayKey(*report.differing_key) +
+            (options.preserves_ttls ? "" : ", which --no-ttl may have kept from expiring") +
             "; stop all other writers of both sides, and run the command again with --overwrite");
   }
   if (report.caught_up.ok()) return {};

@@ -10,16 +10,19 @@ namespace {
 
 constexpr std::size_t kMaxRecordedLocations = 16;
 
-Status PutRecord(job::Cluster& cluster, std::string_view prefix, const std::string& location,
-                 std::uint64_t timestamp) {
+Result<bool> PutRecord(job::Cluster& cluster, std::string_view prefix, const std::string& location,
+                       std::uint64_t timestamp) {
   const std::uint64_t seconds = client::PhysicalMillis(client::Timestamp(timestamp)) / 1000;
-  return cluster.PutMetadata(std::string(prefix) + location, std::to_string(seconds)).status();
+  RUTILE_ASSIGN_OR_RETURN(const auto before, cluster.PutMetadata(std::string(prefix) + location,
+                                                                 std::to_string(seconds)));
+  return !before.key().empty();
 }
 
 }  // namespace
 
 Status RecordBackup(job::Cluster& cluster, const std::string& location, std::uint64_t timestamp) {
-  RUTILE_RETURN_IF_ERROR(PutRecord(cluster, codec::kLastBackupPrefix, location, timestamp));
+  RUTILE_RETURN_IF_ERROR(
+      PutRecord(cluster, codec::kLastBackupPrefix, location, timestamp).status());
   // Some schedules use a new location every day.
   RUTILE_ASSIGN_OR_RETURN(const auto records, cluster.ListMetadata(codec::kLastBackupPrefix));
   for (std::size_t i = 0; i + kMaxRecordedLocations < records.size(); ++i) {
@@ -28,8 +31,8 @@ Status RecordBackup(job::Cluster& cluster, const std::string& location, std::uin
   return {};
 }
 
-Status RecordLogCheckpoint(job::Cluster& cluster, const std::string& location,
-                           std::uint64_t timestamp) {
+Result<bool> RecordLogCheckpoint(job::Cluster& cluster, const std::string& location,
+                                 std::uint64_t timestamp) {
   return PutRecord(cluster, codec::kLogCheckpointPrefix, location, timestamp);
 }
 

@@ -13,9 +13,9 @@ namespace rutile::backup {
 // Records a complete backup. Only the 16 most recently used locations are kept.
 Status RecordBackup(job::Cluster& cluster, const std::string& location, std::uint64_t timestamp);
 
-// Records that the log backup has all commits up to `timestamp`.
-Status RecordLogCheckpoint(job::Cluster& cluster, const std::string& location,
-                           std::uint64_t timestamp);
+// Records that the log backup has all commits up to `timestamp`. Returns whether it had a record.
+Result<bool> RecordLogCheckpoint(job::Cluster& cluster, const std::string& location,
+                                 std::uint64_t timestamp);
 
 // Removes the checkpoint of a log backup that has ended, so that it no longer counts as lagging.
 // Returns whether there was one.

@@ -48,7 +48,8 @@ class Run {
     Status status = report_.is_resumed ? Status() : Begin(earlier);
     const bool is_resumable = status.ok() && file_ != nullptr;
     if (status.ok()) status = RunPasses();
-    if (!status.ok() && is_resumable && !client::IsOtherCluster(status)) {
+    if (!status.ok() && is_resumable && session_.ownership->lost().ok() &&
+        !client::IsOtherCluster(status)) {
       return Status(status.code(), std::string(status.message()) +
                                        "; run the same command again to resume the copy");
     }
@@ -250,7 +251,7 @@ class Run {
   // The first call claims the destination, because a state lets a later run skip the checks.
   Status Save() {
     if (file_ == nullptr) return {};
-    RUTILE_RETURN_IF_ERROR(session_.ownership->Claim(source_->cluster().id()));
+    RUTILE_RETURN_IF_ERROR(session_.Claim(options_));
     return plan_ != nullptr ? plan_->save(state_) : file_->Save(EncodeState(state_));
   }
 

@@ -1,13 +1,14 @@
 #include "transfer/copy/session.h"
 
 #include <fmt/core.h>
-#include <fmt/ranges.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/hex.h"
 #include "base/printable.h"
 #include "crypto/digest.h"
+#include "transfer/backup/cluster_calls.h"
 #include "transfer/copy/raw_side.h"
 #include "transfer/copy/txn_side.h"
 #include "transfer/repository/ranges.h"
@@ -26,20 +27,32 @@ Result<std::unique_ptr<ClusterSide>> OpenSide(const Options& options, const Side
   return opened.ok() ? std::move(opened) : opened.status().WithContext(side.flag);
 }
 
-std::string SourceAddressOf(const Options& options) {
-  const std::string& keyspace = options.source.keyspace;
-  return fmt::format("{}{}{}", fmt::join(options.source.client.endpoints, ","),
-                     keyspace.empty() ? "" : "/", keyspace);
+// The stores' addresses are the same however --from is spelled.
+Result<std::vector<std::string>> AddressesOfSide(job::Cluster& cluster, const SideOptions& side) {
+  RUTILE_ASSIGN_OR_RETURN(std::vector<std::string> all, backup::StoreAddresses(cluster));
+  all.insert(all.begin(), side.client.endpoints.begin(), side.client.endpoints.end());
+  for (std::string& address : all) address += side.keyspace.empty() ? "" : "/" + side.keyspace;
+  return all;
 }
 
 JobRecord RecordOf(const Session& session, const ClusterSide& side, const Options& options) {
   JobRecord record;
   record.set_name(session.name);
-  record.set_source_address(SourceAddressOf(options));
+  for (const std::string& address : session.source_addresses) record.add_source_addresses(address);
   record.set_description(fmt::format("the copy from {} with the state file {}",
-                                     record.source_address(), session.state_path));
+                                     record.source_addresses(0), session.state_path));
   *record.add_ranges() = backup::RangeOf(options.is_raw, side.Encode(options.range));
   return record;
+}
+
+// Returns whether another job has used the destination since `state` was saved. That includes the
+// same copy with another state file.
+bool IsOutdated(const State& state, const job::Ownership& ownership) {
+  const JobRecord* const last = ownership.earlier();
+  if (last != nullptr && last->state() != JobRecord::FINISHED)
+    return last->state() == JobRecord::DISPLACED;
+  const bool would_resume = state.follow ? !state.follow->is_stopped : !state.segments.empty();
+  return would_resume && !ownership.found().empty();
 }
 
 Status LoadEarlierRun(const Options& options, Session* session) {
@@ -52,8 +65,7 @@ Status LoadEarlierRun(const Options& options, Session* session) {
                               session->state_path, session->earlier->identity, session->identity));
   }
   RUTILE_RETURN_IF_ERROR(session->ownership->Inspect(options.takes_over));
-  const JobRecord* const last = session->ownership->earlier();
-  if (!session->earlier || last == nullptr || last->state() != JobRecord::DISPLACED) return {};
+  if (!session->earlier || !IsOutdated(*session->earlier, *session->ownership)) return {};
   session->earlier.reset();
   if (options.overwrites) return {};
   return Status(Code::kFailedPrecondition,
@@ -80,25 +92,31 @@ Result<Session> Session::Open(const Options& options, bool follows) {
   if (options.only_verifies) return session;
   session.state_path =
       options.state_path.empty() ? "rutile-" + session.name + ".state" : options.state_path;
+  RUTILE_ASSIGN_OR_RETURN(session.source_addresses,
+                          AddressesOfSide(session.source->cluster(), options.source));
   JobRecord record = RecordOf(session, *session.destination, options);
   record.set_follows(follows);
   session.ownership = std::make_unique<job::Ownership>(session.destination->cluster(), record,
                                                        options.work.on_note);
   session.destination->GuardWrites([owner = session.ownership.get()] { return owner->Check(); });
   RUTILE_RETURN_IF_ERROR(LoadEarlierRun(options, &session));
-  Status traced = session.TraceSources(options, Duration::max());
-  if (traced.code() == Code::kAlreadyExists && options.takes_over) {
-    if (options.is_dry_run) return session;
-    // Owning the source for a moment ends the copy that writes to it.
-    job::Ownership reversal(session.source->cluster(), RecordOf(session, *session.source, options),
-                            options.work.on_note);
-    RUTILE_RETURN_IF_ERROR(reversal.Inspect(/*takes_over=*/true));
-    RUTILE_RETURN_IF_ERROR(reversal.Claim(session.source->cluster().id()));
-    reversal.Finish();
-    traced = session.TraceSources(options, Duration::max());
-  }
-  RUTILE_RETURN_IF_ERROR(traced);
+  const Status traced = session.TraceSources(options, Duration::max());
+  session.reverses = traced.code() == Code::kAlreadyExists && options.takes_over;
+  if (!session.reverses) RUTILE_RETURN_IF_ERROR(traced);
   return session;
+}
+
+Status Session::Claim(const Options& options) const {
+  job::Cluster& cluster = source->cluster();
+  if (reverses && !ownership->is_claimed()) {
+    // Owning the source for a moment ends the copy that writes to it.
+    job::Ownership reversal(cluster, RecordOf(*this, *source, options), options.work.on_note);
+    RUTILE_RETURN_IF_ERROR(reversal.Inspect(/*takes_over=*/true));
+    RUTILE_RETURN_IF_ERROR(reversal.Claim(cluster.id()));
+    reversal.Finish();
+    RUTILE_RETURN_IF_ERROR(TraceSources(options, Duration::max()));
+  }
+  return ownership->Claim(cluster.id());
 }
 
 Status Session::TraceSources(const Options& options, Duration timeout) const {
@@ -143,7 +161,8 @@ Status Session::CheckSourceIsIntact(const Options& options) const {
   }
   if (!any || options.takes_over) return {};
   for (const auto& [metadata, last] : ownership->found()) {
-    if (last.state() == JobRecord::DISPLACED || last.source_address() != SourceAddressOf(options) ||
+    const auto address = std::ranges::find_first_of(source_addresses, last.source_addresses());
+    if (last.state() == JobRecord::DISPLACED || address == source_addresses.end() ||
         last.sources().empty() || last.sources(0).name() == source->Name()) {
       continue;
     }
@@ -151,7 +170,7 @@ Status Session::CheckSourceIsIntact(const Options& options) const {
         Code::kFailedPrecondition,
         fmt::format("the destination is a copy of {}, but {} is now {}, which may have lost those "
                     "keys; nothing was written. Pass --take-over to replace them",
-                    Printable(last.sources(0).name()), last.source_address(), source->Name()));
+                    Printable(last.sources(0).name()), *address, source->Name()));
   }
   return {};
 }

@@ -3,6 +3,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "job/ownership.h"
@@ -19,6 +20,9 @@ struct Session {
   // over, it also fails if another job owns the destination, or if the source follows it.
   static Result<Session> Open(const Options& options, bool follows);
 
+  // Makes this copy the owner of the destination, and ends the jobs that it takes over. So it must
+  // follow all checks. Later calls only report a lost ownership.
+  Status Claim(const Options& options) const;
   // Fails if the source seems to have lost the keys that the destination still has.
   Status CheckSourceIsIntact(const Options& options) const;
   // Records whose changes reach the source through other copies. Fails if the destination's do,
@@ -31,6 +35,8 @@ struct Session {
   std::string name = {};      // It has the form "copy-HASH", and is derived from the identity.
   // A run that only verifies has none of the following.
   std::string state_path = {};
+  std::vector<std::string> source_addresses = {};  // See JobRecord.
+  bool reverses = false;  // It takes over from a copy in the opposite direction.
   std::unique_ptr<job::StateFile> file = {};
   std::optional<State> earlier = {};  // The state of the last run.
   std::unique_ptr<job::Ownership> ownership = {};

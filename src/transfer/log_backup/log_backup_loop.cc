@@ -53,7 +53,7 @@ Result<std::optional<BackupManifest>> LogBackupLoop::Attempt() {
   waiting_for_ = "its next segment in " + repository_.storage().location();
   if (log_backup_.checkpoint() == 0) {
     RUTILE_RETURN_IF_ERROR(log_backup_.Begin());
-    RecordCheckpoint();
+    RUTILE_RETURN_IF_ERROR(RecordCheckpoint());
   }
   RUTILE_RETURN_IF_ERROR(CheckLocationIsPresent());
   const bool must_seal = !last_segment_ || cluster_.Now() >= next_segment_at_;
@@ -62,7 +62,7 @@ Result<std::optional<BackupManifest>> LogBackupLoop::Attempt() {
     last_segment_ = Segment{.since = segment->since(), .until = segment->timestamp()};
     next_segment_at_ = cluster_.Now() + options_.interval;
   }
-  RecordCheckpoint();
+  RUTILE_RETURN_IF_ERROR(RecordCheckpoint());
   return segment;
 }
 
@@ -82,13 +82,18 @@ Status LogBackupLoop::CheckLocationIsPresent() {
                 "lost, run `rutile backup create` for this location");
 }
 
-void LogBackupLoop::RecordCheckpoint() {
-  const Status recorded =
+Status LogBackupLoop::RecordCheckpoint() {
+  const Result<bool> had_record =
       RecordLogCheckpoint(cluster_, repository_.storage().location(), log_backup_.checkpoint());
-  if (!recorded.ok()) {
+  if (!had_record.ok()) {
     options_.on_note("warning: the cluster's metrics will not show this checkpoint: " +
-                     std::string(recorded.message()));
+                     std::string(had_record.status().message()));
+    return {};
   }
+  if (!std::exchange(has_recorded_, true) || had_record.value()) return {};
+  RUTILE_RETURN_IF_ERROR(log_backup_.End(/*is_dry_run=*/false));
+  return Status(Code::kOutOfRange, "`rutile backup archive --end` has ended this log backup at " +
+                                       FormatTimestamp(log_backup_.checkpoint()));
 }
 
 bool LogBackupLoop::ShouldRetry(const Status& error) const {

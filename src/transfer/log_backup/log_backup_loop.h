@@ -51,7 +51,8 @@ class LogBackupLoop {
   // Waits until the next checkpoint is due.
   void AwaitNextCheckpoint() const;
   Status CheckLocationIsPresent();
-  void RecordCheckpoint();
+  // Fails if another process has ended the log backup.
+  Status RecordCheckpoint();
   bool ShouldRetry(const Status& error) const;
   void ReportWait(const Status& error, Duration pause) const;
 
@@ -60,6 +61,7 @@ class LogBackupLoop {
   Repository& repository_;
   const Options options_;
   Instant next_segment_at_ = {};
+  bool has_recorded_ = false;
   std::optional<Segment> last_segment_;  // The last segment that this process wrote.
   // The resource that the current step of Attempt() needs, for the warning if it fails.
   std::string waiting_for_;

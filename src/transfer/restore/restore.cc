@@ -27,6 +27,13 @@ std::string AdviceAfter(const Status& failure) {
                      is_too_large ? "raise max-value-bytes to what the old cluster had, and " : "");
 }
 
+Status NoMatchingKey(Repository& repository, const RestorePlan& plan) {
+  return Status(Code::kNotFound,
+                "nothing was restored: " + repository.storage().location() +
+                    " has no matching key as of " + FormatTimestamp(plan.at) +
+                    "; check --at, --prefix, --start, --end, --keys and --keyspace");
+}
+
 // What some parts contain. That of the leading finished parts is the checkpoint.
 struct Tally {
   std::uint64_t parts = 0;
@@ -67,6 +74,7 @@ class Restorer {
     RUTILE_RETURN_IF_ERROR(Prepare());
     Status status = WriteAndVerify();
     if (status.code() == Code::kAlreadyExists || client::IsOtherCluster(status)) return status;
+    RUTILE_RETURN_IF_ERROR(ownership_.lost());
     if (!status.ok()) {
       return Status(status.code(), fmt::format("{}; some keys may be restored: {}",
                                                status.message(), AdviceAfter(status)));
@@ -87,12 +95,7 @@ class Restorer {
               " keys were left out: they are in keyspaces that were never created, and this "
               "cluster uses those ids for other keyspaces; restore into a new cluster");
     }
-    if (all.pairs == 0 && done_.expired == 0) {
-      return Status(Code::kNotFound,
-                    "nothing was restored: " + repository_.storage().location() +
-                        " has no matching key as of " + FormatTimestamp(plan_.at) +
-                        "; check --at, --prefix, --start, --end, --keys and --keyspace");
-    }
+    if (all.pairs == 0 && done_.expired == 0) return NoMatchingKey(repository_, plan_);
     return RestoreResult{.backup = plan_.backup.timestamp(),
                          .at = plan_.at,
                          .raw_at = plan_.raw_at,
@@ -114,8 +117,8 @@ class Restorer {
   // Restores of the same state into the same keys have the same name.
   JobRecord NewRecord() const {
     JobRecord record;
-    record.set_description(fmt::format(
-        "the restore of {} as of {}", repository_.storage().location(), FormatTimestamp(plan_.at)));
+    record.set_description(
+        fmt::format("the restore of {} with --at {}", repository_.storage().location(), plan_.at));
     std::string identity =
         fmt::format("{} {} {}", plan_.backup.cluster_id(), plan_.backup.timestamp(), plan_.at);
     const SpanList spans = AllSpans();
@@ -160,11 +163,18 @@ class Restorer {
     for (const BackupRange& range : record_.ranges()) {
       RUTILE_ASSIGN_OR_RETURN(const auto key, target_.side(range.is_raw()).FirstKey(KeysOf(range)));
       if (!key) continue;
-      return Status(Code::kAlreadyExists,
-                    "the cluster already has keys in the target range, such as " +
-                        client::DisplayKey(*key) +
-                        "; nothing was written. Restore under another prefix or into another "
-                        "keyspace, or give --overwrite");
+      std::string origin;
+      for (const job::Ownership::Stored& one : ownership_.found()) {
+        if (one.is_unfinished())
+          origin =
+              ", perhaps from " + Printable(one.record.description()) + ", which you can resume";
+      }
+      return Status(
+          Code::kAlreadyExists,
+          fmt::format(
+              "the cluster already has keys in the target range, such as {}{}; nothing was "
+              "written. Restore under another prefix or into another keyspace, or give --overwrite",
+              client::DisplayKey(*key), origin));
     }
     return {};
   }
@@ -315,6 +325,12 @@ class Restorer {
 Result<RestoreResult> Restore(const std::shared_ptr<job::Cluster>& cluster, Repository& repository,
                               const RestoreOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(const RestorePlan plan, PlanRestore(repository, cluster->api(), options));
+  // A kind of key without rows must neither be claimed nor make the restore create keyspaces.
+  const RowSource probe(repository, plan, plan.selected);
+  RestoreSelection selection = options.selection;
+  selection.has_raw = probe.MayHaveRows(/*is_raw=*/true);
+  selection.has_transactional = probe.MayHaveRows(/*is_raw=*/false);
+  if (!selection.has_raw && !selection.has_transactional) return NoMatchingKey(repository, plan);
   RestoreTarget target(cluster, options.work);
   std::uint32_t unused_id = 0xff'f000;  // A dry run creates no keyspace.
   const auto resolve = [&](const BackupKeyspace& keyspace) {
@@ -322,9 +338,8 @@ Result<RestoreResult> Restore(const std::shared_ptr<job::Cluster>& cluster, Repo
     if (id.ok() || job::IsTransient(id.status())) return id;
     return options.is_dry_run ? unused_id-- : target.CreateKeyspace(keyspace);
   };
-  RUTILE_ASSIGN_OR_RETURN(
-      const std::vector<RewriteRule> rules,
-      BuildRewriteRules(plan.backup, options.selection, cluster->api(), resolve));
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<RewriteRule> rules,
+                          BuildRewriteRules(plan.backup, selection, cluster->api(), resolve));
   return Restorer(*cluster, target, repository, options, plan, rules).Run();
 }
 

@@ -99,16 +99,15 @@ BulkChanges LoadFollowingDeletions(Repository& repository, const Catalog& catalo
   return deletions;
 }
 
-// Returns the bulk changes of the plan's segments and of `following` that touch a key of `rules`.
-BulkChanges SelectedBulkChanges(const RestorePlan& plan, const BulkChanges& following,
-                                const std::vector<RewriteRule>& rules) {
+// Returns the bulk changes of the plan's segments and of `following` that touch a selected key.
+BulkChanges SelectedBulkChanges(const RestorePlan& plan, const BulkChanges& following) {
   BulkChanges selected;
   const auto add = [&](const BackupBulkChange& change) {
     const auto touches = [&](const RewriteRule& rule) {
       return rule.is_raw == change.range().is_raw() &&
              !rule.keys.Intersect(KeysOf(change.range())).empty();
     };
-    if (std::ranges::any_of(rules, touches)) *selected.Add() = change;
+    if (std::ranges::any_of(plan.selected, touches)) *selected.Add() = change;
   };
   for (const BackupManifest& segment : plan.segments) {
     for (const BackupBulkChange& change : BulkChangesOf(segment)) add(change);
@@ -154,15 +153,9 @@ void PlanRangeDeletions(const BulkChanges& changes, const job::WorkOptions& work
 }
 
 // Completes `plan` from the bulk changes of its segments.
-Status PlanBulkChanges(const std::string& location, codec::ApiVersion target,
-                       const RestoreOptions& options, const BulkChanges& following,
-                       RestorePlan* plan) {
-  // Only the source ranges matter here, so no keyspace is created in the target yet.
-  RUTILE_ASSIGN_OR_RETURN(
-      const std::vector<RewriteRule> rules,
-      BuildRewriteRules(plan->backup, options.selection, target,
-                        [](const BackupKeyspace& keyspace) { return keyspace.id(); }));
-  const BulkChanges changes = SelectedBulkChanges(*plan, following, rules);
+Status PlanBulkChanges(const std::string& location, const RestoreOptions& options,
+                       const BulkChanges& following, RestorePlan* plan) {
+  const BulkChanges changes = SelectedBulkChanges(*plan, following);
   const std::uint64_t backup = plan->backup.timestamp();
   const LogCoverage coverage = CoverageOf(changes, backup, plan->at);
   if (coverage.first_gap) return RefuseGap(location, *coverage.first_gap, backup);
@@ -174,7 +167,7 @@ Status PlanBulkChanges(const std::string& location, codec::ApiVersion target,
                          ", because the log backup has them only while the cluster setting "
                          "raw-history is on");
   }
-  if (coverage.has_raw_history && std::ranges::any_of(rules, &RewriteRule::is_raw) &&
+  if (coverage.has_raw_history && std::ranges::any_of(plan->selected, &RewriteRule::is_raw) &&
       plan->at >= plan->backup.raw_upper_ts()) {
     plan->raw_at = plan->at;
   }
@@ -202,13 +195,16 @@ Result<RestorePlan> PlanRestore(Repository& repository, codec::ApiVersion target
   const std::uint64_t log_end = chain.empty() ? id : chain.back().until;
   RUTILE_ASSIGN_OR_RETURN(plan.at, ChooseTimestamp(location, catalog, id, log_end, options));
   plan.raw_at = id;
-  if (plan.at == id) return plan;
-  const auto unused = std::next(std::ranges::lower_bound(chain, plan.at, {}, &Segment::until));
-  const BulkChanges following =
-      unused == chain.end() ? BulkChanges() : LoadFollowingDeletions(repository, catalog, *unused);
-  chain.erase(unused, chain.end());
-  RUTILE_RETURN_IF_ERROR(LoadSegments(repository, catalog, chain, options.work, &plan));
-  RUTILE_RETURN_IF_ERROR(PlanBulkChanges(location, target, options, following, &plan));
+  BulkChanges following;
+  if (plan.at != id) {
+    const auto unused = std::next(std::ranges::lower_bound(chain, plan.at, {}, &Segment::until));
+    if (unused != chain.end()) following = LoadFollowingDeletions(repository, catalog, *unused);
+    chain.erase(unused, chain.end());
+    RUTILE_RETURN_IF_ERROR(LoadSegments(repository, catalog, chain, options.work, &plan));
+  }
+  RUTILE_ASSIGN_OR_RETURN(plan.selected, BuildRewriteRules(plan.backup, options.selection, target,
+                                                           &BackupKeyspace::id));
+  if (plan.at != id) RUTILE_RETURN_IF_ERROR(PlanBulkChanges(location, options, following, &plan));
   return plan;
 }
 

@@ -13,6 +13,7 @@ namespace rutile::backup {
 struct RestorePlan {
   BackupManifest backup = {};
   std::vector<BackupManifest> segments = {};
+  std::vector<RewriteRule> selected = {};  // Only the source ranges of these rules are final.
   std::uint64_t at = 0;
   std::uint64_t raw_at = 0;  // It equals `at` if raw keys are replayed, and else the backup's id.
   // The range deletions after the backup, for transactional and for raw keys. A restore replays

@@ -88,6 +88,15 @@ Result<std::vector<pairs::Pair>> RowSource::ReadVersions(const Part& part, Rows*
   return versions;
 }
 
+bool RowSource::MayHaveRows(bool is_raw) const {
+  return std::ranges::any_of(parts_, [&](const Part& part) {
+    if (part.is_raw != is_raw) return false;
+    Rows holder;
+    const auto versions = ReadVersions(part, &holder);
+    return !versions.ok() || !versions.value().empty();
+  });
+}
+
 Status RowSource::IndexLog(const job::WorkOptions& work) {
   Mutex mutex;  // Guards `index_` and `compacted`.
   std::size_t compacted = 0;

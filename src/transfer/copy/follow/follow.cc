@@ -114,7 +114,9 @@ class Follower final : private Replicator::Host {
   // The timestamp also keeps the source's clock current.
   void PollSource() {
     Status status = source_.GetTimestamp(job::kBriefTimeout).status();
-    if (status.ok()) status = session_.TraceSources(options_, job::kBriefTimeout);
+    if (status.ok() && session_.ownership->is_claimed()) {
+      status = session_.TraceSources(options_, job::kBriefTimeout);
+    }
     MutexLock lock(mutex_);
     if (status.code() == Code::kAlreadyExists || client::IsOtherCluster(status)) {
       source_error_ = std::move(status);
@@ -134,7 +136,7 @@ class Follower final : private Replicator::Host {
     // The barrier must not pass the checkpoint in the file.
     if (state_ != session_.earlier) RUTILE_RETURN_IF_ERROR(Save(*state_));
     RUTILE_RETURN_IF_ERROR(barrier_.Hold(checkpoint));
-    RUTILE_RETURN_IF_ERROR(session_.ownership->Claim(source_.id()));
+    RUTILE_RETURN_IF_ERROR(session_.Claim(options_));
     options_.work.on_note(fmt::format("resuming the copy that {} records, at timestamp {}",
                                       session_.state_path, checkpoint));
     if (!state_->segments.empty()) RUTILE_RETURN_IF_ERROR(CopyAll(checkpoint, /*resumes=*/true));
