@@ -24,6 +24,7 @@ rutile_test(codec
   SOURCES
     api_version_test.cc
     crc_test.cc
+    fields_test.cc
     integers_test.cc
     keys_test.cc
     memcomparable_test.cc
