@@ -2,14 +2,14 @@
 
 #include <fmt/core.h>
 
-#include <utility>
-
+#include "codec/fields.h"
 #include "codec/integers.h"
+#include "placement/state_fields.h"
 
 namespace rutile::placement {
 namespace {
 
-// The first byte of an encoded command.
+// The first byte of an encoded command. Up to kPutSetting, it counts the alternatives of Command.
 enum class CommandKind : std::uint8_t {
   kPutStore = 1,
   kAllocateIds = 2,
@@ -31,188 +31,92 @@ enum class CommandKind : std::uint8_t {
   kEtcd = 32,
 };
 
-void PutOptional(std::string* out, const std::optional<std::string>& value) {
-  codec::PutFixed8(out, value ? 1 : 0);
-  if (value) codec::PutBytes(out, *value);
-}
-
-std::optional<std::string> GetOptional(codec::Reader& reader) {
-  if (reader.Fixed8() == 0) return std::nullopt;
-  return std::string(reader.Bytes());
-}
-
-struct Encoder {
-  std::string out;
-
-  void Begin(CommandKind kind) { codec::PutFixed8(&out, static_cast<std::uint8_t>(kind)); }
-  void operator()(const PutStore& c) {
-    Begin(CommandKind::kPutStore);
-    out += EncodeStore(c.store);
+CommandKind KindOfCommand(const Command& command) {
+  static_assert(std::variant_size_v<Command> == 17, "a new command needs a kind here");
+  if (std::holds_alternative<EtcdCommand>(command)) return CommandKind::kEtcd;
+  // Binaries below kVersionGuard accept any version, but they stop at an unknown kind.
+  const auto* raise = std::get_if<RaiseClusterVersion>(&command);
+  if (raise != nullptr && raise->version >= cluster_version::kVersionGuard) {
+    return CommandKind::kRaiseGuardedVersion;
   }
-  void operator()(const AllocateIds& c) {
-    Begin(CommandKind::kAllocateIds);
-    codec::PutVarint(&out, c.count);
-  }
-  void operator()(const RaiseTimestampBound& c) {
-    Begin(CommandKind::kRaiseTimestampBound);
-    codec::PutVarint(&out, c.bound_ms);
-  }
-  void operator()(const RaiseGcSafePoint& c) {
-    Begin(CommandKind::kRaiseGcSafePoint);
-    codec::PutVarint(&out, c.safe_point);
-  }
-  void operator()(const SetServiceSafePoint& c) {
-    Begin(CommandKind::kSetServiceSafePoint);
-    codec::PutBytes(&out, c.service);
-    out += EncodeServicePoint(c.point);
-    codec::PutVarint(&out, c.now_seconds);
-  }
-  void operator()(const PutValue& c) {
-    Begin(CommandKind::kPutValue);
-    codec::PutBytes(&out, c.key);
-    PutOptional(&out, c.value);
-  }
-  void operator()(const CompareAndPutValue& c) {
-    Begin(CommandKind::kCompareAndPutValue);
-    codec::PutBytes(&out, c.key);
-    PutOptional(&out, c.expected);
-    PutOptional(&out, c.value);
-  }
-  void operator()(const CreateKeyspace& c) {
-    Begin(CommandKind::kCreateKeyspace);
-    PutKeyspace(&out, {.name = c.name, .created_at = c.now_seconds, .config = c.config});
-  }
-  void operator()(const SetKeyspaceState& c) {
-    Begin(CommandKind::kSetKeyspaceState);
-    PutKeyspace(&out, {.id = c.id, .state = c.state, .state_changed_at = c.now_seconds});
-  }
-  void operator()(const RaiseClusterVersion& c) {
-    // Binaries below kVersionGuard accept any version, but they stop at an unknown kind.
-    const bool is_guarded = c.version >= cluster_version::kVersionGuard;
-    Begin(is_guarded ? CommandKind::kRaiseGuardedVersion : CommandKind::kRaiseClusterVersion);
-    codec::PutVarint(&out, c.version);
-  }
-  void operator()(const BeginMove& c) {
-    Begin(CommandKind::kBeginMove);
-    codec::PutVarint(&out, c.region.value());
-    out += EncodeMove(c.move);
-  }
-  void operator()(const EndMove& c) {
-    Begin(CommandKind::kEndMove);
-    codec::PutVarint(&out, c.region.value());
-  }
-  void operator()(const AddStore& c) {
-    Begin(CommandKind::kAddStore);
-    out += EncodeStore(c.store);
-  }
-  void operator()(const SetStoreState& c) {
-    Begin(CommandKind::kSetStoreState);
-    codec::PutVarint(&out, c.store.value());
-    codec::PutFixed8(&out, static_cast<std::uint8_t>(c.state));
-  }
-  void operator()(const SetReplicas& c) {
-    Begin(CommandKind::kSetReplicas);
-    codec::PutVarint(&out, c.count);
-  }
-  void operator()(const PutSetting& c) {
-    Begin(CommandKind::kPutSetting);
-    codec::PutVarint(&out, c.revision);
-    codec::PutBytes(&out, c.name);
-    PutOptional(&out, c.value);
-  }
-  void operator()(const EtcdCommand& c) {
-    Begin(CommandKind::kEtcd);
-    AppendEtcdCommand(c, &out);
-  }
-};
-
-SetServiceSafePoint GetServiceSafePoint(codec::Reader& reader) {
-  SetServiceSafePoint set;
-  set.service = reader.Bytes();
-  set.point.safe_point = reader.Varint();
-  set.point.expires_at = reader.Varint();
-  set.now_seconds = reader.Varint();
-  return set;
-}
-
-PutSetting GetPutSetting(codec::Reader& reader) {
-  return {.revision = reader.Varint(),
-          .name = std::string(reader.Bytes()),
-          .value = GetOptional(reader)};
+  return static_cast<CommandKind>(command.index() + 1);
 }
 
 }  // namespace
 
+void Fields(auto& io, codec::Is<PutStore> auto& c) { io(c.store); }
+void Fields(auto& io, codec::Is<AllocateIds> auto& c) { io(c.count); }
+void Fields(auto& io, codec::Is<RaiseTimestampBound> auto& c) { io(c.bound_ms); }
+void Fields(auto& io, codec::Is<RaiseGcSafePoint> auto& c) { io(c.safe_point); }
+void Fields(auto& io, codec::Is<SetServiceSafePoint> auto& c) {
+  io(c.service, c.point, c.now_seconds);
+}
+void Fields(auto& io, codec::Is<PutValue> auto& c) { io(c.key, c.value); }
+void Fields(auto& io, codec::Is<CompareAndPutValue> auto& c) { io(c.key, c.expected, c.value); }
+void Fields(auto& io, codec::Is<RaiseClusterVersion> auto& c) { io(c.version); }
+void Fields(auto& io, codec::Is<BeginMove> auto& c) { io(c.region, c.move); }
+void Fields(auto& io, codec::Is<EndMove> auto& c) { io(c.region); }
+void Fields(auto& io, codec::Is<AddStore> auto& c) { io(c.store); }
+void Fields(auto& io, codec::Is<SetStoreState> auto& c) { io(c.store, codec::Fixed(c.state)); }
+void Fields(auto& io, codec::Is<SetReplicas> auto& c) { io(c.count); }
+void Fields(auto& io, codec::Is<PutSetting> auto& c) { io(c.revision, c.name, c.value); }
+
+// The keyspace commands have the layout of a Keyspace.
+void Fields(auto& io, codec::Is<CreateKeyspace> auto& c) {
+  Keyspace unused;
+  io(unused.id, c.name, codec::Fixed(unused.state), c.now_seconds, unused.state_changed_at,
+     c.config);
+}
+void Fields(auto& io, codec::Is<SetKeyspaceState> auto& c) {
+  Keyspace unused;
+  io(c.id, unused.name, codec::Fixed(c.state), unused.created_at, c.now_seconds, unused.config);
+}
+
 std::string EncodeCommand(const Command& command) {
-  Encoder encoder;
-  std::visit(encoder, command);
-  return std::move(encoder.out);
+  std::string out = codec::EncodeTagged(KindOfCommand(command));
+  const auto append = [&out]<class C>(const C& c) {
+    if constexpr (codec::Is<C, EtcdCommand>) {
+      AppendEtcdCommand(c, &out);
+    } else {
+      codec::FieldWriter{&out}(c);
+    }
+  };
+  std::visit(append, command);
+  return out;
 }
 
 Result<Command> DecodeCommand(std::string_view bytes) {
-  codec::Reader reader(bytes);
+  codec::FieldReader reader(bytes);
   Command command;
   const std::uint8_t kind = reader.Fixed8();
   switch (static_cast<CommandKind>(kind)) {
-    case CommandKind::kPutStore: command = PutStore{GetStore(reader)}; break;
-    case CommandKind::kAllocateIds: command = AllocateIds{reader.Varint()}; break;
-    case CommandKind::kRaiseTimestampBound: command = RaiseTimestampBound{reader.Varint()}; break;
-    case CommandKind::kRaiseGcSafePoint: command = RaiseGcSafePoint{reader.Varint()}; break;
-    case CommandKind::kSetServiceSafePoint: command = GetServiceSafePoint(reader); break;
-    case CommandKind::kPutValue: {
-      PutValue put;
-      put.key = reader.Bytes();
-      put.value = GetOptional(reader);
-      command = std::move(put);
-      break;
-    }
-    case CommandKind::kCompareAndPutValue: {
-      CompareAndPutValue put;
-      put.key = reader.Bytes();
-      put.expected = GetOptional(reader);
-      put.value = GetOptional(reader);
-      command = std::move(put);
-      break;
-    }
-    case CommandKind::kCreateKeyspace: {
-      Keyspace keyspace = GetKeyspace(reader);
-      command = CreateKeyspace{.name = std::move(keyspace.name),
-                               .config = std::move(keyspace.config),
-                               .now_seconds = keyspace.created_at};
-      break;
-    }
-    case CommandKind::kSetKeyspaceState: {
-      const Keyspace keyspace = GetKeyspace(reader);
-      command = SetKeyspaceState{
-          .id = keyspace.id, .state = keyspace.state, .now_seconds = keyspace.state_changed_at};
-      break;
-    }
+    case CommandKind::kPutStore: command = reader.Read<PutStore>(); break;
+    case CommandKind::kAllocateIds: command = reader.Read<AllocateIds>(); break;
+    case CommandKind::kRaiseTimestampBound: command = reader.Read<RaiseTimestampBound>(); break;
+    case CommandKind::kRaiseGcSafePoint: command = reader.Read<RaiseGcSafePoint>(); break;
+    case CommandKind::kSetServiceSafePoint: command = reader.Read<SetServiceSafePoint>(); break;
+    case CommandKind::kPutValue: command = reader.Read<PutValue>(); break;
+    case CommandKind::kCompareAndPutValue: command = reader.Read<CompareAndPutValue>(); break;
+    case CommandKind::kCreateKeyspace: command = reader.Read<CreateKeyspace>(); break;
+    case CommandKind::kSetKeyspaceState: command = reader.Read<SetKeyspaceState>(); break;
     case CommandKind::kRaiseGuardedVersion:
-    case CommandKind::kRaiseClusterVersion: command = RaiseClusterVersion{reader.Varint()}; break;
-    case CommandKind::kBeginMove: {
-      const RegionId region(reader.Varint());
-      command = BeginMove{.region = region, .move = GetMove(reader)};
-      break;
-    }
-    case CommandKind::kEndMove: command = EndMove{RegionId(reader.Varint())}; break;
-    case CommandKind::kAddStore: command = AddStore{GetStore(reader)}; break;
-    case CommandKind::kSetStoreState: {
-      const StoreId store(reader.Varint());
-      const std::uint8_t state = reader.Fixed8();
-      if (state > static_cast<std::uint8_t>(StoreState::kPreparing)) {
-        return Status(Code::kCorruption, "placement command: unknown store state");
-      }
-      command = SetStoreState{.store = store, .state = static_cast<StoreState>(state)};
-      break;
-    }
-    case CommandKind::kSetReplicas: command = SetReplicas{reader.Varint()}; break;
-    case CommandKind::kPutSetting: command = GetPutSetting(reader); break;
+    case CommandKind::kRaiseClusterVersion: command = reader.Read<RaiseClusterVersion>(); break;
+    case CommandKind::kBeginMove: command = reader.Read<BeginMove>(); break;
+    case CommandKind::kEndMove: command = reader.Read<EndMove>(); break;
+    case CommandKind::kAddStore: command = reader.Read<AddStore>(); break;
+    case CommandKind::kSetStoreState: command = reader.Read<SetStoreState>(); break;
+    case CommandKind::kSetReplicas: command = reader.Read<SetReplicas>(); break;
+    case CommandKind::kPutSetting: command = reader.Read<PutSetting>(); break;
     case CommandKind::kEtcd: {
       RUTILE_ASSIGN_OR_RETURN(command, DecodeEtcdCommand(reader.rest()));
       return command;
     }
     default:
       return Status(Code::kCorruption, fmt::format("placement command: unknown kind {}", kind));
+  }
+  const auto* set = std::get_if<SetStoreState>(&command);
+  if (set != nullptr && set->state > StoreState::kPreparing) {
+    return Status(Code::kCorruption, "placement command: unknown store state");
   }
   if (!reader.Done()) return Status(Code::kCorruption, "placement command: wrong length");
   return command;

@@ -116,6 +116,7 @@ struct PutSetting {
 };
 
 // EtcdCommand is a request of the etcd API. Its result is encoded with EncodeEtcdOutcome().
+// The order of the alternatives is part of the encoding.
 using Command = std::variant<PutStore, AllocateIds, RaiseTimestampBound, RaiseGcSafePoint,
                              SetServiceSafePoint, PutValue, CompareAndPutValue, CreateKeyspace,
                              SetKeyspaceState, RaiseClusterVersion, BeginMove, EndMove, AddStore,

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "codec/fields.h"
+#include "placement/state_fields.h"
+
 namespace rutile::placement {
 
 std::string ExplainJoinRejection(const State& state, const StoreInfo& joining) {
@@ -40,62 +43,13 @@ LowestSafePoint FindLowestSafePoint(const State& state, std::uint64_t now_second
 }
 
 std::string EncodeLowestSafePoint(const LowestSafePoint& lowest) {
-  std::string out;
-  codec::PutBytes(&out, lowest.service);
-  return out + EncodeServicePoint(lowest.point);
+  return codec::EncodeFields(lowest.service, lowest.point);
 }
 
 Result<LowestSafePoint> DecodeLowestSafePoint(std::string_view bytes) {
-  codec::Reader reader(bytes);
   LowestSafePoint lowest;
-  lowest.service = reader.Bytes();
-  lowest.point.safe_point = reader.Varint();
-  lowest.point.expires_at = reader.Varint();
-  if (!reader.Done()) return Status(Code::kCorruption, "lowest safe point: wrong length");
-  return lowest;
-}
-
-std::string EncodeStore(const StoreInfo& store) {
-  std::string out;
-  codec::PutVarint(&out, store.id.value());
-  codec::PutBytes(&out, store.name);
-  codec::PutBytes(&out, store.address);
-  codec::PutBytes(&out, store.version);
-  return out;
-}
-
-StoreInfo GetStore(codec::Reader& reader) {
-  StoreInfo store;
-  store.id = StoreId(reader.Varint());
-  store.name = reader.Bytes();
-  store.address = reader.Bytes();
-  store.version = reader.Bytes();
-  return store;
-}
-
-std::string EncodeServicePoint(const ServiceSafePoint& point) {
-  std::string out;
-  codec::PutVarint(&out, point.safe_point);
-  codec::PutVarint(&out, point.expires_at);
-  return out;
-}
-
-std::string EncodeMove(const Move& move) {
-  std::string out;
-  codec::PutFixed8(&out, static_cast<std::uint8_t>(move.kind));
-  codec::PutVarint(&out, move.from.value());
-  codec::PutVarint(&out, move.to.value());
-  codec::PutVarint(&out, move.peer.value());
-  return out;
-}
-
-Move GetMove(codec::Reader& reader) {
-  Move move;
-  move.kind = static_cast<OperatorKind>(reader.Fixed8());
-  move.from = StoreId(reader.Varint());
-  move.to = StoreId(reader.Varint());
-  move.peer = PeerId(reader.Varint());
-  return move;
+  if (codec::DecodeFields(bytes, lowest.service, lowest.point)) return lowest;
+  return Status(Code::kCorruption, "lowest safe point: wrong length");
 }
 
 }  // namespace rutile::placement

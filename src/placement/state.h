@@ -95,12 +95,4 @@ LowestSafePoint FindLowestSafePoint(const State& state, std::uint64_t now_second
 std::string EncodeLowestSafePoint(const LowestSafePoint& lowest);
 Result<LowestSafePoint> DecodeLowestSafePoint(std::string_view bytes);
 
-// These encodings are shared by the commands in the Raft log and the records in the engine. The
-// caller checks `reader` for errors.
-std::string EncodeStore(const StoreInfo& store);
-StoreInfo GetStore(codec::Reader& reader);
-std::string EncodeServicePoint(const ServiceSafePoint& point);
-std::string EncodeMove(const Move& move);
-Move GetMove(codec::Reader& reader);
-
 }  // namespace rutile::placement

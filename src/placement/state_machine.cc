@@ -4,9 +4,10 @@
 #include <charconv>
 #include <utility>
 
-#include "codec/integers.h"
+#include "codec/fields.h"
 #include "codec/keys.h"
 #include "placement/etcd/apply.h"
+#include "placement/state_fields.h"
 
 namespace rutile::placement {
 namespace {
@@ -32,12 +33,6 @@ std::string PrefixedKey(std::string_view prefix, std::string_view name) {
   return codec::PlacementKey(std::string(prefix) + std::string(name));
 }
 
-std::string EncodeVarintValue(std::uint64_t value) {
-  std::string out;
-  codec::PutVarint(&out, value);
-  return out;
-}
-
 // Applies a command to the in-memory state and adds the same change to a write batch.
 struct Applier {
   State& state;
@@ -47,13 +42,15 @@ struct Applier {
   bool is_result_dropped = false;  // True if the result has exceeded EtcdBudget::kApply.
 
   void PutNumber(std::string_view name, std::uint64_t value) {
-    changes.Put(ColumnFamily::kMeta, codec::PlacementKey(name), EncodeVarintValue(value));
+    changes.Put(ColumnFamily::kMeta, codec::PlacementKey(name), codec::EncodeFields(value));
+  }
+  void PutRecord(std::string_view prefix, std::string_view name, const auto& record) {
+    changes.Put(ColumnFamily::kMeta, PrefixedKey(prefix, name), codec::EncodeFields(record));
   }
   void operator()(const PutStore& c) {
     if (state.StateOf(c.store.id) == StoreState::kTombstone) return;
     state.stores[c.store.id] = c.store;
-    changes.Put(ColumnFamily::kMeta, PrefixedKey(kStorePrefix, ToString(c.store.id)),
-                EncodeStore(c.store));
+    PutRecord(kStorePrefix, ToString(c.store.id), c.store);
   }
   void operator()(const AllocateIds& c) {
     result = std::to_string(state.next_id);
@@ -75,8 +72,7 @@ struct Applier {
       changes.Delete(ColumnFamily::kMeta, PrefixedKey(kServicePrefix, c.service));
     } else if (c.point.safe_point >= FindLowestSafePoint(state, c.now_seconds).point.safe_point) {
       state.service_safe_points[c.service] = c.point;
-      changes.Put(ColumnFamily::kMeta, PrefixedKey(kServicePrefix, c.service),
-                  EncodeServicePoint(c.point));
+      PutRecord(kServicePrefix, c.service, c.point);
     }
     result = EncodeLowestSafePoint(FindLowestSafePoint(state, c.now_seconds));
   }
@@ -117,8 +113,7 @@ struct Applier {
     Move& move = state.moves[c.region] = c.move;
     move.peer = PeerId(state.next_id++);
     PutNumber(kNextIdKey, state.next_id);
-    changes.Put(ColumnFamily::kMeta, PrefixedKey(kMovePrefix, ToString(c.region)),
-                EncodeMove(move));
+    PutRecord(kMovePrefix, ToString(c.region), move);
   }
   void operator()(const EndMove& c) {
     if (state.moves.erase(c.region) == 0) return;
@@ -139,7 +134,7 @@ struct Applier {
       return changes.Delete(ColumnFamily::kMeta, key);
     }
     state.store_states[c.store] = c.state;
-    changes.Put(ColumnFamily::kMeta, key, EncodeVarintValue(static_cast<std::uint64_t>(c.state)));
+    changes.Put(ColumnFamily::kMeta, key, codec::EncodeFields(c.state));
   }
   void operator()(const SetReplicas& c) {
     state.replicas = c.count;
@@ -157,11 +152,7 @@ struct Applier {
   }
   void PersistKeyspaceOutcome(const KeyspaceOutcome& outcome) {
     if (outcome.kind == KeyspaceOutcome::Kind::kDone) {
-      std::string value;
-      PutKeyspace(&value, outcome.keyspace);
-      changes.Put(ColumnFamily::kMeta,
-                  PrefixedKey(kKeyspacePrefix, std::to_string(outcome.keyspace.id)),
-                  std::move(value));
+      PutRecord(kKeyspacePrefix, std::to_string(outcome.keyspace.id), outcome.keyspace);
     }
     result = EncodeKeyspaceOutcome(outcome);
   }
@@ -182,7 +173,7 @@ bool LoadRecord(std::string_view name, std::string_view value, State* state) {
     if (settings.ok()) state->settings = std::make_shared<const Settings>(settings.value());
     return settings.ok();
   }
-  codec::Reader reader(value);
+  codec::FieldReader reader(value);
   if (name == kNextIdKey) {
     state->next_id = reader.Varint();
   } else if (name == kTimestampBoundKey) {
@@ -194,20 +185,16 @@ bool LoadRecord(std::string_view name, std::string_view value, State* state) {
   } else if (name == kReplicasKey) {
     state->replicas = reader.Varint();
   } else if (name.starts_with(kStoreStatePrefix)) {
-    state->store_states[StoreId(ParseIdSuffix(name, kStoreStatePrefix))] =
-        static_cast<StoreState>(reader.Varint());
+    reader(state->store_states[StoreId(ParseIdSuffix(name, kStoreStatePrefix))]);
   } else if (name.starts_with(kStorePrefix)) {
-    StoreInfo store = GetStore(reader);
+    StoreInfo store = reader.Read<StoreInfo>();
     state->stores[store.id] = std::move(store);
   } else if (name.starts_with(kServicePrefix)) {
-    ServiceSafePoint point;
-    point.safe_point = reader.Varint();
-    point.expires_at = reader.Varint();
-    state->service_safe_points[std::string(name.substr(kServicePrefix.size()))] = point;
+    reader(state->service_safe_points[std::string(name.substr(kServicePrefix.size()))]);
   } else if (name.starts_with(kMovePrefix)) {
-    state->moves[RegionId(ParseIdSuffix(name, kMovePrefix))] = GetMove(reader);
+    state->moves[RegionId(ParseIdSuffix(name, kMovePrefix))] = reader.Read<Move>();
   } else if (name.starts_with(kKeyspacePrefix)) {
-    Keyspace keyspace = GetKeyspace(reader);
+    Keyspace keyspace = reader.Read<Keyspace>();
     state->keyspaces[keyspace.id] = std::move(keyspace);
   } else {
     return false;

@@ -1,6 +1,8 @@
 #include "placement/cluster/region_report.h"
 
+#include "codec/fields.h"
 #include "codec/integers.h"
+#include "placement/state_fields.h"
 
 namespace rutile::placement {
 namespace {
@@ -11,9 +13,7 @@ constexpr std::uint8_t kReportFormat = 1;
 
 std::vector<std::string> EncodeRegionReports(const StoreInfo& sender,
                                              const std::vector<store::LeaseState>& replicas) {
-  std::string header;
-  codec::PutFixed8(&header, kReportFormat);
-  header += EncodeStore(sender);
+  const std::string header = codec::EncodeTagged(kReportFormat, sender);
   std::vector<std::string> reports = {header};
   for (const store::LeaseState& replica : replicas) {
     if (!replica.is_leader || replica.region->id < store::kFirstUserRegion) continue;
@@ -26,9 +26,9 @@ std::vector<std::string> EncodeRegionReports(const StoreInfo& sender,
 }
 
 std::optional<RegionReport> DecodeRegionReport(std::string_view bytes, Instant received_at) {
-  codec::Reader reader(bytes);
+  codec::FieldReader reader(bytes);
   if (reader.Fixed8() != kReportFormat) return std::nullopt;
-  RegionReport report{.sender = GetStore(reader)};
+  RegionReport report{.sender = reader.Read<StoreInfo>()};
   if (!reader.ok()) return std::nullopt;
   while (!reader.rest().empty()) {
     Result<store::Region> region = store::DecodeRegion(reader.Bytes());
@@ -46,13 +46,7 @@ std::optional<RegionReport> DecodeRegionReport(std::string_view bytes, Instant r
 }
 
 std::string EncodeRegionStats(RegionStats::Kind kind, const RegionNumbers& values) {
-  std::string out;
-  codec::PutFixed8(&out, static_cast<std::uint8_t>(kind));
-  for (const auto& [region, value] : values) {
-    codec::PutVarint(&out, region.value());
-    codec::PutVarint(&out, value);
-  }
-  return out;
+  return codec::EncodeTagged(kind, codec::Rest(values));
 }
 
 std::optional<RegionStats> DecodeRegionStats(std::string_view bytes) {

@@ -1,6 +1,7 @@
 #include "placement/cluster/store_heartbeat.h"
 
 #include "base/printable.h"
+#include "codec/fields.h"
 #include "codec/integers.h"
 
 namespace rutile::placement {
@@ -36,12 +37,6 @@ enum HeartbeatField : std::uint64_t {
   kWasSlow = 36,
 };
 
-std::string EncodeNumber(std::uint64_t number) {
-  std::string out;
-  codec::PutVarint(&out, number);
-  return out;
-}
-
 // A condition that only a later release knows counts as the worst.
 store::DiskCondition ToDiskCondition(std::uint64_t number) {
   constexpr store::DiskCondition kWorst = store::DiskCondition::kStalled;
@@ -59,38 +54,38 @@ void PutField(HeartbeatField field, std::string_view value, std::string* out) {
 std::string Encode(const StoreHeartbeat& heartbeat) {
   std::string out;
   codec::PutFixed8(&out, StoreHeartbeat::kFormat);
-  PutField(kStore, EncodeNumber(heartbeat.store.value()), &out);
+  PutField(kStore, codec::EncodeFields(heartbeat.store), &out);
   PutField(kStatusAddress, heartbeat.status_address, &out);
-  PutField(kWallMs, EncodeNumber(heartbeat.wall_ms), &out);
-  PutField(kClusterVersionField, EncodeNumber(heartbeat.cluster_version), &out);
-  PutField(kProcess, EncodeNumber(heartbeat.process), &out);
-  if (heartbeat.reports_health) PutField(kReportsHealth, EncodeNumber(1), &out);
-  PutField(kFreeMib, EncodeNumber(heartbeat.free_mib), &out);
+  PutField(kWallMs, codec::EncodeFields(heartbeat.wall_ms), &out);
+  PutField(kClusterVersionField, codec::EncodeFields(heartbeat.cluster_version), &out);
+  PutField(kProcess, codec::EncodeFields(heartbeat.process), &out);
+  if (heartbeat.reports_health) PutField(kReportsHealth, codec::EncodeFields(1), &out);
+  PutField(kFreeMib, codec::EncodeFields(heartbeat.free_mib), &out);
   if (!heartbeat.zone.empty()) PutField(kZone, heartbeat.zone, &out);
-  if (heartbeat.is_encrypted) PutField(kIsEncrypted, EncodeNumber(1), &out);
-  if (heartbeat.is_stopping) PutField(kIsStopping, EncodeNumber(1), &out);
-  if (heartbeat.is_slow) PutField(kIsSlow, EncodeNumber(1), &out);
-  if (heartbeat.was_slow) PutField(kWasSlow, EncodeNumber(1), &out);
-  if (heartbeat.replicas) PutField(kReplicasField, EncodeNumber(*heartbeat.replicas), &out);
+  if (heartbeat.is_encrypted) PutField(kIsEncrypted, codec::EncodeFields(1), &out);
+  if (heartbeat.is_stopping) PutField(kIsStopping, codec::EncodeFields(1), &out);
+  if (heartbeat.is_slow) PutField(kIsSlow, codec::EncodeFields(1), &out);
+  if (heartbeat.was_slow) PutField(kWasSlow, codec::EncodeFields(1), &out);
+  if (heartbeat.replicas) PutField(kReplicasField, codec::EncodeFields(*heartbeat.replicas), &out);
   if (heartbeat.disk != store::DiskCondition::kHealthy) {
-    PutField(kDisk, EncodeNumber(static_cast<std::uint64_t>(heartbeat.disk)), &out);
-    PutField(kDiskBlockedSeconds, EncodeNumber(heartbeat.disk_blocked_seconds), &out);
+    PutField(kDisk, codec::EncodeFields(heartbeat.disk), &out);
+    PutField(kDiskBlockedSeconds, codec::EncodeFields(heartbeat.disk_blocked_seconds), &out);
   }
-  if (heartbeat.accepts_fenced_steps) PutField(kAcceptsOrderTerms, EncodeNumber(1), &out);
+  if (heartbeat.accepts_fenced_steps) PutField(kAcceptsOrderTerms, codec::EncodeFields(1), &out);
   if (heartbeat.load != NodeLoad()) {
-    PutField(kRequests, EncodeNumber(heartbeat.load.requests_per_second), &out);
-    PutField(kWriteP99, EncodeNumber(heartbeat.load.write_p99_us), &out);
-    PutField(kReadP99, EncodeNumber(heartbeat.load.read_p99_us), &out);
+    PutField(kRequests, codec::EncodeFields(heartbeat.load.requests_per_second), &out);
+    PutField(kWriteP99, codec::EncodeFields(heartbeat.load.write_p99_us), &out);
+    PutField(kReadP99, codec::EncodeFields(heartbeat.load.read_p99_us), &out);
   }
   if (heartbeat.leader_time) {
-    PutField(kLeaderTerm, EncodeNumber(heartbeat.leader_time->term.value()), &out);
-    PutField(kLeaderMs, EncodeNumber(heartbeat.leader_time->ms), &out);
+    PutField(kLeaderTerm, codec::EncodeFields(heartbeat.leader_time->term), &out);
+    PutField(kLeaderMs, codec::EncodeFields(heartbeat.leader_time->ms), &out);
   }
   if (const ProcessInfo& process = heartbeat.process_info; process != ProcessInfo()) {
-    PutField(kStartedMs, EncodeNumber(process.started_ms), &out);
+    PutField(kStartedMs, codec::EncodeFields(process.started_ms), &out);
     PutField(kCommit, process.commit, &out);
     PutField(kConfigAddress, process.config_address, &out);
-    PutField(kDiskMib, EncodeNumber(process.disk_mib), &out);
+    PutField(kDiskMib, codec::EncodeFields(process.disk_mib), &out);
     PutField(kRutileVersion, process.version, &out);
   }
   return out;

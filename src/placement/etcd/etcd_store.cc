@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "codec/fields.h"
 #include "codec/integers.h"
 #include "codec/keys.h"
 
@@ -32,13 +33,8 @@ std::string VersionKey(const EtcdKeyValue& version) {
 }
 
 std::string EncodeVersion(const EtcdKeyValue& version) {
-  std::string out;
-  codec::PutFixed8(&out, version.deleted ? 1 : 0);
-  codec::PutVarint(&out, Unsigned(version.create_revision));
-  codec::PutVarint(&out, Unsigned(version.version));
-  codec::PutVarint(&out, Unsigned(version.lease));
-  codec::PutBytes(&out, version.value);
-  return out;
+  return codec::EncodeFields(codec::Fixed(version.deleted), version.create_revision,
+                             version.version, version.lease, version.value);
 }
 
 std::optional<EtcdKeyValue> DecodeVersion(std::string_view name, std::string_view bytes) {
@@ -47,12 +43,9 @@ std::optional<EtcdKeyValue> DecodeVersion(std::string_view name, std::string_vie
   version.mod_revision = Signed(key.BigEndian64());
   version.order = static_cast<std::uint32_t>(key.BigEndian64());
   version.key = key.rest();
-  codec::Reader reader(bytes);
-  version.deleted = reader.Fixed8() != 0;
-  version.create_revision = Signed(reader.Varint());
-  version.version = Signed(reader.Varint());
-  version.lease = Signed(reader.Varint());
-  version.value = reader.Bytes();
+  codec::FieldReader reader(bytes);
+  reader(codec::Fixed(version.deleted), version.create_revision, version.version, version.lease,
+         version.value);
   if (!key.ok() || !reader.Done()) return std::nullopt;
   return version;
 }
@@ -241,17 +234,13 @@ void EtcdStore::DropVersion(const EtcdKeyValue& version, engine::WriteBatch& cha
 }
 
 void EtcdStore::PersistRevisions(engine::WriteBatch& changes) const {
-  std::string value;
-  codec::PutVarint(&value, Unsigned(revision_));
-  codec::PutVarint(&value, Unsigned(compacted_));
-  changes.Put(ColumnFamily::kMeta, codec::PlacementKey(kRevisionsKey), std::move(value));
+  changes.Put(ColumnFamily::kMeta, codec::PlacementKey(kRevisionsKey),
+              codec::EncodeFields(revision_, compacted_));
 }
 
 void EtcdStore::AddLease(const Lease& lease, engine::WriteBatch& changes) {
-  std::string value;
-  codec::PutVarint(&value, Unsigned(lease.ttl_seconds));
-  codec::PutVarint(&value, lease.granted_at);
-  changes.Put(ColumnFamily::kMeta, LeaseKey(lease.id), std::move(value));
+  changes.Put(ColumnFamily::kMeta, LeaseKey(lease.id),
+              codec::EncodeFields(lease.ttl_seconds, lease.granted_at));
   leases_.Insert(std::make_shared<const Lease>(lease));
 }
 
@@ -292,11 +281,10 @@ void EtcdStore::BeginRevisions(engine::WriteBatch& changes) {
 }
 
 std::optional<bool> EtcdStore::Load(std::string_view name, std::string_view value) {
-  codec::Reader reader(value);
+  codec::FieldReader reader(value);
   if (name == kRevisionsKey) {
     has_revisions_ = true;
-    revision_ = Signed(reader.Varint());
-    compacted_ = Signed(reader.Varint());
+    reader(revision_, compacted_);
   } else if (name.starts_with(kUnversionedPrefix)) {
     Add({.key = std::string(name.substr(kUnversionedPrefix.size())),
          .value = std::string(value),
@@ -312,8 +300,7 @@ std::optional<bool> EtcdStore::Load(std::string_view name, std::string_view valu
   } else if (name.starts_with(kLeasePrefix)) {
     codec::Reader id(name.substr(kLeasePrefix.size()));
     Lease lease{.id = Signed(id.BigEndian64())};
-    lease.ttl_seconds = Signed(reader.Varint());
-    lease.granted_at = reader.Varint();
+    reader(lease.ttl_seconds, lease.granted_at);
     if (!id.Done()) return false;
     leases_.Insert(std::make_shared<const Lease>(lease));
   } else {

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "codec/fields.h"
 #include "codec/integers.h"
 
 namespace rutile::placement {
@@ -17,13 +18,7 @@ enum class RelayMessage : std::uint8_t { kRequest = 1, kResponse = 2 };
 // `code` is the kind of a request or the outcome of a response.
 std::string EncodeRelayed(RelayMessage kind, std::uint64_t id, std::uint8_t code,
                           std::string_view body) {
-  std::string out;
-  codec::PutFixed8(&out, kRelayFormat);
-  codec::PutFixed8(&out, static_cast<std::uint8_t>(kind));
-  codec::PutVarint(&out, id);
-  codec::PutFixed8(&out, code);
-  codec::PutBytes(&out, body);
-  return out;
+  return codec::EncodeTagged(kRelayFormat, codec::Fixed(kind), id, codec::Fixed(code), body);
 }
 
 }  // namespace

@@ -7,6 +7,8 @@
 
 #include "base/printable.h"
 #include "codec/api_version.h"
+#include "codec/fields.h"
+#include "placement/state_fields.h"
 
 namespace rutile::placement {
 namespace {
@@ -70,47 +72,14 @@ std::string_view ToString(KeyspaceState state) {
   return "?";
 }
 
-void PutKeyspace(std::string* out, const Keyspace& keyspace) {
-  codec::PutVarint(out, keyspace.id);
-  codec::PutBytes(out, keyspace.name);
-  codec::PutFixed8(out, static_cast<std::uint8_t>(keyspace.state));
-  codec::PutVarint(out, keyspace.created_at);
-  codec::PutVarint(out, keyspace.state_changed_at);
-  codec::PutVarint(out, keyspace.config.size());
-  for (const auto& [key, value] : keyspace.config) {
-    codec::PutBytes(out, key);
-    codec::PutBytes(out, value);
-  }
-}
-
-Keyspace GetKeyspace(codec::Reader& reader) {
-  Keyspace keyspace;
-  keyspace.id = static_cast<std::uint32_t>(reader.Varint());
-  keyspace.name = reader.Bytes();
-  keyspace.state = static_cast<KeyspaceState>(reader.Fixed8());
-  keyspace.created_at = reader.Varint();
-  keyspace.state_changed_at = reader.Varint();
-  for (std::uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
-    std::string key(reader.Bytes());
-    keyspace.config[std::move(key)] = reader.Bytes();
-  }
-  return keyspace;
-}
-
 std::string EncodeKeyspaceOutcome(const KeyspaceOutcome& outcome) {
-  std::string out;
-  codec::PutFixed8(&out, static_cast<std::uint8_t>(outcome.kind));
-  PutKeyspace(&out, outcome.keyspace);
-  return out;
+  return codec::EncodeTagged(outcome.kind, outcome.keyspace);
 }
 
 Result<KeyspaceOutcome> DecodeKeyspaceOutcome(std::string_view bytes) {
-  codec::Reader reader(bytes);
   KeyspaceOutcome outcome;
-  outcome.kind = static_cast<OutcomeKind>(reader.Fixed8());
-  outcome.keyspace = GetKeyspace(reader);
-  if (!reader.Done()) return Status(Code::kCorruption, "keyspace: wrong length");
-  return outcome;
+  if (codec::DecodeFields(bytes, codec::Fixed(outcome.kind), outcome.keyspace)) return outcome;
+  return Status(Code::kCorruption, "keyspace: wrong length");
 }
 
 KeyspaceOutcome ApplyCreateKeyspace(Keyspaces* keyspaces, std::string_view name,

@@ -61,8 +61,6 @@ struct KeyspaceOutcome {
   friend bool operator==(const KeyspaceOutcome&, const KeyspaceOutcome&) = default;
 };
 
-void PutKeyspace(std::string* out, const Keyspace& keyspace);
-Keyspace GetKeyspace(codec::Reader& reader);
 std::string EncodeKeyspaceOutcome(const KeyspaceOutcome& outcome);
 Result<KeyspaceOutcome> DecodeKeyspaceOutcome(std::string_view bytes);
 

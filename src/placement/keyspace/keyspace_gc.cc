@@ -4,7 +4,8 @@
 
 #include <algorithm>
 
-#include "codec/integers.h"
+#include "codec/fields.h"
+#include "placement/state_fields.h"
 
 namespace rutile::placement {
 namespace {
@@ -22,32 +23,16 @@ std::string KeyspaceGcKey(std::uint32_t keyspace) {
   return fmt::format("/rutile/keyspace_gc/{}", keyspace);
 }
 
+void Fields(auto& io, codec::Is<KeyspaceGc> auto& gc) {
+  io(gc.txn_safe_point, gc.gc_safe_point, gc.barriers);
+}
+
 std::string EncodeKeyspaceGc(const KeyspaceGc& gc) {
-  std::string out;
-  codec::PutFixed8(&out, kKeyspaceGcFormat);
-  codec::PutVarint(&out, gc.txn_safe_point);
-  codec::PutVarint(&out, gc.gc_safe_point);
-  codec::PutVarint(&out, gc.barriers.size());
-  for (const auto& [id, barrier] : gc.barriers) {
-    codec::PutBytes(&out, id);
-    codec::PutVarint(&out, barrier.safe_point);
-    codec::PutVarint(&out, barrier.expires_at);
-  }
-  return out;
+  return codec::EncodeTagged(kKeyspaceGcFormat, gc);
 }
 
 Result<KeyspaceGc> DecodeKeyspaceGc(std::string_view bytes) {
-  codec::Reader reader(bytes);
-  const std::uint8_t format = reader.Fixed8();
-  KeyspaceGc gc;
-  gc.txn_safe_point = reader.Varint();
-  gc.gc_safe_point = reader.Varint();
-  for (std::uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
-    ServiceSafePoint& barrier = gc.barriers[std::string(reader.Bytes())];
-    barrier.safe_point = reader.Varint();
-    barrier.expires_at = reader.Varint();
-  }
-  if (format == kKeyspaceGcFormat && reader.Done()) return gc;
+  if (KeyspaceGc gc; codec::DecodeTagged(bytes, kKeyspaceGcFormat, gc)) return gc;
   return Status(Code::kCorruption, "the value is not the GC state of a keyspace");
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "codec/fields.h"
 #include "codec/integers.h"
 #include "placement/tso/timestamp_oracle.h"
 
@@ -29,10 +30,7 @@ std::uint64_t TimestampLead::BoundInClusterTime(std::uint64_t bound_ms) const {
 }
 
 std::string EncodeTimestampLead(const TimestampLead& lead) {
-  std::string out;
-  codec::PutVarint(&out, lead.reset_at_ms);
-  codec::PutVarint(&out, lead.physical_ms);
-  return out;
+  return codec::EncodeFields(lead.reset_at_ms, lead.physical_ms);
 }
 
 TimestampLead ReadTimestampLead(const Settings& settings) {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "codec/fields.h"
 #include "codec/integers.h"
 
 namespace rutile::placement {
@@ -12,13 +13,8 @@ enum class MessageKind : std::uint8_t { kRequest = 1, kTimestamp = 2, kRejection
 
 // In a request, the logical part of `timestamp` is the number of timestamps minus one.
 std::string EncodeMessage(MessageKind kind, std::uint64_t id, Timestamp timestamp = {}) {
-  std::string out;
-  codec::PutFixed8(&out, kFormat);
-  codec::PutFixed8(&out, static_cast<std::uint8_t>(kind));
-  codec::PutVarint(&out, id);
-  codec::PutVarint(&out, timestamp.physical_ms);
-  codec::PutVarint(&out, timestamp.logical);
-  return out;
+  return codec::EncodeTagged(kFormat, codec::Fixed(kind), id, timestamp.physical_ms,
+                             timestamp.logical);
 }
 
 Status Unavailable(const char* reason) {
