@@ -3,8 +3,12 @@
 #include <string>
 #include <utility>
 
-#include "codec/integers.h"
+#include "codec/fields.h"
 #include "node/bootstrap/checked_file.h"
+
+namespace rutile::placement {
+void Fields(auto& io, codec::Is<Member> auto& node) { io(node.store, node.name, node.address); }
+}  // namespace rutile::placement
 
 namespace rutile::node {
 namespace {
@@ -19,30 +23,15 @@ Result<KnownNodes> LoadKnownNodes(FileSystem& files) {
                        "address of any other node");
   const Result<std::string> body = kNodesFile.Load(files);
   if (!body.ok()) return body.status().code() == Code::kCorruption ? damaged : body.status();
-  codec::Reader reader(body.value());
   KnownNodes known;
-  known.is_removed = reader.Fixed8() != 0;
-  for (std::uint64_t left = reader.Varint(); reader.ok() && left > 0; --left) {
-    placement::Member node;
-    node.store = StoreId(reader.Varint());
-    node.name = reader.Bytes();
-    node.address = reader.Bytes();
-    known.nodes.push_back(std::move(node));
+  if (!codec::DecodeFields(body.value(), codec::Fixed(known.is_removed), known.nodes)) {
+    return damaged;
   }
-  if (!reader.Done()) return damaged;
   return known;
 }
 
 Status SaveKnownNodes(FileSystem& files, const KnownNodes& known) {
-  std::string body;
-  codec::PutFixed8(&body, known.is_removed ? 1 : 0);
-  codec::PutVarint(&body, known.nodes.size());
-  for (const placement::Member& node : known.nodes) {
-    codec::PutVarint(&body, node.store.value());
-    codec::PutBytes(&body, node.name);
-    codec::PutBytes(&body, node.address);
-  }
-  return kNodesFile.Save(files, body);
+  return kNodesFile.Save(files, codec::EncodeFields(codec::Fixed(known.is_removed), known.nodes));
 }
 
 }  // namespace rutile::node

@@ -22,23 +22,4 @@ void RunHistory::BeginRun(std::uint64_t run) {
   runs_.erase(runs_.begin());
 }
 
-void RunHistory::AppendTo(std::string* out) const {
-  codec::PutVarint(out, floor_);
-  codec::PutVarint(out, runs_.size());
-  for (const RunMark& mark : runs_) {
-    codec::PutFixed64(out, mark.run);
-    codec::PutVarint(out, mark.sequence);
-  }
-}
-
-RunHistory RunHistory::ReadFrom(codec::Reader& reader) {
-  RunHistory history;
-  history.floor_ = reader.Varint();
-  for (std::uint64_t left = reader.Varint(); reader.ok() && left > 0; --left) {
-    const std::uint64_t run = reader.Fixed64();
-    history.runs_.push_back({.run = run, .sequence = reader.Varint()});
-  }
-  return history;
-}
-
 }  // namespace rutile::node

@@ -2,10 +2,9 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <string>
 #include <vector>
 
-#include "codec/integers.h"
+#include "codec/fields.h"
 
 namespace rutile::node {
 
@@ -14,6 +13,9 @@ struct RunMark {
   std::uint64_t run = 0;       // A random id of one start of the node.
   std::uint64_t sequence = 0;  // It increases across all runs. Zero means never opened.
 
+  friend void Fields(auto& io, codec::Is<RunMark> auto& mark) {
+    io(codec::Fixed(mark.run), mark.sequence);
+  }
   friend bool operator==(const RunMark&, const RunMark&) = default;
 };
 
@@ -40,10 +42,9 @@ class RunHistory {
   // REQUIRES: !empty().
   void Advance() { ++runs_.back().sequence; }
 
-  void AppendTo(std::string* out) const;
-  // The result is meaningless unless the reader is still ok() afterwards.
-  static RunHistory ReadFrom(codec::Reader& reader);
-
+  friend void Fields(auto& io, codec::Is<RunHistory> auto& history) {
+    io(history.floor_, history.runs_);
+  }
   friend bool operator==(const RunHistory&, const RunHistory&) = default;
 
  private:

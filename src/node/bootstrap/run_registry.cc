@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "codec/integers.h"
+#include "codec/fields.h"
 #include "node/bootstrap/checked_file.h"
 #include "node/bootstrap/founding_record.h"
 
@@ -17,38 +17,20 @@ constexpr std::size_t kMaxRememberedStores = 10'000;
 
 }  // namespace
 
+void Fields(auto& io, codec::Is<RunRecord> auto& record) {
+  io(codec::Fixed(record.cluster), record.store, record.name, codec::Fixed(record.has_random_id),
+     record.history, record.peers);
+}
+
 Result<RunRecord> LoadRunRecord(FileSystem& files) {
   RUTILE_ASSIGN_OR_RETURN(const std::string body, kRunsFile.Load(files));
-  codec::Reader reader(body);
   RunRecord record;
-  record.cluster = ClusterId(reader.Fixed64());
-  record.store = StoreId(reader.Varint());
-  record.name = reader.Bytes();
-  record.has_random_id = reader.Fixed8() != 0;
-  record.history = RunHistory::ReadFrom(reader);
-  for (std::uint64_t left = reader.Varint(); reader.ok() && left > 0; --left) {
-    RunMark& mark = record.peers[StoreId(reader.Varint())];
-    mark.run = reader.Fixed64();
-    mark.sequence = reader.Varint();
-  }
-  if (!reader.Done()) return kRunsFile.Damaged();
+  if (!codec::DecodeFields(body, record)) return kRunsFile.Damaged();
   return record;
 }
 
 Status SaveRunRecord(FileSystem& files, const RunRecord& record) {
-  std::string body;
-  codec::PutFixed64(&body, record.cluster.value());
-  codec::PutVarint(&body, record.store.value());
-  codec::PutBytes(&body, record.name);
-  codec::PutFixed8(&body, record.has_random_id ? 1 : 0);
-  record.history.AppendTo(&body);
-  codec::PutVarint(&body, record.peers.size());
-  for (const auto& [store, mark] : record.peers) {
-    codec::PutVarint(&body, store.value());
-    codec::PutFixed64(&body, mark.run);
-    codec::PutVarint(&body, mark.sequence);
-  }
-  return kRunsFile.Save(files, body);
+  return kRunsFile.Save(files, codec::EncodeFields(record));
 }
 
 bool HasRunRecord(FileSystem& files) { return files.Exists(kRunsFile.name); }
@@ -113,9 +95,7 @@ Status RunRegistry::Save(bool advance) {
 
 void RunRegistry::UpdateIntroduction() {
   if (record_.history.empty()) return;
-  std::string bytes;
-  codec::PutFixed8(&bytes, record_.has_random_id ? 1 : 0);
-  record_.history.AppendTo(&bytes);
+  std::string bytes = codec::EncodeFields(codec::Fixed(record_.has_random_id), record_.history);
   introduction_ = std::make_shared<const std::string>(std::move(bytes));
 }
 
@@ -126,9 +106,9 @@ std::shared_ptr<const std::string> RunRegistry::introduction() const {
 
 Status RunRegistry::Admit(StoreId store, std::string_view introduction) {
   // Later releases may append fields.
-  codec::Reader reader(introduction);
+  codec::FieldReader reader(introduction);
   const bool has_random_id = reader.Fixed8() != 0;
-  const RunHistory history = RunHistory::ReadFrom(reader);
+  const RunHistory history = reader.Read<RunHistory>();
   if (!reader.ok() || history.empty()) {
     return Status(Code::kInvalidArgument,
                   "the run history of store " + ToString(store) + " cannot be decoded");
