@@ -3,7 +3,7 @@
 #include <optional>
 #include <utility>
 
-#include "codec/integers.h"
+#include "codec/fields.h"
 #include "codec/keys.h"
 
 namespace rutile::kv {
@@ -16,25 +16,19 @@ constexpr std::uint8_t kBulkIsTransactional = 2;
 }  // namespace
 
 std::string EncodeHistoryMetadata(const HistoryMetadata& metadata) {
-  std::string out;
-  codec::PutFixed8(&out, kHistoryMetadataFormat);
-  codec::PutVarint(&out, metadata.raw_since.value());
-  codec::PutVarint(&out, metadata.bulk_changes.size());
+  std::string out =
+      codec::EncodeTagged(kHistoryMetadataFormat, metadata.raw_since, metadata.bulk_changes.size());
   for (const BulkChange& change : metadata.bulk_changes) {
-    codec::PutFixed8(&out, static_cast<std::uint8_t>(change.kind));
-    codec::PutFixed8(
-        &out, static_cast<std::uint8_t>((change.is_raw ? kBulkIsRaw : 0) |
-                                        (change.is_transactional ? kBulkIsTransactional : 0)));
-    codec::PutBytes(&out, change.range.lower);
-    codec::PutBytes(&out, change.range.upper);
-    codec::PutVarint(&out, change.first_ts.value());
-    codec::PutVarint(&out, change.last_ts.value());
+    const auto flags = static_cast<std::uint8_t>(
+        (change.is_raw ? kBulkIsRaw : 0) | (change.is_transactional ? kBulkIsTransactional : 0));
+    out += codec::EncodeTagged(change.kind, codec::Fixed(flags), change.range, change.first_ts,
+                               change.last_ts);
   }
   return out;
 }
 
 Result<HistoryMetadata> DecodeHistoryMetadata(std::string_view bytes) {
-  codec::Reader reader(bytes);
+  codec::FieldReader reader(bytes);
   if (reader.Fixed8() != kHistoryMetadataFormat) {
     return Status(Code::kCorruption, "history metadata: unknown format");
   }
@@ -49,10 +43,7 @@ Result<HistoryMetadata> DecodeHistoryMetadata(std::string_view bytes) {
     BulkChange change{.kind = kind,
                       .is_raw = (flags & kBulkIsRaw) != 0,
                       .is_transactional = (flags & kBulkIsTransactional) != 0};
-    change.range.lower = reader.Bytes();
-    change.range.upper = reader.Bytes();
-    change.first_ts = mvcc::Timestamp(reader.Varint());
-    change.last_ts = mvcc::Timestamp(reader.Varint());
+    reader(change.range, change.first_ts, change.last_ts);
     metadata.bulk_changes.push_back(std::move(change));
   }
   if (!reader.Done()) return Status(Code::kCorruption, "history metadata: wrong length");

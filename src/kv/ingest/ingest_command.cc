@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
-#include "codec/integers.h"
+#include "codec/fields.h"
 #include "codec/keys.h"
 #include "store/apply/applied_position.h"
 
@@ -78,30 +78,22 @@ Result<store::StepProgress> RunIngestStep(const IngestCommand& command, bool is_
 
 }  // namespace
 
+void Fields(auto& io, codec::Is<ImportContents> auto& import) {
+  io(codec::Fixed(import.digest), import.default_records, import.write_records);
+}
+void Fields(auto& io, codec::Is<IngestCommand> auto& command) {
+  io(command.epoch.conf_version, command.epoch.version, codec::Fixed(command.token),
+     codec::Rest(command.imports));
+}
+
 std::string EncodeIngestCommand(const IngestCommand& command) {
-  std::string out;
-  codec::PutVarint(&out, command.epoch.conf_version);
-  codec::PutVarint(&out, command.epoch.version);
-  codec::PutFixed64(&out, command.token);
-  for (const ImportContents& import : command.imports) {
-    codec::PutFixed64(&out, import.digest);
-    codec::PutVarint(&out, import.default_records);
-    codec::PutVarint(&out, import.write_records);
-  }
-  return out;
+  return codec::EncodeFields(command);
 }
 
 Result<IngestCommand> DecodeIngestCommand(std::string_view bytes) {
-  codec::Reader reader(bytes);
-  IngestCommand command{.epoch = {.conf_version = reader.Varint(), .version = reader.Varint()},
-                        .token = reader.Fixed64()};
-  do {
-    command.imports.push_back({.digest = reader.Fixed64(),
-                               .default_records = reader.Varint(),
-                               .write_records = reader.Varint()});
-  } while (reader.ok() && !reader.rest().empty());
-  if (!reader.ok()) return Status(Code::kCorruption, "ingest command: wrong length");
-  return command;
+  IngestCommand command;
+  if (codec::DecodeFields(bytes, command) && !command.imports.empty()) return command;
+  return Status(Code::kCorruption, "ingest command: wrong length");
 }
 
 store::BlockingStep IngestStep(IngestCommand command, bool is_sole_replica) {

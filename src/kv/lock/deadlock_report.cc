@@ -1,6 +1,15 @@
 #include "kv/lock/deadlock_report.h"
 
-#include "codec/integers.h"
+#include "codec/fields.h"
+
+namespace rutile::txn {
+void Fields(auto& io, codec::Is<WaitFor> auto& wait) {
+  io(wait.waiter, wait.holder, wait.key, codec::Fixed(wait.key_hash), wait.tag);
+}
+void Fields(auto& io, codec::Is<Deadlock> auto& deadlock) {
+  io(deadlock.key, deadlock.holder, deadlock.closing, deadlock.chain);
+}
+}  // namespace rutile::txn
 
 namespace rutile::kv {
 namespace {
@@ -14,82 +23,29 @@ Status MalformedDeadlockMessage() {
   return Status(Code::kCorruption, "malformed deadlock detection message");
 }
 
-void PutWait(std::string* out, const txn::WaitFor& wait) {
-  codec::PutVarint(out, wait.waiter.value());
-  codec::PutVarint(out, wait.holder.value());
-  codec::PutBytes(out, wait.key);
-  codec::PutFixed64(out, wait.key_hash);
-  codec::PutBytes(out, wait.tag);
-}
-
-txn::WaitFor ReadWait(codec::Reader& reader) {
-  txn::WaitFor wait;
-  wait.waiter = txn::Timestamp(reader.Varint());
-  wait.holder = txn::Timestamp(reader.Varint());
-  wait.key = reader.Bytes();
-  wait.key_hash = reader.Fixed64();
-  wait.tag = reader.Bytes();
-  return wait;
-}
-
-DeadlockReport ReadReport(codec::Reader& reader) {
-  DeadlockReport report;
-  report.number = reader.Varint();
-  report.is_full = reader.Fixed8() != 0;
-  for (std::uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
-    const WaitId id(reader.Varint());
-    report.waits.emplace_back(id, ReadWait(reader));
-  }
-  for (std::uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
-    report.ended.emplace_back(reader.Varint());
-  }
-  return report;
-}
-
-DeadlockVerdict ReadVerdict(codec::Reader& reader) {
-  DeadlockVerdict verdict{.id = WaitId(reader.Varint())};
-  verdict.deadlock.key = reader.Bytes();
-  verdict.deadlock.holder = txn::Timestamp(reader.Varint());
-  verdict.deadlock.closing = ReadWait(reader);
-  for (std::uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
-    verdict.deadlock.chain.push_back(ReadWait(reader));
-  }
-  return verdict;
-}
-
 }  // namespace
 
+void Fields(auto& io, codec::Is<DeadlockReport> auto& report) {
+  io(report.number, codec::Fixed(report.is_full), report.waits, report.ended);
+}
+void Fields(auto& io, codec::Is<DeadlockVerdict> auto& verdict) {
+  io(verdict.id, verdict.deadlock);
+}
+
 std::string Encode(const DeadlockReport& report) {
-  std::string out(1, static_cast<char>(ReportKind::kReport));
-  codec::PutVarint(&out, report.number);
-  out.push_back(report.is_full ? '\1' : '\0');
-  codec::PutVarint(&out, report.waits.size());
-  for (const auto& [id, wait] : report.waits) {
-    codec::PutVarint(&out, id.value());
-    PutWait(&out, wait);
-  }
-  codec::PutVarint(&out, report.ended.size());
-  for (const WaitId id : report.ended) codec::PutVarint(&out, id.value());
-  return out;
+  return codec::EncodeTagged(ReportKind::kReport, report);
 }
 
 std::string Encode(const DeadlockVerdict& verdict) {
-  std::string out(1, static_cast<char>(ReportKind::kVerdict));
-  codec::PutVarint(&out, verdict.id.value());
-  codec::PutBytes(&out, verdict.deadlock.key);
-  codec::PutVarint(&out, verdict.deadlock.holder.value());
-  PutWait(&out, verdict.deadlock.closing);
-  codec::PutVarint(&out, verdict.deadlock.chain.size());
-  for (const txn::WaitFor& wait : verdict.deadlock.chain) PutWait(&out, wait);
-  return out;
+  return codec::EncodeTagged(ReportKind::kVerdict, verdict);
 }
 
 Result<DeadlockMessage> DecodeDeadlockMessage(std::string_view bytes) {
-  codec::Reader reader(bytes);
+  codec::FieldReader reader(bytes);
   DeadlockMessage message;
   switch (static_cast<ReportKind>(reader.Fixed8())) {
-    case ReportKind::kReport: message = ReadReport(reader); break;
-    case ReportKind::kVerdict: message = ReadVerdict(reader); break;
+    case ReportKind::kReport: message = reader.Read<DeadlockReport>(); break;
+    case ReportKind::kVerdict: message = reader.Read<DeadlockVerdict>(); break;
     default: return MalformedDeadlockMessage();
   }
   if (!reader.Done()) return MalformedDeadlockMessage();

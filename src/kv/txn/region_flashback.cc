@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "codec/crc64.h"
-#include "codec/integers.h"
+#include "codec/fields.h"
 #include "kv/gc/safe_point.h"
 #include "mvcc/changed_keys.h"
 #include "mvcc/lock_scan.h"
@@ -70,12 +70,8 @@ Status RegionFlashback::Validate(const RegionMetadata& metadata) const {
 }
 
 std::uint64_t RegionFlashback::Digest() const {
-  std::string bytes;
-  codec::PutBytes(&bytes, request_.lower);
-  codec::PutBytes(&bytes, request_.upper);
-  codec::PutVarint(&bytes, request_.version.value());
-  codec::PutVarint(&bytes, request_.commit_ts.value());
-  return codec::Crc64(bytes);
+  return codec::Crc64(
+      codec::EncodeFields(request_.lower, request_.upper, request_.version, request_.commit_ts));
 }
 
 void RegionFlashback::Read(ReadStep step, Task then) {

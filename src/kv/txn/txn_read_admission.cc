@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
+#include "codec/fields.h"
 #include "codec/integers.h"
 #include "mvcc/records.h"
 
@@ -16,21 +17,13 @@ using Locks = txn::ConcurrencyManager::Locks;
 }  // namespace
 
 std::string Encode(const ReadIndexContext& context) {
-  std::string out;
-  codec::PutVarint(&out, context.at.value());
-  codec::PutBytes(&out, context.lower);
-  codec::PutBytes(&out, context.upper);
-  return out;
+  return codec::EncodeFields(context.at, context.lower, context.upper);
 }
 
 Result<ReadIndexContext> DecodeReadIndexContext(std::string_view bytes) {
-  codec::Reader reader(bytes);
   ReadIndexContext context;
-  context.at = mvcc::Timestamp(reader.Varint());
-  context.lower = reader.Bytes();
-  context.upper = reader.Bytes();
-  if (!reader.Done()) return Status(Code::kCorruption, "malformed read index context");
-  return context;
+  if (codec::DecodeFields(bytes, context.at, context.lower, context.upper)) return context;
+  return Status(Code::kCorruption, "malformed read index context");
 }
 
 std::string EncodeLocks(const Locks& locks) {
