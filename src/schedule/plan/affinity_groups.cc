@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "codec/integers.h"
+#include "codec/fields.h"
 
 namespace rutile::schedule {
 namespace {
@@ -32,6 +32,10 @@ std::vector<StoreId> SortedVoterStores(const store::Region& region) {
 
 }  // namespace
 
+void Fields(auto& io, codec::Is<AffinityGroup> auto& group) {
+  io(group.created_at_seconds, group.range);
+}
+
 Result<std::string> EncodeAffinityGroups(const AffinityGroups& groups) {
   const auto sorted = GroupsInKeyOrder(groups);
   const auto overlap = std::ranges::adjacent_find(sorted, [](const auto* left, const auto* right) {
@@ -42,15 +46,7 @@ Result<std::string> EncodeAffinityGroups(const AffinityGroups& groups) {
                   fmt::format("the key ranges of the affinity groups {} and {} overlap",
                               overlap[0]->first, overlap[1]->first));
   }
-  std::string out;
-  codec::PutFixed8(&out, kAffinityGroupsFormat);
-  codec::PutVarint(&out, groups.size());
-  for (const auto& [id, group] : groups) {
-    codec::PutBytes(&out, id);
-    codec::PutVarint(&out, group.created_at_seconds);
-    codec::PutBytes(&out, group.range.lower);
-    codec::PutBytes(&out, group.range.upper);
-  }
+  std::string out = codec::EncodeTagged(kAffinityGroupsFormat, groups);
   if (out.size() <= kMaxAffinityGroupsBytes) return out;
   return Status(Code::kInvalidArgument,
                 fmt::format("the affinity groups would exceed {} bytes; remove the affinity of "
@@ -60,17 +56,11 @@ Result<std::string> EncodeAffinityGroups(const AffinityGroups& groups) {
 
 std::optional<AffinityGroups> DecodeAffinityGroups(std::string_view bytes) {
   if (bytes.size() > kMaxAffinityGroupsBytes) return std::nullopt;
-  codec::Reader reader(bytes);
-  if (reader.Fixed8() != kAffinityGroupsFormat) return std::nullopt;
   AffinityGroups groups;
-  for (std::uint64_t count = reader.Varint(); count > 0 && reader.ok(); --count) {
-    AffinityGroup& group = groups[std::string(reader.Bytes())];
-    group.created_at_seconds = reader.Varint();
-    group.range.lower = reader.Bytes();
-    group.range.upper = reader.Bytes();
+  if (!codec::DecodeTagged(bytes, kAffinityGroupsFormat, groups)) return std::nullopt;
+  for (const auto& [id, group] : groups) {
     if (group.range.empty()) return std::nullopt;
   }
-  if (!reader.Done()) return std::nullopt;
   return groups;
 }
 

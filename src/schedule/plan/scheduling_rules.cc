@@ -3,88 +3,34 @@
 #include <algorithm>
 #include <utility>
 
-#include "codec/integers.h"
+#include "codec/fields.h"
 
 namespace rutile::schedule {
 namespace {
 
 constexpr std::uint8_t kSchedulingRulesFormat = 1;
 
-void PutRuleRanges(std::string* out, const std::vector<KeyRange>& ranges) {
-  codec::PutVarint(out, ranges.size());
-  for (const KeyRange& range : ranges) {
-    codec::PutBytes(out, range.lower);
-    codec::PutBytes(out, range.upper);
-  }
-}
-
-std::vector<KeyRange> ReadRuleRanges(codec::Reader& reader) {
-  std::vector<KeyRange> ranges;
-  for (std::uint64_t count = reader.Varint(); count > 0 && reader.ok(); --count) {
-    KeyRange& range = ranges.emplace_back();
-    range.lower = reader.Bytes();
-    range.upper = reader.Bytes();
-  }
-  return ranges;
-}
-
-SchedulingPause ReadPause(codec::Reader& reader) {
-  SchedulingPause pause;
-  pause.expires_at_ms = reader.Varint();
-  pause.index = static_cast<std::int64_t>(reader.Varint());
-  pause.ranges = ReadRuleRanges(reader);
-  return pause;
-}
-
 }  // namespace
 
+void Fields(auto& io, codec::Is<SchedulingPause> auto& pause) {
+  io(pause.expires_at_ms, pause.index, pause.ranges);
+}
+void Fields(auto& io, codec::Is<RuleGroup> auto& group) {
+  io(group.index, codec::Fixed(group.overrides));
+}
+void Fields(auto& io, codec::Is<IsolationRule> auto& rule) { io(rule.index, rule.ranges); }
+void Fields(auto& io, codec::Is<SchedulingRules> auto& rules) {
+  io(rules.merge_limit, rules.pauses, rules.groups, codec::Rest(rules.isolations));
+}
+
 std::string EncodeSchedulingRules(const SchedulingRules& rules) {
-  std::string out;
-  codec::PutFixed8(&out, kSchedulingRulesFormat);
-  codec::PutFixed8(&out, rules.merge_limit ? 1 : 0);
-  if (rules.merge_limit) codec::PutVarint(&out, *rules.merge_limit);
-  codec::PutVarint(&out, rules.pauses.size());
-  for (const auto& [id, pause] : rules.pauses) {
-    codec::PutBytes(&out, id);
-    codec::PutVarint(&out, pause.expires_at_ms);
-    codec::PutVarint(&out, static_cast<std::uint64_t>(pause.index));
-    PutRuleRanges(&out, pause.ranges);
-  }
-  codec::PutVarint(&out, rules.groups.size());
-  for (const auto& [id, group] : rules.groups) {
-    codec::PutBytes(&out, id);
-    codec::PutVarint(&out, static_cast<std::uint64_t>(group.index));
-    codec::PutFixed8(&out, group.overrides ? 1 : 0);
-  }
-  for (const auto& [id, rule] : rules.isolations) {
-    codec::PutBytes(&out, id);
-    codec::PutVarint(&out, static_cast<std::uint64_t>(rule.index));
-    PutRuleRanges(&out, rule.ranges);
-  }
-  return out;
+  return codec::EncodeTagged(kSchedulingRulesFormat, rules);
 }
 
 std::optional<SchedulingRules> DecodeSchedulingRules(std::string_view bytes) {
   if (bytes.size() > SchedulingRules::kMaxEncodedBytes) return std::nullopt;
-  codec::Reader reader(bytes);
-  if (reader.Fixed8() != kSchedulingRulesFormat) return std::nullopt;
   SchedulingRules rules;
-  if (reader.Fixed8() != 0) rules.merge_limit = reader.Varint();
-  for (std::uint64_t count = reader.Varint(); count > 0 && reader.ok(); --count) {
-    std::string id(reader.Bytes());
-    rules.pauses[std::move(id)] = ReadPause(reader);
-  }
-  for (std::uint64_t count = reader.Varint(); count > 0 && reader.ok(); --count) {
-    RuleGroup& group = rules.groups[std::string(reader.Bytes())];
-    group.index = static_cast<std::int64_t>(reader.Varint());
-    group.overrides = reader.Fixed8() != 0;
-  }
-  while (reader.ok() && !reader.Done()) {
-    IsolationRule& rule = rules.isolations[std::string(reader.Bytes())];
-    rule.index = static_cast<std::int64_t>(reader.Varint());
-    rule.ranges = ReadRuleRanges(reader);
-  }
-  if (!reader.Done()) return std::nullopt;
+  if (!codec::DecodeTagged(bytes, kSchedulingRulesFormat, rules)) return std::nullopt;
   return rules;
 }
 

@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "codec/integers.h"
+#include "codec/fields.h"
 
 namespace rutile::schedule {
 namespace {
@@ -20,32 +20,22 @@ std::optional<std::uint64_t> TemporaryLimits::MergeLimit() const {
   return found == by_name.end() ? std::nullopt : std::optional(found->second.value);
 }
 
+void Fields(auto& io, codec::Is<TemporaryLimits::Limit> auto& limit) {
+  io(limit.value, limit.set_at_ms, limit.expires_at_ms);
+}
+
 std::string EncodeTemporaryLimits(const TemporaryLimits& limits) {
-  std::string out;
-  codec::PutFixed8(&out, kTemporaryLimitsFormat);
-  codec::PutVarint(&out, limits.by_name.size());
-  for (const auto& [name, limit] : limits.by_name) {
-    codec::PutBytes(&out, name);
-    codec::PutVarint(&out, limit.value);
-    codec::PutVarint(&out, limit.set_at_ms);
-    codec::PutVarint(&out, limit.expires_at_ms);
-  }
-  return out;
+  return codec::EncodeTagged(kTemporaryLimitsFormat, limits.by_name);
 }
 
 TemporaryLimits ReadTemporaryLimits(const placement::EtcdStore& etcd, std::uint64_t now_ms) {
   const placement::EtcdKeyValuePtr stored = etcd.Find(TemporaryLimits::kKey);
   if (stored == nullptr || stored->value.size() > kMaxTemporaryLimitsBytes) return {};
-  codec::Reader reader(stored->value);
-  if (reader.Fixed8() != kTemporaryLimitsFormat) return {};
   TemporaryLimits limits;
-  for (std::uint64_t count = reader.Varint(); count > 0 && reader.ok(); --count) {
-    std::string name(reader.Bytes());
-    const TemporaryLimits::Limit limit{
-        .value = reader.Varint(), .set_at_ms = reader.Varint(), .expires_at_ms = reader.Varint()};
-    if (limit.expires_at_ms > now_ms) limits.by_name[std::move(name)] = limit;
-  }
-  return reader.Done() ? limits : TemporaryLimits();
+  if (!codec::DecodeTagged(stored->value, kTemporaryLimitsFormat, limits.by_name)) return {};
+  std::erase_if(limits.by_name,
+                [now_ms](const auto& entry) { return entry.second.expires_at_ms <= now_ms; });
+  return limits;
 }
 
 }  // namespace rutile::schedule

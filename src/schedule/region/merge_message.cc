@@ -2,16 +2,14 @@
 
 #include <utility>
 
+#include "codec/fields.h"
 #include "codec/integers.h"
 
 namespace rutile::schedule {
 
 std::string Encode(const MergeMessage& message) {
-  std::string out;
-  codec::PutFixed8(&out, static_cast<std::uint8_t>(message.kind));
-  codec::PutBytes(&out, store::EncodeRegion(message.source));
-  codec::PutBytes(&out, store::EncodeRegion(message.target));
-  return out;
+  return codec::EncodeTagged(message.kind, store::EncodeRegion(message.source),
+                             store::EncodeRegion(message.target));
 }
 
 std::optional<MergeMessage> DecodeMergeMessage(std::string_view bytes) {
