@@ -5,14 +5,14 @@
 
 namespace rutile::txn {
 
-std::optional<Deadlock> DeadlockDetector::Add(Id id, std::vector<WaitFor> waits, Instant now) {
+std::optional<Deadlock> DeadlockDetector::Add(Id id, std::vector<WaitFor> waits) {
   Remove(id);
   for (const WaitFor& wait : waits) {
     if (std::optional<Deadlock> deadlock = FindCycle(wait)) return deadlock;
   }
   if (waits.empty() || waits_.size() >= max_waits_) return std::nullopt;
   ids_by_waiter_[waits.front().waiter].insert(id);
-  waits_.emplace(id, Wait{.waits = std::move(waits), .reported_at = now});
+  waits_.emplace(id, std::move(waits));
   return std::nullopt;
 }
 
@@ -27,7 +27,7 @@ std::optional<Deadlock> DeadlockDetector::FindCycle(const WaitFor& wait) const {
     const auto ids = ids_by_waiter_.find(at);
     if (ids == ids_by_waiter_.end()) continue;
     for (const Id& id : ids->second) {
-      for (const WaitFor& next : waits_.at(id).waits) {
+      for (const WaitFor& next : waits_.at(id)) {
         if (next.holder != wait.waiter) {
           if (reached.emplace(next.holder, &next).second) stack.push_back(next.holder);
           continue;
@@ -49,27 +49,15 @@ std::optional<Deadlock> DeadlockDetector::FindCycle(const WaitFor& wait) const {
 void DeadlockDetector::Remove(Id id) {
   const auto found = waits_.find(id);
   if (found == waits_.end()) return;
-  const auto ids = ids_by_waiter_.find(found->second.waits.front().waiter);
+  const auto ids = ids_by_waiter_.find(found->second.front().waiter);
   ids->second.erase(id);
   if (ids->second.empty()) ids_by_waiter_.erase(ids);
   waits_.erase(found);
 }
 
-template <class Predicate>
-void DeadlockDetector::RemoveIf(Predicate predicate) {
-  std::vector<Id> removed;
-  for (const auto& [id, wait] : waits_) {
-    if (predicate(id, wait)) removed.push_back(id);
-  }
-  for (const Id& id : removed) Remove(id);
-}
-
 void DeadlockDetector::RemoveStore(StoreId store) {
-  RemoveIf([&](const Id& id, const Wait&) { return id.store == store; });
-}
-
-void DeadlockDetector::Expire(Instant cutoff) {
-  RemoveIf([&](const Id&, const Wait& wait) { return wait.reported_at < cutoff; });
+  auto next = waits_.lower_bound(Id{.store = store});
+  while (next != waits_.end() && next->first.store == store) Remove((next++)->first);
 }
 
 }  // namespace rutile::txn

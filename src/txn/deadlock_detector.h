@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/time.h"
 #include "txn/actions/outcome.h"
 
 namespace rutile::txn {
@@ -18,7 +17,7 @@ namespace rutile::txn {
 // cycle is not added, and its request must fail instead of waiting. The graph is therefore always
 // acyclic.
 //
-// Not thread-safe. It has no clock: callers pass in the time.
+// Not thread-safe.
 class DeadlockDetector {
  public:
   // Identifies a wait by the store that reported it and that store's number for it.
@@ -35,30 +34,22 @@ class DeadlockDetector {
   // Adds a wait, or returns the deadlock that it would cause. It replaces any wait with the same
   // id. A request that waits for several holders of a shared lock has one element of `waits` for
   // each.
-  std::optional<Deadlock> Add(Id id, std::vector<WaitFor> waits, Instant now);
-  std::optional<Deadlock> Add(Id id, const WaitFor& wait, Instant now) {
-    return Add(id, std::vector<WaitFor>{wait}, now);
+  std::optional<Deadlock> Add(Id id, std::vector<WaitFor> waits);
+  std::optional<Deadlock> Add(Id id, const WaitFor& wait) {
+    return Add(id, std::vector<WaitFor>{wait});
   }
   void Remove(Id id);
   // Removes all waits that `store` reported.
   void RemoveStore(StoreId store);
-  // Removes all waits that were last reported before `cutoff`.
-  void Expire(Instant cutoff);
 
   std::size_t size() const { return waits_.size(); }
 
  private:
-  struct Wait {
-    std::vector<WaitFor> waits = {};  // Never empty. All have the same waiter.
-    Instant reported_at = {};
-  };
-
   std::optional<Deadlock> FindCycle(const WaitFor& wait) const;
-  template <class Predicate>
-  void RemoveIf(Predicate predicate);
 
   const std::size_t max_waits_;
-  std::map<Id, Wait> waits_;
+  // No vector is empty, and its elements have the same waiter.
+  std::map<Id, std::vector<WaitFor>> waits_;
   std::map<Timestamp, std::set<Id>> ids_by_waiter_;  // No set is empty.
 };
 

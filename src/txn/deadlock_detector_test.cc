@@ -10,8 +10,6 @@ namespace {
 
 using ::testing::ElementsAre;
 
-constexpr Instant kNow{};
-
 WaitFor Wait(std::uint64_t waiter, std::uint64_t holder, std::string key = "k") {
   return {.waiter = Timestamp(waiter), .holder = Timestamp(holder), .key = std::move(key)};
 }
@@ -21,8 +19,8 @@ DeadlockDetector::Id Id(std::uint64_t number, std::uint64_t store = 1) {
 
 TEST(DeadlockDetector, TwoTransactionsWaitingForEachOtherDeadlock) {
   DeadlockDetector detector(10);
-  EXPECT_FALSE(detector.Add(Id(1), Wait(1, 2, "b"), kNow));
-  const auto deadlock = detector.Add(Id(2), Wait(2, 1, "a"), kNow);
+  EXPECT_FALSE(detector.Add(Id(1), Wait(1, 2, "b")));
+  const auto deadlock = detector.Add(Id(2), Wait(2, 1, "a"));
   ASSERT_TRUE(deadlock);
   EXPECT_EQ("a", deadlock->key);
   EXPECT_EQ(Timestamp(1), deadlock->holder);
@@ -30,27 +28,27 @@ TEST(DeadlockDetector, TwoTransactionsWaitingForEachOtherDeadlock) {
   EXPECT_THAT(deadlock->chain, ElementsAre(Wait(1, 2, "b"), Wait(2, 1, "a")));
   // The rejected wait is not recorded, so others may wait for its transaction.
   EXPECT_EQ(1u, detector.size());
-  EXPECT_FALSE(detector.Add(Id(3), Wait(3, 2), kNow));
+  EXPECT_FALSE(detector.Add(Id(3), Wait(3, 2)));
 }
 
 TEST(DeadlockDetector, AWaitForSeveralHoldersCanDeadlockWithAnyOfThem) {
   DeadlockDetector detector(10);
-  EXPECT_FALSE(detector.Add(Id(1), {Wait(1, 2), Wait(1, 3)}, kNow));
-  EXPECT_TRUE(detector.Add(Id(2), Wait(2, 1), kNow));
-  EXPECT_TRUE(detector.Add(Id(3), Wait(3, 1), kNow));
-  EXPECT_FALSE(detector.Add(Id(1), {Wait(1, 3)}, kNow));
-  EXPECT_FALSE(detector.Add(Id(2), Wait(2, 1), kNow));
-  EXPECT_TRUE(detector.Add(Id(4), {Wait(3, 9), Wait(3, 2)}, kNow));
+  EXPECT_FALSE(detector.Add(Id(1), {Wait(1, 2), Wait(1, 3)}));
+  EXPECT_TRUE(detector.Add(Id(2), Wait(2, 1)));
+  EXPECT_TRUE(detector.Add(Id(3), Wait(3, 1)));
+  EXPECT_FALSE(detector.Add(Id(1), {Wait(1, 3)}));
+  EXPECT_FALSE(detector.Add(Id(2), Wait(2, 1)));
+  EXPECT_TRUE(detector.Add(Id(4), {Wait(3, 9), Wait(3, 2)}));
 }
 
 TEST(DeadlockDetector, TheChainLeadsFromTheHolderToTheRequester) {
   DeadlockDetector detector(10);
-  EXPECT_FALSE(detector.Add(Id(1), Wait(3, 4), kNow));
-  EXPECT_FALSE(detector.Add(Id(2), Wait(2, 3), kNow));
-  EXPECT_FALSE(detector.Add(Id(3), Wait(2, 9), kNow));  // A dead end.
-  EXPECT_FALSE(detector.Add(Id(4), Wait(9, 3, "other way"), kNow));
-  EXPECT_FALSE(detector.Add(Id(5), Wait(1, 2), kNow));
-  const auto deadlock = detector.Add(Id(6), Wait(4, 1), kNow);
+  EXPECT_FALSE(detector.Add(Id(1), Wait(3, 4)));
+  EXPECT_FALSE(detector.Add(Id(2), Wait(2, 3)));
+  EXPECT_FALSE(detector.Add(Id(3), Wait(2, 9)));  // A dead end.
+  EXPECT_FALSE(detector.Add(Id(4), Wait(9, 3, "other way")));
+  EXPECT_FALSE(detector.Add(Id(5), Wait(1, 2)));
+  const auto deadlock = detector.Add(Id(6), Wait(4, 1));
   ASSERT_TRUE(deadlock);
   ASSERT_GE(deadlock->chain.size(), 4u);
   EXPECT_EQ(Wait(1, 2), deadlock->chain.front());
@@ -64,11 +62,11 @@ TEST(DeadlockDetector, TheChainLeadsFromTheHolderToTheRequester) {
 TEST(DeadlockDetector, RemovedWaitsCauseNoDeadlock) {
   DeadlockDetector detector(10);
   const auto closes = [&] {
-    const bool found = detector.Add(Id(9), Wait(2, 1), kNow + Seconds(9)).has_value();
+    const bool found = detector.Add(Id(9), Wait(2, 1)).has_value();
     detector.Remove(Id(9));
     return found;
   };
-  const auto add = [&] { EXPECT_FALSE(detector.Add(Id(1), Wait(1, 2), kNow + Seconds(1))); };
+  const auto add = [&] { EXPECT_FALSE(detector.Add(Id(1), Wait(1, 2))); };
   add();
   EXPECT_TRUE(closes());
   detector.Remove(Id(1));
@@ -78,31 +76,26 @@ TEST(DeadlockDetector, RemovedWaitsCauseNoDeadlock) {
   EXPECT_TRUE(closes());
   detector.RemoveStore(StoreId(1));
   EXPECT_FALSE(closes());
-  add();
-  detector.Expire(kNow + Seconds(1));
-  EXPECT_TRUE(closes());
-  detector.Expire(kNow + Seconds(2));
-  EXPECT_FALSE(closes());
   EXPECT_EQ(0u, detector.size());
   // Reusing an id replaces the wait, here by one for another holder.
   add();
-  EXPECT_FALSE(detector.Add(Id(1), Wait(1, 3), kNow));
+  EXPECT_FALSE(detector.Add(Id(1), Wait(1, 3)));
   EXPECT_FALSE(closes());
 }
 
 TEST(DeadlockDetector, WaitsWithOneNumberFromTwoStoresAreDistinct) {
   DeadlockDetector detector(10);
-  EXPECT_FALSE(detector.Add(Id(1, 1), Wait(1, 2), kNow));
-  EXPECT_FALSE(detector.Add(Id(1, 2), Wait(3, 4), kNow));
+  EXPECT_FALSE(detector.Add(Id(1, 1), Wait(1, 2)));
+  EXPECT_FALSE(detector.Add(Id(1, 2), Wait(3, 4)));
   EXPECT_EQ(2u, detector.size());
 }
 
 TEST(DeadlockDetector, RecordsNoMoreThanMaxWaits) {
   DeadlockDetector detector(1);
-  EXPECT_FALSE(detector.Add(Id(1), Wait(1, 2), kNow));
-  EXPECT_FALSE(detector.Add(Id(2), Wait(3, 4), kNow));
+  EXPECT_FALSE(detector.Add(Id(1), Wait(1, 2)));
+  EXPECT_FALSE(detector.Add(Id(2), Wait(3, 4)));
   EXPECT_EQ(1u, detector.size());
-  EXPECT_TRUE(detector.Add(Id(3), Wait(2, 1), kNow));
+  EXPECT_TRUE(detector.Add(Id(3), Wait(2, 1)));
 }
 
 // The reference is the transitive closure of the wait-for graph, recomputed at each step.
@@ -130,7 +123,7 @@ TEST(DeadlockDetector, FindsExactlyTheRealCycles) {
       }
     }
     const bool is_cycle = reached.contains(made.waiter);
-    ASSERT_EQ(is_cycle, detector.Add(Id(i), made, kNow).has_value()) << i;
+    ASSERT_EQ(is_cycle, detector.Add(Id(i), made).has_value()) << i;
     if (!is_cycle) waits.emplace(i, made);
     cycles += is_cycle ? 1 : 0;
   }

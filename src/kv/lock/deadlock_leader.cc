@@ -24,7 +24,7 @@ std::vector<DeadlockVerdict> DeadlockDetectorLeader::OnReport(StoreId from,
     const WaitId id = at->first;
     std::vector<txn::WaitFor> waits;
     for (; at != report.waits.end() && at->first == id; ++at) waits.push_back(at->second);
-    auto deadlock = detector_.Add({.store = from, .number = id.value()}, std::move(waits), now);
+    auto deadlock = detector_.Add({.store = from, .number = id.value()}, std::move(waits));
     if (deadlock) verdicts.push_back({.id = id, .deadlock = *std::move(deadlock)});
   }
   RUTILE_SOMETIMES(!verdicts.empty(), "store: a deadlock across stores is detected");

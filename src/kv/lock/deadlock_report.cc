@@ -53,11 +53,10 @@ Result<DeadlockMessage> DecodeDeadlockMessage(std::string_view bytes) {
 }
 
 std::optional<txn::Deadlock> WaitReporter::RecordWait(WaitId id,
-                                                      const std::vector<txn::WaitFor>& waits,
-                                                      Instant now) {
+                                                      const std::vector<txn::WaitFor>& waits) {
   const auto known = waits_.find(id);
   if (known != waits_.end() && known->second == waits) return std::nullopt;
-  if (auto deadlock = detector_.Add({.store = self_, .number = id.value()}, waits, now)) {
+  if (auto deadlock = detector_.Add({.store = self_, .number = id.value()}, waits)) {
     RemoveWait(id);
     return deadlock;
   }

@@ -55,8 +55,7 @@ class WaitReporter {
 
   // Records a new wait, or new holders for an existing one. `waits` has one element per holder and
   // must not be empty. If the wait would close a cycle, it is removed and the deadlock is returned.
-  std::optional<txn::Deadlock> RecordWait(WaitId id, const std::vector<txn::WaitFor>& waits,
-                                          Instant now);
+  std::optional<txn::Deadlock> RecordWait(WaitId id, const std::vector<txn::WaitFor>& waits);
   // Removes a wait that has ended or whose key has no holder.
   void RemoveWait(WaitId id);
   bool has_changes() const { return !changed_.empty(); }

@@ -54,8 +54,8 @@ TEST(DeadlockMessages, RoundTripAndAreRejectedWhenTruncated) {
 
 TEST(WaitReporter, ReportsChangesAndSendsANewLeaderEverything) {
   WaitReporter reporter(StoreId(1), 10, 100);
-  EXPECT_FALSE(reporter.RecordWait(WaitId(1), {Wait(1, 2)}, kNow));
-  EXPECT_FALSE(reporter.RecordWait(WaitId(2), {Wait(3, 4)}, kNow));
+  EXPECT_FALSE(reporter.RecordWait(WaitId(1), {Wait(1, 2)}));
+  EXPECT_FALSE(reporter.RecordWait(WaitId(2), {Wait(3, 4)}));
   auto reports = reporter.TakeReports(StoreId(2), Term(5), false);
   ASSERT_THAT(reports, SizeIs(1));
   EXPECT_TRUE(reports[0].is_full);
@@ -64,7 +64,7 @@ TEST(WaitReporter, ReportsChangesAndSendsANewLeaderEverything) {
   EXPECT_THAT(reporter.TakeReports(StoreId(2), Term(5), false), IsEmpty());
 
   reporter.RemoveWait(WaitId(1));
-  EXPECT_FALSE(reporter.RecordWait(WaitId(2), {Wait(3, 4)}, kNow));  // The wait is unchanged.
+  EXPECT_FALSE(reporter.RecordWait(WaitId(2), {Wait(3, 4)}));  // The wait is unchanged.
   EXPECT_TRUE(reporter.has_changes());
   reports = reporter.TakeReports(StoreId(2), Term(5), false);
   ASSERT_THAT(reports, SizeIs(1));
@@ -81,8 +81,8 @@ TEST(WaitReporter, ReportsChangesAndSendsANewLeaderEverything) {
 TEST(WaitReporter, DividesManyWaitsIntoSeveralReports) {
   WaitReporter reporter(StoreId(1), 1000, 0);
   for (std::uint64_t i = 1; i <= 100; ++i) {
-    EXPECT_FALSE(reporter.RecordWait(
-        WaitId(i), {Wait(i, 1000, std::string(std::size_t{8} << 10, 'k'))}, kNow));
+    EXPECT_FALSE(
+        reporter.RecordWait(WaitId(i), {Wait(i, 1000, std::string(std::size_t{8} << 10, 'k'))}));
   }
   const auto reports = reporter.TakeReports(StoreId(2), Term(5), false);
   std::size_t waits = 0;

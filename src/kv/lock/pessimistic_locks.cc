@@ -298,7 +298,7 @@ void PessimisticLocks::RecordWaits(const std::vector<WaitId>& ids, std::vector<V
 
 std::optional<txn::Deadlock> PessimisticLocks::RecordWait(WaitId id) {
   const std::vector<txn::WaitFor> waits = WaitsOf(id);
-  if (!waits.empty()) return reporter_.RecordWait(id, waits, store_.clock().Now());
+  if (!waits.empty()) return reporter_.RecordWait(id, waits);
   // The key is unlocked, or another request of the same transaction holds it, so the wait will be
   // short.
   reporter_.RemoveWait(id);
