@@ -6,13 +6,6 @@
 #include "mvcc/records.h"
 
 namespace rutile::mvcc {
-namespace {
-
-bool IsVersion(const Write& write) {
-  return write.kind == Write::Kind::kPut || write.kind == Write::Kind::kDelete;
-}
-
-}  // namespace
 
 BackwardScanner::BackwardScanner(const engine::Snapshot& snapshot, Options options)
     : Scanner(snapshot, std::move(options), Direction::kBackward) {}
@@ -25,7 +18,7 @@ Result<std::optional<Version>> BackwardScanner::FindVersion(std::string_view loc
     if (!commit_ts || *commit_ts > view().at) break;
     if (steps == kStepsBeforeSeek) return FindFromNewest(lock_key, seen, std::move(newest));
     RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes().value()));
-    if (IsVersion(write)) newest = Version{.commit_ts = *commit_ts, .write = std::move(write)};
+    if (write.is_version()) newest = Version{.commit_ts = *commit_ts, .write = std::move(write)};
     seen = *commit_ts;
     PrevRecord();
   }
@@ -41,7 +34,7 @@ Result<std::optional<Version>> BackwardScanner::FindFromNewest(std::string_view 
   while (const std::optional<Timestamp> commit_ts = CurrentCommitTs(lock_key)) {
     if (*commit_ts <= seen) return newest_seen;
     RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes().value()));
-    if (IsVersion(write)) {
+    if (write.is_version()) {
       return std::optional(Version{.commit_ts = *commit_ts, .write = std::move(write)});
     }
     NextRecord();

@@ -20,9 +20,7 @@ Result<Timestamp> LastChange(engine::Iterator& iterator, const std::string& lock
     if (!parts || parts->lock_key != lock_key) break;
     ++*scanned_records;
     RUTILE_ASSIGN_OR_RETURN(const Write write, DecodeWrite(iterator.value()));
-    if (write.kind == Write::Kind::kPut || write.kind == Write::Kind::kDelete) {
-      return parts->timestamp;
-    }
+    if (write.is_version()) return parts->timestamp;
   }
   return Timestamp();
 }

@@ -94,8 +94,7 @@ Result<std::optional<Version>> Reader::CurrentRecord(std::string_view lock_key) 
 Result<std::optional<Version>> Reader::NewestVersion(std::string_view key, Timestamp at) {
   RUTILE_ASSIGN_OR_RETURN(std::optional<Version> record, NewestRecord(key, at));
   std::string lock_key;
-  while (record && record->write.kind != Write::Kind::kPut &&
-         record->write.kind != Write::Kind::kDelete) {
+  while (record && !record->write.is_version()) {
     if (lock_key.empty()) lock_key = LockKey(key);
     writes_->Next();
     RUTILE_ASSIGN_OR_RETURN(record, CurrentRecord(lock_key));

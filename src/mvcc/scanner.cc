@@ -170,7 +170,7 @@ Result<std::optional<Version>> ForwardScanner::FindVersion(std::string_view lock
   AdvanceIntoView(lock_key);
   while (const std::optional<Timestamp> commit_ts = CurrentCommitTs(lock_key)) {
     RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes().value()));
-    if (write.kind == Write::Kind::kPut || write.kind == Write::Kind::kDelete) {
+    if (write.is_version()) {
       return std::optional(Version{.commit_ts = *commit_ts, .write = std::move(write)});
     }
     NextRecord();

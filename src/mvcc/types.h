@@ -109,6 +109,7 @@ struct Write {
   std::optional<std::string> short_value = {};
   std::uint64_t source = 0;  // Only for kPut and kDelete. See kSourceReplication.
 
+  bool is_version() const { return kind == Kind::kPut || kind == Kind::kDelete; }
   friend bool operator==(const Write&, const Write&) = default;
 };
 

@@ -134,7 +134,7 @@ class CommitExporter {
   Status Add(const store::ReadView& data, const std::string& key, mvcc::Timestamp commit) {
     RUTILE_ASSIGN_OR_RETURN(const mvcc::Write write, mvcc::DecodeWrite(writes_->value()));
     const bool is_deleted = write.kind == mvcc::Write::Kind::kDelete;
-    if (!is_deleted && write.kind != mvcc::Write::Kind::kPut) return {};
+    if (!write.is_version()) return {};
     std::string value;
     if (!is_deleted) {
       RUTILE_ASSIGN_OR_RETURN(value, mvcc::Reader(data.snapshot).LoadValue(key, write));

@@ -51,8 +51,7 @@ std::vector<KeyRange> ClipAll(const std::vector<KeyRange>& ranges, const KeyRang
 Result<bool> IsNewVersion(const std::string& key, std::string_view record,
                           store::ApplyBatch& batch) {
   const auto is_version = [](const Result<mvcc::Write>& write) {
-    return write.ok() && (write.value().kind == mvcc::Write::Kind::kPut ||
-                          write.value().kind == mvcc::Write::Kind::kDelete);
+    return write.ok() && write.value().is_version();
   };
   const Result<mvcc::Write> write = mvcc::DecodeWrite(record);
   if (!is_version(write)) return false;
