@@ -102,10 +102,7 @@ Result<store::Region> KvStateMachine::LoadRegion(store::ApplyBatch& batch) const
 }
 
 Result<RegionMetadata> KvStateMachine::LoadMetadata(store::ApplyBatch& batch) const {
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
-                          batch.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(id_)));
-  if (!stored) return RegionMetadata();
-  return DecodeRegionMetadata(*stored);
+  return ReadMetaRecord(batch, codec::SafePointKey(id_), DecodeRegionMetadata);
 }
 
 Status KvStateMachine::RaiseSafePoint(const store::Mutation& mutation, store::ApplyBatch& batch) {
@@ -199,13 +196,9 @@ Status KvStateMachine::Load(engine::KvEngine& engine) {
     version_ = region.epoch.version;
     tap_.OnLoaded(region);
   }
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> metadata,
-                          engine.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(id_)));
-  flashback_ = {};
-  if (metadata) {
-    RUTILE_ASSIGN_OR_RETURN(const RegionMetadata decoded, DecodeRegionMetadata(*metadata));
-    flashback_ = decoded.flashback;
-  }
+  RUTILE_ASSIGN_OR_RETURN(const RegionMetadata metadata,
+                          ReadMetaRecord(engine, codec::SafePointKey(id_), DecodeRegionMetadata));
+  flashback_ = metadata.flashback;
   return history_.Load(engine);
 }
 

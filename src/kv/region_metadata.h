@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "engine/kv_engine.h"
 #include "mvcc/types.h"
 #include "store/region/region_error.h"
 
@@ -56,5 +57,14 @@ struct RegionMetadata {
 };
 std::string EncodeRegionMetadata(const RegionMetadata& metadata);
 Result<RegionMetadata> DecodeRegionMetadata(std::string_view bytes);
+
+// Decodes the record at `key` in the meta CF of an engine, a snapshot or an apply batch. A missing
+// record yields the default value.
+template <class T>
+Result<T> ReadMetaRecord(auto& source, const std::string& key,
+                         Result<T> (*decode)(std::string_view)) {
+  RUTILE_ASSIGN_OR_RETURN(const auto stored, source.Get(engine::ColumnFamily::kMeta, key));
+  return stored ? decode(*stored) : Result<T>(T());
+}
 
 }  // namespace rutile::kv

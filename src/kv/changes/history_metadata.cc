@@ -5,6 +5,7 @@
 
 #include "codec/fields.h"
 #include "codec/keys.h"
+#include "kv/region_metadata.h"
 
 namespace rutile::kv {
 namespace {
@@ -51,11 +52,7 @@ Result<HistoryMetadata> DecodeHistoryMetadata(std::string_view bytes) {
 }
 
 Result<HistoryMetadata> ReadHistoryMetadata(const engine::Snapshot& snapshot, RegionId region) {
-  RUTILE_ASSIGN_OR_RETURN(
-      const std::optional<std::string> stored,
-      snapshot.Get(engine::ColumnFamily::kMeta, codec::HistoryMetadataKey(region)));
-  if (!stored) return HistoryMetadata();
-  return DecodeHistoryMetadata(*stored);
+  return ReadMetaRecord(snapshot, codec::HistoryMetadataKey(region), DecodeHistoryMetadata);
 }
 
 }  // namespace rutile::kv

@@ -11,6 +11,7 @@
 #include "kv/changes/bulk_changes.h"
 #include "kv/changes/raw_history.h"
 #include "kv/ingest/ingest_command.h"
+#include "kv/region_metadata.h"
 
 namespace rutile::kv {
 namespace {
@@ -152,13 +153,8 @@ void RegionHistory::AppendRanges(const store::Region& region,
 }
 
 Status RegionHistory::Load(engine::KvEngine& engine) {
-  RUTILE_ASSIGN_OR_RETURN(
-      const std::optional<std::string> stored,
-      engine.Get(engine::ColumnFamily::kMeta, codec::HistoryMetadataKey(region_)));
-  metadata_ = {};
-  if (stored) {
-    RUTILE_ASSIGN_OR_RETURN(metadata_, DecodeHistoryMetadata(*stored));
-  }
+  const std::string key = codec::HistoryMetadataKey(region_);
+  RUTILE_ASSIGN_OR_RETURN(metadata_, ReadMetaRecord(engine, key, DecodeHistoryMetadata));
   return {};
 }
 

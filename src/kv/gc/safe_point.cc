@@ -11,11 +11,7 @@ namespace rutile::kv {
 namespace {
 
 Result<RegionMetadata> LoadRegionMetadata(const store::ReadView& view) {
-  RUTILE_ASSIGN_OR_RETURN(
-      const std::optional<std::string> bytes,
-      view.snapshot.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(view.region.id)));
-  if (!bytes) return RegionMetadata();
-  return DecodeRegionMetadata(*bytes);
+  return ReadMetaRecord(view.snapshot, codec::SafePointKey(view.region.id), DecodeRegionMetadata);
 }
 
 }  // namespace
