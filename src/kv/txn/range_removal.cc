@@ -14,10 +14,8 @@ std::optional<store::RegionError> RangeOutside(const store::Region& region, cons
 }
 
 std::optional<KeyRange> Overlap(const store::Region& region, const KeyRange& range) {
-  KeyRange part{.lower = std::max(range.lower, region.start_key), .upper = range.upper};
-  const bool ends_first = part.upper.empty() || region.end_key < part.upper;
-  if (!region.end_key.empty() && ends_first) part.upper = region.end_key;
-  if (!part.upper.empty() && part.lower >= part.upper) return std::nullopt;
+  KeyRange part = range.Intersect({region.start_key, region.end_key});
+  if (part.empty()) return std::nullopt;
   return part;
 }
 

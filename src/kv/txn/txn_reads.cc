@@ -224,8 +224,7 @@ void TxnReads::Walk(const store::RequestHeader& header, const KeyRange& range, m
                                     std::move(view), std::move(walker));
   }
   Locks locks = concurrency_.AdmitScan(view, range.lower, range.upper, SIZE_MAX);
-  std::string context = ReadIndexContextOf(
-      header, view, [&] { return KeyRange{.lower = range.lower, .upper = range.upper}; });
+  std::string context = ReadIndexContextOf(header, view, [&] { return range; });
   Read<Walked>(header, std::move(view), std::move(context), std::move(locks), std::move(done),
                [first = range.lower, walker = std::move(walker)](
                    const store::ReadView& data, const mvcc::View& read_view,

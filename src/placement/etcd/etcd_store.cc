@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/key_range.h"
 #include "codec/fields.h"
 #include "codec/integers.h"
 #include "codec/keys.h"
@@ -71,13 +72,8 @@ bool EtcdKeyRange::Contains(std::string_view other) const {
 }
 
 EtcdKeyRange EtcdKeyRange::WithPrefix(std::string_view prefix) {
-  std::string end(prefix);
-  while (!end.empty() && end.back() == '\xff') end.pop_back();
-  if (end.empty()) {
-    end.push_back('\0');
-  } else {
-    ++end.back();
-  }
+  std::string end = KeyRange::WithPrefix(prefix).upper;
+  if (end.empty()) end.push_back('\0');
   return {.key = std::string(prefix), .end = std::move(end)};
 }
 
