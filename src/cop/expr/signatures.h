@@ -94,4 +94,13 @@ void AddVectors(Signatures* all);
 // Returns the signature id of a cast, whether or not it is supported.
 int CastSignature(EvalType from, EvalType to);
 
+// Registers each kernel as the cast from the type of its argument to that of its result.
+template <auto... kCasts>
+void AddEachCast(Signatures* all) {
+  const auto add = [all]<class F>() {
+    all->Add<F>(CastSignature(*F::ArgumentType(0, 1), EvalTypeOf<typename F::Value>()), "cast");
+  };
+  (add.template operator()<Strict<kCasts>>(), ...);
+}
+
 }  // namespace rutile::cop

@@ -114,14 +114,6 @@ std::optional<StringRef> CastDurationAsString(const Function& call, const Durati
   return ProduceString(call, DurationToString(duration, call.argument_type(0).scale));
 }
 
-template <auto... kCasts>
-void AddEachCast(Signatures* all) {
-  const auto add = [all]<class F>() {
-    all->Add<F>(CastSignature(*F::ArgumentType(0, 1), EvalTypeOf<typename F::Value>()), "cast");
-  };
-  (add.template operator()<Strict<kCasts>>(), ...);
-}
-
 }  // namespace
 
 std::optional<Int> CastRealAsInt(const Function& call, const double& real) {

@@ -87,20 +87,11 @@ std::optional<Int> CastDurationAsInt(const Function& call, const Duration& durat
 }  // namespace
 
 void AddTimeCasts(Signatures* all) {
-  all->Add<Strict<CastIntAsTime>>(tipb::CastIntAsTime, "cast");
-  all->Add<Strict<CastRealAsTime>>(tipb::CastRealAsTime, "cast");
-  all->Add<Strict<CastDecimalAsTime>>(tipb::CastDecimalAsTime, "cast");
-  all->Add<Strict<CastStringAsTime>>(tipb::CastStringAsTime, "cast");
-  all->Add<Strict<CastTimeAsTime>>(tipb::CastTimeAsTime, "cast");
-  all->Add<Strict<CastDurationAsTime>>(tipb::CastDurationAsTime, "cast");
-  all->Add<Strict<CastIntAsDuration>>(tipb::CastIntAsDuration, "cast");
-  all->Add<Strict<CastRealAsDuration>>(tipb::CastRealAsDuration, "cast");
-  all->Add<Strict<CastDecimalAsDuration>>(tipb::CastDecimalAsDuration, "cast");
-  all->Add<Strict<CastStringAsDuration>>(tipb::CastStringAsDuration, "cast");
-  all->Add<Strict<CastTimeAsDuration>>(tipb::CastTimeAsDuration, "cast");
-  all->Add<Strict<CastDurationAsDuration>>(tipb::CastDurationAsDuration, "cast");
-  all->Add<Strict<CastTimeAsInt>>(tipb::CastTimeAsInt, "cast");
-  all->Add<Strict<CastDurationAsInt>>(tipb::CastDurationAsInt, "cast");
+  AddEachCast<CastIntAsTime, CastRealAsTime, CastDecimalAsTime, CastStringAsTime, CastTimeAsTime,
+              CastDurationAsTime>(all);
+  AddEachCast<CastIntAsDuration, CastRealAsDuration, CastDecimalAsDuration, CastStringAsDuration,
+              CastTimeAsDuration, CastDurationAsDuration>(all);
+  AddEachCast<CastTimeAsInt, CastDurationAsInt>(all);
 }
 
 }  // namespace rutile::cop

@@ -194,20 +194,12 @@ std::optional<Duration> CastJsonAsDuration(const Function& call, const Json& jso
 }  // namespace
 
 void AddJsonCasts(Signatures* all) {
-  all->Add<Strict<CastIntAsJson>>(tipb::CastIntAsJson, "cast");
-  all->Add<Strict<CastRealAsJson>>(tipb::CastRealAsJson, "cast");
-  all->Add<Strict<CastDecimalAsJson>>(tipb::CastDecimalAsJson, "cast");
+  AddEachCast<CastIntAsJson, CastRealAsJson, CastDecimalAsJson, CastTimeAsJson, CastDurationAsJson>(
+      all);
+  AddEachCast<CastJsonAsInt, CastJsonAsReal, CastJsonAsDecimal, CastJsonAsTime, CastJsonAsDuration,
+              CastJsonAsJson>(all);
   all->Add<JsonFunction<CastStringAsJson, kOneString>>(tipb::CastStringAsJson, "cast");
-  all->Add<Strict<CastTimeAsJson>>(tipb::CastTimeAsJson, "cast");
-  all->Add<Strict<CastDurationAsJson>>(tipb::CastDurationAsJson, "cast");
-
-  all->Add<Strict<CastJsonAsInt>>(tipb::CastJsonAsInt, "cast");
-  all->Add<Strict<CastJsonAsReal>>(tipb::CastJsonAsReal, "cast");
-  all->Add<Strict<CastJsonAsDecimal>>(tipb::CastJsonAsDecimal, "cast");
   all->Add<JsonFunction<CastJsonAsString, kOneJson>>(tipb::CastJsonAsString, "cast");
-  all->Add<Strict<CastJsonAsTime>>(tipb::CastJsonAsTime, "cast");
-  all->Add<Strict<CastJsonAsDuration>>(tipb::CastJsonAsDuration, "cast");
-  all->Add<Strict<CastJsonAsJson>>(tipb::CastJsonAsJson, "cast");
 }
 
 }  // namespace rutile::cop
