@@ -95,38 +95,27 @@ class RocksEngine final : public KvEngine {
  public:
   // `env` wraps `base_env`, which must outlive the engine.
   RocksEngine(std::string directory, rocksdb::Env& base_env, std::unique_ptr<rocksdb::Env> env,
-              std::unique_ptr<rocksdb::DB> db, const RocksHandles& handles,
-              std::shared_ptr<RocksHealth> health, std::shared_ptr<RocksSuspects> suspects,
-              std::shared_ptr<RocksSpace> space, std::shared_ptr<RocksFilterSlot> filter,
-              std::shared_ptr<RocksBoundaries> boundaries,
-              std::shared_ptr<const RocksMetaCopies> meta_copies,
-              std::shared_ptr<RocksSstDropper> dropper)
-      : health_(std::move(health)),
-        suspects_(std::move(suspects)),
-        space_(std::move(space)),
-        filter_(std::move(filter)),
-        boundaries_(std::move(boundaries)),
-        meta_copies_(std::move(meta_copies)),
-        dropper_(std::move(dropper)),
+              std::unique_ptr<rocksdb::DB> db, const RocksHandles& handles, RocksHelpers helpers)
+      : helpers_(std::move(helpers)),
         base_env_(base_env),
         env_(std::move(env)),
         db_(std::move(db)),
         families_{.db = *db_,
                   .handles = handles,
                   .directory = std::move(directory),
-                  .suspects = *suspects_,
-                  .meta_copies = *meta_copies_},
-        scrub_(families_, *dropper_),
+                  .suspects = *helpers_.suspects,
+                  .meta_copies = *helpers_.meta_copies},
+        scrub_(families_, *helpers_.dropper),
         range_tombstone_remover_(std::in_place, families_) {
     // There is no WAL to replay, so everything that the database contains is durable.
-    health_->RaiseDurable(db_->GetLatestSequenceNumber());
-    filter_->Enable([this] { return StableSequence(); });
+    helpers_.health->RaiseDurable(db_->GetLatestSequenceNumber());
+    helpers_.filter->Enable([this] { return StableSequence(); });
     scrub_.VerifyMeta();
   }
 
   ~RocksEngine() override {
     RUTILE_CHECK(open_snapshots_ == 0, "a snapshot outlives its engine");
-    space_->DisableWaiting();
+    helpers_.space->DisableWaiting();
     rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/true);
     range_tombstone_remover_.reset();
     for (rocksdb::ColumnFamilyHandle* handle : families_.handles) {
@@ -142,7 +131,7 @@ class RocksEngine final : public KvEngine {
   RocksEngine& operator=(const RocksEngine&) = delete;
 
   Status Write(const WriteBatch& batch) override {
-    RUTILE_RETURN_IF_ERROR(health_->Check());
+    RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
     if (batch.empty()) return {};
     // RocksDB adds a type, a column family id and two lengths to each change.
     constexpr std::size_t kRecordBytes = 12;
@@ -156,7 +145,7 @@ class RocksEngine final : public KvEngine {
     // Without this, concurrent writers search the memtable from the top for each key of a batch.
     options.memtable_insert_hint_per_batch = true;
     Status status = FromRocks(db_->Write(options, &converted), families_.directory);
-    return status.ok() ? status : health_->Fail(std::move(status));
+    return status.ok() ? status : helpers_.health->Fail(std::move(status));
   }
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
@@ -169,7 +158,7 @@ class RocksEngine final : public KvEngine {
   }
 
   Status Flush() override {
-    RUTILE_RETURN_IF_ERROR(health_->Check());
+    RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
     const std::uint64_t written = WrittenSequence();
     if (DurableSequence() >= written) return {};
     // Callers take turns, so that one flush serves all that have waited for the previous one.
@@ -182,9 +171,9 @@ class RocksEngine final : public KvEngine {
     options.allow_write_stall = true;  // RocksDB would wait without a limit.
     const rocksdb::Status flushed =
         db_->Flush(options, {families_.handles.begin(), families_.handles.end()});
-    if (!flushed.ok()) return health_->Fail(FromRocks(flushed, families_.directory));
+    if (!flushed.ok()) return helpers_.health->Fail(FromRocks(flushed, families_.directory));
     // The listener has already recorded this, unless the last writes left nothing to store.
-    health_->RaiseDurable(flushed_sequence);
+    helpers_.health->RaiseDurable(flushed_sequence);
     return {};
   }
 
@@ -206,7 +195,7 @@ class RocksEngine final : public KvEngine {
 
   std::uint64_t WrittenSequence() const override { return db_->GetLatestSequenceNumber(); }
 
-  std::uint64_t DurableSequence() const override { return health_->durable(); }
+  std::uint64_t DurableSequence() const override { return helpers_.health->durable(); }
 
   bool IsCompactionBehind() const override { return IsRocksCompactionBehind(families_); }
 
@@ -215,12 +204,12 @@ class RocksEngine final : public KvEngine {
   }
 
   Status Ingest(const std::vector<SstFile>& ssts) override {
-    RUTILE_RETURN_IF_ERROR(health_->Check());
+    RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
     return IngestIntoRocks(families_, ssts, /*is_isolated=*/true);
   }
 
   Status IngestWithoutIsolation(const std::vector<SstFile>& ssts) override {
-    RUTILE_RETURN_IF_ERROR(health_->Check());
+    RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
     return IngestIntoRocks(families_, ssts, /*is_isolated=*/false);
   }
 
@@ -229,18 +218,18 @@ class RocksEngine final : public KvEngine {
   }
 
   void SetCompactionFilter(std::shared_ptr<CompactionFilter> filter) override {
-    filter_->Set(std::move(filter));
+    helpers_.filter->Set(std::move(filter));
   }
 
   void SetBoundaries(std::shared_ptr<const KeyBoundaries> boundaries) override {
-    boundaries_->Set(std::move(boundaries));
+    helpers_.boundaries->Set(std::move(boundaries));
   }
 
   // No writes may run concurrently. A manual compaction begins with a flush, and RocksDB before 8.1
   // leaves concurrent writes to an empty column family out of that flush but counts them as
   // durable.
   Status Compact(ColumnFamily family, const Bounds& bounds) override {
-    RUTILE_RETURN_IF_ERROR(health_->Check());
+    RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
     rocksdb::CompactRangeOptions options;
     // Include the bottommost level, which would otherwise not be rewritten.
     options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
@@ -255,7 +244,7 @@ class RocksEngine final : public KvEngine {
   std::vector<Damage> FindDamage() override { return scrub_.Step(); }
 
   Status DropDamaged(const Damage& sst) override {
-    RUTILE_RETURN_IF_ERROR(health_->Check());
+    RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
     return scrub_.Drop(sst);
   }
 
@@ -265,7 +254,7 @@ class RocksEngine final : public KvEngine {
   }
 
   Status DropFiles(ColumnFamily family, const std::string& begin, const std::string& end) override {
-    RUTILE_RETURN_IF_ERROR(health_->Check());
+    RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
     return DropSstsInRange(Of(family), begin, end);
   }
 
@@ -300,7 +289,7 @@ class RocksEngine final : public KvEngine {
         {"durable_sequence", DurableSequence()},
         {"open_snapshots", open_snapshots_.load(std::memory_order_relaxed)},
         {"scrub_passes", scrub_.passes()},
-        {"failed", health_->Check().ok() ? 0u : 1u},
+        {"failed", helpers_.health->Check().ok() ? 0u : 1u},
         {"may_have_range_deletions", families_.may_have_range_tombstones ? 1u : 0u}};
     const auto add_sum_over_cfs = [&](const char* name, const std::string& property) {
       std::uint64_t sum = 0;
@@ -374,15 +363,7 @@ class RocksEngine final : public KvEngine {
     }
   }
 
-  // These are constant after construction. RocksDB's listener shares the first three, and the
-  // column family options share the filter and the boundaries.
-  const std::shared_ptr<RocksHealth> health_;
-  const std::shared_ptr<RocksSuspects> suspects_;
-  const std::shared_ptr<RocksSpace> space_;
-  const std::shared_ptr<RocksFilterSlot> filter_;
-  const std::shared_ptr<RocksBoundaries> boundaries_;
-  const std::shared_ptr<const RocksMetaCopies> meta_copies_;
-  const std::shared_ptr<RocksSstDropper> dropper_;
+  const RocksHelpers helpers_;
   rocksdb::Env& base_env_;
   const std::unique_ptr<rocksdb::Env> env_;  // It must outlive db_.
   const std::unique_ptr<rocksdb::DB> db_;
@@ -400,8 +381,6 @@ class RocksEngine final : public KvEngine {
 }  // namespace
 
 Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
-  auto health = std::make_shared<RocksHealth>();
-  auto suspects = std::make_shared<RocksSuspects>();
   rocksdb::Options settings;
   ConfigureRocks(options, &settings);
   if (!options.overrides.empty()) {
@@ -411,29 +390,29 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
       return Status(Code::kInvalidArgument, "invalid RocksDB options: " + status.ToString());
     }
   }
-  const auto space =
-      std::make_shared<RocksSpace>(options.reserved_free_bytes, options.fail_on_no_space);
   rocksdb::Env& base_env = *settings.env;
+  const RocksHelpers helpers{
+      .health = std::make_shared<RocksHealth>(),
+      .suspects = std::make_shared<RocksSuspects>(),
+      .space = std::make_shared<RocksSpace>(options.reserved_free_bytes, options.fail_on_no_space),
+      .filter = std::make_shared<RocksFilterSlot>(),
+      .boundaries = std::make_shared<RocksBoundaries>(),
+      .meta_copies = std::make_shared<RocksMetaCopies>(options.directory, base_env, options.logger),
+      .dropper = std::make_shared<RocksSstDropper>(&settings)};
   std::unique_ptr<rocksdb::Env> env =
-      rocksdb::NewCompositeEnv(NewSpaceFileSystem(settings.env->GetFileSystem(), space));
+      rocksdb::NewCompositeEnv(NewSpaceFileSystem(base_env.GetFileSystem(), helpers.space));
   settings.env = env.get();
-  const auto dropper = std::make_shared<RocksSstDropper>(&settings);
-  const auto meta_copies =
-      std::make_shared<const RocksMetaCopies>(options.directory, base_env, options.logger);
-  const std::vector<std::string> missing_ssts = meta_copies->RestoreAll();
-  settings.listeners.push_back(NewRocksListener(health, suspects, space, meta_copies,
-                                                *env->GetFileSystem(), options.directory));
+  const std::vector<std::string> missing_ssts = helpers.meta_copies->RestoreAll();
+  settings.listeners.push_back(NewRocksListener(helpers, *env->GetFileSystem(), options.directory));
 
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   families.reserve(kAllColumnFamilies.size());
-  const auto filter = std::make_shared<RocksFilterSlot>();
-  const auto boundaries = std::make_shared<RocksBoundaries>();
   for (const ColumnFamily family : kAllColumnFamilies) {
     rocksdb::ColumnFamilyOptions cf_options(settings);
     ConfigureColumnFamily(family, &cf_options);
-    cf_options.compaction_filter_factory = NewRocksFilterFactory(family, filter);
+    cf_options.compaction_filter_factory = NewRocksFilterFactory(family, helpers.filter);
     if (family != ColumnFamily::kMeta)
-      cf_options.sst_partitioner_factory = NewRocksPartitionerFactory(boundaries);
+      cf_options.sst_partitioner_factory = NewRocksPartitionerFactory(helpers.boundaries);
     families.emplace_back(std::string(ToString(family)), cf_options);
   }
   // RocksDB would create the directory too, but first logs that it is missing. If this call fails,
@@ -449,14 +428,13 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
     status = rocksdb::DB::Open(settings, options.directory, families, &opened, OutPtr(db));
   }
   if (!status.ok()) return FromRocks(status, options.directory);
-  meta_copies->ReportMissing(*db, missing_ssts);
+  helpers.meta_copies->ReportMissing(*db, missing_ssts);
   RocksHandles handles;
   RUTILE_CHECK(opened.size() == handles.size());
   std::copy(opened.begin(), opened.end(), handles.begin());
-  space->EnableWaiting();
-  return TrackLostRanges(std::make_unique<RocksEngine>(
-      options.directory, base_env, std::move(env), std::move(db), handles, std::move(health),
-      std::move(suspects), space, filter, boundaries, meta_copies, dropper));
+  helpers.space->EnableWaiting();
+  return TrackLostRanges(std::make_unique<RocksEngine>(options.directory, base_env, std::move(env),
+                                                       std::move(db), handles, helpers));
 }
 
 }  // namespace rutile::engine

@@ -21,24 +21,16 @@ using rocksdb::TableFileCreationReason;
 // RocksDB calls this listener concurrently from its flush and compaction threads.
 class RocksListener final : public rocksdb::EventListener {
  public:
-  RocksListener(std::shared_ptr<RocksHealth> health, std::shared_ptr<RocksSuspects> suspects,
-                std::shared_ptr<RocksSpace> space,
-                std::shared_ptr<const RocksMetaCopies> meta_copies, rocksdb::FileSystem& files,
-                std::string directory)
-      : health_(std::move(health)),
-        suspects_(std::move(suspects)),
-        space_(std::move(space)),
-        meta_copies_(std::move(meta_copies)),
-        files_(files),
-        directory_(std::move(directory)) {}
+  RocksListener(RocksHelpers helpers, rocksdb::FileSystem& files, std::string directory)
+      : helpers_(std::move(helpers)), files_(files), directory_(std::move(directory)) {}
 
   // RocksDB calls this for each column family of an atomic flush, after all of them have become
   // durable together. Their memtables were switched at the same sequence number, and flushes
   // complete in order. So every write up to the largest sequence number in any of the SSTs is
   // durable.
   void OnFlushCompleted(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& info) override {
-    health_->RaiseDurable(info.largest_seqno);
-    if (info.table_properties.num_deletions > 0) space_->OnTombstonesFlushed();
+    helpers_.health->RaiseDurable(info.largest_seqno);
+    if (info.table_properties.num_deletions > 0) helpers_.space->OnTombstonesFlushed();
   }
 
   void OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*info*/) override {
@@ -54,30 +46,31 @@ class RocksListener final : public rocksdb::EventListener {
       files_.GetFileSize(path, {}, &size, nullptr).PermitUncheckedError();
       bytes += size;
     }
-    space_->BeginCompaction(info.job_id, bytes, FreeSpace(files_, directory_));
+    helpers_.space->BeginCompaction(info.job_id, bytes, FreeSpace(files_, directory_));
   }
   void OnCompactionCompleted(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) override {
-    space_->EndCompaction(info.job_id);
+    helpers_.space->EndCompaction(info.job_id);
   }
 
   void OnTableFileCreationStarted(const rocksdb::TableFileCreationBriefInfo& info) override {
     if (info.reason != TableFileCreationReason::kCompaction) return;
-    space_->AddOutput(info.job_id, info.file_path);
+    helpers_.space->AddOutput(info.job_id, info.file_path);
   }
 
   // RocksDB calls this before the SST becomes part of the database.
   void OnTableFileCreated(const rocksdb::TableFileCreationInfo& info) override {
     const bool is_meta = info.cf_name == engine::ToString(ColumnFamily::kMeta);
-    if (is_meta && info.status.ok() && info.file_size > 0) meta_copies_->Save(info.file_path);
+    if (is_meta && info.status.ok() && info.file_size > 0)
+      helpers_.meta_copies->Save(info.file_path);
   }
   void OnExternalFileIngested(rocksdb::DB* /*db*/,
                               const rocksdb::ExternalFileIngestionInfo& info) override {
     if (info.cf_name == engine::ToString(ColumnFamily::kMeta)) {
-      meta_copies_->Save(info.internal_file_path);
+      helpers_.meta_copies->Save(info.internal_file_path);
     }
   }
   void OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& info) override {
-    meta_copies_->Remove(info.file_path);
+    helpers_.meta_copies->Remove(info.file_path);
   }
 
   void OnBackgroundError(BackgroundErrorReason reason, rocksdb::Status* error) override {
@@ -85,31 +78,26 @@ class RocksListener final : public rocksdb::EventListener {
     if (reason == BackgroundErrorReason::kCompaction &&
         (IsResourceExhausted(*error) || IsDamage(*error))) {
       // Clear the error, so that RocksDB retries the compaction and writes keep working.
-      suspects_->Record(*error);
+      helpers_.suspects->Record(*error);
       *error = rocksdb::Status::OK();
       return;
     }
-    static_cast<void>(
-        health_->Fail(FromRocks(*error, directory_).WithContext("background flush or compaction")));
+    static_cast<void>(helpers_.health->Fail(
+        FromRocks(*error, directory_).WithContext("background flush or compaction")));
   }
 
  private:
-  const std::shared_ptr<RocksHealth> health_;
-  const std::shared_ptr<RocksSuspects> suspects_;
-  const std::shared_ptr<RocksSpace> space_;
-  const std::shared_ptr<const RocksMetaCopies> meta_copies_;
+  const RocksHelpers helpers_;
   rocksdb::FileSystem& files_;
   const std::string directory_;
 };
 
 }  // namespace
 
-std::shared_ptr<rocksdb::EventListener> NewRocksListener(
-    std::shared_ptr<RocksHealth> health, std::shared_ptr<RocksSuspects> suspects,
-    std::shared_ptr<RocksSpace> space, std::shared_ptr<const RocksMetaCopies> meta_copies,
-    rocksdb::FileSystem& files, std::string directory) {
-  return std::make_shared<RocksListener>(std::move(health), std::move(suspects), std::move(space),
-                                         std::move(meta_copies), files, std::move(directory));
+std::shared_ptr<rocksdb::EventListener> NewRocksListener(RocksHelpers helpers,
+                                                         rocksdb::FileSystem& files,
+                                                         std::string directory) {
+  return std::make_shared<RocksListener>(std::move(helpers), files, std::move(directory));
 }
 
 }  // namespace rutile::engine

@@ -10,16 +10,29 @@ class FileSystem;
 
 namespace rutile::engine {
 
+class RocksBoundaries;
+class RocksFilterSlot;
 class RocksHealth;
 class RocksMetaCopies;
 class RocksSpace;
+class RocksSstDropper;
 class RocksSuspects;
+
+// The objects that an engine shares with RocksDB's callbacks.
+struct RocksHelpers {
+  std::shared_ptr<RocksHealth> health;
+  std::shared_ptr<RocksSuspects> suspects;
+  std::shared_ptr<RocksSpace> space;
+  std::shared_ptr<RocksFilterSlot> filter;
+  std::shared_ptr<RocksBoundaries> boundaries;
+  std::shared_ptr<const RocksMetaCopies> meta_copies;
+  std::shared_ptr<RocksSstDropper> dropper;
+};
 
 // Returns the listener that reports RocksDB's flushes, compactions and background errors to the
 // helpers of the engine in `directory`. `files` must outlive the listener.
-std::shared_ptr<rocksdb::EventListener> NewRocksListener(
-    std::shared_ptr<RocksHealth> health, std::shared_ptr<RocksSuspects> suspects,
-    std::shared_ptr<RocksSpace> space, std::shared_ptr<const RocksMetaCopies> meta_copies,
-    rocksdb::FileSystem& files, std::string directory);
+std::shared_ptr<rocksdb::EventListener> NewRocksListener(RocksHelpers helpers,
+                                                         rocksdb::FileSystem& files,
+                                                         std::string directory);
 
 }  // namespace rutile::engine
