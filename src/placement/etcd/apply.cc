@@ -68,23 +68,18 @@ bool IsOutside(Revision revision, Revision min, Revision max) {
 
 void Sort(const EtcdRangeOp& read, std::vector<EtcdKeyValuePtr>* kvs) {
   using SortBy = EtcdRangeOp::SortBy;
-  const auto by = [&](const auto& field) {
-    std::stable_sort(
-        kvs->begin(), kvs->end(),
-        [&](const EtcdKeyValuePtr& a, const EtcdKeyValuePtr& b) { return field(*a) < field(*b); });
+  const auto by = [&](auto field) {
+    std::stable_sort(kvs->begin(), kvs->end(),
+                     [&](const EtcdKeyValuePtr& a, const EtcdKeyValuePtr& b) {
+                       return (*a).*field < (*b).*field;
+                     });
   };
   switch (read.sort_by) {
     case SortBy::kKey: break;  // They are already in key order.
-    case SortBy::kVersion: by([](const EtcdKeyValue& pair) { return pair.version; }); break;
-    case SortBy::kCreateRevision:
-      by([](const EtcdKeyValue& pair) { return pair.create_revision; });
-      break;
-    case SortBy::kModRevision:
-      by([](const EtcdKeyValue& pair) { return pair.mod_revision; });
-      break;
-    case SortBy::kValue:
-      by([](const EtcdKeyValue& pair) { return std::string_view(pair.value); });
-      break;
+    case SortBy::kVersion: by(&EtcdKeyValue::version); break;
+    case SortBy::kCreateRevision: by(&EtcdKeyValue::create_revision); break;
+    case SortBy::kModRevision: by(&EtcdKeyValue::mod_revision); break;
+    case SortBy::kValue: by(&EtcdKeyValue::value); break;
   }
   if (read.sort == EtcdRangeOp::Sort::kDescending) std::reverse(kvs->begin(), kvs->end());
 }
