@@ -37,8 +37,8 @@ std::string LostRangeKeyOf(const UnreadableRange& range) {
 // the end key, the end key, and the description.
 void PutLostRange(UnreadableRange range, RangeGuard::Ranges* ranges, WriteBatch* batch) {
   std::string value;
-  codec::PutVarint(&value, range.end.size());
-  value.append(range.end).append(range.what);
+  codec::PutBytes(&value, range.end);
+  value.append(range.what);
   batch->Put(ColumnFamily::kMeta, LostRangeKeyOf(range), std::move(value));
   ranges->push_back(std::move(range));
 }
@@ -46,15 +46,15 @@ void PutLostRange(UnreadableRange range, RangeGuard::Ranges* ranges, WriteBatch*
 Result<UnreadableRange> DecodeLostRange(std::string_view key, std::string_view value) {
   key.remove_prefix(codec::LostRangeKeysBegin().size());
   codec::Reader reader(value);
-  const std::uint64_t end_bytes = reader.Varint();
+  const std::string_view end = reader.Bytes();
   if (key.empty() || static_cast<std::uint8_t>(key.front()) >= kAllColumnFamilies.size() ||
-      !reader.ok() || end_bytes > reader.rest().size()) {
+      !reader.ok()) {
     return Status(Code::kCorruption, "the record of a lost range is malformed");
   }
   return UnreadableRange{.family = static_cast<ColumnFamily>(key.front()),
                          .begin = std::string(key.substr(1)),
-                         .end = std::string(reader.rest().substr(0, end_bytes)),
-                         .what = std::string(reader.rest().substr(end_bytes))};
+                         .end = std::string(end),
+                         .what = std::string(reader.rest())};
 }
 
 // Returns `ranges` without [begin, end), and adds the changed records to `batch`.

@@ -1,5 +1,6 @@
 #include "engine/rocks/rocks_engine.h"
 
+#include <fmt/core.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
@@ -356,9 +357,7 @@ class RocksEngine final : public KvEngine {
         const std::string number = std::to_string(level);
         std::string files;
         if (!db_->GetProperty(handle, P::kNumFilesAtLevelPrefix + number, &files)) continue;
-        std::string level_name = name;
-        level_name.append("_level").append(number).append("_files");
-        statistics->emplace_back(std::move(level_name), std::stoull(files));
+        statistics->emplace_back(fmt::format("{}_level{}_files", name, level), std::stoull(files));
       }
     }
   }

@@ -206,11 +206,8 @@ void RocksSpace::AddOutput(int job, const std::string& path) {
 
 RocksSpace::Output RocksSpace::ClaimOutput(const std::string& path) {
   MutexLock lock(mutex_);
-  const auto found = outputs_.find(path);
-  if (found == outputs_.end()) return Output::kNone;
-  const Output output = found->second;
-  outputs_.erase(found);
-  return output;
+  const auto found = outputs_.extract(path);
+  return found.empty() ? Output::kNone : found.mapped();
 }
 
 std::uint64_t FreeSpace(rocksdb::FileSystem& files, const std::string& path) {

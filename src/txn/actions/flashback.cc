@@ -43,12 +43,7 @@ Status RollBackLock(mvcc::Reader& reader, const std::string& key, Timestamp star
   RUTILE_CHECK(rollback.errors.empty(),
                "rollback of a locked key failed: its transaction is committed");
   for (const engine::WriteBatch::Change& change : rollback.changes.changes()) {
-    if (change.family == engine::ColumnFamily::kLock) continue;
-    if (change.kind == engine::WriteBatch::Kind::kPut) {
-      outcome->changes.Put(change.family, change.key, change.value);
-    } else {
-      outcome->changes.Delete(change.family, change.key);
-    }
+    if (change.family != engine::ColumnFamily::kLock) outcome->changes.Add(change);
   }
   return {};
 }

@@ -9,6 +9,7 @@
 
 #include "base/utf8.h"
 #include "cop/expr/json/parser.h"
+#include "cop/types/ascii.h"
 
 namespace rutile::cop {
 namespace {
@@ -20,9 +21,9 @@ constexpr std::size_t kMaxJsonLegs = 1000;
 
 // Returns whether a key needs no quotes. TiDB checks each byte as if it were Latin-1.
 bool IsJsonIdentifier(std::string_view key) {
-  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
-  return !key.empty() && !is_digit(key.front()) && std::ranges::all_of(key, [&](char c) {
-    return c == '$' || c == '_' || is_digit(c) || u_isalpha(static_cast<unsigned char>(c)) != 0;
+  return !key.empty() && !ascii::IsDigit(key.front()) && std::ranges::all_of(key, [](char c) {
+    return c == '$' || c == '_' || ascii::IsDigit(c) ||
+           u_isalpha(static_cast<unsigned char>(c)) != 0;
   });
 }
 

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "base/hex.h"
 #include "cop/collation/gb18030.h"
 #include "cop/expr/signatures.h"
 
@@ -30,8 +31,7 @@ char* AllocateConverted(Context& context, StringRef text) {
 }
 
 SqlError InvalidCharacterError(Charset charset, StringRef character) {
-  std::string hex;
-  for (const char byte : character) hex += fmt::format("{:02X}", static_cast<unsigned char>(byte));
+  const std::string hex = ToUpperHex(character);
   return {.code = 1300,
           .message = fmt::format("Invalid {} character string: '{}'", CharsetName(charset), hex)};
 }
