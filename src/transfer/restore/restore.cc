@@ -284,9 +284,10 @@ class Restorer {
       RUTILE_ASSIGN_OR_RETURN(const auto more, target_.side(is_raw).DivideAtRegions(KeysOf(range)));
       ranges.insert(ranges.end(), more.begin(), more.end());
     }
-    RUTILE_ASSIGN_OR_RETURN(const auto sum,
-                            target_.side(is_raw).ComputeChecksum(ranges, options_.work));
-    if (sum == done_.sums[is_raw ? 1 : 0]) return {};
+    const auto sum = target_.side(is_raw).ComputeChecksum(ranges, options_.work);
+    // The raw checksum of an earlier release fails at a long transactional value.
+    if (sum.status().code() != Code::kCorruption) RUTILE_RETURN_IF_ERROR(sum.status());
+    if (sum.ok() && sum.value() == done_.sums[is_raw ? 1 : 0]) return {};
     options_.work.on_note(
         "reading the restored keys back, because other or expired keys rule out a checksum");
     job::WorkRunner work(options_.work, source_.parts().size(), "comparing");
