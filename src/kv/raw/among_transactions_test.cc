@@ -87,10 +87,15 @@ TEST_F(RawAmongTransactions, ARangeThatHoldsOnlyTheValueOfALockLeavesIt) {
 TEST_F(RawAmongTransactions, APrewriteThatIsNotAppliedYetKeepsItsValue) {
   start_ = Now();
   kv().Prewrite(Header(), Puts({key_}, long_value_, start_), [](const auto&) {});
+  bool is_refused = false;
+  raw_->Delete(
+      Header(), {std::string(codec::UserKey(mvcc::VersionKey(key_, start_)))},
+      [&](const RawReply<Done>& reply) { is_refused = !std::holds_alternative<Done>(reply); });
   StartDeletion();
   EXPECT_EQ(Outcome(), "done");
   Commit();
   EXPECT_EQ(Read(key_, Now()), long_value_);
+  EXPECT_TRUE(is_refused);
 }
 
 TEST_F(RawAmongTransactions, NoPrewriteGetsBetweenTheCheckAndTheProposal) {

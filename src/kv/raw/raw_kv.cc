@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <type_traits>
 
 #include "base/hex.h"
@@ -14,6 +15,7 @@
 #include "kv/txn/range_removal.h"
 #include "kv/txn/txn_scheduler.h"
 #include "mvcc/types.h"
+#include "store/busy_backoff.h"
 
 namespace rutile::kv {
 namespace {
@@ -369,6 +371,18 @@ bool RawKv::keeps_history() const {
          timestamped_writes_->is_supported();
 }
 
+std::shared_ptr<const KeyRange> RawKv::TryFence(KeyRange range, store::RequestHeader* header) {
+  // The range may begin between a key's records and its value.
+  if (std::string_view suffix = range.lower; codec::DecodeMemcomparable(&suffix)) {
+    range.lower.resize(range.lower.size() - suffix.size());
+  }
+  const std::optional<store::LeaseState> state = store_.GetLeaseState(header->region);
+  if (!state) return nullptr;
+  if (header->term.IsZero()) header->term = state->term;
+  if (!header->epoch) header->epoch = state->region->epoch;
+  return transactions_->TryFence(std::move(range));
+}
+
 template <class T>
 void RawKv::Write(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
                   RawDone<T> done) {
@@ -376,11 +390,25 @@ void RawKv::Write(const store::RequestHeader& header, std::vector<store::Mutatio
   for (const store::Mutation& mutation : mutations) {
     if (!IsEncoded() && HasVersionSuffix(mutation.key)) suspects.push_back(mutation.key);
   }
-  if (suspects.empty()) return Propose(header, std::move(mutations), std::move(done));
-  auto propose = [this, header, mutations = std::move(mutations),
+  if (suspects.empty() || transactions_ == nullptr) {
+    return Propose(header, std::move(mutations), std::move(done));
+  }
+  store::RequestHeader pinned = header;
+  const auto [first, last] = std::ranges::minmax(suspects);
+  const auto fence = TryFence({first, last}, &pinned);
+  auto propose = [this, pinned, fence, mutations = std::move(mutations),
                   done = std::move(done)](RawReply<Done> checked) mutable {
     if (auto error = ErrorOf<T>(std::move(checked))) return done(*std::move(error));
-    Propose(header, std::move(mutations), std::move(done));
+    if (!fence) {
+      return done(store::RegionError(
+          store::ServerIsBusy{.reason = "a transaction may be writing a value at this raw key",
+                              .backoff = store::kBusyBackoff}));
+    }
+    // The fence lasts until the reply, because the write may wait for a timestamp.
+    Propose<T>(pinned, std::move(mutations),
+               [fence, reply = std::move(done)](RawReply<T> outcome) mutable {
+                 reply(std::move(outcome));
+               });
   };
   auto check = [keys = std::move(suspects)](
                    const store::ReadView& view) mutable -> std::optional<RawReply<Done>> {
@@ -390,7 +418,7 @@ void RawKv::Write(const store::RequestHeader& header, std::vector<store::Mutatio
     }
     return Done{};
   };
-  Read<Done>(header, std::move(propose), std::move(check));
+  Read<Done>(pinned, std::move(propose), std::move(check));
 }
 
 void RawKv::Put(const store::RequestHeader& header, std::vector<RawPair> pairs,
@@ -440,19 +468,10 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
   void Start() {
     if (raw_.keeps_history()) return ReadBatch();
     if (raw_.IsEncoded() || raw_.transactions_ == nullptr) return DeleteAtOnce();
-    // The range may begin between a key's records and its value.
-    KeyRange keys = rest_;
-    if (std::string_view suffix = rest_.lower; codec::DecodeMemcomparable(&suffix)) {
-      keys.lower.resize(keys.lower.size() - suffix.size());
+    fence_ = raw_.TryFence(rest_, &header_);
+    if (!fence_ || !raw_.timestamped_writes_->TryFenceImports(header_.region, fence_)) {
+      return OnChecked(true);
     }
-    // No transaction or import writes between the check and the proposal: the fence stops those on
-    // this store, and the term and the epoch those on others.
-    fence_ = raw_.transactions_->TryFence(std::move(keys));
-    const std::optional<store::LeaseState> state = raw_.store_.GetLeaseState(header_.region);
-    if (!fence_ || !state) return OnChecked(true);
-    if (!raw_.timestamped_writes_->TryFenceImports(header_.region, fence_)) return OnChecked(true);
-    if (header_.term.IsZero()) header_.term = state->term;
-    if (!header_.epoch) header_.epoch = state->region->epoch;
     raw_.Read<bool>(
         header_,
         [self = shared_from_this()](const RawReply<bool>& reply) { self->OnChecked(reply); },

@@ -168,6 +168,10 @@ class RawKv {
   // Returns keys in the form in which they are stored. An empty (unbounded) boundary stays empty.
   std::string EncodeForStorage(std::string key) const;
   std::vector<RawRange> EncodeForStorage(std::vector<RawRange> ranges) const;
+  // Keeps transactions from writing values into `range` between a check and a proposal. The result
+  // stops those on this store, and the term and the epoch that it sets in `header` those on others.
+  // Returns null if one is in progress.
+  std::shared_ptr<const KeyRange> TryFence(KeyRange range, store::RequestHeader* header);
   // Proposes mutations of single keys, unless one of them would replace a transactional value.
   template <class T>
   void Write(const store::RequestHeader& header, std::vector<store::Mutation> mutations,

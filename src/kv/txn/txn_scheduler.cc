@@ -101,7 +101,7 @@ Result<TxnScheduler::Admitted> TxnScheduler::Admit(Command& command) {
   }
   for (const std::weak_ptr<const KeyRange>& fence : fences_) {
     if (const auto range = fence.lock(); range && HasKeyIn(command.keys, *range)) {
-      return Status(Code::kUnavailable, "the raw keys in this range are being deleted");
+      return Status(Code::kUnavailable, "the raw keys in this range are being written or deleted");
     }
   }
   const txn::CommandId id(++last_id_);
