@@ -50,14 +50,13 @@ struct Cluster::Services {
       : raw(node.raw(), {.cluster = node.cluster().id}),
         txn(node.txn(), {.cluster = node.cluster().id}),
         // No simulated client calls SplitRegion.
-        store(node.store(), node.txn(), {.cluster = node.cluster().id}, /*split=*/nullptr),
-        imports(node.store(), node.imports(), {.cluster = node.cluster().id}),
-        placement(node.placement(), node.cluster_clock()) {
+        store(node.store(), node.txn(), {.cluster = node.cluster().id}, /*split=*/nullptr) {
     raw.Register(&methods);
     txn.Register(&methods);
     store.Register(&methods);
-    imports.Register(&methods);
-    placement.Register(&methods);
+    rpc::RegisterImportService(node.store(), node.imports(), {.cluster = node.cluster().id},
+                               &methods);
+    rpc::RegisterPlacementService(node.placement(), node.cluster_clock(), &methods);
     rpc::RegisterChangeDataService(
         {.feeds = node.feeds(), .store = node.store(), .config = {.cluster = node.cluster().id}},
         &methods);
@@ -66,8 +65,6 @@ struct Cluster::Services {
   rpc::RawService raw;
   rpc::TxnService txn;
   rpc::StoreService store;
-  rpc::ImportService imports;
-  rpc::PlacementService placement;
   rpc::Methods methods;
 };
 

@@ -26,7 +26,6 @@ rutile_library(api
     pd/keyspace_gc_update.cc
     pd/meta_storage_calls.cc
     pd/placement_service.cc
-    pd/query_region.cc
     pd/resource_groups.cc
     pd/safe_point_calls.cc
     pd/tso_stream.cc

@@ -22,7 +22,7 @@ std::string EncodedPolicyOf(const placement::Settings& settings) {
 void RegisterAccessCalls(node::Node& node, Methods* methods) {
   methods->Handle<GetAccessRequest, AccessPolicy>(
       "/rutile.Operator/GetAccess",
-      FromView<GetAccessRequest, AccessPolicy>(
+      FromView(
           node.placement(), [](const auto&, const placement::State& state, AccessPolicy* policy) {
             if (policy->ParseFromString(EncodedPolicyOf(*state.settings))) return Status();
             return Status(Code::kCorruption,

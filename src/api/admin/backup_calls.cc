@@ -146,7 +146,7 @@ Status CheckRestoredPair(node::Node& node, bool is_raw, const pairs::Pair& pair)
   return node.txn().validator().CheckValue(pair.value);
 }
 
-void HandleStage(node::Node& node, const StageRequest& request, Done done) {
+void HandleStage(node::Node& node, const StageRequest& request, StageResponse*, Done done) {
   if (request.id().empty() || request.id().size() > kMaxStagedIdBytes) {
     return done(Status(Code::kInvalidArgument, "the id of the pairs is empty or too long"));
   }
@@ -189,24 +189,10 @@ void HandleIngestStaged(node::Node& node, const IngestStagedRequest& request,
 }  // namespace
 
 void RegisterBackupCalls(node::Node& node, Methods* methods) {
-  methods->Handle<CutRequest, CutResponse>(
-      "/rutile.Backup/Cut", [&node](const CutRequest& request, CutResponse* response, Done done) {
-        HandleCut(node, request, response, std::move(done));
-      });
-  methods->Handle<ExportRequest, ExportResponse>(
-      "/rutile.Backup/Export",
-      [&node](const ExportRequest& request, ExportResponse* response, Done done) {
-        HandleExport(node, request, response, std::move(done));
-      });
-  methods->Handle<StageRequest, StageResponse>(
-      "/rutile.Backup/Stage", [&node](const StageRequest& request, StageResponse*, Done done) {
-        HandleStage(node, request, std::move(done));
-      });
-  methods->Handle<IngestStagedRequest, IngestStagedResponse>(
-      "/rutile.Backup/Ingest",
-      [&node](const IngestStagedRequest& request, IngestStagedResponse* response, Done done) {
-        HandleIngestStaged(node, request, response, std::move(done));
-      });
+  methods->HandleWith("/rutile.Backup/Cut", HandleCut, node);
+  methods->HandleWith("/rutile.Backup/Export", HandleExport, node);
+  methods->HandleWith("/rutile.Backup/Stage", HandleStage, node);
+  methods->HandleWith("/rutile.Backup/Ingest", HandleIngestStaged, node);
 }
 
 }  // namespace rutile::rpc

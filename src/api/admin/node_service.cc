@@ -105,46 +105,8 @@ void ReportMemberSteps(const ChangeMembersRequest& request, Logger& logger) {
   }
 }
 
-}  // namespace
-
-void NodeService::Register(Methods* methods) {
-  methods->Handle<StatusRequest, StatusResponse>(
-      "/rutile.Node/Status",
-      [this](const StatusRequest& request, StatusResponse* response, Done done) {
-        node_.CollectStatus(
-            [response, done = std::move(done)](std::string json) mutable {
-              response->set_json(std::move(json));
-              done();
-            },
-            {.is_brief = request.brief(), .region = RegionId(request.region_id())});
-      });
-  methods->Handle<ListRegionsRequest, ListRegionsResponse>(
-      "/rutile.Node/ListRegions",
-      [this](const ListRegionsRequest& request, ListRegionsResponse* response, Done done) {
-        ListRegions(node_.placement(), request, response);
-        done();
-      });
-  methods->Handle<ChangeMembersRequest, ChangeMembersResponse>(
-      "/rutile.Node/ChangeMembers",
-      [this](const ChangeMembersRequest& request, ChangeMembersResponse* response, Done done) {
-        ChangeMembers(request, response, std::move(done));
-      });
-  methods->Handle<SplitRegionRequest, SplitRegionResponse>(
-      "/rutile.Node/SplitRegion",
-      [this](const SplitRegionRequest& request, SplitRegionResponse* response, Done done) {
-        SplitRegion(request, response, std::move(done));
-      });
-  methods->Handle<TransferLeadershipRequest, TransferLeadershipResponse>(
-      "/rutile.Node/TransferLeadership",
-      [this](const TransferLeadershipRequest& request, TransferLeadershipResponse* /*response*/,
-             Done done) {
-        node_.TransferLeadership(RegionId(request.region_id()), PeerId(request.peer_id()));
-        done();
-      });
-}
-
-void NodeService::ChangeMembers(const ChangeMembersRequest& request,
-                                ChangeMembersResponse* response, Done done) {
+void HandleChangeMembers(node::Node& node, const ChangeMembersRequest& request,
+                         ChangeMembersResponse* response, Done done) {
   // Placement adds a replica to every node that has none, so removing one rebuilds it.
   const bool is_rebuild =
       request.steps_size() == 1 && request.steps(0).kind() == MemberStep::REMOVE;
@@ -161,7 +123,7 @@ void NodeService::ChangeMembers(const ChangeMembersRequest& request,
   for (const MemberStep& step : request.steps()) {
     steps.push_back(ToStep(step));
     if (step.kind() != MemberStep::ADD_LEARNER) continue;
-    const auto stores = node_.placement().Stores();
+    const auto stores = node.placement().Stores();
     const auto target = std::ranges::find_if(
         stores, [&](const auto& other) { return other.info.id == steps.back().peer.store; });
     const bool is_decommissioning =
@@ -172,20 +134,20 @@ void NodeService::ChangeMembers(const ChangeMembersRequest& request,
                             : "there is no store " + ToString(steps.back().peer.store));
     return done();
   }
-  node_.store().ChangeMembers(
+  node.store().ChangeMembers(
       {.region = RegionId(request.region_id())}, std::move(steps),
-      [this, &request, response,
+      [&node, &request, response,
        done = std::move(done)](const store::ChangeOutcome& outcome) mutable {
         if (const auto* status = std::get_if<Status>(&outcome); status != nullptr && status->ok()) {
-          ReportMemberSteps(request, node_.store().logger());
+          ReportMemberSteps(request, node.store().logger());
         }
         std::visit([response](const auto& result) { SetResponseError(result, response); }, outcome);
         done();
       });
 }
 
-void NodeService::SplitRegion(const SplitRegionRequest& request, SplitRegionResponse* response,
-                              Done done) {
+void HandleSplitRegion(node::Node& node, const SplitRegionRequest& request,
+                       SplitRegionResponse* response, Done done) {
   auto respond = [response, done = std::move(done)](const store::SplitOutcome& outcome) mutable {
     if (const auto* new_regions = std::get_if<std::vector<store::Region>>(&outcome)) {
       for (const store::Region& new_region : *new_regions)
@@ -198,19 +160,49 @@ void NodeService::SplitRegion(const SplitRegionRequest& request, SplitRegionResp
     done();
   };
   const store::RequestHeader header{.region = RegionId(request.region_id())};
-  if (!request.has_key()) return node_.splitter().SplitInHalf(header, std::move(respond));
+  if (!request.has_key()) return node.splitter().SplitInHalf(header, std::move(respond));
   if (Status status = CheckSplitKeys(std::vector{request.key()}); !status.ok()) {
     return respond(std::move(status));
   }
   // Clients would fail permanently next to a region boundary that they cannot decode.
-  const bool is_encoded = node_.identity().api == codec::ApiVersion::kV2 ||
-                          kv::NeedsEncodedSplitKeys(*node_.engine().GetSnapshot());
+  const bool is_encoded = node.identity().api == codec::ApiVersion::kV2 ||
+                          kv::NeedsEncodedSplitKeys(*node.engine().GetSnapshot());
   if (kv::AlignSplitKey(request.key(), is_encoded) != request.key()) {
     return respond(Status(Code::kFailedPrecondition,
                           "clients of this cluster could not decode that region boundary: name the "
                           "keyspace (--keyspace), or give a transactional key (--txn)"));
   }
-  node_.splitter().Split(header, {request.key()}, std::move(respond));
+  node.splitter().Split(header, {request.key()}, std::move(respond));
+}
+
+}  // namespace
+
+void RegisterNodeCalls(node::Node& node, Methods* methods) {
+  methods->Handle<StatusRequest, StatusResponse>(
+      "/rutile.Node/Status",
+      [&node](const StatusRequest& request, StatusResponse* response, Done done) {
+        node.CollectStatus(
+            [response, done = std::move(done)](std::string json) mutable {
+              response->set_json(std::move(json));
+              done();
+            },
+            {.is_brief = request.brief(), .region = RegionId(request.region_id())});
+      });
+  methods->Handle<ListRegionsRequest, ListRegionsResponse>(
+      "/rutile.Node/ListRegions",
+      [&node](const ListRegionsRequest& request, ListRegionsResponse* response, Done done) {
+        ListRegions(node.placement(), request, response);
+        done();
+      });
+  methods->HandleWith("/rutile.Node/ChangeMembers", HandleChangeMembers, node);
+  methods->HandleWith("/rutile.Node/SplitRegion", HandleSplitRegion, node);
+  methods->Handle<TransferLeadershipRequest, TransferLeadershipResponse>(
+      "/rutile.Node/TransferLeadership",
+      [&node](const TransferLeadershipRequest& request, TransferLeadershipResponse* /*response*/,
+              Done done) {
+        node.TransferLeadership(RegionId(request.region_id()), PeerId(request.peer_id()));
+        done();
+      });
 }
 
 }  // namespace rutile::rpc

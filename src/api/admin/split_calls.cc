@@ -235,12 +235,10 @@ void DescribeOperator(const placement::Placement& placement, RegionId region,
 void RegisterSplitCalls(placement::Placement& placement,
                         const std::shared_ptr<client::RegionAdminClient>& regions,
                         Methods* methods) {
-  const ClusterId cluster = placement.cluster();
-  const std::string service = "/pdpb.PD/";
+  const PlacementCalls pd{placement, methods};
   const RegionScatterer scatterer(placement, regions);
-  HandlePlacementCall<pdpb::SplitRegionsRequest, pdpb::SplitRegionsResponse>(
-      methods, cluster, service + "SplitRegions",
-      [&placement, regions](const auto& request, auto* response, Done done) {
+  pd.Handle<pdpb::SplitRegionsRequest, pdpb::SplitRegionsResponse>(
+      "SplitRegions", [&placement, regions](const auto& request, auto* response, Done done) {
         if (Status status = CheckSplitKeys(request.split_keys()); !status.ok()) {
           return done(std::move(status));
         }
@@ -256,8 +254,8 @@ void RegisterSplitCalls(placement::Placement& placement,
               done();
             });
       });
-  HandlePlacementCall<pdpb::SplitAndScatterRegionsRequest, pdpb::SplitAndScatterRegionsResponse>(
-      methods, cluster, service + "SplitAndScatterRegions",
+  pd.Handle<pdpb::SplitAndScatterRegionsRequest, pdpb::SplitAndScatterRegionsResponse>(
+      "SplitAndScatterRegions",
       [&placement, regions, scatterer](const auto& request, auto* response, Done done) {
         if (Status status = CheckSplitKeys(request.split_keys()); !status.ok()) {
           return done(std::move(status));
@@ -279,14 +277,12 @@ void RegisterSplitCalls(placement::Placement& placement,
               });
             });
       });
-  HandlePlacementCall<pdpb::ScatterRegionRequest, pdpb::ScatterRegionResponse>(
-      methods, cluster, service + "ScatterRegion",
-      [scatterer](const auto& request, auto* response, Done done) {
+  pd.Handle<pdpb::ScatterRegionRequest, pdpb::ScatterRegionResponse>(
+      "ScatterRegion", [scatterer](const auto& request, auto* response, Done done) {
         ScatterRegions(scatterer, request, response, std::move(done));
       });
-  HandlePlacementCall<pdpb::GetOperatorRequest, pdpb::GetOperatorResponse>(
-      methods, cluster, service + "GetOperator",
-      [&placement](const auto& request, auto* response, Done done) {
+  pd.HandleLocal<pdpb::GetOperatorRequest, pdpb::GetOperatorResponse>(
+      "GetOperator", [&placement](const auto& request, auto* response) {
         response->set_region_id(request.region_id());
         if (!placement.regions().FindRoute(RegionId(request.region_id()))) {
           SetHeaderError(pdpb::REGION_NOT_FOUND,
@@ -294,7 +290,6 @@ void RegisterSplitCalls(placement::Placement& placement,
         } else {
           DescribeOperator(placement, RegionId(request.region_id()), response);
         }
-        done();
       });
 }
 

@@ -26,7 +26,7 @@ class SplitCallsTest : public ::testing::Test {
   SplitCallsTest() {
     node_.AwaitLeaders();
     Methods methods;
-    placement_.Register(&methods);
+    RegisterPlacementService(node_.placement(), node_.clock(), &methods);
     store_.Register(&methods);
     client::RawClientOptions options{.endpoints = {"any"}, .timeout = Seconds(60)};
     RegisterSplitCalls(
@@ -60,7 +60,6 @@ class SplitCallsTest : public ::testing::Test {
   LocalNet net_;
   TestNode node_{node::ClusterSpec::Single("n1", "127.0.0.1:20160", "t"), "n1", net_};
   posix::ThreadExecutor executor_{"calls"};
-  PlacementService placement_{node_.placement(), node_.clock()};
   StoreService store_{node_.node().store(),
                       node_.node().txn(),
                       {.cluster = node_.node().cluster().id},

@@ -1,5 +1,6 @@
 #include "api/etcd/etcd_lease.h"
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -87,7 +88,8 @@ void TimeToLive(Placement& placement, const etcd::LeaseTimeToLiveRequest& reques
       });
 }
 
-void ListLeases(Placement& placement, etcd::LeaseLeasesResponse* response, Done done) {
+void ListLeases(Placement& placement, const etcd::LeaseLeasesRequest& /*request*/,
+                etcd::LeaseLeasesResponse* response, Done done) {
   placement.CurrentView([&placement, response, done = std::move(done)](Result<View> view) mutable {
     if (!view.ok()) return done(ToEtcdStatus(view.status()));
     const placement::EtcdStore& etcd_store = view.value()->etcd;
@@ -176,27 +178,12 @@ class KeepAliveStream final : public transport::TypedStreamHandler<etcd::LeaseKe
 
 void RegisterEtcdLeases(Placement& placement, Methods* methods) {
   const std::string service = "/etcdserverpb.Lease/";
-  methods->Handle<etcd::LeaseGrantRequest, etcd::LeaseGrantResponse>(
-      service + "LeaseGrant", [&placement](const auto& request, auto* response, Done done) {
-        Grant(placement, request, response, std::move(done));
-      });
-  methods->Handle<etcd::LeaseRevokeRequest, etcd::LeaseRevokeResponse>(
-      service + "LeaseRevoke", [&placement](const auto& request, auto* response, Done done) {
-        Revoke(placement, request, response, std::move(done));
-      });
-  methods->Handle<etcd::LeaseTimeToLiveRequest, etcd::LeaseTimeToLiveResponse>(
-      service + "LeaseTimeToLive", [&placement](const auto& request, auto* response, Done done) {
-        TimeToLive(placement, request, response, std::move(done));
-      });
-  methods->Handle<etcd::LeaseLeasesRequest, etcd::LeaseLeasesResponse>(
-      service + "LeaseLeases", [&placement](const auto&, auto* response, Done done) {
-        ListLeases(placement, response, std::move(done));
-      });
-  methods->HandleStream<etcd::LeaseKeepAliveRequest>(
-      service + "LeaseKeepAlive",
-      [&placement](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
-        return std::make_unique<KeepAliveStream>(placement, std::move(sender));
-      });
+  methods->HandleWith(service + "LeaseGrant", Grant, placement);
+  methods->HandleWith(service + "LeaseRevoke", Revoke, placement);
+  methods->HandleWith(service + "LeaseTimeToLive", TimeToLive, placement);
+  methods->HandleWith(service + "LeaseLeases", ListLeases, placement);
+  methods->HandleStreamWith<etcd::LeaseKeepAliveRequest, KeepAliveStream>(
+      service + "LeaseKeepAlive", std::ref(placement));
 }
 
 }  // namespace rutile::rpc

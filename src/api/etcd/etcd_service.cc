@@ -99,11 +99,11 @@ void Compact(Placement& placement, const etcd::CompactionRequest& request,
       });
 }
 
-void RegisterKv(Placement& placement, Methods* methods) {
-  methods->Handle<etcd::RangeRequest, etcd::RangeResponse>(
-      "/etcdserverpb.KV/Range", [&placement](const auto& request, auto* response, Done done) {
-        Range(placement, request, response, std::move(done));
-      });
+}  // namespace
+
+void RegisterEtcdCalls(Placement& placement, const Clock& clock, const std::string& scheme,
+                       Methods* methods) {
+  methods->HandleWith("/etcdserverpb.KV/Range", Range, placement);
   methods->Handle<etcd::PutRequest, etcd::PutResponse>(
       "/etcdserverpb.KV/Put", [&placement](const auto& request, auto* response, Done done) {
         RunSingleOp(placement, ToPutOp(request), response, std::move(done),
@@ -114,21 +114,8 @@ void RegisterKv(Placement& placement, Methods* methods) {
         RunSingleOp(placement, ToDeleteOp(request), response, std::move(done),
                     [response](const auto& result) { FillDelete(result, response); });
       });
-  methods->Handle<etcd::TxnRequest, etcd::TxnResponse>(
-      "/etcdserverpb.KV/Txn", [&placement](const auto& request, auto* response, Done done) {
-        Txn(placement, request, response, std::move(done));
-      });
-  methods->Handle<etcd::CompactionRequest, etcd::CompactionResponse>(
-      "/etcdserverpb.KV/Compact", [&placement](const auto& request, auto* response, Done done) {
-        Compact(placement, request, response, std::move(done));
-      });
-}
-
-}  // namespace
-
-void RegisterEtcdCalls(Placement& placement, const Clock& clock, const std::string& scheme,
-                       Methods* methods) {
-  RegisterKv(placement, methods);
+  methods->HandleWith("/etcdserverpb.KV/Txn", Txn, placement);
+  methods->HandleWith("/etcdserverpb.KV/Compact", Compact, placement);
   RegisterEtcdLeases(placement, methods);
   RegisterEtcdWatches(placement, clock, methods);
   methods->Handle<etcd::MemberListRequest, etcd::MemberListResponse>(

@@ -185,9 +185,7 @@ class GlobalConfigWatchStream final
 
 void RegisterGlobalConfigCalls(placement::Placement& placement, Methods* methods) {
   methods->Handle<pdpb::LoadGlobalConfigRequest, pdpb::LoadGlobalConfigResponse>(
-      "/pdpb.PD/LoadGlobalConfig",
-      FromView<pdpb::LoadGlobalConfigRequest, pdpb::LoadGlobalConfigResponse>(placement,
-                                                                              LoadGlobalConfig));
+      "/pdpb.PD/LoadGlobalConfig", FromView(placement, LoadGlobalConfig));
   // PD's client ignores the response's error field, so a failure must fail the call.
   methods->Handle<pdpb::StoreGlobalConfigRequest, pdpb::StoreGlobalConfigResponse>(
       "/pdpb.PD/StoreGlobalConfig",

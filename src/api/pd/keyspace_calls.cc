@@ -19,8 +19,6 @@ using placement::Placement;
 using placement::State;
 using OutcomeKind = KeyspaceOutcome::Kind;
 
-constexpr char kKeyspaceService[] = "/keyspacepb.Keyspace/";
-
 void FillKeyspace(const Keyspace& keyspace, keyspacepb::KeyspaceMeta* out) {
   out->set_id(keyspace.id);
   out->set_name(keyspace.name);
@@ -116,58 +114,42 @@ void Create(Placement& placement, std::uint64_t now_seconds, const CreateKeyspac
       });
 }
 
-void RegisterReads(Placement& placement, Methods* methods) {
-  using keyspacepb::GetAllKeyspacesRequest;
-  using keyspacepb::GetAllKeyspacesResponse;
-  using keyspacepb::LoadKeyspaceByIDRequest;
-  using keyspacepb::LoadKeyspaceRequest;
-  using keyspacepb::LoadKeyspaceResponse;
-  const ClusterId cluster = placement.cluster();
-  const std::string service = kKeyspaceService;
-  HandlePlacementCall<LoadKeyspaceRequest, LoadKeyspaceResponse>(
-      methods, cluster, service + "LoadKeyspace",
-      FromView<LoadKeyspaceRequest, LoadKeyspaceResponse>(
-          placement, [](const auto& request, const State& state, auto* response) {
-            FillKeyspaceOrError(FindKeyspace(state.keyspaces, request.name()), request.name(),
-                                response);
-            return Status();
-          }));
-  HandlePlacementCall<LoadKeyspaceByIDRequest, LoadKeyspaceResponse>(
-      methods, cluster, service + "LoadKeyspaceByID",
-      FromView<LoadKeyspaceByIDRequest, LoadKeyspaceResponse>(
-          placement, [](const auto& request, const State& state, auto* response) {
-            FillKeyspaceOrError(FindKeyspace(state.keyspaces, request.id()),
-                                fmt::format("id {}", request.id()), response);
-            return Status();
-          }));
-  HandlePlacementCall<GetAllKeyspacesRequest, GetAllKeyspacesResponse>(
-      methods, cluster, service + "GetAllKeyspaces",
-      FromView<GetAllKeyspacesRequest, GetAllKeyspacesResponse>(
-          placement, [](const auto& request, const State& state, auto* response) {
-            for (auto it = state.keyspaces.lower_bound(request.start_id());
-                 it != state.keyspaces.end(); ++it) {
-              FillKeyspace(it->second, response->add_keyspaces());
-              const auto found = static_cast<std::uint32_t>(response->keyspaces_size());
-              if (found == request.limit()) break;
-            }
-            return Status();
-          }));
-}
-
 }  // namespace
 
 void RegisterKeyspaceCalls(Placement& placement, const Clock& clock, Methods* methods) {
-  RegisterReads(placement, methods);
-  HandlePlacementCall<keyspacepb::UpdateKeyspaceStateRequest,
-                      keyspacepb::UpdateKeyspaceStateResponse>(
-      methods, placement.cluster(), std::string(kKeyspaceService) + "UpdateKeyspaceState",
-      [&placement, &clock](const auto& request, auto* response, Done done) {
+  const PlacementCalls pd{placement, methods, "/keyspacepb.Keyspace/"};
+  pd.Handle<keyspacepb::LoadKeyspaceRequest, keyspacepb::LoadKeyspaceResponse>(
+      "LoadKeyspace",
+      FromView(placement, [](const auto& request, const State& state, auto* response) {
+        FillKeyspaceOrError(FindKeyspace(state.keyspaces, request.name()), request.name(),
+                            response);
+        return Status();
+      }));
+  pd.Handle<keyspacepb::LoadKeyspaceByIDRequest, keyspacepb::LoadKeyspaceResponse>(
+      "LoadKeyspaceByID",
+      FromView(placement, [](const auto& request, const State& state, auto* response) {
+        FillKeyspaceOrError(FindKeyspace(state.keyspaces, request.id()),
+                            fmt::format("id {}", request.id()), response);
+        return Status();
+      }));
+  pd.Handle<keyspacepb::GetAllKeyspacesRequest, keyspacepb::GetAllKeyspacesResponse>(
+      "GetAllKeyspaces",
+      FromView(placement, [](const auto& request, const State& state, auto* response) {
+        for (auto it = state.keyspaces.lower_bound(request.start_id()); it != state.keyspaces.end();
+             ++it) {
+          FillKeyspace(it->second, response->add_keyspaces());
+          const auto found = static_cast<std::uint32_t>(response->keyspaces_size());
+          if (found == request.limit()) break;
+        }
+        return Status();
+      }));
+  pd.Handle<keyspacepb::UpdateKeyspaceStateRequest, keyspacepb::UpdateKeyspaceStateResponse>(
+      "UpdateKeyspaceState", [&placement, &clock](const auto& request, auto* response, Done done) {
         UpdateState(placement, clock.WallMillis() / 1000, request, response, std::move(done));
       });
   methods->Handle<CreateKeyspaceRequest, CreateKeyspaceResponse>(
       "/rutile.Node/CreateKeyspace",
-      [&placement, &clock](const CreateKeyspaceRequest& request, CreateKeyspaceResponse* response,
-                           Done done) {
+      [&placement, &clock](const auto& request, auto* response, Done done) {
         Create(placement, clock.WallMillis() / 1000, request, response, std::move(done));
       });
 }

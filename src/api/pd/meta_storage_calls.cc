@@ -142,13 +142,10 @@ class MetaWatchStream final : public transport::TypedStreamHandler<meta::WatchRe
 }  // namespace
 
 void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
-  const std::string service = "/meta_storagepb.MetaStorage/";
-  HandlePlacementCall<meta::GetRequest, meta::GetResponse>(
-      methods, placement.cluster(), service + "Get",
-      FromView<meta::GetRequest, meta::GetResponse>(placement, Get));
-  HandlePlacementCall<meta::PutRequest, meta::PutResponse>(
-      methods, placement.cluster(), service + "Put",
-      [&placement](const meta::PutRequest& request, meta::PutResponse* response, Done done) {
+  const PlacementCalls pd{placement, methods, "/meta_storagepb.MetaStorage/"};
+  pd.Handle<meta::GetRequest, meta::GetResponse>("Get", FromView(placement, Get));
+  pd.Handle<meta::PutRequest, meta::PutResponse>(
+      "Put", [&placement](const auto& request, auto* response, Done done) {
         Write(placement, request,
               placement::EtcdPutOp{.key = request.key(),
                                    .value = request.value(),
@@ -158,9 +155,8 @@ void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
                 for (const auto& pair : result.kvs) FillPair(*pair, response->mutable_prev_kv());
               });
       });
-  HandlePlacementCall<meta::DeleteRequest, meta::DeleteResponse>(
-      methods, placement.cluster(), service + "Delete",
-      [&placement](const meta::DeleteRequest& request, meta::DeleteResponse* response, Done done) {
+  pd.Handle<meta::DeleteRequest, meta::DeleteResponse>(
+      "Delete", [&placement](const auto& request, auto* response, Done done) {
         Write(placement, request,
               placement::EtcdDeleteOp{.keys = {.key = request.key(), .end = request.range_end()},
                                       .prev_kv = request.prev_kv()},
@@ -170,7 +166,7 @@ void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
               });
       });
   methods->HandleStream<meta::WatchRequest>(
-      service + "Watch",
+      pd.service + "Watch",
       [&placement](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         auto watch = std::make_shared<MetaWatch>(placement, std::move(sender));
         placement.watchers().Add(watch);

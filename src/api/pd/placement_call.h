@@ -1,6 +1,5 @@
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -31,29 +30,11 @@ void SetHeaderError(pdpb::ErrorType type, std::string message, Response* respons
   error->set_message(std::move(message));
 }
 
-// Registers a unary call whose messages have PD headers. It rejects requests for another cluster
-// and puts the cluster id into every response, as clients require.
-template <class Request, class Response>
-void HandlePlacementCall(Methods* methods, ClusterId cluster, std::string name,
-                         std::function<void(const Request&, Response*, Done)> handler) {
-  methods->Handle<Request, Response>(
-      std::move(name), [cluster, handler = std::move(handler)](const Request& request,
-                                                               Response* response, Done done) {
-        Status status = CheckCluster(request.header().cluster_id(), cluster);
-        if (!status.ok()) return done(std::move(status));
-        response->mutable_header()->set_cluster_id(cluster.value());
-        handler(request, response, std::move(done));
-      });
-}
-
 // Returns a handler that runs `reader` as a linearizable read: the state includes every command
 // that was acknowledged before the call.
-template <class Request, class Response>
-std::function<void(const Request&, Response*, Done)> FromView(
-    placement::Placement& placement,
-    std::function<Status(const Request&, const placement::State&, Response*)> reader) {
-  return [&placement, reader = std::move(reader)](const Request& request, Response* response,
-                                                  Done done) {
+template <class Reader>
+auto FromView(placement::Placement& placement, Reader reader) {
+  return [&placement, reader](const auto& request, auto* response, Done done) {
     placement.CurrentView([&request, response, reader, done = std::move(done)](
                               Result<std::shared_ptr<const placement::State>> view) mutable {
       if (!view.ok()) return done(view.status());
@@ -61,5 +42,34 @@ std::function<void(const Request&, Response*, Done)> FromView(
     });
   };
 }
+
+// Registers the unary calls of a service whose messages have PD headers. The calls reject requests
+// for another cluster and put the cluster id into every response, as clients require.
+struct PlacementCalls {
+  template <class Request, class Response, class Handler>
+  void Handle(const char* name, Handler handler) const {
+    const ClusterId cluster = placement.cluster();
+    methods->Handle<Request, Response>(
+        service + name, [cluster, handler](const Request& request, Response* response, Done done) {
+          Status status = CheckCluster(request.header().cluster_id(), cluster);
+          if (!status.ok()) return done(std::move(status));
+          response->mutable_header()->set_cluster_id(cluster.value());
+          handler(request, response, std::move(done));
+        });
+  }
+
+  // Registers a call that `fill` answers at once, from what this member knows.
+  template <class Request, class Response, class Fill>
+  void HandleLocal(const char* name, Fill fill) const {
+    Handle<Request, Response>(name, [fill](const Request& request, Response* response, Done done) {
+      fill(request, response);
+      done();
+    });
+  }
+
+  placement::Placement& placement;
+  Methods* methods = nullptr;
+  std::string service = "/pdpb.PD/";
+};
 
 }  // namespace rutile::rpc

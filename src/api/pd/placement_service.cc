@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,7 +16,6 @@
 #include "api/pd/keyspace_calls.h"
 #include "api/pd/meta_storage_calls.h"
 #include "api/pd/placement_call.h"
-#include "api/pd/query_region.h"
 #include "api/pd/safe_point_calls.h"
 #include "api/pd/tso_stream.h"
 #include "proto/pdpb.pb.h"
@@ -24,8 +25,6 @@ namespace {
 
 using placement::Placement;
 using placement::Route;
-
-constexpr char kPdService[] = "/pdpb.PD/";
 
 void FillMember(const placement::Member& member, const std::string& scheme, pdpb::Member* out) {
   out->set_name(member.name);
@@ -78,6 +77,51 @@ void FillRoute(const Route& route, Response* out) {
 void FillRouteIfKnown(const std::optional<Route>& route, pdpb::GetRegionResponse* response) {
   if (route) FillRoute(*route, response);
 }
+
+// Adds the region to the response unless it is already there. Returns its id, or 0 if there is no
+// route.
+std::uint64_t AddRegion(const std::optional<Route>& route, pdpb::QueryRegionResponse* response) {
+  if (!route) return 0;
+  const std::uint64_t id = route->region.id.value();
+  pdpb::RegionResponse& region = (*response->mutable_regions_by_id())[id];
+  if (!region.has_region()) FillRoute(*route, &region);
+  return id;
+}
+
+pdpb::QueryRegionResponse LookUpRegions(const Placement& placement,
+                                        const pdpb::QueryRegionRequest& request) {
+  pdpb::QueryRegionResponse response;
+  response.mutable_header()->set_cluster_id(placement.cluster().value());
+  for (const std::string& key : request.keys()) {
+    response.add_key_id_map(AddRegion(placement.regions().FindRoute(key), &response));
+  }
+  for (const std::string& key : request.prev_keys()) {
+    response.add_prev_key_id_map(AddRegion(placement.regions().FindRouteBefore(key), &response));
+  }
+  for (const std::uint64_t id : request.ids()) {
+    AddRegion(placement.regions().FindRoute(RegionId(id)), &response);
+  }
+  return response;
+}
+
+// Answers each request in order, with the regions of all its keys and ids.
+class QueryRegionStream final : public transport::TypedStreamHandler<pdpb::QueryRegionRequest> {
+ public:
+  QueryRegionStream(const Placement& placement, std::shared_ptr<transport::StreamSender> sender)
+      : placement_(placement), sender_(std::move(sender)) {}
+
+  void OnTyped(const pdpb::QueryRegionRequest& request) override {
+    Status status = CheckCluster(request.header().cluster_id(), placement_.cluster());
+    if (!status.ok()) return sender_->Finish(std::move(status));
+    sender_->Send(LookUpRegions(placement_, request));
+  }
+  void OnHalfClosed() override { sender_->Finish(Status()); }
+  void OnClosed(const Status& /*status*/) override {}
+
+ private:
+  const Placement& placement_;
+  const std::shared_ptr<transport::StreamSender> sender_;
+};
 
 Status CheckRange(const std::string& start, const std::string& end) {
   if (end.empty() || start <= end) return {};
@@ -136,9 +180,8 @@ void BatchScanRegions(const Placement& placement, const pdpb::BatchScanRegionsRe
     if (request.contain_all_key_range() && (wanted == 0 || routes.size() < wanted) &&
         !CoversRange(routes, range.start_key(), range.end_key())) {
       response->clear_regions();
-      pdpb::Error* error = response->mutable_header()->mutable_error();
-      error->set_type(pdpb::REGIONS_NOT_CONTAIN_ALL_KEY_RANGE);
-      error->set_message("the known regions do not cover the whole key range");
+      SetHeaderError(pdpb::REGIONS_NOT_CONTAIN_ALL_KEY_RANGE,
+                     "the known regions do not cover the whole key range", response);
       return done();
     }
     for (const Route& route : routes) {
@@ -185,70 +228,44 @@ void AllocateIds(Placement& placement, std::uint32_t count, pdpb::AllocIDRespons
       });
 }
 
-}  // namespace
-
-void PlacementService::Register(Methods* methods) {
-  RegisterMembers(methods);
-  RegisterIds(methods);
-  RegisterStores(methods);
-  RegisterRoutes(methods);
-  RegisterSafePointCalls(placement_, clock_, methods);
-  RegisterEtcdCalls(placement_, clock_, scheme_, methods);
-  RegisterKeyspaceCalls(placement_, clock_, methods);
-  RegisterMetaStorageCalls(placement_, methods);
-  RegisterGlobalConfigCalls(placement_, methods);
-}
-
-void PlacementService::RegisterMembers(Methods* methods) {
-  const ClusterId cluster = placement_.cluster();
-  const std::string service = kPdService;
-  HandlePlacementCall<pdpb::GetMembersRequest, pdpb::GetMembersResponse>(
-      methods, cluster, service + "GetMembers", [this](const auto&, auto* response, Done done) {
-        GetMembers(placement_, scheme_, response);
-        done();
+void RegisterMembers(const PlacementCalls& pd, const std::string& scheme) {
+  const Placement& placement = pd.placement;
+  pd.HandleLocal<pdpb::GetMembersRequest, pdpb::GetMembersResponse>(
+      "GetMembers", [&placement, scheme](const auto&, auto* response) {
+        GetMembers(placement, scheme, response);
       });
-  HandlePlacementCall<pdpb::GetClusterInfoRequest, pdpb::GetClusterInfoResponse>(
-      methods, cluster, service + "GetClusterInfo", [](const auto&, auto* response, Done done) {
-        response->add_servicemodes(pdpb::PD_SVC_MODE);
-        done();
-      });
-  HandlePlacementCall<pdpb::GetClusterConfigRequest, pdpb::GetClusterConfigResponse>(
-      methods, cluster, service + "GetClusterConfig",
-      [this](const auto&, auto* response, Done done) {
-        response->mutable_cluster()->set_id(placement_.cluster().value());
+  pd.HandleLocal<pdpb::GetClusterInfoRequest, pdpb::GetClusterInfoResponse>(
+      "GetClusterInfo",
+      [](const auto&, auto* response) { response->add_servicemodes(pdpb::PD_SVC_MODE); });
+  pd.HandleLocal<pdpb::GetClusterConfigRequest, pdpb::GetClusterConfigResponse>(
+      "GetClusterConfig", [&placement](const auto&, auto* response) {
+        response->mutable_cluster()->set_id(placement.cluster().value());
         response->mutable_cluster()->set_max_peer_count(
-            static_cast<std::uint32_t>(placement_.replicas()));
-        done();
+            static_cast<std::uint32_t>(placement.replicas()));
       });
   // A Rutile cluster is bootstrapped from the moment it is created.
-  HandlePlacementCall<pdpb::IsBootstrappedRequest, pdpb::IsBootstrappedResponse>(
-      methods, cluster, service + "IsBootstrapped", [](const auto&, auto* response, Done done) {
-        response->set_bootstrapped(true);
-        done();
-      });
-  HandlePlacementCall<pdpb::BootstrapRequest, pdpb::BootstrapResponse>(
-      methods, cluster, service + "Bootstrap", [](const auto&, auto* response, Done done) {
-        pdpb::Error* error = response->mutable_header()->mutable_error();
-        error->set_type(pdpb::ALREADY_BOOTSTRAPPED);
-        error->set_message("cluster is already bootstrapped");
-        done();
+  pd.HandleLocal<pdpb::IsBootstrappedRequest, pdpb::IsBootstrappedResponse>(
+      "IsBootstrapped", [](const auto&, auto* response) { response->set_bootstrapped(true); });
+  pd.HandleLocal<pdpb::BootstrapRequest, pdpb::BootstrapResponse>(
+      "Bootstrap", [](const auto&, auto* response) {
+        SetHeaderError(pdpb::ALREADY_BOOTSTRAPPED, "cluster is already bootstrapped", response);
       });
 }
 
-void PlacementService::RegisterIds(Methods* methods) {
-  const ClusterId cluster = placement_.cluster();
-  const std::string service = kPdService;
-  methods->HandleStream<pdpb::TsoRequest>(
-      service + "Tso", [this](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
+void RegisterIds(const PlacementCalls& pd, TsoTimer timer) {
+  Placement& placement = pd.placement;
+  pd.methods->HandleStream<pdpb::TsoRequest>(
+      pd.service + "Tso",
+      [&placement, timer](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         return NewTsoStream(
-            [this](std::uint32_t count, placement::TimestampDone done) {
-              placement_.tso().GetTimestamps(count, std::move(done));
+            [&placement](std::uint32_t count, placement::TimestampDone done) {
+              placement.tso().GetTimestamps(count, std::move(done));
             },
-            placement_.cluster(), std::move(sender), {.clock = &clock_, .histogram = tso_time_});
+            placement.cluster(), std::move(sender), timer);
       });
-  HandlePlacementCall<pdpb::GetMinTSRequest, pdpb::GetMinTSResponse>(
-      methods, cluster, service + "GetMinTS", [this](const auto&, auto* response, Done done) {
-        placement_.tso().GetTimestamps(
+  pd.Handle<pdpb::GetMinTSRequest, pdpb::GetMinTSResponse>(
+      "GetMinTS", [&placement](const auto&, auto* response, Done done) {
+        placement.tso().GetTimestamps(
             1, [response, done = std::move(done)](Result<placement::Timestamp> result) mutable {
               if (!result.ok()) return done(result.status());
               response->mutable_timestamp()->set_physical(
@@ -258,24 +275,21 @@ void PlacementService::RegisterIds(Methods* methods) {
               done();
             });
       });
-  HandlePlacementCall<pdpb::AllocIDRequest, pdpb::AllocIDResponse>(
-      methods, cluster, service + "AllocID",
-      [this](const pdpb::AllocIDRequest& request, auto* response, Done done) {
-        AllocateIds(placement_, request.count() == 0 ? 1 : request.count(), response,
+  pd.Handle<pdpb::AllocIDRequest, pdpb::AllocIDResponse>(
+      "AllocID", [&placement](const auto& request, auto* response, Done done) {
+        AllocateIds(placement, request.count() == 0 ? 1 : request.count(), response,
                     std::move(done));
       });
 }
 
-void PlacementService::RegisterStores(Methods* methods) {
-  const ClusterId cluster = placement_.cluster();
-  const std::string service = kPdService;
-  HandlePlacementCall<pdpb::GetStoreRequest, pdpb::GetStoreResponse>(
-      methods, cluster, service + "GetStore",
-      [this](const pdpb::GetStoreRequest& request, auto* response, Done done) {
-        const auto stores = placement_.Stores(/*with_tombstones=*/true);
+void RegisterStores(const PlacementCalls& pd, const Clock& clock) {
+  const Placement& placement = pd.placement;
+  pd.Handle<pdpb::GetStoreRequest, pdpb::GetStoreResponse>(
+      "GetStore", [&placement, &clock](const auto& request, auto* response, Done done) {
+        const auto stores = placement.Stores(/*with_tombstones=*/true);
         for (const placement::StoreStatus& store : stores) {
           if (store.info.id.value() != request.store_id()) continue;
-          FillStore(store, HeartbeatClockMillis(stores, placement_.self(), clock_),
+          FillStore(store, HeartbeatClockMillis(stores, placement.self(), clock),
                     response->mutable_store());
           return done();
         }
@@ -284,55 +298,57 @@ void PlacementService::RegisterStores(Methods* methods) {
         done(Status(Code::kNotFound,
                     fmt::format("invalid store ID {}, not found", request.store_id())));
       });
-  HandlePlacementCall<pdpb::GetAllStoresRequest, pdpb::GetAllStoresResponse>(
-      methods, cluster, service + "GetAllStores",
-      [this](const pdpb::GetAllStoresRequest& request, auto* response, Done done) {
+  pd.HandleLocal<pdpb::GetAllStoresRequest, pdpb::GetAllStoresResponse>(
+      "GetAllStores", [&placement, &clock](const auto& request, auto* response) {
         const bool with_tombstones = !request.exclude_tombstone_stores();
-        const auto stores = placement_.Stores(with_tombstones);
-        const std::uint64_t now_ms = HeartbeatClockMillis(stores, placement_.self(), clock_);
+        const auto stores = placement.Stores(with_tombstones);
+        const std::uint64_t now_ms = HeartbeatClockMillis(stores, placement.self(), clock);
         for (const placement::StoreStatus& store : stores) {
           FillStore(store, now_ms, response->add_stores());
         }
-        done();
       });
 }
 
-void PlacementService::RegisterRoutes(Methods* methods) {
-  const ClusterId cluster = placement_.cluster();
-  const std::string service = kPdService;
-  HandlePlacementCall<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
-      methods, cluster, service + "GetRegion",
-      [this](const pdpb::GetRegionRequest& request, auto* response, Done done) {
-        FillRouteIfKnown(placement_.regions().FindRoute(request.region_key()), response);
-        done();
+void RegisterRoutes(const PlacementCalls& pd) {
+  const Placement& placement = pd.placement;
+  pd.HandleLocal<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
+      "GetRegion", [&placement](const auto& request, auto* response) {
+        FillRouteIfKnown(placement.regions().FindRoute(request.region_key()), response);
       });
-  HandlePlacementCall<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
-      methods, cluster, service + "GetPrevRegion",
-      [this](const pdpb::GetRegionRequest& request, auto* response, Done done) {
-        FillRouteIfKnown(placement_.regions().FindRouteBefore(request.region_key()), response);
-        done();
+  pd.HandleLocal<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
+      "GetPrevRegion", [&placement](const auto& request, auto* response) {
+        FillRouteIfKnown(placement.regions().FindRouteBefore(request.region_key()), response);
       });
-  HandlePlacementCall<pdpb::GetRegionByIDRequest, pdpb::GetRegionResponse>(
-      methods, cluster, service + "GetRegionByID",
-      [this](const pdpb::GetRegionByIDRequest& request, auto* response, Done done) {
-        FillRouteIfKnown(placement_.regions().FindRoute(RegionId(request.region_id())), response);
-        done();
+  pd.HandleLocal<pdpb::GetRegionByIDRequest, pdpb::GetRegionResponse>(
+      "GetRegionByID", [&placement](const auto& request, auto* response) {
+        FillRouteIfKnown(placement.regions().FindRoute(RegionId(request.region_id())), response);
       });
-  methods->HandleStream<pdpb::QueryRegionRequest>(
-      service + "QueryRegion",
-      [this](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
-        return NewQueryRegionStream(placement_, std::move(sender));
+  pd.methods->HandleStreamWith<pdpb::QueryRegionRequest, QueryRegionStream>(
+      pd.service + "QueryRegion", std::cref(placement));
+  pd.Handle<pdpb::ScanRegionsRequest, pdpb::ScanRegionsResponse>(
+      "ScanRegions", [&placement](const auto& request, auto* response, Done done) {
+        ScanRegions(placement, request, response, std::move(done));
       });
-  HandlePlacementCall<pdpb::ScanRegionsRequest, pdpb::ScanRegionsResponse>(
-      methods, cluster, service + "ScanRegions",
-      [this](const pdpb::ScanRegionsRequest& request, auto* response, Done done) {
-        ScanRegions(placement_, request, response, std::move(done));
+  pd.Handle<pdpb::BatchScanRegionsRequest, pdpb::BatchScanRegionsResponse>(
+      "BatchScanRegions", [&placement](const auto& request, auto* response, Done done) {
+        BatchScanRegions(placement, request, response, std::move(done));
       });
-  HandlePlacementCall<pdpb::BatchScanRegionsRequest, pdpb::BatchScanRegionsResponse>(
-      methods, cluster, service + "BatchScanRegions",
-      [this](const pdpb::BatchScanRegionsRequest& request, auto* response, Done done) {
-        BatchScanRegions(placement_, request, response, std::move(done));
-      });
+}
+
+}  // namespace
+
+void RegisterPlacementService(Placement& placement, const Clock& clock, Methods* methods,
+                              const std::string& scheme, Histogram* tso_time) {
+  const PlacementCalls pd{placement, methods};
+  RegisterMembers(pd, scheme);
+  RegisterIds(pd, {.clock = &clock, .histogram = tso_time});
+  RegisterStores(pd, clock);
+  RegisterRoutes(pd);
+  RegisterSafePointCalls(placement, clock, methods);
+  RegisterEtcdCalls(placement, clock, scheme, methods);
+  RegisterKeyspaceCalls(placement, clock, methods);
+  RegisterMetaStorageCalls(placement, methods);
+  RegisterGlobalConfigCalls(placement, methods);
 }
 
 }  // namespace rutile::rpc

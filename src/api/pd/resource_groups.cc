@@ -87,11 +87,8 @@ void RegisterResourceGroups(Methods* methods, UnsupportedCalls* unsupported) {
   }
   methods->Handle<groups::DeleteResourceGroupRequest, groups::DeleteResourceGroupResponse>(
       service + "DeleteResourceGroup", reject(service + "DeleteResourceGroup"));
-  methods->HandleStream<groups::TokenBucketsRequest>(
-      service + "AcquireTokenBuckets",
-      [](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
-        return std::make_unique<TokenStream>(std::move(sender));
-      });
+  methods->HandleStreamWith<groups::TokenBucketsRequest, TokenStream>(service +
+                                                                      "AcquireTokenBuckets");
 }
 
 }  // namespace rutile::rpc

@@ -175,35 +175,39 @@ template <class Request, class Response>
 using KeyspaceHandler = Status (*)(const Request&, const State&, std::uint64_t now_ms, KeyspaceGc&,
                                    Response*);
 
+// Handles a request for the GC state that all other keyspaces share.
+template <class Request, class Response>
+using SharedHandler = void (*)(Placement&, std::uint64_t now_ms, const Request&, const State&,
+                               Response*, Done);
+
 // Registers a call that names a keyspace. `in_keyspace` handles keyspaces with their own GC state,
 // and `handler` handles all other existing ones.
 template <class Request, class Response>
-void HandleScoped(Placement& placement, const Clock& clock, Methods* methods, std::string name,
-                  GcAccess kind, KeyspaceHandler<Request, Response> in_keyspace,
-                  std::function<void(const Request&, const State&, Response*, Done)> handler) {
-  HandlePlacementCall<Request, Response>(
-      methods, placement.cluster(), std::move(name),
-      [&placement, &clock, kind, in_keyspace, handler = std::move(handler)](
-          const Request& request, Response* response, Done done) {
-        placement.CurrentView([&placement, &clock, &request, response, kind, in_keyspace, handler,
-                               done = std::move(done)](Result<View> view) mutable {
-          if (!view.ok()) return done(view.status());
-          if (HasOwnGcState(*view.value(), request.keyspace_scope())) {
-            return UpdateKeyspaceGc(
-                placement, request.keyspace_scope().keyspace_id(),
-                [&clock, &request, response, in_keyspace](const State& state, KeyspaceGc& gc) {
-                  return in_keyspace(request, state, clock.WallMillis(), gc, response);
-                },
-                [response, done = std::move(done)](const Status& status) mutable {
-                  if (status.ok()) return done();
-                  RejectInHeader(status, response, done);
-                });
-          }
-          const Status scope = CheckKeyspace(*view.value(), request.keyspace_scope(), kind);
-          if (!scope.ok()) return RejectInHeader(scope, response, done);
-          handler(request, *view.value(), response, std::move(done));
-        });
-      });
+void HandleScoped(const PlacementCalls& pd, const Clock& clock, const char* name, GcAccess kind,
+                  KeyspaceHandler<Request, Response> in_keyspace,
+                  SharedHandler<Request, Response> handler) {
+  Placement& placement = pd.placement;
+  pd.Handle<Request, Response>(name, [&placement, &clock, kind, in_keyspace, handler](
+                                         const Request& request, Response* response, Done done) {
+    placement.CurrentView([&placement, &clock, &request, response, kind, in_keyspace, handler,
+                           done = std::move(done)](Result<View> view) mutable {
+      if (!view.ok()) return done(view.status());
+      if (HasOwnGcState(*view.value(), request.keyspace_scope())) {
+        return UpdateKeyspaceGc(
+            placement, request.keyspace_scope().keyspace_id(),
+            [&clock, &request, response, in_keyspace](const State& state, KeyspaceGc& gc) {
+              return in_keyspace(request, state, clock.WallMillis(), gc, response);
+            },
+            [response, done = std::move(done)](const Status& status) mutable {
+              if (status.ok()) return done();
+              RejectInHeader(status, response, done);
+            });
+      }
+      const Status scope = CheckKeyspace(*view.value(), request.keyspace_scope(), kind);
+      if (!scope.ok()) return RejectInHeader(scope, response, done);
+      handler(placement, clock.WallMillis(), request, *view.value(), response, std::move(done));
+    });
+  });
 }
 
 // Makes one attempt to raise the external timestamp from its value in `state`.
@@ -349,21 +353,6 @@ void DeleteBarrier(Placement& placement, std::uint64_t now_ms,
       });
 }
 
-void RegisterBarriers(Placement& placement, const Clock& clock, Methods* methods) {
-  HandleScoped<pdpb::SetGCBarrierRequest, pdpb::SetGCBarrierResponse>(
-      placement, clock, methods, "/pdpb.PD/SetGCBarrier", GcAccess::kReadOrBarrier,
-      SetKeyspaceBarrier,
-      [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
-        SetBarrier(placement, clock.WallMillis(), request, state, response, std::move(done));
-      });
-  HandleScoped<pdpb::DeleteGCBarrierRequest, pdpb::DeleteGCBarrierResponse>(
-      placement, clock, methods, "/pdpb.PD/DeleteGCBarrier", GcAccess::kReadOrBarrier,
-      DeleteKeyspaceBarrier,
-      [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
-        DeleteBarrier(placement, clock.WallMillis(), request, state, response, std::move(done));
-      });
-}
-
 Status GetKeyspaceGcState(const pdpb::GetGCStateRequest& request, const State& /*state*/,
                           std::uint64_t now_ms, KeyspaceGc& gc,
                           pdpb::GetGCStateResponse* response) {
@@ -373,31 +362,12 @@ Status GetKeyspaceGcState(const pdpb::GetGCStateRequest& request, const State& /
   return {};
 }
 
-void RegisterGcStates(Placement& placement, const Clock& clock, Methods* methods) {
-  HandleScoped<pdpb::GetGCStateRequest, pdpb::GetGCStateResponse>(
-      placement, clock, methods, "/pdpb.PD/GetGCState", GcAccess::kReadOrBarrier,
-      GetKeyspaceGcState,
-      [&clock](const auto& request, const State& state, auto* response, Done done) {
-        FillGcState(state, !request.exclude_gc_barriers(), clock.WallMillis(),
-                    response->mutable_gc_state());
-        if (request.include_global_gc_barriers()) response->mutable_global_gc_barriers();
-        done();
-      });
-  HandlePlacementCall<pdpb::GetAllKeyspacesGCStatesRequest, pdpb::GetAllKeyspacesGCStatesResponse>(
-      methods, placement.cluster(), "/pdpb.PD/GetAllKeyspacesGCStates",
-      FromView<pdpb::GetAllKeyspacesGCStatesRequest, pdpb::GetAllKeyspacesGCStatesResponse>(
-          placement, [&clock](const auto& request, const State& state, auto* response) {
-            FillGcState(state, !request.exclude_gc_barriers(), clock.WallMillis(),
-                        response->add_gc_states());
-            for (const auto& [id, keyspace] : state.keyspaces) {
-              if (!placement::HasKeyspaceLevelGc(keyspace)) continue;
-              const Result<KeyspaceGc> gc = placement::LoadKeyspaceGc(state, id);
-              if (!gc.ok()) return Status(gc.status());
-              FillKeyspaceGc(id, gc.value(), !request.exclude_gc_barriers(), clock.WallMillis(),
-                             response->add_gc_states());
-            }
-            return Status();
-          }));
+void GetGcState(Placement& /*placement*/, std::uint64_t now_ms,
+                const pdpb::GetGCStateRequest& request, const State& state,
+                pdpb::GetGCStateResponse* response, Done done) {
+  FillGcState(state, !request.exclude_gc_barriers(), now_ms, response->mutable_gc_state());
+  if (request.include_global_gc_barriers()) response->mutable_global_gc_barriers();
+  done();
 }
 
 void RaiseGcSafePoint(Placement& placement, std::uint64_t target,
@@ -457,47 +427,41 @@ Status AdvanceKeyspaceGcSafePoint(const pdpb::AdvanceGCSafePointRequest& request
   return {};
 }
 
-void RegisterAdvances(Placement& placement, const Clock& clock, Methods* methods) {
-  HandleScoped<pdpb::AdvanceTxnSafePointRequest, pdpb::AdvanceTxnSafePointResponse>(
-      placement, clock, methods, "/pdpb.PD/AdvanceTxnSafePoint", GcAccess::kAdvance,
-      AdvanceKeyspaceTxnSafePoint,
-      [&placement, &clock](const auto& request, const State&, auto* response, Done done) {
-        AdvanceTxnSafePoint(
-            placement, request.target(), clock.WallMillis() / 1000,
-            [target = request.target(), response,
-             done = std::move(done)](const Result<TxnSafePointMove>& move) mutable {
-              if (!move.ok()) return done(move.status());
-              if (target < move.value().before) {
-                return RejectInHeader(
-                    DecreasingSafePointError("Txn", "txn", move.value().before, target), response,
-                    done);
-              }
-              response->set_old_txn_safe_point(move.value().before);
-              response->set_new_txn_safe_point(move.value().after);
-              if (move.value().blocker) {
-                response->set_blocker_description(move.value().blocker->description);
-              }
-              done();
-            });
-      });
-  HandleScoped<pdpb::AdvanceGCSafePointRequest, pdpb::AdvanceGCSafePointResponse>(
-      placement, clock, methods, "/pdpb.PD/AdvanceGCSafePoint", GcAccess::kAdvance,
-      AdvanceKeyspaceGcSafePoint,
-      [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
-        Status rejection =
-            CheckGcTarget(state.gc_safe_point, TxnSafePoint(state), request.target());
-        if (rejection.ok()) {
-          rejection = CheckSafePointTarget(state, request.target(), clock.WallMillis() / 1000);
-        }
-        if (!rejection.ok()) return RejectInHeader(rejection, response, done);
-        response->set_old_gc_safe_point(state.gc_safe_point);
-        RaiseGcSafePoint(placement, request.target(),
-                         [response, done = std::move(done)](Result<std::uint64_t> point) mutable {
-                           if (!point.ok()) return done(point.status());
-                           response->set_new_gc_safe_point(point.value());
-                           done();
-                         });
-      });
+void AdvanceSharedTxnSafePoint(Placement& placement, std::uint64_t now_ms,
+                               const pdpb::AdvanceTxnSafePointRequest& request,
+                               const State& /*state*/, pdpb::AdvanceTxnSafePointResponse* response,
+                               Done done) {
+  AdvanceTxnSafePoint(placement, request.target(), now_ms / 1000,
+                      [target = request.target(), response,
+                       done = std::move(done)](const Result<TxnSafePointMove>& move) mutable {
+                        if (!move.ok()) return done(move.status());
+                        if (target < move.value().before) {
+                          return RejectInHeader(
+                              DecreasingSafePointError("Txn", "txn", move.value().before, target),
+                              response, done);
+                        }
+                        response->set_old_txn_safe_point(move.value().before);
+                        response->set_new_txn_safe_point(move.value().after);
+                        if (move.value().blocker) {
+                          response->set_blocker_description(move.value().blocker->description);
+                        }
+                        done();
+                      });
+}
+
+void AdvanceSharedGcSafePoint(Placement& placement, std::uint64_t now_ms,
+                              const pdpb::AdvanceGCSafePointRequest& request, const State& state,
+                              pdpb::AdvanceGCSafePointResponse* response, Done done) {
+  Status rejection = CheckGcTarget(state.gc_safe_point, TxnSafePoint(state), request.target());
+  if (rejection.ok()) rejection = CheckSafePointTarget(state, request.target(), now_ms / 1000);
+  if (!rejection.ok()) return RejectInHeader(rejection, response, done);
+  response->set_old_gc_safe_point(state.gc_safe_point);
+  RaiseGcSafePoint(placement, request.target(),
+                   [response, done = std::move(done)](Result<std::uint64_t> point) mutable {
+                     if (!point.ok()) return done(point.status());
+                     response->set_new_gc_safe_point(point.value());
+                     done();
+                   });
 }
 
 // Serves older GC workers, which know only one safe point. It advances the txn safe point as far as
@@ -512,17 +476,39 @@ void UpdateGcSafePoint(Placement& placement, std::uint64_t now_seconds, std::uin
       });
 }
 
-void RegisterGcSafePoints(Placement& placement, const Clock& clock, Methods* methods) {
-  HandlePlacementCall<pdpb::GetGCSafePointRequest, pdpb::GetGCSafePointResponse>(
-      methods, placement.cluster(), "/pdpb.PD/GetGCSafePoint",
-      FromView<pdpb::GetGCSafePointRequest, pdpb::GetGCSafePointResponse>(
-          placement, [](const auto&, const State& state, auto* response) {
-            response->set_safe_point(state.gc_safe_point);
-            return Status();
-          }));
-  HandlePlacementCall<pdpb::UpdateGCSafePointRequest, pdpb::UpdateGCSafePointResponse>(
-      methods, placement.cluster(), "/pdpb.PD/UpdateGCSafePoint",
-      [&placement, &clock](const auto& request, auto* response, Done done) {
+}  // namespace
+
+void RegisterSafePointCalls(Placement& placement, const Clock& clock, Methods* methods) {
+  const PlacementCalls pd{placement, methods};
+  HandleScoped(pd, clock, "GetGCState", GcAccess::kReadOrBarrier, GetKeyspaceGcState, GetGcState);
+  HandleScoped(pd, clock, "SetGCBarrier", GcAccess::kReadOrBarrier, SetKeyspaceBarrier, SetBarrier);
+  HandleScoped(pd, clock, "DeleteGCBarrier", GcAccess::kReadOrBarrier, DeleteKeyspaceBarrier,
+               DeleteBarrier);
+  HandleScoped(pd, clock, "AdvanceTxnSafePoint", GcAccess::kAdvance, AdvanceKeyspaceTxnSafePoint,
+               AdvanceSharedTxnSafePoint);
+  HandleScoped(pd, clock, "AdvanceGCSafePoint", GcAccess::kAdvance, AdvanceKeyspaceGcSafePoint,
+               AdvanceSharedGcSafePoint);
+  pd.Handle<pdpb::GetAllKeyspacesGCStatesRequest, pdpb::GetAllKeyspacesGCStatesResponse>(
+      "GetAllKeyspacesGCStates",
+      FromView(placement, [&clock](const auto& request, const State& state, auto* response) {
+        FillGcState(state, !request.exclude_gc_barriers(), clock.WallMillis(),
+                    response->add_gc_states());
+        for (const auto& [id, keyspace] : state.keyspaces) {
+          if (!placement::HasKeyspaceLevelGc(keyspace)) continue;
+          const Result<KeyspaceGc> gc = placement::LoadKeyspaceGc(state, id);
+          if (!gc.ok()) return Status(gc.status());
+          FillKeyspaceGc(id, gc.value(), !request.exclude_gc_barriers(), clock.WallMillis(),
+                         response->add_gc_states());
+        }
+        return Status();
+      }));
+  pd.Handle<pdpb::GetGCSafePointRequest, pdpb::GetGCSafePointResponse>(
+      "GetGCSafePoint", FromView(placement, [](const auto&, const State& state, auto* response) {
+        response->set_safe_point(state.gc_safe_point);
+        return Status();
+      }));
+  pd.Handle<pdpb::UpdateGCSafePointRequest, pdpb::UpdateGCSafePointResponse>(
+      "UpdateGCSafePoint", [&placement, &clock](const auto& request, auto* response, Done done) {
         UpdateGcSafePoint(placement, clock.WallMillis() / 1000, request.safe_point(),
                           [response, done = std::move(done)](Result<std::uint64_t> point) mutable {
                             if (!point.ok()) return done(point.status());
@@ -530,31 +516,19 @@ void RegisterGcSafePoints(Placement& placement, const Clock& clock, Methods* met
                             done();
                           });
       });
-  HandlePlacementCall<pdpb::UpdateServiceGCSafePointRequest,
-                      pdpb::UpdateServiceGCSafePointResponse>(
-      methods, placement.cluster(), "/pdpb.PD/UpdateServiceGCSafePoint",
+  pd.Handle<pdpb::UpdateServiceGCSafePointRequest, pdpb::UpdateServiceGCSafePointResponse>(
+      "UpdateServiceGCSafePoint",
       [&placement, &clock](const auto& request, auto* response, Done done) {
         UpdateServiceSafePoint(placement, clock.WallMillis(), request, response, std::move(done));
       });
-}
-
-}  // namespace
-
-void RegisterSafePointCalls(Placement& placement, const Clock& clock, Methods* methods) {
-  RegisterGcSafePoints(placement, clock, methods);
-  RegisterAdvances(placement, clock, methods);
-  RegisterBarriers(placement, clock, methods);
-  RegisterGcStates(placement, clock, methods);
-  HandlePlacementCall<pdpb::GetExternalTimestampRequest, pdpb::GetExternalTimestampResponse>(
-      methods, placement.cluster(), "/pdpb.PD/GetExternalTimestamp",
-      FromView<pdpb::GetExternalTimestampRequest, pdpb::GetExternalTimestampResponse>(
-          placement, [](const auto&, const State& state, auto* response) {
-            response->set_timestamp(NumberAt(state, kExternalTimestampKey));
-            return Status();
-          }));
-  HandlePlacementCall<pdpb::SetExternalTimestampRequest, pdpb::SetExternalTimestampResponse>(
-      methods, placement.cluster(), "/pdpb.PD/SetExternalTimestamp",
-      [&placement](const auto& request, auto*, Done done) {
+  pd.Handle<pdpb::GetExternalTimestampRequest, pdpb::GetExternalTimestampResponse>(
+      "GetExternalTimestamp",
+      FromView(placement, [](const auto&, const State& state, auto* response) {
+        response->set_timestamp(NumberAt(state, kExternalTimestampKey));
+        return Status();
+      }));
+  pd.Handle<pdpb::SetExternalTimestampRequest, pdpb::SetExternalTimestampResponse>(
+      "SetExternalTimestamp", [&placement](const auto& request, auto*, Done done) {
         SetExternalTimestamp(placement, request.timestamp(), std::move(done));
       });
 }

@@ -15,10 +15,9 @@ namespace rutile::rpc {
 
 // Serves a node's placement service on a local port, with a channel to it.
 struct PlacementServer {
-  explicit PlacementServer(TestNode& node)
-      : service(node.placement(), node.clock()), cluster(node.placement().cluster()) {
+  explicit PlacementServer(TestNode& node) : cluster(node.placement().cluster()) {
     Methods methods;
-    service.Register(&methods);
+    RegisterPlacementService(node.placement(), node.clock(), &methods);
     server = StartLocal(std::move(methods));
     channel = NewChannel(LocalAddress(*server));
   }
@@ -45,7 +44,6 @@ struct PlacementServer {
     return status;
   }
 
-  PlacementService service;
   const ClusterId cluster;
   std::unique_ptr<Server> server;
   std::unique_ptr<transport::Channel> channel;

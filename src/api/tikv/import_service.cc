@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "api/common/convert.h"
+#include "api/tikv/duplicate_stream.h"
 #include "proto/import_sstpb.pb.h"
 
 namespace rutile::rpc {
@@ -29,9 +31,9 @@ template <class Request, class Response>
 class ImportWriteStream final : public transport::TypedStreamHandler<Request>,
                                 public transport::PartialMessageHandler {
  public:
-  ImportWriteStream(kv::Imports& imports, const ServingConfig& config,
+  ImportWriteStream(kv::Imports& imports, ServingConfig config,
                     std::shared_ptr<transport::StreamSender> sender)
-      : imports_(imports), config_(config), sender_(std::move(sender)) {}
+      : imports_(imports), config_(std::move(config)), sender_(std::move(sender)) {}
 
   void OnTyped(const Request& request) override {
     if (has_failed_) return;
@@ -130,7 +132,7 @@ class ImportWriteStream final : public transport::TypedStreamHandler<Request>,
   }
 
   kv::Imports& imports_;
-  const ServingConfig& config_;
+  const ServingConfig config_;
   const std::shared_ptr<transport::StreamSender> sender_;
   std::optional<import_sstpb::SSTMeta> meta_;
   // It is null before the metadata has arrived, and after the stream has ended.
@@ -141,12 +143,8 @@ class ImportWriteStream final : public transport::TypedStreamHandler<Request>,
 template <class Request, class Response>
 void HandleImportWrites(const char* call, kv::Imports& imports, const ServingConfig& config,
                         Methods* methods) {
-  methods->HandleStream<Request>(
-      call, [&imports, &config](const std::string& /*peer*/,
-                                std::shared_ptr<transport::StreamSender> sender) {
-        return std::make_unique<ImportWriteStream<Request, Response>>(imports, config,
-                                                                      std::move(sender));
-      });
+  methods->HandleStreamWith<Request, ImportWriteStream<Request, Response>>(call, std::ref(imports),
+                                                                           config);
 }
 
 kv::Imports::Choice ChoiceOf(const import_sstpb::SSTMeta& meta) {
@@ -190,31 +188,33 @@ kv::Imports::Variant RawVariantOf(kvrpcpb::APIVersion api_version) {
   }
 }
 
-void ImportService::Register(Methods* methods) {
+void RegisterImportService(store::RegionAccess& store, kv::Imports& imports,
+                           const ServingConfig& config, Methods* methods) {
   const std::string service = "/import_sstpb.ImportSST/";
+  const codec::ApiVersion api = config.api;
+  const DuplicateStreamDeps duplicates{.store = store, .config = config};
   // Ingestions give way to compactions, so there is no import mode to switch to.
   methods->Handle<import_sstpb::SwitchModeRequest, import_sstpb::SwitchModeResponse>(
       service + "SwitchMode", [](const auto&, auto*, Done done) { done(); });
   HandleImportWrites<import_sstpb::WriteRequest, import_sstpb::WriteResponse>(
-      kImportWriteCall, imports_, config_, methods);
+      kImportWriteCall, imports, config, methods);
   HandleImportWrites<import_sstpb::RawWriteRequest, import_sstpb::RawWriteResponse>(
-      kImportRawWriteCall, imports_, config_, methods);
+      kImportRawWriteCall, imports, config, methods);
   methods->Handle<import_sstpb::IngestRequest, IngestResponse>(
-      service + "Ingest", [this](const auto& request, IngestResponse* response, Done done) {
-        Ingest(imports_, config_.api, request.context(), {ChoiceOf(request.sst())}, response,
+      service + "Ingest", [&imports, api](const auto& request, auto* response, Done done) {
+        Ingest(imports, api, request.context(), {ChoiceOf(request.sst())}, response,
                std::move(done));
       });
   methods->Handle<import_sstpb::MultiIngestRequest, IngestResponse>(
-      service + "MultiIngest", [this](const auto& request, IngestResponse* response, Done done) {
+      service + "MultiIngest", [&imports, api](const auto& request, auto* response, Done done) {
         std::vector<kv::Imports::Choice> choices;
         for (const import_sstpb::SSTMeta& meta : request.ssts()) choices.push_back(ChoiceOf(meta));
-        Ingest(imports_, config_.api, request.context(), std::move(choices), response,
-               std::move(done));
+        Ingest(imports, api, request.context(), std::move(choices), response, std::move(done));
       });
   methods->HandleStream<import_sstpb::DuplicateDetectRequest>(
       service + "DuplicateDetect",
-      [this](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
-        return NewDuplicateStream(duplicates_, std::move(sender));
+      [duplicates](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
+        return NewDuplicateStream(duplicates, std::move(sender));
       });
 }
 

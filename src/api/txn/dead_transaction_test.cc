@@ -73,7 +73,7 @@ class DeadTransactionTest : public ::testing::Test {
   DeadTransactionTest() {
     node_.AwaitLeaders();
     Methods methods;
-    placement_.Register(&methods);
+    RegisterPlacementService(node_.placement(), node_.clock(), &methods);
     txn_.Register(&methods);
     server_ = StartLocal(std::move(methods));
     client_ = std::make_unique<client::TxnClient>(
@@ -134,7 +134,6 @@ class DeadTransactionTest : public ::testing::Test {
 
   LocalNet net_;
   TestNode node_{node::ClusterSpec::Single("n1", "127.0.0.1:20160", "t"), "n1", net_};
-  PlacementService placement_{node_.placement(), node_.clock()};
   TxnService txn_{node_.node().txn(), ServingConfig{.cluster = node_.node().cluster().id}};
   Calls calls_;
   const posix::PosixClock clock_;

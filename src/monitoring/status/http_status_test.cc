@@ -208,9 +208,8 @@ TEST_F(HttpStatusTest, AnInvalidAddressIsReported) {
 }
 
 TEST_F(HttpStatusTest, StatusIsAlsoServedOverGrpc) {
-  NodeService service(node_.node());
   Methods methods;
-  service.Register(&methods);
+  RegisterNodeCalls(node_.node(), &methods);
   const auto server = StartLocal(std::move(methods));
   const auto channel = NewChannel(LocalAddress(*server));
   StatusResponse response;

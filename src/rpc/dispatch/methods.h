@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -92,6 +94,16 @@ class Methods {
               }});
   }
 
+  // Registers a function whose first argument is `context`, which outlives the server.
+  template <class Context, class Request, class Response>
+  void HandleWith(std::string name, void (*serve)(Context&, const Request&, Response*, Done),
+                  std::type_identity_t<Context>& context) {
+    Handle<Request, Response>(
+        std::move(name), [serve, &context](const Request& request, Response* response, Done done) {
+          serve(context, request, response, std::move(done));
+        });
+  }
+
   // Registers a member function that fills the response and then runs its callback.
   template <class Service, class Request, class Response>
   void HandleMember(std::string name, Service* service,
@@ -120,6 +132,14 @@ class Methods {
   template <class Received>
   void HandleStream(std::string name, transport::StreamFactory open) {
     Add(std::move(name), Stream{&Received::default_instance(), std::move(open)});
+  }
+
+  // Registers a streaming method whose handlers are constructed as Handler(args..., sender).
+  template <class Received, class Handler, class... Args>
+  void HandleStreamWith(std::string name, const Args&... args) {
+    HandleStream<Received>(std::move(name), [args...](const std::string& /*peer*/, auto sender) {
+      return std::make_unique<Handler>(args..., std::move(sender));
+    });
   }
 
   // Makes the server record the calls of all methods that are registered so far. `metrics` outlives

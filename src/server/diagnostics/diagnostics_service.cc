@@ -100,12 +100,8 @@ void RegisterDiagnosticsService(const DiagnosticsDeps& deps, rpc::Methods* metho
           }));
         });
       });
-  methods->HandleStream<SearchLogRequest>(
-      "/diagnosticspb.Diagnostics/search_log",
-      [deps, searches = std::make_shared<SearchCount>(0)](
-          const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
-        return std::make_unique<LogSearchStream>(deps, searches, std::move(sender));
-      });
+  methods->HandleStreamWith<SearchLogRequest, LogSearchStream>(
+      "/diagnosticspb.Diagnostics/search_log", deps, std::make_shared<SearchCount>(0));
 }
 
 }  // namespace rutile::server

@@ -6,12 +6,15 @@
 #include "api/admin/access_calls.h"
 #include "api/admin/backup_calls.h"
 #include "api/admin/membership_calls.h"
+#include "api/admin/node_service.h"
 #include "api/admin/split_calls.h"
 #include "api/br/services.h"
 #include "api/cdc/change_data_service.h"
+#include "api/pd/placement_service.h"
 #include "api/pd/resource_groups.h"
 #include "api/pd_http/pd_routes.h"
 #include "api/pd_http/statistics_calls.h"
+#include "api/tikv/import_service.h"
 #include "client/routing/region_admin_client.h"
 #include "env/posix/posix_clock.h"
 #include "recovery/service.h"
@@ -66,8 +69,7 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
       *raw_, *txn_, *store_, rpc::BatchLimits(), &deps_.telemetry.slow_requests(),
       &deps_.telemetry.unsupported_calls(), &deps_.telemetry.calls());
   batch_->Register(methods);
-  import_ = std::make_unique<rpc::ImportService>(node.regions(), node.imports(), served);
-  import_->Register(methods);
+  rpc::RegisterImportService(node.regions(), node.imports(), served, methods);
   const auto placement_value = [&node](std::string_view key) {
     const placement::EtcdKeyValuePtr found = node.placement().View()->etcd.Find(key);
     return found != nullptr ? found->value : std::string();
@@ -95,10 +97,9 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
 void ClientPort::CreatePdServices(rpc::Methods* methods) {
   node::Node& node = deps_.node;
   rpc::RegisterResourceGroups(methods, &deps_.telemetry.unsupported_calls());
-  placement_ = std::make_unique<rpc::PlacementService>(node.placement(), node.cluster_clock(),
-                                                       deps_.security.has_tls() ? "https" : "http",
-                                                       &deps_.telemetry.calls().tso_time());
-  placement_->Register(methods);
+  rpc::RegisterPlacementService(node.placement(), node.cluster_clock(), methods,
+                                deps_.security.has_tls() ? "https" : "http",
+                                &deps_.telemetry.calls().tso_time());
   rpc::RegisterStatisticsCalls(node, threads_.diagnostics(), methods);
   // To split a region, the node calls its leader as any client would, even if it is that leader.
   const client::RawClientOptions as_client{.endpoints = membership_.Addresses(),
@@ -112,8 +113,7 @@ void ClientPort::CreatePdServices(rpc::Methods* methods) {
 
 void ClientPort::CreateAdminServices(rpc::Methods* methods) {
   node::Node& node = deps_.node;
-  node_status_ = std::make_unique<rpc::NodeService>(node);
-  node_status_->Register(methods);
+  rpc::RegisterNodeCalls(node, methods);
   rpc::RegisterMembershipCalls(node, methods);
   recovery::RegisterRecoveryCalls(node, methods);
   rpc::RegisterBackupCalls(node, methods);

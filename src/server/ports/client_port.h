@@ -6,10 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "api/admin/node_service.h"
-#include "api/pd/placement_service.h"
 #include "api/tikv/batch_service.h"
-#include "api/tikv/import_service.h"
 #include "api/tikv/raw_service.h"
 #include "api/tikv/store_service.h"
 #include "api/txn/txn_service.h"
@@ -78,11 +75,8 @@ class ClientPort {
   std::unique_ptr<rpc::TxnService> txn_;
   std::unique_ptr<rpc::StoreService> store_;
   std::unique_ptr<rpc::BatchService> batch_;
-  std::unique_ptr<rpc::ImportService> import_;
   std::function<void()> check_feed_access_;
   std::unique_ptr<rpc::HttpServer> http_;
-  std::unique_ptr<rpc::PlacementService> placement_;
-  std::unique_ptr<rpc::NodeService> node_status_;
   std::unique_ptr<rpc::Server> grpc_;
 };
 

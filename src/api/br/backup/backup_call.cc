@@ -118,11 +118,7 @@ class BackupHandler final : public transport::TypedStreamHandler<BackupRequest> 
 
 void RegisterBackupCall(const Deps& deps, MetricRegistry& metrics, rpc::Methods* methods) {
   const auto service = std::make_shared<BackupService>(deps, metrics);
-  methods->HandleStream<BackupRequest>(
-      kBackupMethod,
-      [service](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
-        return std::make_unique<BackupHandler>(service, std::move(sender));
-      });
+  methods->HandleStreamWith<BackupRequest, BackupHandler>(kBackupMethod, service);
 }
 
 }  // namespace rutile::br
