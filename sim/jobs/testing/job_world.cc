@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "api/admin/backup_calls.h"
+#include "api/admin/services.h"
 #include "job/retry.h"
 #include "proto/rutile/operator.pb.h"
 #include "transfer/copy/raw_side.h"

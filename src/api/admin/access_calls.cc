@@ -1,9 +1,8 @@
-#include "api/admin/access_calls.h"
-
 #include <utility>
 
 #include "access/policy.h"
 #include "access/policy_change.h"
+#include "api/admin/services.h"
 #include "api/pd/placement_call.h"
 #include "base/diagnostics/event.h"
 #include "placement/change_setting.h"

@@ -1,9 +1,8 @@
-#include "api/admin/backup_calls.h"
-
 #include <algorithm>
 #include <utility>
 #include <vector>
 
+#include "api/admin/services.h"
 #include "api/common/convert.h"
 #include "api/txn/txn_errors.h"
 #include "api/txn/txn_requests.h"

@@ -1,5 +1,3 @@
-#include "api/admin/membership_calls.h"
-
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -13,6 +11,7 @@
 
 #include "api/admin/node_changes.h"
 #include "api/admin/replacement_guard.h"
+#include "api/admin/services.h"
 #include "base/host_port.h"
 #include "base/printable.h"
 #include "codec/api_version.h"

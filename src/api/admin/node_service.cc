@@ -1,5 +1,3 @@
-#include "api/admin/node_service.h"
-
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -8,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/admin/services.h"
 #include "api/common/split_limits.h"
 #include "base/diagnostics/event.h"
 #include "codec/api_version.h"

@@ -1,5 +1,3 @@
-#include "api/admin/split_calls.h"
-
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -13,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/admin/services.h"
 #include "api/common/convert.h"
 #include "api/common/split_limits.h"
 #include "api/pd/placement_call.h"

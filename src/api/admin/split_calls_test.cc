@@ -1,11 +1,10 @@
-#include "api/admin/split_calls.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <memory>
 #include <string>
 
+#include "api/admin/services.h"
 #include "api/pd/placement_service.h"
 #include "api/pd_http/pd_api.h"
 #include "api/testing/node_testing.h"

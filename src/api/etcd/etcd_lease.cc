@@ -1,11 +1,10 @@
-#include "api/etcd/etcd_lease.h"
-
 #include <functional>
 #include <memory>
 #include <string>
 #include <utility>
 
 #include "api/etcd/etcd_convert.h"
+#include "api/etcd/etcd_service.h"
 #include "base/mutex.h"
 #include "proto/etcd.pb.h"
 

@@ -5,8 +5,6 @@
 #include <utility>
 
 #include "api/etcd/etcd_convert.h"
-#include "api/etcd/etcd_lease.h"
-#include "api/etcd/etcd_watch.h"
 #include "placement/etcd/apply.h"
 #include "proto/etcd.pb.h"
 

@@ -14,4 +14,12 @@ namespace rutile::rpc {
 void RegisterEtcdCalls(placement::Placement& placement, const Clock& clock,
                        const std::string& scheme, Methods* methods);
 
+// Registers etcdserverpb.Lease. Keys that are attached to a lease are deleted when their writer
+// stops renewing it.
+void RegisterEtcdLeases(placement::Placement& placement, Methods* methods);
+
+// Registers etcdserverpb.Watch. A stream carries many watches. Each one reports every write to its
+// keys in order, beginning at its start revision.
+void RegisterEtcdWatches(placement::Placement& placement, const Clock& clock, Methods* methods);
+
 }  // namespace rutile::rpc

@@ -1,5 +1,3 @@
-#include "api/etcd/etcd_watch.h"
-
 #include <algorithm>
 #include <deque>
 #include <limits>
@@ -9,6 +7,7 @@
 #include <utility>
 
 #include "api/etcd/etcd_convert.h"
+#include "api/etcd/etcd_service.h"
 #include "api/etcd/watch_sender.h"
 #include "placement/etcd/watch_feed.h"
 #include "proto/etcd.pb.h"

@@ -1,5 +1,3 @@
-#include "api/etcd/etcd_watch.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -7,6 +5,7 @@
 #include <vector>
 
 #include "api/etcd/etcd_convert.h"
+#include "api/etcd/etcd_service.h"
 #include "api/testing/placement_testing.h"
 #include "placement/etcd/commands.h"
 #include "proto/etcd.pb.h"

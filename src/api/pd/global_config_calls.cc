@@ -1,5 +1,3 @@
-#include "api/pd/global_config_calls.h"
-
 #include <fmt/core.h>
 
 #include <cstddef>
@@ -12,6 +10,7 @@
 #include "api/etcd/etcd_convert.h"
 #include "api/etcd/watch_sender.h"
 #include "api/pd/placement_call.h"
+#include "api/pd/placement_service.h"
 #include "placement/etcd/apply.h"
 #include "placement/etcd/watch_feed.h"
 #include "proto/pdpb.pb.h"

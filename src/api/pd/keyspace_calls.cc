@@ -1,11 +1,10 @@
-#include "api/pd/keyspace_calls.h"
-
 #include <fmt/core.h>
 
 #include <string>
 #include <utility>
 
 #include "api/pd/placement_call.h"
+#include "api/pd/placement_service.h"
 #include "base/printable.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/rutile/node.pb.h"

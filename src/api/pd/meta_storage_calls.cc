@@ -1,5 +1,3 @@
-#include "api/pd/meta_storage_calls.h"
-
 #include <memory>
 #include <optional>
 #include <string>
@@ -8,6 +6,7 @@
 #include "api/etcd/etcd_convert.h"
 #include "api/etcd/watch_sender.h"
 #include "api/pd/placement_call.h"
+#include "api/pd/placement_service.h"
 #include "placement/etcd/apply.h"
 #include "placement/etcd/watch_feed.h"
 #include "proto/meta_storagepb.pb.h"

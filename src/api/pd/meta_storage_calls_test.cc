@@ -1,10 +1,9 @@
-#include "api/pd/meta_storage_calls.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
 
+#include "api/pd/placement_service.h"
 #include "api/testing/placement_testing.h"
 #include "placement/etcd/commands.h"
 #include "proto/etcd.pb.h"

@@ -12,11 +12,7 @@
 
 #include "api/common/convert.h"
 #include "api/etcd/etcd_service.h"
-#include "api/pd/global_config_calls.h"
-#include "api/pd/keyspace_calls.h"
-#include "api/pd/meta_storage_calls.h"
 #include "api/pd/placement_call.h"
-#include "api/pd/safe_point_calls.h"
 #include "api/pd/tso_stream.h"
 #include "proto/pdpb.pb.h"
 

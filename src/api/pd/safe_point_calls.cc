@@ -1,5 +1,3 @@
-#include "api/pd/safe_point_calls.h"
-
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -10,6 +8,7 @@
 
 #include "api/pd/keyspace_gc_update.h"
 #include "api/pd/placement_call.h"
+#include "api/pd/placement_service.h"
 #include "api/txn/txn_safe_point.h"
 #include "proto/pdpb.pb.h"
 

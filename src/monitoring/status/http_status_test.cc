@@ -11,7 +11,7 @@
 #include <thread>
 #include <vector>
 
-#include "api/admin/node_service.h"
+#include "api/admin/services.h"
 #include "api/testing/node_testing.h"
 #include "console/assets.h"
 #include "monitoring/status/node_metrics.h"

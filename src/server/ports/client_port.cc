@@ -3,11 +3,7 @@
 #include <string_view>
 #include <vector>
 
-#include "api/admin/access_calls.h"
-#include "api/admin/backup_calls.h"
-#include "api/admin/membership_calls.h"
-#include "api/admin/node_service.h"
-#include "api/admin/split_calls.h"
+#include "api/admin/services.h"
 #include "api/br/services.h"
 #include "api/cdc/change_data_service.h"
 #include "api/pd/placement_service.h"
