@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <limits>
 #include <map>
 #include <memory>
@@ -234,29 +235,11 @@ class WatchSet final : public WatchSender {
   bool progress_wanted_ GUARDED_BY(mutex_) = false;
 };
 
-// The handler of one Watch stream.
-class WatchStream final : public transport::TypedStreamHandler<etcd::WatchRequest> {
- public:
-  explicit WatchStream(std::shared_ptr<WatchSet> watches) : watches_(std::move(watches)) {}
-
-  void OnTyped(const etcd::WatchRequest& request) override { watches_->OnRequest(request); }
-  void OnDrained() override { watches_->OnDrained(); }
-  void OnClosed(const Status& /*status*/) override { watches_->Close(); }
-
- private:
-  const std::shared_ptr<WatchSet> watches_;
-};
-
 }  // namespace
 
 void RegisterEtcdWatches(Placement& placement, const Clock& clock, Methods* methods) {
-  methods->HandleStream<etcd::WatchRequest>(
-      "/etcdserverpb.Watch/Watch",
-      [&placement, &clock](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
-        auto watches = std::make_shared<WatchSet>(placement, clock, std::move(sender));
-        placement.watchers().Add(watches);
-        return std::make_unique<WatchStream>(std::move(watches));
-      });
+  methods->HandleStreamWith<etcd::WatchRequest, WatchStream<etcd::WatchRequest, WatchSet>>(
+      "/etcdserverpb.Watch/Watch", std::ref(placement), std::cref(clock));
 }
 
 }  // namespace rutile::rpc

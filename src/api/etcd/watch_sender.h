@@ -18,7 +18,7 @@ namespace rutile::rpc {
 // them. Unsent events stay in the etcd store's history and are not queued here, so a slow client
 // costs no memory.
 //
-// Thread-safe. Its creator adds it to Placement::watchers().
+// Thread-safe. Its WatchStream adds it to Placement::watchers().
 class WatchSender : public placement::EtcdWatcher {
  public:
   WatchSender(placement::Placement& placement, std::shared_ptr<transport::StreamSender> sender)
@@ -64,6 +64,24 @@ class WatchSender : public placement::EtcdWatcher {
   // The number of OnDrained() calls. It detects a drain that races with a send.
   std::uint64_t drain_count_ GUARDED_BY(mutex_) = 0;
   std::optional<Status> final_status_ GUARDED_BY(mutex_);  // EndAfterThis() sets it.
+};
+
+// The handler of a watch stream. `Watch` is a WatchSender that has a method OnRequest().
+template <class Request, class Watch>
+class WatchStream final : public transport::TypedStreamHandler<Request> {
+ public:
+  template <class... Args>
+  explicit WatchStream(placement::Placement& placement, Args... args)
+      : watch_(std::make_shared<Watch>(placement, std::move(args)...)) {
+    placement.watchers().Add(watch_);
+  }
+
+  void OnTyped(const Request& request) override { watch_->OnRequest(request); }
+  void OnDrained() override { watch_->OnDrained(); }
+  void OnClosed(const Status& /*status*/) override { watch_->Close(); }
+
+ private:
+  const std::shared_ptr<Watch> watch_;
 };
 
 }  // namespace rutile::rpc

@@ -1,6 +1,7 @@
 #include <fmt/core.h>
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -115,7 +116,7 @@ class GlobalConfigWatch final : public WatchSender {
   using WatchSender::WatchSender;
 
   // Starts the watch. The call has only one request.
-  void Begin(const pdpb::WatchGlobalConfigRequest& request) {
+  void OnRequest(const pdpb::WatchGlobalConfigRequest& request) {
     if (Status status = CheckGlobalConfigRequest(request.config_path(), 0); !status.ok()) {
       return sender().Finish(std::move(status));
     }
@@ -165,21 +166,6 @@ class GlobalConfigWatch final : public WatchSender {
   std::optional<placement::WatchFeed> feed_ GUARDED_BY(mutex_);
 };
 
-class GlobalConfigWatchStream final
-    : public transport::TypedStreamHandler<pdpb::WatchGlobalConfigRequest> {
- public:
-  explicit GlobalConfigWatchStream(std::shared_ptr<GlobalConfigWatch> watch)
-      : watch_(std::move(watch)) {}
-
-  void OnDrained() override { watch_->OnDrained(); }
-  void OnClosed(const Status& /*status*/) override { watch_->Close(); }
-
- private:
-  void OnTyped(const pdpb::WatchGlobalConfigRequest& request) override { watch_->Begin(request); }
-
-  const std::shared_ptr<GlobalConfigWatch> watch_;
-};
-
 }  // namespace
 
 void RegisterGlobalConfigCalls(placement::Placement& placement, Methods* methods) {
@@ -196,13 +182,9 @@ void RegisterGlobalConfigCalls(placement::Placement& placement, Methods* methods
                             done(ToOutcome(result).status());
                           });
       });
-  methods->HandleStream<pdpb::WatchGlobalConfigRequest>(
-      "/pdpb.PD/WatchGlobalConfig",
-      [&placement](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
-        auto watch = std::make_shared<GlobalConfigWatch>(placement, std::move(sender));
-        placement.watchers().Add(watch);
-        return std::make_unique<GlobalConfigWatchStream>(std::move(watch));
-      });
+  methods->HandleStreamWith<pdpb::WatchGlobalConfigRequest,
+                            WatchStream<pdpb::WatchGlobalConfigRequest, GlobalConfigWatch>>(
+      "/pdpb.PD/WatchGlobalConfig", std::ref(placement));
 }
 
 }  // namespace rutile::rpc

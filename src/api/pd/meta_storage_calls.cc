@@ -1,3 +1,4 @@
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -76,11 +77,10 @@ void Write(Placement& placement, const Request& request, placement::EtcdOp opera
 // The single watch of a MetaStorage Watch stream. Thread-safe.
 class MetaWatch final : public WatchSender {
  public:
-  MetaWatch(Placement& placement, std::shared_ptr<transport::StreamSender> sender)
-      : WatchSender(placement, std::move(sender)) {}
+  using WatchSender::WatchSender;
 
   // Starts the watch. Clients send only one request, and any later one is ignored.
-  void Begin(const meta::WatchRequest& request) {
+  void OnRequest(const meta::WatchRequest& request) {
     Status status = CheckCluster(request.header().cluster_id(), placement().cluster());
     if (status.ok()) status = CheckSize(request);
     if (!status.ok()) return sender().Finish(status);
@@ -125,19 +125,6 @@ class MetaWatch final : public WatchSender {
   std::optional<placement::WatchFeed> feed_ GUARDED_BY(mutex_);
 };
 
-// The handler of one MetaStorage Watch stream.
-class MetaWatchStream final : public transport::TypedStreamHandler<meta::WatchRequest> {
- public:
-  explicit MetaWatchStream(std::shared_ptr<MetaWatch> watch) : watch_(std::move(watch)) {}
-
-  void OnTyped(const meta::WatchRequest& request) override { watch_->Begin(request); }
-  void OnDrained() override { watch_->OnDrained(); }
-  void OnClosed(const Status& /*status*/) override { watch_->Close(); }
-
- private:
-  const std::shared_ptr<MetaWatch> watch_;
-};
-
 }  // namespace
 
 void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
@@ -164,13 +151,8 @@ void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
                 for (const auto& pair : result.kvs) FillPair(*pair, response->add_prev_kvs());
               });
       });
-  methods->HandleStream<meta::WatchRequest>(
-      pd.service + "Watch",
-      [&placement](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
-        auto watch = std::make_shared<MetaWatch>(placement, std::move(sender));
-        placement.watchers().Add(watch);
-        return std::make_unique<MetaWatchStream>(std::move(watch));
-      });
+  methods->HandleStreamWith<meta::WatchRequest, WatchStream<meta::WatchRequest, MetaWatch>>(
+      pd.service + "Watch", std::ref(placement));
 }
 
 }  // namespace rutile::rpc

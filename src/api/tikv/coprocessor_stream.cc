@@ -6,6 +6,7 @@
 #include "api/tikv/coprocessor_task.h"
 #include "base/mutex.h"
 #include "base/random.h"
+#include "rpc/dispatch/methods.h"
 
 namespace rutile::rpc {
 namespace {
@@ -111,13 +112,12 @@ class PagePump : public std::enable_shared_from_this<PagePump> {
 
 // The handler of one CoprocessorStream stream. It validates the request and starts a PagePump. Once
 // the stream is closed, nothing reports a drain, so the pump stops.
-class CoprocessorStream final : public transport::TypedStreamHandler<coprocessor::Request> {
+class CoprocessorStream final : public SingleRequestStream<coprocessor::Request> {
  public:
   CoprocessorStream(CoprocessorDeps deps, std::shared_ptr<transport::StreamSender> sender)
       : deps_(std::move(deps)), sender_(std::move(sender)) {}
 
-  void OnTyped(const coprocessor::Request& request) override {
-    if (std::exchange(has_request_, true)) return RejectRequestCount();
+  void OnRequest(const coprocessor::Request& request) override {
     Result<mvcc::View> view = ViewOfQuery(deps_.config, request);
     if (!view.ok()) return Reject(std::string(view.status().message()));
     if (request.tp() != cop::Request::kDag || request.tasks_size() > 0) {
@@ -127,14 +127,10 @@ class CoprocessorStream final : public transport::TypedStreamHandler<coprocessor
     pump_->ComputePage();
   }
 
-  // Nothing is sent before `pump_` has its final value, so this cannot race with OnTyped().
+  // Nothing is sent before `pump_` has its final value, so this cannot race with OnRequest().
   void OnDrained() override {
     if (pump_ != nullptr) pump_->OnDrained();
   }
-  void OnHalfClosed() override {
-    if (!has_request_) RejectRequestCount();
-  }
-  void OnClosed(const Status& /*status*/) override {}
 
  private:
   void Reject(std::string why) {
@@ -143,13 +139,12 @@ class CoprocessorStream final : public transport::TypedStreamHandler<coprocessor
     sender_->Send(response);
     sender_->Finish(Status());
   }
-  void RejectRequestCount() {
+  void RejectRequestCount() override {
     sender_->Finish(Status(Code::kInvalidArgument, "CoprocessorStream takes exactly one request"));
   }
 
   const CoprocessorDeps deps_;
   const std::shared_ptr<transport::StreamSender> sender_;
-  bool has_request_ = false;
   std::shared_ptr<PagePump> pump_;
 };
 

@@ -10,6 +10,7 @@
 #include "api/common/convert.h"
 #include "base/mutex.h"
 #include "proto/import_sstpb.pb.h"
+#include "rpc/dispatch/methods.h"
 #include "store/busy_backoff.h"
 
 namespace rutile::rpc {
@@ -116,13 +117,12 @@ Status CheckDuplicateRequest(const DuplicateDetectRequest& request, const Servin
 }
 
 // The handler of one DuplicateDetect stream. It validates the request and starts a DuplicatePump.
-class DuplicateStream final : public transport::TypedStreamHandler<DuplicateDetectRequest> {
+class DuplicateStream final : public SingleRequestStream<DuplicateDetectRequest> {
  public:
   DuplicateStream(DuplicateStreamDeps deps, std::shared_ptr<transport::StreamSender> sender)
       : deps_(std::move(deps)), sender_(std::move(sender)) {}
 
-  void OnTyped(const DuplicateDetectRequest& request) override {
-    if (std::exchange(has_request_, true)) return RejectRequestCount();
+  void OnRequest(const DuplicateDetectRequest& request) override {
     if (Status status = CheckDuplicateRequest(request, deps_.config); !status.ok()) {
       return sender_->Finish(std::move(status));
     }
@@ -136,25 +136,21 @@ class DuplicateStream final : public transport::TypedStreamHandler<DuplicateDete
     pump_->ReadPage();
   }
 
-  // Nothing is sent before `pump_` is set, so this cannot race with OnTyped's assignment.
+  // Nothing is sent before `pump_` is set, so this cannot race with OnRequest's assignment.
   void OnDrained() override {
     if (pump_ != nullptr) pump_->OnDrained();
-  }
-  void OnHalfClosed() override {
-    if (!has_request_) RejectRequestCount();
   }
   void OnClosed(const Status& /*status*/) override {
     if (pump_ != nullptr) pump_->Close();
   }
 
  private:
-  void RejectRequestCount() {
+  void RejectRequestCount() override {
     sender_->Finish(Status(Code::kInvalidArgument, "DuplicateDetect takes exactly one request"));
   }
 
   const DuplicateStreamDeps deps_;
   const std::shared_ptr<transport::StreamSender> sender_;
-  bool has_request_ = false;
   std::shared_ptr<DuplicatePump> pump_;
 };
 

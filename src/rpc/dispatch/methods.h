@@ -51,6 +51,27 @@ class Done {
   Call* call_;
 };
 
+// The handler of a call that takes exactly one request and streams its responses.
+template <class Request>
+class SingleRequestStream : public transport::StreamHandler {
+ public:
+  void OnMessage(const transport::Message& message) final {
+    if (std::exchange(has_request_, true)) return RejectRequestCount();
+    OnRequest(static_cast<const Request&>(message));
+  }
+  void OnHalfClosed() final {
+    if (!has_request_) RejectRequestCount();
+  }
+  void OnClosed(const Status& /*status*/) override {}
+
+ private:
+  virtual void OnRequest(const Request& request) = 0;
+  // Ends the call, whose client has sent a second request or none.
+  virtual void RejectRequestCount() = 0;
+
+  bool has_request_ = false;
+};
+
 // The registry of gRPC methods. Services add their handlers, and the server looks them up by name.
 //
 // It is filled before the server starts. After that it is immutable and thread-safe.

@@ -43,20 +43,14 @@ void ServeServerInfo(const DiagnosticsDeps& deps, diagnosticspb::ServerInfoType 
 }
 
 // The handler of one search_log stream. The recent log is small, so one message holds all matches.
-class LogSearchStream final : public transport::TypedStreamHandler<SearchLogRequest> {
+class LogSearchStream final : public rpc::SingleRequestStream<SearchLogRequest> {
  public:
   LogSearchStream(DiagnosticsDeps deps, std::shared_ptr<SearchCount> searches,
                   std::shared_ptr<transport::StreamSender> sender)
       : deps_(std::move(deps)), searches_(std::move(searches)), sender_(std::move(sender)) {}
 
-  void OnHalfClosed() override {
-    if (!has_request_) RejectRequestCount();
-  }
-  void OnClosed(const Status& /*status*/) override {}
-
  private:
-  void OnTyped(const SearchLogRequest& request) override {
-    if (std::exchange(has_request_, true)) return RejectRequestCount();
+  void OnRequest(const SearchLogRequest& request) override {
     if (request.SpaceUsedLong() > kMaxLogSearchBytes) {
       return sender_->Finish(
           Status(Code::kInvalidArgument,
@@ -77,14 +71,13 @@ class LogSearchStream final : public transport::TypedStreamHandler<SearchLogRequ
       }));
     });
   }
-  void RejectRequestCount() {
+  void RejectRequestCount() override {
     sender_->Finish(Status(Code::kInvalidArgument, "search_log takes exactly one request"));
   }
 
   const DiagnosticsDeps deps_;
   const std::shared_ptr<SearchCount> searches_;  // All streams share it.
   const std::shared_ptr<transport::StreamSender> sender_;
-  bool has_request_ = false;
 };
 
 }  // namespace

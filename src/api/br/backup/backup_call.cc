@@ -36,7 +36,7 @@ std::size_t JobBytes(const BackupRequest& request) {
 }
 
 // The handler of one Backup/backup stream. It validates the request and starts a BackupJob.
-class BackupHandler final : public transport::TypedStreamHandler<BackupRequest> {
+class BackupHandler final : public rpc::SingleRequestStream<BackupRequest> {
  public:
   BackupHandler(std::shared_ptr<BackupService> service,
                 std::shared_ptr<transport::StreamSender> sender)
@@ -45,14 +45,10 @@ class BackupHandler final : public transport::TypedStreamHandler<BackupRequest> 
         stream_(std::make_shared<BackupStream>(std::move(sender))) {}
 
   void OnDrained() override { stream_->OnDrained(); }
-  void OnHalfClosed() override {
-    if (!has_request_) RejectRequestCount();
-  }
   void OnClosed(const Status& /*status*/) override { stream_->OnClosed(); }
 
  private:
-  void OnTyped(const BackupRequest& request) override {
-    if (std::exchange(has_request_, true)) return RejectRequestCount();
+  void OnRequest(const BackupRequest& request) override {
     // Any user may open the stream, because BR would retry a denial at that point forever.
     const std::shared_ptr<const transport::Caller> caller = sender_->caller();
     if (const auto denial = caller ? caller->Admit(kBackupMethod, &request) : std::nullopt) {
@@ -83,7 +79,7 @@ class BackupHandler final : public transport::TypedStreamHandler<BackupRequest> 
     return {};
   }
 
-  void RejectRequestCount() {
+  void RejectRequestCount() override {
     stream_->Finish(Status(Code::kInvalidArgument, "Backup/backup takes exactly one request"));
   }
 
@@ -111,7 +107,6 @@ class BackupHandler final : public transport::TypedStreamHandler<BackupRequest> 
   const std::shared_ptr<BackupService> service_;
   const std::shared_ptr<transport::StreamSender> sender_;
   const std::shared_ptr<BackupStream> stream_;
-  bool has_request_ = false;
 };
 
 }  // namespace
