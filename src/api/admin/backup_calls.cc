@@ -57,16 +57,14 @@ void HandleCut(node::Node& node, const CutRequest& request, CutResponse* respons
       return done(
           Status(Code::kUnimplemented, "this node does not support the requested snapshot step"));
   }
-  snapshots.Pin(request.cut(), [response, done = std::move(done)](
-                                   const Result<std::vector<KeyRange>>& pinned) mutable {
-    if (!pinned.ok()) return done(pinned.status());
-    for (const KeyRange& pinned_range : pinned.value()) {
-      BackupRange* region = response->add_regions();
-      region->set_lower(pinned_range.lower);
-      region->set_upper(pinned_range.upper);
-    }
-    done();
-  });
+  snapshots.Pin(request.cut(),
+                FinishWith(std::move(done), [response](const std::vector<KeyRange>& pinned) {
+                  for (const KeyRange& pinned_range : pinned) {
+                    BackupRange* region = response->add_regions();
+                    region->set_lower(pinned_range.lower);
+                    region->set_upper(pinned_range.upper);
+                  }
+                }));
 }
 
 // Moves `page` into the response. `covered` is the requested range. It is narrowed to the keys that

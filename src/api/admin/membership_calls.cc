@@ -30,12 +30,6 @@ using placement::Placement;
 // times that it logs are confusing.
 constexpr std::int64_t kMaxClockSkewMs = 1000;
 
-template <class Response>
-void SetChangeError(const Status& status, Response* out) {
-  out->set_error(std::string(status.message()));
-  out->set_try_again(status.code() == Code::kUnavailable);
-}
-
 // Returns why the node cannot belong to this cluster under any name, or an empty string if it can.
 std::string CheckJoinCompatibility(const node::Node& node, const placement::State& state,
                                    const JoinRequest& request) {
@@ -293,15 +287,6 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
   bool decommissions_first_ = false;
 };
 
-// Returns a callback that copies an error into `response` and completes the call.
-template <class Response>
-auto RespondWithStatus(Response* response, Done done) {
-  return [response, done = std::move(done)](const Status& status) mutable {
-    if (!status.ok()) SetChangeError(status, response);
-    done();
-  };
-}
-
 }  // namespace
 
 void RegisterMembershipCalls(node::Node& node, Methods* methods) {
@@ -334,12 +319,15 @@ void RegisterMembershipCalls(node::Node& node, Methods* methods) {
           return done(Status(Code::kInvalidArgument, "invalid node state"));
         }
         const auto state = static_cast<placement::StoreState>(request.state());
+        auto respond = [response, done = std::move(done)](const Status& status) mutable {
+          response->set_error(std::string(status.message()));
+          response->set_try_again(status.code() == Code::kUnavailable);
+          done();
+        };
         if (request.replicas() != 0) {
-          return SetReplicas(node.placement(), request.replicas(),
-                             RespondWithStatus(response, std::move(done)));
+          return SetReplicas(node.placement(), request.replicas(), std::move(respond));
         }
-        SetNodeState(node.placement(), request.node(), state,
-                     RespondWithStatus(response, std::move(done)));
+        SetNodeState(node.placement(), request.node(), state, std::move(respond));
       });
 }
 

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -165,30 +166,24 @@ std::vector<RegionId> RequestedRegionIds(const pdpb::ScatterRegionRequest& reque
   return ids;
 }
 
-std::vector<RegionId> SplitRegionIds(const RegionAdminClient::RegionsByStartKey& split_regions) {
-  std::vector<RegionId> ids;
-  for (const auto& [start_key, region] : split_regions) ids.push_back(region);
-  return ids;
-}
-
-template <class Request>
-std::vector<std::string> SortedUniqueSplitKeys(const Request& request) {
-  std::vector<std::string> keys = ToVector(request.split_keys());
-  std::ranges::sort(keys);
-  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  return keys;
-}
-
-// Adds the regions that start at the split keys to the response. If the split failed and there are
-// none, it sets an error and returns false; otherwise clients would continue as if the regions
-// existed.
-template <class Response>
-bool FillSplitResponse(const RegionAdminClient::RegionsByStartKey& split_regions,
-                       const Status& split_status, Response* response) {
-  for (const auto& [start_key, region] : split_regions) response->add_regions_id(region.value());
-  if (!split_regions.empty() || split_status.ok()) return true;
-  SetHeaderError(pdpb::UNKNOWN, split_status.ToString(), response);
-  return false;
+// Splits at the request's keys, and adds the regions that start at them to the response. `then`
+// gets the percentage of the keys that were split. If the split failed and there are no regions,
+// the response gets an error; otherwise clients would continue as if the regions existed.
+template <class Request, class Response, class Then>
+void SplitAtRequestedKeys(const placement::Placement& placement, RegionAdminClient& regions,
+                          const Request& request, Response* response, Done done, Then then) {
+  if (Status status = CheckSplitKeys(request.split_keys()); !status.ok()) {
+    return done(std::move(status));
+  }
+  const std::set<std::string> keys(request.split_keys().begin(), request.split_keys().end());
+  auto respond = [response, total = keys.size(), then, done = std::move(done)](
+                     const RegionAdminClient::RegionsByStartKey& split,
+                     const Status& status) mutable {
+    for (const auto& [start_key, region] : split) response->add_regions_id(region.value());
+    if (split.empty() && !status.ok()) SetHeaderError(pdpb::UNKNOWN, status.ToString(), response);
+    then(Percentage(split.size(), total), std::move(done));
+  };
+  SplitAndAwaitRoutes(placement, regions, ToVector(keys), std::move(respond));
 }
 
 void ScatterRegions(const RegionScatterer& scatterer, const pdpb::ScatterRegionRequest& request,
@@ -238,43 +233,27 @@ void RegisterSplitCalls(placement::Placement& placement,
   const RegionScatterer scatterer(placement, regions);
   pd.Handle<pdpb::SplitRegionsRequest, pdpb::SplitRegionsResponse>(
       "SplitRegions", [&placement, regions](const auto& request, auto* response, Done done) {
-        if (Status status = CheckSplitKeys(request.split_keys()); !status.ok()) {
-          return done(std::move(status));
-        }
-        std::vector<std::string> keys = SortedUniqueSplitKeys(request);
-        const std::size_t total = keys.size();
-        SplitAndAwaitRoutes(
-            placement, *regions, std::move(keys),
-            [response, total, done = std::move(done)](
-                const RegionAdminClient::RegionsByStartKey& split_regions,
-                const Status& split_status) mutable {
-              response->set_finished_percentage(Percentage(split_regions.size(), total));
-              FillSplitResponse(split_regions, split_status, response);
-              done();
-            });
+        const auto respond = [response](std::uint64_t percentage, Done finish) {
+          response->set_finished_percentage(percentage);
+          finish();
+        };
+        SplitAtRequestedKeys(placement, *regions, request, response, std::move(done), respond);
       });
   pd.Handle<pdpb::SplitAndScatterRegionsRequest, pdpb::SplitAndScatterRegionsResponse>(
       "SplitAndScatterRegions",
       [&placement, regions, scatterer](const auto& request, auto* response, Done done) {
-        if (Status status = CheckSplitKeys(request.split_keys()); !status.ok()) {
-          return done(std::move(status));
-        }
-        std::vector<std::string> keys = SortedUniqueSplitKeys(request);
-        const std::size_t total = keys.size();
-        SplitAndAwaitRoutes(
-            placement, *regions, std::move(keys),
-            [response, total, scatterer, done = std::move(done)](
-                const RegionAdminClient::RegionsByStartKey& split_regions,
-                const Status& split_status) mutable {
-              response->set_split_finished_percentage(Percentage(split_regions.size(), total));
-              if (!FillSplitResponse(split_regions, split_status, response)) return done();
-              const std::vector<RegionId> ids = SplitRegionIds(split_regions);
-              scatterer.Run(ids, [response, count = ids.size(), done = std::move(done)](
-                                     const std::vector<RegionId>& failed) mutable {
-                response->set_scatter_finished_percentage(Percentage(count - failed.size(), count));
-                done();
-              });
-            });
+        const auto scatter = [response, scatterer](std::uint64_t percentage, Done finish) {
+          response->set_split_finished_percentage(percentage);
+          if (response->header().has_error()) return finish();
+          std::vector<RegionId> ids;
+          for (const std::uint64_t id : response->regions_id()) ids.emplace_back(id);
+          scatterer.Run(ids, [response, count = ids.size(), finish = std::move(finish)](
+                                 const std::vector<RegionId>& failed) mutable {
+            response->set_scatter_finished_percentage(Percentage(count - failed.size(), count));
+            finish();
+          });
+        };
+        SplitAtRequestedKeys(placement, *regions, request, response, std::move(done), scatter);
       });
   pd.Handle<pdpb::ScatterRegionRequest, pdpb::ScatterRegionResponse>(
       "ScatterRegion", [scatterer](const auto& request, auto* response, Done done) {

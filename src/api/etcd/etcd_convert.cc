@@ -156,12 +156,15 @@ Status ToEtcdStatus(const Status& status) {
   return status;
 }
 
-Result<placement::EtcdOutcome> ToOutcome(const Result<std::string>& result) {
-  if (!result.ok()) return ToEtcdStatus(result.status());
-  RUTILE_ASSIGN_OR_RETURN(placement::EtcdOutcome outcome,
-                          placement::DecodeEtcdOutcome(result.value()));
-  if (Status status = ToStatus(outcome.error); !status.ok()) return status;
-  return outcome;
+void ExecuteEtcd(placement::Placement& placement, placement::EtcdCommand command,
+                 UniqueFunction<void(Result<placement::EtcdOutcome>)> done) {
+  placement.Execute(std::move(command), [done = std::move(done)](const auto& result) mutable {
+    if (!result.ok()) return done(ToEtcdStatus(result.status()));
+    Result<placement::EtcdOutcome> outcome = placement::DecodeEtcdOutcome(result.value());
+    const bool is_rejected = outcome.ok() && outcome.value().error != EtcdError::kNone;
+    if (is_rejected) return done(ToStatus(outcome.value().error));
+    done(std::move(outcome));
+  });
 }
 
 Status CheckSize(const google::protobuf::Message& request) {

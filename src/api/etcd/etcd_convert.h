@@ -17,8 +17,9 @@ Status ToStatus(placement::EtcdError error);
 // Translates "no leader" and timeout errors of placement into etcd's. Returns any other status
 // unchanged.
 Status ToEtcdStatus(const Status& status);
-// Decodes the result of an etcd command. An etcd error in it becomes the returned status.
-Result<placement::EtcdOutcome> ToOutcome(const Result<std::string>& result);
+// Proposes `command`. `done` gets its outcome, or an error as etcd would report it.
+void ExecuteEtcd(placement::Placement& placement, placement::EtcdCommand command,
+                 UniqueFunction<void(Result<placement::EtcdOutcome>)> done);
 
 // Checks a request against etcd's default size limit.
 Status CheckSize(const google::protobuf::Message& request);

@@ -27,29 +27,20 @@ void Grant(Placement& placement, const etcd::LeaseGrantRequest& request,
   if (request.ttl() > kMaxLeaseTtlSeconds) {
     return done(Status(Code::kOutOfRange, "etcdserver: too large lease TTL"));
   }
-  placement.Execute(
-      placement::EtcdCommand(
-          placement::GrantLease{.id = request.id(), .ttl_seconds = request.ttl()}),
-      [&placement, response, done = std::move(done)](const Result<std::string>& result) mutable {
-        const Result<EtcdOutcome> outcome = ToOutcome(result);
-        if (!outcome.ok()) return done(outcome.status());
-        FillHeader(placement, outcome.value().revision, response->mutable_header());
-        response->set_id(outcome.value().lease.id);
-        response->set_ttl(outcome.value().lease.ttl_seconds);
-        done();
-      });
+  ExecuteEtcd(placement, placement::GrantLease{.id = request.id(), .ttl_seconds = request.ttl()},
+              FinishWith(std::move(done), [&placement, response](const EtcdOutcome& outcome) {
+                FillHeader(placement, outcome.revision, response->mutable_header());
+                response->set_id(outcome.lease.id);
+                response->set_ttl(outcome.lease.ttl_seconds);
+              }));
 }
 
 void Revoke(Placement& placement, const etcd::LeaseRevokeRequest& request,
             etcd::LeaseRevokeResponse* response, Done done) {
-  placement.Execute(
-      placement::EtcdCommand(placement::RevokeLeases{.leases = {{.id = request.id()}}}),
-      [&placement, response, done = std::move(done)](const Result<std::string>& result) mutable {
-        const Result<EtcdOutcome> outcome = ToOutcome(result);
-        if (!outcome.ok()) return done(outcome.status());
-        FillHeader(placement, outcome.value().revision, response->mutable_header());
-        done();
-      });
+  ExecuteEtcd(placement, placement::RevokeLeases{.leases = {{.id = request.id()}}},
+              FinishWith(std::move(done), [&placement, response](const EtcdOutcome& outcome) {
+                FillHeader(placement, outcome.revision, response->mutable_header());
+              }));
 }
 
 // Fills the response for a lease that exists in `view`. Only the leader knows the remaining TTL.

@@ -27,12 +27,7 @@ Result<EtcdOutcome> ReadFrom(const placement::State& state, const placement::Etc
 // the outcome or an etcd error.
 void RunEtcdTxn(Placement& placement, placement::EtcdTxn txn,
                 UniqueFunction<void(Result<EtcdOutcome>)> done) {
-  if (!placement::IsReadOnly(txn)) {
-    return placement.Execute(placement::EtcdCommand(std::move(txn)),
-                             [done = std::move(done)](const Result<std::string>& result) mutable {
-                               done(ToOutcome(result));
-                             });
-  }
+  if (!placement::IsReadOnly(txn)) return ExecuteEtcd(placement, std::move(txn), std::move(done));
   placement.CurrentView([txn = std::move(txn), done = std::move(done)](Result<View> view) mutable {
     if (!view.ok()) return done(ToEtcdStatus(view.status()));
     done(ReadFrom(*view.value(), txn));
@@ -45,14 +40,11 @@ template <class Response, class Operation, class Fill>
 void RunSingleOp(Placement& placement, Result<Operation> operation, Response* response, Done done,
                  Fill fill) {
   if (!operation.ok()) return done(operation.status());
-  RunEtcdTxn(
-      placement, SingleOpTxn(std::move(operation).value()),
-      [&placement, response, fill, done = std::move(done)](Result<EtcdOutcome> outcome) mutable {
-        if (!outcome.ok()) return done(outcome.status());
-        FillHeader(placement, outcome.value().revision, response->mutable_header());
-        fill(outcome.value().result.results.front());
-        done();
-      });
+  RunEtcdTxn(placement, SingleOpTxn(std::move(operation).value()),
+             FinishWith(std::move(done), [&placement, response, fill](const EtcdOutcome& outcome) {
+               FillHeader(placement, outcome.revision, response->mutable_header());
+               fill(outcome.result.results.front());
+             }));
 }
 
 void Range(Placement& placement, const etcd::RangeRequest& request, etcd::RangeResponse* response,
@@ -75,26 +67,19 @@ void Txn(Placement& placement, const etcd::TxnRequest& request, etcd::TxnRespons
          Done done) {
   Result<placement::EtcdTxn> txn = ToTxn(request);
   if (!txn.ok()) return done(txn.status());
-  RunEtcdTxn(placement, std::move(txn).value(),
-             [&placement, &request, response,
-              done = std::move(done)](Result<EtcdOutcome> outcome) mutable {
-               if (!outcome.ok()) return done(outcome.status());
-               FillTxn(placement, outcome.value().revision, request, outcome.value().result,
-                       response);
-               done();
-             });
+  RunEtcdTxn(
+      placement, std::move(txn).value(),
+      FinishWith(std::move(done), [&placement, &request, response](const EtcdOutcome& outcome) {
+        FillTxn(placement, outcome.revision, request, outcome.result, response);
+      }));
 }
 
 void Compact(Placement& placement, const etcd::CompactionRequest& request,
              etcd::CompactionResponse* response, Done done) {
-  placement.Execute(
-      placement::EtcdCommand(placement::CompactHistory{.revision = request.revision()}),
-      [&placement, response, done = std::move(done)](const Result<std::string>& result) mutable {
-        const Result<EtcdOutcome> outcome = ToOutcome(result);
-        if (!outcome.ok()) return done(outcome.status());
-        FillHeader(placement, outcome.value().revision, response->mutable_header());
-        done();
-      });
+  ExecuteEtcd(placement, placement::CompactHistory{.revision = request.revision()},
+              FinishWith(std::move(done), [&placement, response](const EtcdOutcome& outcome) {
+                FillHeader(placement, outcome.revision, response->mutable_header());
+              }));
 }
 
 }  // namespace

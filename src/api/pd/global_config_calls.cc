@@ -177,10 +177,9 @@ void RegisterGlobalConfigCalls(placement::Placement& placement, Methods* methods
       [&placement](const auto& request, auto* /*response*/, Done done) {
         Result<placement::EtcdTxn> txn = GlobalConfigTxn(request);
         if (!txn.ok()) return done(txn.status());
-        placement.Execute(placement::EtcdCommand(std::move(txn).value()),
-                          [done = std::move(done)](const Result<std::string>& result) mutable {
-                            done(ToOutcome(result).status());
-                          });
+        ExecuteEtcd(
+            placement, std::move(txn).value(),
+            [done = std::move(done)](const auto& outcome) mutable { done(outcome.status()); });
       });
   methods->HandleStreamWith<pdpb::WatchGlobalConfigRequest,
                             WatchStream<pdpb::WatchGlobalConfigRequest, GlobalConfigWatch>>(

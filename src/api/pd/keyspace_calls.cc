@@ -51,24 +51,22 @@ std::string StateChangeError(const KeyspaceOutcome& outcome, keyspacepb::Keyspac
 void UpdateState(Placement& placement, std::uint64_t now_seconds,
                  const keyspacepb::UpdateKeyspaceStateRequest& request,
                  keyspacepb::UpdateKeyspaceStateResponse* response, Done done) {
-  placement.Execute(
+  ExecuteAndDecode(
+      placement,
       placement::SetKeyspaceState{.id = request.id(),
                                   .state = static_cast<Keyspace::State>(request.state()),
                                   .now_seconds = now_seconds},
-      [id = request.id(), wanted = request.state(), response,
-       done = std::move(done)](Result<std::string> result) mutable {
-        if (!result.ok()) return done(result.status());
-        const Result<KeyspaceOutcome> outcome = placement::DecodeKeyspaceOutcome(result.value());
-        if (!outcome.ok()) return done(outcome.status());
-        if (outcome.value().kind == OutcomeKind::kRejected) {
-          SetHeaderError(pdpb::UNKNOWN, StateChangeError(outcome.value(), wanted), response);
+      placement::DecodeKeyspaceOutcome,
+      FinishWith(std::move(done), [id = request.id(), wanted = request.state(),
+                                   response](const KeyspaceOutcome& outcome) {
+        if (outcome.kind == OutcomeKind::kRejected) {
+          SetHeaderError(pdpb::UNKNOWN, StateChangeError(outcome, wanted), response);
         } else {
-          const bool found = outcome.value().kind == OutcomeKind::kDone;
-          FillKeyspaceOrError(found ? &outcome.value().keyspace : nullptr, fmt::format("id {}", id),
+          const bool found = outcome.kind == OutcomeKind::kDone;
+          FillKeyspaceOrError(found ? &outcome.keyspace : nullptr, fmt::format("id {}", id),
                               response);
         }
-        done();
-      });
+      }));
 }
 
 void FillCreated(const KeyspaceOutcome& outcome, CreateKeyspaceResponse* response) {
@@ -100,17 +98,14 @@ void Create(Placement& placement, std::uint64_t now_seconds, const CreateKeyspac
     response->set_error(std::string(status.message()));
     return done();
   }
-  placement.Execute(
+  ExecuteAndDecode(
+      placement,
       placement::CreateKeyspace{.name = request.name(),
                                 .config = {request.config().begin(), request.config().end()},
                                 .now_seconds = now_seconds},
-      [response, done = std::move(done)](Result<std::string> result) mutable {
-        if (!result.ok()) return done(result.status());
-        const Result<KeyspaceOutcome> outcome = placement::DecodeKeyspaceOutcome(result.value());
-        if (!outcome.ok()) return done(outcome.status());
-        FillCreated(outcome.value(), response);
-        done();
-      });
+      placement::DecodeKeyspaceOutcome,
+      FinishWith(std::move(done),
+                 [response](const KeyspaceOutcome& outcome) { FillCreated(outcome, response); }));
 }
 
 }  // namespace

@@ -57,12 +57,6 @@ class KeyspaceGcUpdate : public std::enable_shared_from_this<KeyspaceGcUpdate> {
     Replace(state, key, std::to_string(safe_point));
   }
 
-  static std::optional<std::string> ValueAt(const placement::State& state, const std::string& key) {
-    const auto found = state.etcd.find(key);
-    if (found == state.etcd.end()) return std::nullopt;
-    return found->second;
-  }
-
   // Writes the value if the key has not changed since `state`, and continues either way.
   void Replace(const placement::State& state, const std::string& key, std::string value) {
     placement_.Execute(

@@ -61,17 +61,13 @@ void Write(Placement& placement, const Request& request, placement::EtcdOp opera
            Response* response, Done done, Fill fill) {
   if (request.key().empty()) return done(Status(Code::kInvalidArgument, "key is not provided"));
   if (Status size = CheckSize(request); !size.ok()) return done(std::move(size));
-  placement.Execute(
-      placement::EtcdCommand(SingleOpTxn(std::move(operation))),
-      [response, fill, done = std::move(done)](const Result<std::string>& result) mutable {
-        if (!result.ok()) return done(result.status());
-        const Result<EtcdOutcome> outcome = placement::DecodeEtcdOutcome(result.value());
-        if (!outcome.ok()) return done(outcome.status());
-        if (FillMetaHeader(outcome.value(), response->mutable_header())) {
-          fill(outcome.value().result.results.front());
-        }
-        done();
-      });
+  ExecuteAndDecode(placement, placement::EtcdCommand(SingleOpTxn(std::move(operation))),
+                   placement::DecodeEtcdOutcome,
+                   FinishWith(std::move(done), [response, fill](const EtcdOutcome& outcome) {
+                     if (FillMetaHeader(outcome, response->mutable_header())) {
+                       fill(outcome.result.results.front());
+                     }
+                   }));
 }
 
 // The single watch of a MetaStorage Watch stream. Thread-safe.

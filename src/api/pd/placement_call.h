@@ -30,6 +30,15 @@ void SetHeaderError(pdpb::ErrorType type, std::string message, Response* respons
   error->set_message(std::move(message));
 }
 
+// Executes `command`, and calls `done` with its error or with what `decode` makes of its result.
+template <class Decode, class Callback>
+void ExecuteAndDecode(placement::Placement& placement, const placement::Command& command,
+                      Decode decode, Callback done) {
+  placement.Execute(command, [decode, done = std::move(done)](const auto& result) mutable {
+    done(result.ok() ? decode(result.value()) : result.status());
+  });
+}
+
 // Returns a handler that runs `reader` as a linearizable read: the state includes every command
 // that was acknowledged before the call.
 template <class Reader>

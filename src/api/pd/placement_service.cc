@@ -215,13 +215,10 @@ void GetMembers(const Placement& placement, const std::string& scheme,
 
 void AllocateIds(Placement& placement, std::uint32_t count, pdpb::AllocIDResponse* response,
                  Done done) {
-  placement.NewIds(
-      count, [count, response, done = std::move(done)](const Result<std::uint64_t>& first) mutable {
-        if (!first.ok()) return done(first.status());
-        response->set_id(first.value() + count - 1);
-        response->set_count(count);
-        done();
-      });
+  placement.NewIds(count, FinishWith(std::move(done), [count, response](std::uint64_t first) {
+                     response->set_id(first + count - 1);
+                     response->set_count(count);
+                   }));
 }
 
 void RegisterMembers(const PlacementCalls& pd, const std::string& scheme) {
@@ -262,14 +259,11 @@ void RegisterIds(const PlacementCalls& pd, TsoTimer timer) {
   pd.Handle<pdpb::GetMinTSRequest, pdpb::GetMinTSResponse>(
       "GetMinTS", [&placement](const auto&, auto* response, Done done) {
         placement.tso().GetTimestamps(
-            1, [response, done = std::move(done)](Result<placement::Timestamp> result) mutable {
-              if (!result.ok()) return done(result.status());
+            1, FinishWith(std::move(done), [response](const placement::Timestamp& result) {
               response->mutable_timestamp()->set_physical(
-                  static_cast<std::int64_t>(result.value().physical_ms));
-              response->mutable_timestamp()->set_logical(
-                  static_cast<std::int64_t>(result.value().logical));
-              done();
-            });
+                  static_cast<std::int64_t>(result.physical_ms));
+              response->mutable_timestamp()->set_logical(static_cast<std::int64_t>(result.logical));
+            }));
       });
   pd.Handle<pdpb::AllocIDRequest, pdpb::AllocIDResponse>(
       "AllocID", [&placement](const auto& request, auto* response, Done done) {

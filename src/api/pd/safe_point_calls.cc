@@ -26,11 +26,6 @@ constexpr std::uint32_t kNoKeyspace = 0xFFFF'FFFF;
 // The etcd key that holds the external timestamp as a decimal string.
 constexpr char kExternalTimestampKey[] = "/rutile/external_timestamp";
 
-std::uint64_t NumberAt(const State& state, const std::string& key) {
-  const auto found = state.etcd.find(key);
-  return found == state.etcd.end() ? 0 : ParseUintOrZero(found->second);
-}
-
 // Returns the expiry time in seconds. It rounds up, so that a barrier lasts at least as long as
 // requested.
 std::uint64_t ExpiryAfter(std::int64_t ttl_seconds, std::uint64_t now_ms) {
@@ -74,15 +69,13 @@ void UpdateWorkerSafePoint(Placement& placement, std::uint64_t now_ms,
   }
   AdvanceTxnSafePoint(
       placement, request.safe_point(), now_ms / 1000,
-      [now_ms, response, done = std::move(done)](const Result<TxnSafePointMove>& move) mutable {
-        if (!move.ok()) return done(move.status());
-        const std::optional<Blocker>& blocker = move.value().blocker;
+      FinishWith(std::move(done), [now_ms, response](const TxnSafePointMove& move) {
+        const std::optional<Blocker>& blocker = move.blocker;
         FillLowest(blocker ? blocker->name : std::string(placement::kGcWorker),
-                   {.safe_point = move.value().after,
+                   {.safe_point = move.after,
                     .expires_at = blocker ? blocker->point.expires_at : ServiceSafePoint::kNever},
                    now_ms, response);
-        done();
-      });
+      }));
 }
 
 void UpdateServiceSafePoint(Placement& placement, std::uint64_t now_ms,
@@ -94,18 +87,16 @@ void UpdateServiceSafePoint(Placement& placement, std::uint64_t now_ms,
   if (request.service_id() == placement::kGcWorker) {
     return UpdateWorkerSafePoint(placement, now_ms, request, response, std::move(done));
   }
-  placement.Execute(
+  ExecuteAndDecode(
+      placement,
       placement::SetServiceSafePoint{.service = request.service_id(),
                                      .point = {.safe_point = request.safe_point(),
                                                .expires_at = ExpiryAfter(request.ttl(), now_ms)},
                                      .now_seconds = now_ms / 1000},
-      [now_ms, response, done = std::move(done)](Result<std::string> result) mutable {
-        if (!result.ok()) return done(result.status());
-        const Result<LowestSafePoint> lowest = placement::DecodeLowestSafePoint(result.value());
-        if (!lowest.ok()) return done(lowest.status());
-        FillLowest(lowest.value().service, lowest.value().point, now_ms, response);
-        done();
-      });
+      placement::DecodeLowestSafePoint,
+      FinishWith(std::move(done), [now_ms, response](const LowestSafePoint& lowest) {
+        FillLowest(lowest.service, lowest.point, now_ms, response);
+      }));
 }
 
 void FillBarrier(const std::string& id, const ServiceSafePoint& point, std::uint64_t now_ms,
@@ -212,17 +203,15 @@ void HandleScoped(const PlacementCalls& pd, const Clock& clock, const char* name
 // Makes one attempt to raise the external timestamp from its value in `state`.
 void RaiseExternalTimestamp(Placement& placement, std::uint64_t wanted, const State& state,
                             Done done) {
-  const auto found = state.etcd.find(kExternalTimestampKey);
-  const bool known = found != state.etcd.end();
-  if (known && ParseUintOrZero(found->second) > wanted) {
-    return done(Status(Code::kInvalidArgument,
-                       fmt::format("the external timestamp is at {} and cannot go back to {}",
-                                   found->second, wanted)));
+  const std::optional<std::string> current = ValueAt(state, kExternalTimestampKey);
+  if (current && ParseUintOrZero(*current) > wanted) {
+    return done(Status(
+        Code::kInvalidArgument,
+        fmt::format("the external timestamp is at {} and cannot go back to {}", *current, wanted)));
   }
   placement.Execute(
-      placement::CompareAndPutValue{.key = kExternalTimestampKey,
-                                    .expected = known ? std::optional(found->second) : std::nullopt,
-                                    .value = std::to_string(wanted)},
+      placement::CompareAndPutValue{
+          .key = kExternalTimestampKey, .expected = current, .value = std::to_string(wanted)},
       [done = std::move(done)](const Result<std::string>& result) mutable {
         if (!result.ok()) return done(result.status());
         if (result.value() == "1") return done();
@@ -317,13 +306,13 @@ void SetBarrier(Placement& placement, std::uint64_t now_ms,
   if (!rejection.ok()) return RejectInHeader(rejection, response, done);
   const ServiceSafePoint point = {.safe_point = request.barrier_ts(),
                                   .expires_at = ExpiryAfter(request.ttl_seconds(), now_ms)};
-  placement.Execute(
+  ExecuteAndDecode(
+      placement,
       placement::SetServiceSafePoint{
           .service = request.barrier_id(), .point = point, .now_seconds = now_ms / 1000},
+      placement::DecodeLowestSafePoint,
       [now_ms, id = request.barrier_id(), point, response,
-       done = std::move(done)](const Result<std::string>& result) mutable {
-        if (!result.ok()) return done(result.status());
-        const Result<LowestSafePoint> lowest = placement::DecodeLowestSafePoint(result.value());
+       done = std::move(done)](const Result<LowestSafePoint>& lowest) mutable {
         if (!lowest.ok()) return done(lowest.status());
         // If the barrier was accepted, the minimum of all service safe points cannot be above it.
         const std::uint64_t min_safe_point = lowest.value().point.safe_point;
@@ -456,11 +445,9 @@ void AdvanceSharedGcSafePoint(Placement& placement, std::uint64_t now_ms,
   if (!rejection.ok()) return RejectInHeader(rejection, response, done);
   response->set_old_gc_safe_point(state.gc_safe_point);
   RaiseGcSafePoint(placement, request.target(),
-                   [response, done = std::move(done)](Result<std::uint64_t> point) mutable {
-                     if (!point.ok()) return done(point.status());
-                     response->set_new_gc_safe_point(point.value());
-                     done();
-                   });
+                   FinishWith(std::move(done), [response](std::uint64_t point) {
+                     response->set_new_gc_safe_point(point);
+                   }));
 }
 
 // Serves older GC workers, which know only one safe point. It advances the txn safe point as far as
@@ -509,11 +496,9 @@ void RegisterSafePointCalls(Placement& placement, const Clock& clock, Methods* m
   pd.Handle<pdpb::UpdateGCSafePointRequest, pdpb::UpdateGCSafePointResponse>(
       "UpdateGCSafePoint", [&placement, &clock](const auto& request, auto* response, Done done) {
         UpdateGcSafePoint(placement, clock.WallMillis() / 1000, request.safe_point(),
-                          [response, done = std::move(done)](Result<std::uint64_t> point) mutable {
-                            if (!point.ok()) return done(point.status());
-                            response->set_new_safe_point(point.value());
-                            done();
-                          });
+                          FinishWith(std::move(done), [response](std::uint64_t point) {
+                            response->set_new_safe_point(point);
+                          }));
       });
   pd.Handle<pdpb::UpdateServiceGCSafePointRequest, pdpb::UpdateServiceGCSafePointResponse>(
       "UpdateServiceGCSafePoint",
@@ -523,7 +508,8 @@ void RegisterSafePointCalls(Placement& placement, const Clock& clock, Methods* m
   pd.Handle<pdpb::GetExternalTimestampRequest, pdpb::GetExternalTimestampResponse>(
       "GetExternalTimestamp",
       FromView(placement, [](const auto&, const State& state, auto* response) {
-        response->set_timestamp(NumberAt(state, kExternalTimestampKey));
+        response->set_timestamp(
+            ParseUintOrZero(ValueAt(state, kExternalTimestampKey).value_or("")));
         return Status();
       }));
   pd.Handle<pdpb::SetExternalTimestampRequest, pdpb::SetExternalTimestampResponse>(

@@ -70,8 +70,7 @@ class TxnSafePointAdvancer : public std::enable_shared_from_this<TxnSafePointAdv
     move_ = {.before = current, .after = std::max(current, target_), .blocker = {}};
     move_.blocker = FindBlocker(state, move_.after, now_seconds_);
     if (move_.blocker) move_.after = std::max(current, move_.blocker->point.safe_point);
-    const auto value = state.etcd.find(kTxnSafePointKey);
-    saved_value_ = value == state.etcd.end() ? std::nullopt : std::optional(value->second);
+    saved_value_ = ValueAt(state, kTxnSafePointKey);
     if (move_.after == move_.before) return Publish();
     Reserve();
   }
@@ -96,8 +95,7 @@ class TxnSafePointAdvancer : public std::enable_shared_from_this<TxnSafePointAdv
 
   // Writes the new txn safe point to etcd, where clients see it.
   void Publish() {
-    if (move_.after <= (saved_value_ ? ParseUintOrZero(*saved_value_) : 0))
-      return done_(std::move(move_));
+    if (move_.after <= ParseUintOrZero(saved_value_.value_or(""))) return done_(std::move(move_));
     placement_.Execute(placement::CompareAndPutValue{.key = kTxnSafePointKey,
                                                      .expected = saved_value_,
                                                      .value = std::to_string(move_.after)},
@@ -126,10 +124,14 @@ std::uint64_t ParseUintOrZero(std::string_view text) {
   return number;
 }
 
+std::optional<std::string> ValueAt(const State& state, std::string_view key) {
+  const auto found = state.etcd.find(key);
+  return found == state.etcd.end() ? std::nullopt : std::optional(found->second);
+}
+
 std::uint64_t TxnSafePoint(const State& state) {
-  const auto value = state.etcd.find(kTxnSafePointKey);
   return std::max(state.gc_safe_point,
-                  value == state.etcd.end() ? 0 : ParseUintOrZero(value->second));
+                  ParseUintOrZero(ValueAt(state, kTxnSafePointKey).value_or("")));
 }
 
 Status CheckSafePointTarget(const State& state, std::uint64_t target, std::uint64_t now_seconds) {

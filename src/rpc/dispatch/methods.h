@@ -51,6 +51,16 @@ class Done {
   Call* call_;
 };
 
+// Returns a callback for a Result that completes the call: with the error, or after it has passed
+// the value to `fill`.
+template <class Fill>
+auto FinishWith(Done done, Fill fill) {
+  return [done = std::move(done), fill = std::move(fill)](const auto& result) mutable {
+    if (result.ok()) fill(result.value());
+    done(result.status());
+  };
+}
+
 // The handler of a call that takes exactly one request and streams its responses.
 template <class Request>
 class SingleRequestStream : public transport::StreamHandler {
