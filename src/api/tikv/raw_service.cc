@@ -52,8 +52,8 @@ bool RejectIfInvalidRaw(const Request& request, const ServingConfig& config, Res
 
 // Returns a callback that completes the call. It converts errors itself and passes a value to
 // `fill`.
-template <class T, class Response, class Fill>
-kv::RawDone<T> RawCallback(Response* response, RawService::Finished done, Fill fill) {
+template <class T = kv::Done, class Response, class Fill = IgnoreValue>
+kv::RawDone<T> RawCallback(Response* response, RawService::Finished done, Fill fill = {}) {
   return [response, done = std::move(done), fill = std::move(fill)](RawReply<T> reply) mutable {
     if (auto* error = std::get_if<store::RegionError>(&reply)) {
       ToProto(*error, response->mutable_region_error());
@@ -70,10 +70,10 @@ kv::RawDone<T> RawCallback(Response* response, RawService::Finished done, Fill f
   };
 }
 
-// Returns the callback for a call that has no value to put into its response.
-template <class Response>
-kv::RawDone<kv::Done> RawDoneCallback(Response* response, RawService::Finished done) {
-  return RawCallback<kv::Done>(response, std::move(done), [](kv::Done, Response*) {});
+std::vector<kv::RawRange> RawRangesOf(const auto& request) {
+  std::vector<kv::RawRange> ranges;
+  for (const auto& range : request.ranges()) ranges.push_back({range.start_key(), range.end_key()});
+  return ranges;
 }
 
 template <class Pairs>
@@ -98,15 +98,14 @@ void RawService::Get(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetRespo
                      Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Get(ToHeader(request.context()), request.key(),
-           RawCallback<std::optional<std::string>>(
-               response, std::move(done),
-               [](std::optional<std::string> value, kvrpcpb::RawGetResponse* out) {
-                 if (value) {
-                   out->set_value(std::move(*value));
-                 } else {
-                   out->set_not_found(true);
-                 }
-               }));
+           RawCallback<std::optional<std::string>>(response, std::move(done),
+                                                   [](std::optional<std::string> value, auto* out) {
+                                                     if (value) {
+                                                       out->set_value(std::move(*value));
+                                                     } else {
+                                                       out->set_not_found(true);
+                                                     }
+                                                   }));
 }
 
 void RawService::BatchGet(const kvrpcpb::RawBatchGetRequest& request,
@@ -114,8 +113,7 @@ void RawService::BatchGet(const kvrpcpb::RawBatchGetRequest& request,
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.BatchGet(ToHeader(request.context()), ToVector(request.keys()),
                 RawCallback<std::vector<kv::KeyValue>>(
-                    response, std::move(done),
-                    [](std::vector<kv::KeyValue> found, kvrpcpb::RawBatchGetResponse* out) {
+                    response, std::move(done), [](std::vector<kv::KeyValue> found, auto* out) {
                       FillPairs(std::move(found), out->mutable_pairs());
                     }));
 }
@@ -125,8 +123,7 @@ void RawService::Put(const kvrpcpb::RawPutRequest& request, kvrpcpb::RawPutRespo
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   std::vector<kv::RawPair> pairs;
   pairs.push_back({request.key(), request.value(), request.ttl()});
-  raw_.Put(ToHeader(request.context()), std::move(pairs),
-           RawDoneCallback(response, std::move(done)));
+  raw_.Put(ToHeader(request.context()), std::move(pairs), RawCallback(response, std::move(done)));
 }
 
 void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
@@ -151,29 +148,27 @@ void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
                                   : request.ttls(request.ttls_size() == 1 ? 0 : i);
     pairs.push_back({request.pairs(i).key(), request.pairs(i).value(), ttl});
   }
-  raw_.Put(ToHeader(request.context()), std::move(pairs),
-           RawDoneCallback(response, std::move(done)));
+  raw_.Put(ToHeader(request.context()), std::move(pairs), RawCallback(response, std::move(done)));
 }
 
 void RawService::Delete(const kvrpcpb::RawDeleteRequest& request,
                         kvrpcpb::RawDeleteResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  raw_.Delete(ToHeader(request.context()), {request.key()},
-              RawDoneCallback(response, std::move(done)));
+  raw_.Delete(ToHeader(request.context()), {request.key()}, RawCallback(response, std::move(done)));
 }
 
 void RawService::BatchDelete(const kvrpcpb::RawBatchDeleteRequest& request,
                              kvrpcpb::RawBatchDeleteResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Delete(ToHeader(request.context()), ToVector(request.keys()),
-              RawDoneCallback(response, std::move(done)));
+              RawCallback(response, std::move(done)));
 }
 
 void RawService::DeleteRange(const kvrpcpb::RawDeleteRangeRequest& request,
                              kvrpcpb::RawDeleteRangeResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.DeleteRange(ToHeader(request.context()), request.start_key(), request.end_key(),
-                   RawDoneCallback(response, std::move(done)));
+                   RawCallback(response, std::move(done)));
 }
 
 void RawService::ScanInto(const kvrpcpb::RawScanRequest& request,
@@ -183,7 +178,7 @@ void RawService::ScanInto(const kvrpcpb::RawScanRequest& request,
   raw_.Scan(
       ToHeader(request.context()), {{request.start_key(), request.end_key()}},
       {.limit = request.limit(), .key_only = request.key_only(), .reverse = request.reverse()},
-      std::move(sink), RawDoneCallback(response, std::move(done)));
+      std::move(sink), RawCallback(response, std::move(done)));
 }
 
 void RawService::Scan(const kvrpcpb::RawScanRequest& request, kvrpcpb::RawScanResponse* response,
@@ -206,15 +201,11 @@ void RawService::EncodedScan(const kvrpcpb::RawScanRequest& request, std::string
 void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,
                            kvrpcpb::RawBatchScanResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  std::vector<kv::RawRange> ranges;
-  for (const kvrpcpb::KeyRange& range : request.ranges()) {
-    ranges.push_back({range.start_key(), range.end_key()});
-  }
   raw_.Scan(
-      ToHeader(request.context()), std::move(ranges),
+      ToHeader(request.context()), RawRangesOf(request),
       {.limit = request.each_limit(), .key_only = request.key_only(), .reverse = request.reverse()},
       std::make_unique<MessagePairSink>(response->mutable_kvs()),
-      RawDoneCallback(response, std::move(done)));
+      RawCallback(response, std::move(done)));
 }
 
 void RawService::GetKeyTtl(const kvrpcpb::RawGetKeyTTLRequest& request,
@@ -222,11 +213,10 @@ void RawService::GetKeyTtl(const kvrpcpb::RawGetKeyTTLRequest& request,
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.GetTtl(
       ToHeader(request.context()), request.key(),
-      RawCallback<kv::RawTtl>(response, std::move(done),
-                              [](const kv::RawTtl& ttl, kvrpcpb::RawGetKeyTTLResponse* out) {
-                                out->set_not_found(!ttl.found);
-                                out->set_ttl(ttl.seconds);
-                              }));
+      RawCallback<kv::RawTtl>(response, std::move(done), [](const kv::RawTtl& ttl, auto* out) {
+        out->set_not_found(!ttl.found);
+        out->set_ttl(ttl.seconds);
+      }));
 }
 
 void RawService::CompareAndSwap(const kvrpcpb::RawCASRequest& request,
@@ -238,31 +228,26 @@ void RawService::CompareAndSwap(const kvrpcpb::RawCASRequest& request,
                              .ttl_seconds = request.ttl(),
                              .delete_key = request.delete_()};
   if (!request.previous_not_exist()) swap.expected = request.previous_value();
-  raw_.CompareAndSwap(
-      ToHeader(request.context()), std::move(swap),
-      RawCallback<store::CommandResult>(
-          response, std::move(done), [](store::CommandResult result, kvrpcpb::RawCASResponse* out) {
-            out->set_succeed(result.swapped);
-            out->set_previous_not_exist(!result.previous);
-            if (result.previous) out->set_previous_value(std::move(*result.previous));
-          }));
+  raw_.CompareAndSwap(ToHeader(request.context()), std::move(swap),
+                      RawCallback<store::CommandResult>(
+                          response, std::move(done), [](store::CommandResult result, auto* out) {
+                            out->set_succeed(result.swapped);
+                            out->set_previous_not_exist(!result.previous);
+                            if (result.previous)
+                              out->set_previous_value(std::move(*result.previous));
+                          }));
 }
 
 void RawService::Checksum(const kvrpcpb::RawChecksumRequest& request,
                           kvrpcpb::RawChecksumResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  std::vector<kv::RawRange> ranges;
-  for (const kvrpcpb::KeyRange& range : request.ranges()) {
-    ranges.push_back({range.start_key(), range.end_key()});
-  }
-  raw_.Checksum(ToHeader(request.context()), std::move(ranges),
-                RawCallback<kv::RawChecksum>(
-                    response, std::move(done),
-                    [](const kv::RawChecksum& sum, kvrpcpb::RawChecksumResponse* out) {
-                      out->set_checksum(sum.crc64_xor);
-                      out->set_total_kvs(sum.pairs);
-                      out->set_total_bytes(sum.bytes);
-                    }));
+  raw_.Checksum(ToHeader(request.context()), RawRangesOf(request),
+                RawCallback<kv::RawChecksum>(response, std::move(done),
+                                             [](const kv::RawChecksum& sum, auto* out) {
+                                               out->set_checksum(sum.crc64_xor);
+                                               out->set_total_kvs(sum.pairs);
+                                               out->set_total_bytes(sum.bytes);
+                                             }));
 }
 
 void RawService::Coprocessor(const kvrpcpb::RawCoprocessorRequest& request,

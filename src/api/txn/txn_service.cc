@@ -11,7 +11,6 @@
 #include "api/txn/txn_errors.h"
 #include "api/txn/txn_requests.h"
 #include "kv/lock/region_resolver.h"
-#include "rpc/dispatch/fill_response.h"
 
 namespace rutile::rpc {
 namespace {
@@ -52,6 +51,15 @@ bool RejectIfInvalidTxn(const Request& request, const ServingConfig& config, Res
   return true;
 }
 
+// If the conversion of the request has failed, sets the error, runs `done` and returns true.
+template <class T, class Response>
+bool RejectIfFailed(const Result<T>& converted, Response* response, TxnService::Finished& done) {
+  if (converted.ok()) return false;
+  SetTxnError(converted.status(), response);
+  done();
+  return true;
+}
+
 // Fills the execution details if the response has the field and the request was traced.
 template <class Response>
 void AddExecDetails(RequestTrace* trace, const Clock& clock, Response* response) {
@@ -77,18 +85,6 @@ void FillErrors(const std::vector<txn::KeyError>& errors, Response* response) {
 kv::RegionResolver::KeyFilter KeyFilterOf(std::shared_ptr<const transport::Caller> caller) {
   if (caller == nullptr) return {};
   return [caller = std::move(caller)](std::string_view key) { return caller->MayRead(key); };
-}
-
-// Returns the MVCC view of a read. If the request is invalid, sets the error, runs `done` and
-// returns nothing.
-template <class Request, class Response>
-std::optional<mvcc::View> ViewOrReject(const Request& request, bool needs_commit_ts,
-                                       Response* response, TxnService::Finished& done) {
-  Result<mvcc::View> view = ToView(request.context(), request.version(), needs_commit_ts);
-  if (view.ok()) return std::move(view).value();
-  SetTxnError(view.status(), response);
-  done();
-  return std::nullopt;
 }
 
 void FillPairs(kv::TxnKv::Items items, bool with_commit_ts,
@@ -195,13 +191,12 @@ kv::TxnDone<txn::Outcome> TxnService::OutcomeCallback(Response* response, Finish
 void TxnService::Get(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* response,
                      Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  std::optional<mvcc::View> view = ViewOrReject(request, request.need_commit_ts(), response, done);
-  if (!view) return;
-  txn_.Get(ToHeader(request.context()), request.key(), *std::move(view),
+  Result<mvcc::View> view = ToView(request.context(), request.version(), request.need_commit_ts());
+  if (RejectIfFailed(view, response, done)) return;
+  txn_.Get(ToHeader(request.context()), request.key(), std::move(view).value(),
            TxnCallback<mvcc::ReadResult>(
                response, std::move(done),
-               [with_commit_ts = request.need_commit_ts()](mvcc::ReadResult read,
-                                                           kvrpcpb::GetResponse* out) {
+               [with_commit_ts = request.need_commit_ts()](mvcc::ReadResult read, auto* out) {
                  if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(&read)) {
                    return ToProto(*locked, out->mutable_error()->mutable_locked());
                  }
@@ -218,13 +213,12 @@ void TxnService::Get(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* r
 void TxnService::BatchGet(const kvrpcpb::BatchGetRequest& request,
                           kvrpcpb::BatchGetResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  std::optional<mvcc::View> view = ViewOrReject(request, request.need_commit_ts(), response, done);
-  if (!view) return;
-  txn_.BatchGet(ToHeader(request.context()), ToVector(request.keys()), *std::move(view),
+  Result<mvcc::View> view = ToView(request.context(), request.version(), request.need_commit_ts());
+  if (RejectIfFailed(view, response, done)) return;
+  txn_.BatchGet(ToHeader(request.context()), ToVector(request.keys()), std::move(view).value(),
                 TxnCallback<kv::TxnKv::Items>(
                     response, std::move(done),
-                    [with_commit_ts = request.need_commit_ts()](kv::TxnKv::Items items,
-                                                                kvrpcpb::BatchGetResponse* out) {
+                    [with_commit_ts = request.need_commit_ts()](kv::TxnKv::Items items, auto* out) {
                       FillPairs(std::move(items), with_commit_ts, out->mutable_pairs());
                     }));
 }
@@ -232,8 +226,8 @@ void TxnService::BatchGet(const kvrpcpb::BatchGetRequest& request,
 void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response,
                       Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  std::optional<mvcc::View> view = ViewOrReject(request, false, response, done);
-  if (!view) return;
+  Result<mvcc::View> view = ToView(request.context(), request.version(), false);
+  if (RejectIfFailed(view, response, done)) return;
   txn_.Scan(ToHeader(request.context()),
             {.start = request.start_key(),
              .end = request.end_key(),
@@ -241,9 +235,9 @@ void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse
              .key_only = request.key_only(),
              .reverse = request.reverse(),
              .sample_step = request.sample_step()},
-            *std::move(view),
+            std::move(view).value(),
             TxnCallback<kv::TxnKv::Items>(
-                response, std::move(done), [](kv::TxnKv::Items items, kvrpcpb::ScanResponse* out) {
+                response, std::move(done), [](kv::TxnKv::Items items, auto* out) {
                   FillPairs(std::move(items), false, out->mutable_pairs());
                 }));
 }
@@ -252,15 +246,11 @@ void TxnService::Prewrite(const kvrpcpb::PrewriteRequest& request,
                           kvrpcpb::PrewriteResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<txn::PrewriteRequest> prewrite = ToPrewrite(request);
-  if (!prewrite.ok()) {
-    ToProto(prewrite.status(), response->add_errors());
-    return done();
-  }
+  if (RejectIfFailed(prewrite, response, done)) return;
   prewrite.value().source = SourceToRecord(request.context(), config_);
   txn_.Prewrite(ToHeader(request.context()), std::move(prewrite).value(),
                 TxnCallback<txn::PrewriteOutcome>(
-                    response, std::move(done),
-                    [](const txn::PrewriteOutcome& result, kvrpcpb::PrewriteResponse* out) {
+                    response, std::move(done), [](const txn::PrewriteOutcome& result, auto* out) {
                       FillErrors(result.outcome.errors, out);
                       out->set_min_commit_ts(result.min_commit_ts.value());
                       out->set_one_pc_commit_ts(result.one_pc_commit_ts.value());
@@ -271,15 +261,11 @@ void TxnService::Flush(const kvrpcpb::FlushRequest& request, kvrpcpb::FlushRespo
                        Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<txn::PrewriteRequest> flush = ToPrewrite(request);
-  if (!flush.ok()) {
-    ToProto(flush.status(), response->add_errors());
-    return done();
-  }
+  if (RejectIfFailed(flush, response, done)) return;
   flush.value().source = SourceToRecord(request.context(), config_);
   txn_.Prewrite(ToHeader(request.context()), std::move(flush).value(),
                 TxnCallback<txn::PrewriteOutcome>(
-                    response, std::move(done),
-                    [](const txn::PrewriteOutcome& result, kvrpcpb::FlushResponse* out) {
+                    response, std::move(done), [](const txn::PrewriteOutcome& result, auto* out) {
                       FillErrors(result.outcome.errors, out);
                     }));
 }
@@ -290,15 +276,13 @@ void TxnService::BufferBatchGet(const kvrpcpb::BufferBatchGetRequest& request,
   using Flushed = std::vector<kv::FlushedKey>;
   txn_.GetFlushed(ToHeader(request.context()), ToVector(request.keys()),
                   Timestamp(request.version()),
-                  TxnCallback<Flushed>(response, std::move(done),
-                                       [](Flushed flushed, kvrpcpb::BufferBatchGetResponse* out) {
-                                         for (kv::FlushedKey& flushed_key : flushed) {
-                                           kvrpcpb::KvPair* pair = out->add_pairs();
-                                           pair->set_key(std::move(flushed_key.key));
-                                           if (flushed_key.value)
-                                             pair->set_value(*std::move(flushed_key.value));
-                                         }
-                                       }));
+                  TxnCallback<Flushed>(response, std::move(done), [](Flushed flushed, auto* out) {
+                    for (kv::FlushedKey& flushed_key : flushed) {
+                      kvrpcpb::KvPair* pair = out->add_pairs();
+                      pair->set_key(std::move(flushed_key.key));
+                      if (flushed_key.value) pair->set_value(*std::move(flushed_key.value));
+                    }
+                  }));
 }
 
 // A broadcast rollback is ignored, because only the primary key decides a transaction's status.
@@ -339,9 +323,7 @@ void TxnService::PrepareFlashbackToVersion(const kvrpcpb::PrepareFlashbackToVers
                          .upper = request.end_key(),
                          .version = Timestamp(request.version()),
                          .start_ts = Timestamp(request.start_ts())},
-                        TxnCallback<kv::FlashbackDone>(
-                            response, std::move(done),
-                            [](kv::FlashbackDone, kvrpcpb::PrepareFlashbackToVersionResponse*) {}));
+                        TxnCallback<kv::FlashbackDone>(response, std::move(done)));
 }
 
 void TxnService::FlashbackToVersion(const kvrpcpb::FlashbackToVersionRequest& request,
@@ -353,9 +335,7 @@ void TxnService::FlashbackToVersion(const kvrpcpb::FlashbackToVersionRequest& re
                   .version = Timestamp(request.version()),
                   .start_ts = Timestamp(request.start_ts()),
                   .commit_ts = Timestamp(request.commit_ts())},
-                 TxnCallback<kv::FlashbackDone>(
-                     response, std::move(done),
-                     [](kv::FlashbackDone, kvrpcpb::FlashbackToVersionResponse*) {}));
+                 TxnCallback<kv::FlashbackDone>(response, std::move(done)));
 }
 
 void TxnService::UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& request,
@@ -369,26 +349,23 @@ void TxnService::UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& re
   if (RejectIfInvalidTxn(request, config_, response, done, mode)) return;
   const auto destroy =
       mode == codec::KeyMode::kRaw ? &kv::TxnKv::DestroyRawRange : &kv::TxnKv::DestroyRange;
-  (txn_.*destroy)(
-      request.start_key(), request.end_key(),
-      TxnCallback<kv::RangeRemoved>(response, std::move(done),
-                                    [](kv::RangeRemoved, kvrpcpb::UnsafeDestroyRangeResponse*) {}));
+  (txn_.*destroy)(request.start_key(), request.end_key(),
+                  TxnCallback<kv::RangeRemoved>(response, std::move(done)));
 }
 
 void TxnService::Commit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResponse* response,
                         Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  txn_.Commit(
-      ToHeader(request.context()),
-      {.keys = ToVector(request.keys()),
-       .start_ts = Timestamp(request.start_version()),
-       .commit_ts = Timestamp(request.commit_version())},
-      TxnCallback<txn::Outcome>(response, std::move(done),
-                                [commit = request.commit_version()](const txn::Outcome& outcome,
-                                                                    kvrpcpb::CommitResponse* out) {
-                                  FillErrors(outcome.errors, out);
-                                  if (outcome.errors.empty()) out->set_commit_version(commit);
-                                }));
+  txn_.Commit(ToHeader(request.context()),
+              {.keys = ToVector(request.keys()),
+               .start_ts = Timestamp(request.start_version()),
+               .commit_ts = Timestamp(request.commit_version())},
+              TxnCallback<txn::Outcome>(
+                  response, std::move(done),
+                  [commit = request.commit_version()](const txn::Outcome& outcome, auto* out) {
+                    FillErrors(outcome.errors, out);
+                    if (outcome.errors.empty()) out->set_commit_version(commit);
+                  }));
 }
 
 void TxnService::Cleanup(const kvrpcpb::CleanupRequest& request, kvrpcpb::CleanupResponse* response,
@@ -399,8 +376,7 @@ void TxnService::Cleanup(const kvrpcpb::CleanupRequest& request, kvrpcpb::Cleanu
                 .start_ts = Timestamp(request.start_version()),
                 .current_ts = Timestamp(request.current_ts())},
                TxnCallback<txn::Outcome>(
-                   response, std::move(done),
-                   [](const txn::Outcome& outcome, kvrpcpb::CleanupResponse* out) {
+                   response, std::move(done), [](const txn::Outcome& outcome, auto* out) {
                      if (outcome.errors.empty()) return;
                      const txn::KeyError& error = outcome.errors.front();
                      if (const auto* committed = std::get_if<txn::AlreadyCommitted>(&error)) {
@@ -427,12 +403,11 @@ void TxnService::ScanLock(const kvrpcpb::ScanLockRequest& request,
                   .upper = request.end_key(),
                   .latest = Timestamp(request.max_version()),
                   .limit = request.limit()},
-                 TxnCallback<Locks>(response, std::move(done),
-                                    [](const Locks& locks, kvrpcpb::ScanLockResponse* out) {
-                                      for (const mvcc::KeyIsLocked& locked : locks) {
-                                        ToProto(locked, out->add_locks());
-                                      }
-                                    }));
+                 TxnCallback<Locks>(response, std::move(done), [](const Locks& locks, auto* out) {
+                   for (const mvcc::KeyIsLocked& locked : locks) {
+                     ToProto(locked, out->add_locks());
+                   }
+                 }));
 }
 
 void TxnService::ResolveLock(const kvrpcpb::ResolveLockRequest& request,
@@ -465,8 +440,7 @@ void TxnService::CheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
                     .resolving_pessimistic = request.resolving_pessimistic_lock()},
                    TxnCallback<txn::StatusOutcome>(
                        response, std::move(done),
-                       [primary = request.primary_key()](txn::StatusOutcome result,
-                                                         kvrpcpb::CheckTxnStatusResponse* out) {
+                       [primary = request.primary_key()](txn::StatusOutcome result, auto* out) {
                          FillStatus(primary, std::move(result), out);
                        }));
 }
@@ -475,23 +449,20 @@ void TxnService::PessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
                                  kvrpcpb::PessimisticLockResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<kv::LockRequest> lock = ToLockRequest(request);
-  if (!lock.ok()) {
-    ToProto(lock.status(), response->add_errors());
-    return done();
-  }
+  if (RejectIfFailed(lock, response, done)) return;
   // Copy the fields that shape the response, because the request may be destroyed before the
   // callback runs.
   kvrpcpb::PessimisticLockRequest mode;
   mode.set_wake_up_mode(request.wake_up_mode());
   mode.set_return_values(request.return_values());
   mode.set_check_existence(request.check_existence());
-  txn_.PessimisticLock(ToHeader(request.context()), std::move(lock).value(),
-                       TxnCallback<txn::PessimisticLockOutcome>(
-                           response, std::move(done),
-                           [mode = std::move(mode)](txn::PessimisticLockOutcome outcome,
-                                                    kvrpcpb::PessimisticLockResponse* out) {
-                             FillLockResponse(mode, std::move(outcome), out);
-                           }));
+  txn_.PessimisticLock(
+      ToHeader(request.context()), std::move(lock).value(),
+      TxnCallback<txn::PessimisticLockOutcome>(
+          response, std::move(done),
+          [mode = std::move(mode)](txn::PessimisticLockOutcome outcome, auto* out) {
+            FillLockResponse(mode, std::move(outcome), out);
+          }));
 }
 
 void TxnService::PessimisticRollback(const kvrpcpb::PessimisticRollbackRequest& request,
@@ -519,8 +490,7 @@ void TxnService::CheckSecondaryLocks(const kvrpcpb::CheckSecondaryLocksRequest& 
       ToHeader(request.context()),
       {.keys = ToVector(request.keys()), .start_ts = Timestamp(request.start_version())},
       TxnCallback<txn::SecondaryLocksOutcome>(
-          response, std::move(done),
-          [](const txn::SecondaryLocksOutcome& result, kvrpcpb::CheckSecondaryLocksResponse* out) {
+          response, std::move(done), [](const txn::SecondaryLocksOutcome& result, auto* out) {
             for (const mvcc::KeyIsLocked& locked : result.locks) ToProto(locked, out->add_locks());
             out->set_commit_ts(result.commit_ts.value());
           }));
@@ -535,8 +505,7 @@ void TxnService::TxnHeartBeat(const kvrpcpb::TxnHeartBeatRequest& request,
                   .ttl_ms = request.advise_lock_ttl(),
                   .min_commit_ts = Timestamp(request.min_commit_ts())},
                  TxnCallback<txn::HeartbeatOutcome>(
-                     response, std::move(done),
-                     [](const txn::HeartbeatOutcome& result, kvrpcpb::TxnHeartBeatResponse* out) {
+                     response, std::move(done), [](const txn::HeartbeatOutcome& result, auto* out) {
                        FillErrors(result.outcome.errors, out);
                        if (result.outcome.errors.empty()) out->set_lock_ttl(result.ttl_ms);
                      }));
@@ -545,21 +514,18 @@ void TxnService::TxnHeartBeat(const kvrpcpb::TxnHeartBeatRequest& request,
 void TxnService::DeleteRange(const kvrpcpb::DeleteRangeRequest& request,
                              kvrpcpb::DeleteRangeResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  txn_.DeleteRange(
-      ToHeader(request.context()), request.start_key(), request.end_key(), request.notify_only(),
-      TxnCallback<kv::RangeRemoved>(response, std::move(done),
-                                    [](kv::RangeRemoved, kvrpcpb::DeleteRangeResponse*) {}));
+  txn_.DeleteRange(ToHeader(request.context()), request.start_key(), request.end_key(),
+                   request.notify_only(), TxnCallback<kv::RangeRemoved>(response, std::move(done)));
 }
 
 void TxnService::MvccGetByKey(const kvrpcpb::MvccGetByKeyRequest& request,
                               kvrpcpb::MvccGetByKeyResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   txn_.Inspect(ToHeader(request.context()), request.key(),
-               TxnCallback<mvcc::KeyRecords>(
-                   response, std::move(done),
-                   [](const mvcc::KeyRecords& records, kvrpcpb::MvccGetByKeyResponse* out) {
-                     ToProto(records, out->mutable_info());
-                   }));
+               TxnCallback<mvcc::KeyRecords>(response, std::move(done),
+                                             [](const mvcc::KeyRecords& records, auto* out) {
+                                               ToProto(records, out->mutable_info());
+                                             }));
 }
 
 void TxnService::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& request,
@@ -568,12 +534,11 @@ void TxnService::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& reques
   using Found = std::optional<kv::InspectedKey>;
   txn_.InspectFirst(
       ToHeader(request.context()), Timestamp(request.start_ts()),
-      TxnCallback<Found>(response, std::move(done),
-                         [](const Found& found, kvrpcpb::MvccGetByStartTsResponse* out) {
-                           if (!found) return;
-                           out->set_key(found->key);
-                           ToProto(found->records, out->mutable_info());
-                         }));
+      TxnCallback<Found>(response, std::move(done), [](const Found& found, auto* out) {
+        if (!found) return;
+        out->set_key(found->key);
+        ToProto(found->records, out->mutable_info());
+      }));
 }
 
 void TxnService::Register(Methods* methods) {

@@ -6,6 +6,7 @@
 #include "base/task.h"
 #include "kv/txn/txn_kv.h"
 #include "proto/kvrpcpb.pb.h"
+#include "rpc/dispatch/fill_response.h"
 #include "rpc/dispatch/methods.h"
 
 namespace rutile::rpc {
@@ -74,8 +75,8 @@ class TxnService {
  private:
   // Returns a callback that completes the call. It converts errors itself. It passes a value to
   // `fill`, and then adds the execution details of the current RequestTrace.
-  template <class T, class Response, class Fill>
-  kv::TxnDone<T> TxnCallback(Response* response, Finished done, Fill fill) const;
+  template <class T, class Response, class Fill = IgnoreValue>
+  kv::TxnDone<T> TxnCallback(Response* response, Finished done, Fill fill = {}) const;
   // Returns the callback for a command whose outcome consists only of key errors.
   template <class Response>
   kv::TxnDone<txn::Outcome> OutcomeCallback(Response* response, Finished done) const;

@@ -20,4 +20,9 @@ void FillResponse(Response* response, Fill&& fill) {
   error->mutable_undetermined_result()->set_message(error->message());
 }
 
+// The fill function of a call that has no value to put into its response.
+struct IgnoreValue {
+  void operator()(const auto& /*value*/, auto* /*response*/) const {}
+};
+
 }  // namespace rutile::rpc

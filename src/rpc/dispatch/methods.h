@@ -141,7 +141,7 @@ class Methods {
                     void (Service::*call)(const Request&, Response*, UniqueFunction<void()>)) {
     Handle<Request, Response>(
         std::move(name), [service, call](const Request& request, Response* response, Done done) {
-          (service->*call)(request, response, [done = std::move(done)]() mutable { done(); });
+          (service->*call)(request, response, std::move(done));
         });
   }
 
@@ -153,8 +153,7 @@ class Methods {
     Handle<Request, Response>(
         std::move(name), [service, call](const Request& request, Response* response, Done done) {
           std::shared_ptr<const transport::Caller> caller = done.caller();
-          (service->*call)(
-              request, response, [done = std::move(done)]() mutable { done(); }, std::move(caller));
+          (service->*call)(request, response, std::move(done), std::move(caller));
         });
   }
 
