@@ -149,8 +149,8 @@ void AddPdAffinityRoutes(PdApi& api, node::Node& node) {
   constexpr char kAll[] = "/pd/api/v2/affinity-groups";
   constexpr char kOne[] = "/pd/api/v2/affinity-groups/{}";
   const auto bind = [&node](auto handler) { return std::bind_front(handler, std::ref(node)); };
-  api.Get(kAll, bind(ListAffinityGroups), RouteCost::kBlocking);
-  api.Get(kOne, bind(GetAffinityGroup), RouteCost::kBlocking);
+  api.GetBlocking(kAll, bind(ListAffinityGroups));
+  api.GetBlocking(kOne, bind(GetAffinityGroup));
   api.ClientChange("POST", kAll, kRuleRights, bind(PostAffinityGroups));
   api.ClientChange("DELETE", kOne, kRuleRights, bind(DeleteAffinityGroup));
 }

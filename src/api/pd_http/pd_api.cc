@@ -99,6 +99,11 @@ Status AwaitStatus(const std::function<void(UniqueFunction<void(Status)>)>& star
   return AwaitOutcome<Status>(start);
 }
 
+Status AwaitClusterVersion(placement::Placement& placement, std::uint64_t version) {
+  return AwaitStatus(
+      [&](auto done) { placement.version_raiser().ReachVersion(version, std::move(done)); });
+}
+
 Status AwaitCondition(std::string_view what, const std::function<bool()>& condition) {
   constexpr Duration kPollInterval = Milliseconds(10);
   const auto deadline = std::chrono::steady_clock::now() + kPlacementTimeout;

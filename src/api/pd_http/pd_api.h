@@ -63,6 +63,9 @@ class PdApi {
   const PdApiOptions& options() const { return options_; }
 
   void Get(std::string_view pattern, HttpHandler handler, RouteCost cost = RouteCost::kCompute);
+  void GetBlocking(std::string_view pattern, HttpHandler handler) {
+    Get(pattern, std::move(handler), RouteCost::kBlocking);
+  }
   // Adds a mutating route that clients use in their normal work. On the client port it needs the
   // same rights as `grpc_method`. The status port rejects it under TLS or access control.
   void ClientChange(std::string method, std::string_view pattern, std::string grpc_method,
@@ -90,6 +93,8 @@ Result<std::uint64_t> ParseUnsignedParam(std::string_view what, std::string_view
 
 // Calls `start` with a callback, and returns what the callback receives.
 Status AwaitStatus(const std::function<void(UniqueFunction<void(Status)>)>& start);
+// Waits until the cluster has at least this version.
+Status AwaitClusterVersion(placement::Placement& placement, std::uint64_t version);
 // Polls `condition` until it holds. The error says that `what` has not happened.
 Status AwaitCondition(std::string_view what, const std::function<bool()>& condition);
 Result<std::string> AwaitCommand(placement::Placement& placement,

@@ -52,8 +52,8 @@ Json HotStoreJson(StoreId store, const HotRegionsResponse& response, bool is_wri
           {"statistics", regions}};
 }
 
-Result<HttpResponse> ListHotRegions(StoreCaller& stores, const HttpRequest& request,
-                                    bool is_write) {
+Result<HttpResponse> ListHotRegions(bool is_write, StoreCaller& stores,
+                                    const HttpRequest& request) {
   std::set<StoreId> ids;
   for (const auto& [name, value] : request.query) {
     if (name != "store_id") continue;
@@ -129,15 +129,11 @@ Result<HttpResponse> ListHotHistory(StoreCaller& stores, const HttpRequest& http
 
 void AddPdHotRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   for (const bool is_write : {false, true}) {
-    api.Get(
-        is_write ? "hotspot/regions/write" : "hotspot/regions/read",
-        [stores, is_write](const HttpRequest& request) {
-          return ListHotRegions(*stores, request, is_write);
-        },
-        RouteCost::kBlocking);
+    api.GetBlocking(is_write ? "hotspot/regions/write" : "hotspot/regions/read",
+                    WithStores(stores, std::bind_front(ListHotRegions, is_write)));
   }
-  api.Get("hotspot/regions/history", WithStores(stores, ListHotHistory), RouteCost::kBlocking);
-  api.Get("hotspot/stores", WithStores(stores, ListHotStores), RouteCost::kBlocking);
+  api.GetBlocking("hotspot/regions/history", WithStores(stores, ListHotHistory));
+  api.GetBlocking("hotspot/stores", WithStores(stores, ListHotStores));
 }
 
 }  // namespace rutile::rpc

@@ -3,9 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
-#include <ctime>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -14,6 +12,7 @@
 
 #include "api/common/convert.h"
 #include "api/pd_http/pd_region_json.h"
+#include "base/diagnostics/log.h"
 #include "base/hex.h"
 #include "base/json.h"
 #include "proto/keyspacepb.pb.h"
@@ -27,13 +26,10 @@ using placement::Placement;
 using placement::StoreState;
 using placement::StoreStatus;
 
+// Formats a time in RFC 3339, without its milliseconds.
 std::string Utc(std::uint64_t ms) {
-  const auto seconds = static_cast<std::time_t>(ms / 1000);
-  std::tm utc = {};
-  ::gmtime_r(&seconds, &utc);
-  std::array<char, 32> text = {};
-  std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%SZ", &utc);
-  return text.data();
+  const std::string time = FormatUtcTime(ms);
+  return time.substr(0, time.find('.')) + "Z";
 }
 
 // Formats a duration as Go does, such as "1h2m3s".
@@ -160,11 +156,10 @@ std::string_view PdStateName(const StoreStatus& store) {
 
 std::string PdStores(const schedule::ClusterInfo& cluster_info,
                      const std::vector<StoreStatus>& stores, std::uint64_t now_ms) {
-  Json json = {{"count", 0}, {"stores", Json::array()}};
+  Json json = {{"count", stores.size()}, {"stores", Json::array()}};
   for (const StoreStatus& store : stores) {
     json["stores"].push_back(StoreJson(cluster_info, store, now_ms));
   }
-  json["count"] = json["stores"].size();
   return DumpJson(json);
 }
 

@@ -23,7 +23,8 @@ Result<HttpResponse> PostKeyspace(node::Node& node, const HttpRequest& request) 
                               : "all keyspace IDs are in use");
 }
 
-Result<HttpResponse> GetKeyspaceByName(node::Node& node, const std::string& name) {
+Result<HttpResponse> GetKeyspaceByName(node::Node& node, const HttpRequest& request) {
+  const std::string& name = request.captures[0];
   RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
   const placement::Keyspace* keyspace = FindKeyspace(state->keyspaces, name);
   if (keyspace == nullptr) return HttpMessage(404, "keyspace does not exist: " + name);
@@ -35,10 +36,7 @@ Result<HttpResponse> GetKeyspaceByName(node::Node& node, const std::string& name
 void AddPdKeyspaceRoutes(PdApi& api, node::Node& node) {
   api.ClientChange("POST", "/pd/api/v2/keyspaces", "/rutile.Node/CreateKeyspace",
                    [&node](const HttpRequest& request) { return PostKeyspace(node, request); });
-  api.Get(
-      "/pd/api/v2/keyspaces/{}",
-      [&node](const HttpRequest& request) { return GetKeyspaceByName(node, request.captures[0]); },
-      RouteCost::kBlocking);
+  api.GetBlocking("/pd/api/v2/keyspaces/{}", std::bind_front(GetKeyspaceByName, std::ref(node)));
 }
 
 }  // namespace rutile::rpc

@@ -96,7 +96,7 @@ void AddPdOperatorRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores)
   const auto placement = std::ref(stores->node().placement());
   api.Get("operators", std::bind_front(ListOperators, placement));
   api.Get("operators/records", std::bind_front(ListOperatorHistory, api.options()));
-  api.Get("operators/{}", std::bind_front(CheckOperator, placement), RouteCost::kBlocking);
+  api.GetBlocking("operators/{}", std::bind_front(CheckOperator, placement));
   api.OperatorChange("DELETE", "operators/{}", std::bind_front(RemoveOperator, placement));
   api.OperatorChange(
       "POST", "operators",

@@ -47,10 +47,7 @@ Status SetTemporaryLimits(node::Node& node, const LimitValues& values, std::uint
   placement::Placement& placement = node.placement();
   if (seconds > 0) {
     // A placement leader of an earlier version would ignore the limits.
-    RUTILE_RETURN_IF_ERROR(AwaitStatus([&placement](UniqueFunction<void(Status)> done) {
-      placement.version_raiser().ReachVersion(placement::cluster_version::kIngestion,
-                                              std::move(done));
-    }));
+    RUTILE_RETURN_IF_ERROR(AwaitClusterVersion(placement, placement::cluster_version::kIngestion));
   }
   TemporaryLimits before, after;
   const auto update = [&](const placement::EtcdStore& etcd) -> Result<ValueUpdate> {
@@ -115,7 +112,7 @@ Result<HttpResponse> SetTemporaryConfig(node::Node& node, const HttpRequest& req
 }
 
 void AddPdPauseRoutes(PdApi& api, node::Node& node) {
-  api.Get("schedulers", std::bind_front(ListSchedulers, std::ref(node)), RouteCost::kBlocking);
+  api.GetBlocking("schedulers", std::bind_front(ListSchedulers, std::ref(node)));
   api.OperatorChange("POST", "schedulers/{}", std::bind_front(PauseScheduler, std::ref(node)));
   api.ClientChange(
       "POST", "config", kRuleRights, [&node](const HttpRequest& request) -> Result<HttpResponse> {

@@ -119,8 +119,7 @@ HttpResponse ListRangeHoles(StoreCaller& stores, const HttpRequest& /*request*/)
 
 void AddPdRegionCheckRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   const auto add = [&](std::string_view name, auto serve) {
-    api.Get("regions/check/" + std::string(name), WithStores(stores, std::move(serve)),
-            RouteCost::kBlocking);
+    api.GetBlocking("regions/check/" + std::string(name), WithStores(stores, std::move(serve)));
   };
   for (const RegionCheck& check : kRegionChecks) {
     add(check.name, [check, options = api.options()](StoreCaller& caller, const HttpRequest&) {

@@ -198,7 +198,7 @@ Result<HttpResponse> ListAllRegions(StoreCaller& stores, const HttpRequest& /*re
 
 void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   const auto get = [&](std::string_view pattern, auto handler) {
-    api.Get(pattern, WithStores(stores, std::move(handler)), RouteCost::kBlocking);
+    api.GetBlocking(pattern, WithStores(stores, std::move(handler)));
   };
   get("region/id/{}", GetRegionById);
   get("region/key/{...}", GetRegionByKey);

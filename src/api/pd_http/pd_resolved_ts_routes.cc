@@ -102,21 +102,16 @@ Result<HttpResponse> GetMinResolvedTs(StoreCaller& stores, const std::string& sc
 }  // namespace
 
 void AddPdResolvedTsRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
-  api.Get(
-      "min-resolved-ts",
-      [stores](const HttpRequest& request) {
-        return GetMinResolvedTs(*stores, request.Param("scope").value_or(""));
-      },
-      RouteCost::kBlocking);
-  api.Get(
-      "min-resolved-ts/{}",
-      [stores](const HttpRequest& request) -> Result<HttpResponse> {
+  api.GetBlocking("min-resolved-ts", [stores](const HttpRequest& request) {
+    return GetMinResolvedTs(*stores, request.Param("scope").value_or(""));
+  });
+  api.GetBlocking(
+      "min-resolved-ts/{}", [stores](const HttpRequest& request) -> Result<HttpResponse> {
         RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
                                 ParseUnsignedParam("the store id", request.captures[0]));
         const std::uint64_t resolved = MinResolvedTs(CollectResolvedTs(*stores, {StoreId(id)}));
         return HttpResponse{.body = PdMinResolvedTs(resolved, nullptr)};
-      },
-      RouteCost::kBlocking);
+      });
 }
 
 }  // namespace rutile::rpc

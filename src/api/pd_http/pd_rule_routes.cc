@@ -92,10 +92,8 @@ Result<HttpResponse> PatchLabelRules(StoreCaller& stores, const LabelRulePatch& 
                               kMaxBoundaries));
   }
   if (!patch.isolations.empty()) {
-    RUTILE_RETURN_IF_ERROR(AwaitStatus([&stores](UniqueFunction<void(Status)> done) {
-      stores.node().placement().version_raiser().ReachVersion(
-          placement::cluster_version::kChangeFeeds, std::move(done));
-    }));
+    RUTILE_RETURN_IF_ERROR(
+        AwaitClusterVersion(stores.node().placement(), placement::cluster_version::kChangeFeeds));
   }
   RUTILE_ASSIGN_OR_RETURN(
       HttpResponse response,
@@ -126,15 +124,13 @@ void AddLabelRuleRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) 
   node::Node& node = stores->node();
   const Clock& clock = node.cluster_clock();
   Guard* const guard = api.options().guard;
-  api.Get(
-      "config/region-label/rules",
-      [&node, &clock](const HttpRequest&) -> Result<HttpResponse> {
-        const std::uint64_t now_ms = clock.WallMillis();
-        RUTILE_ASSIGN_OR_RETURN(const SchedulingRules rules, CurrentRules(node));
-        return HttpResponse{.body = PdLabelRules(rules, now_ms)};
-      },
-      RouteCost::kBlocking);
-  api.Get(
+  api.GetBlocking("config/region-label/rules",
+                  [&node, &clock](const HttpRequest&) -> Result<HttpResponse> {
+                    const std::uint64_t now_ms = clock.WallMillis();
+                    RUTILE_ASSIGN_OR_RETURN(const SchedulingRules rules, CurrentRules(node));
+                    return HttpResponse{.body = PdLabelRules(rules, now_ms)};
+                  });
+  api.GetBlocking(
       "config/region-label/rules/ids",
       [&node, &clock](const HttpRequest& request) -> Result<HttpResponse> {
         RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> list, ParseRuleIds(request.body));
@@ -145,8 +141,7 @@ void AddLabelRuleRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) 
         std::erase_if(rules.pauses, is_unwanted);
         std::erase_if(rules.isolations, is_unwanted);
         return HttpResponse{.body = PdLabelRules(rules, now_ms)};
-      },
-      RouteCost::kBlocking);
+      });
   api.ClientChange("POST", "config/region-label/rule", kRuleRights,
                    WithStores(stores, std::bind_front(SetLabelRules, ParseLabelRule, guard)));
   api.ClientChange("PATCH", "config/region-label/rules", kRuleRights,
@@ -159,13 +154,11 @@ void AddLabelRuleRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) 
 }
 
 void AddRuleGroupRoutes(PdApi& api, node::Node& node) {
-  api.Get(
-      "config/rule_group/{}",
-      [&node](const HttpRequest& request) -> Result<HttpResponse> {
-        RUTILE_ASSIGN_OR_RETURN(const SchedulingRules rules, CurrentRules(node));
-        return HttpResponse{.body = PdRuleGroup(rules, request.captures[0])};
-      },
-      RouteCost::kBlocking);
+  api.GetBlocking("config/rule_group/{}",
+                  [&node](const HttpRequest& request) -> Result<HttpResponse> {
+                    RUTILE_ASSIGN_OR_RETURN(const SchedulingRules rules, CurrentRules(node));
+                    return HttpResponse{.body = PdRuleGroup(rules, request.captures[0])};
+                  });
   api.ClientChange("POST", "config/rule_group", kRuleRights,
                    [&node](const HttpRequest& request) -> Result<HttpResponse> {
                      RUTILE_ASSIGN_OR_RETURN(const auto group, ParseRuleGroup(request.body));
@@ -182,14 +175,13 @@ void AddRuleGroupRoutes(PdApi& api, node::Node& node) {
 
 // FLASHBACK CLUSTER reads the merge limit, sets it to zero, and restores it at the end.
 void AddScheduleConfigRoutes(PdApi& api, node::Node& node) {
-  api.Get(
+  api.GetBlocking(
       "config/schedule",
       [&node, options = api.options()](const HttpRequest&) -> Result<HttpResponse> {
         RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
         return HttpResponse{.body = PdScheduleConfig(state->etcd, node.cluster_clock().WallMillis(),
                                                      RegionBytesOf(options))};
-      },
-      RouteCost::kBlocking);
+      });
   api.ClientChange("POST", "config/schedule", kRuleRights,
                    [&node](const HttpRequest& request) -> Result<HttpResponse> {
                      if (request.Param("ttlSecond")) return SetTemporaryConfig(node, request);

@@ -51,8 +51,7 @@ Result<HttpResponse> DeleteServiceSafePoint(node::Node& node, const HttpRequest&
 }  // namespace
 
 void AddPdSafePointRoutes(PdApi& api, node::Node& node) {
-  api.Get("gc/safepoint", std::bind_front(ListServiceSafePoints, std::ref(node)),
-          RouteCost::kBlocking);
+  api.GetBlocking("gc/safepoint", std::bind_front(ListServiceSafePoints, std::ref(node)));
   api.ClientChange("DELETE", "gc/safepoint/{...}", "/pdpb.PD/UpdateServiceGCSafePoint",
                    std::bind_front(DeleteServiceSafePoint, std::ref(node)));
 }

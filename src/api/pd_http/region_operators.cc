@@ -95,9 +95,7 @@ Status BeginReplicaMove(node::Node& node, const store::Region& region, StoreId f
   if (from.IsZero() && region.peers.size() >= placement::kMaxReplicas) {
     return CannotRun(fmt::format("a region has at most {} replicas", placement::kMaxReplicas));
   }
-  RUTILE_RETURN_IF_ERROR(AwaitStatus([&](UniqueFunction<void(Status)> done) {
-    placement.version_raiser().ReachVersion(placement::cluster_version::kMoves, std::move(done));
-  }));
+  RUTILE_RETURN_IF_ERROR(AwaitClusterVersion(placement, placement::cluster_version::kMoves));
   const placement::Move move{
       .kind = from.IsZero() ? placement::OperatorKind::kAdd : placement::OperatorKind::kReplace,
       .from = from,
