@@ -10,7 +10,6 @@
 #include "monitoring/status/node_metrics.h"
 #include "node/health/health_monitor.h"
 #include "rpc/server/listener.h"
-#include "transport/h2/listen_address.h"
 #include "transport/http/server.h"
 
 namespace rutile::rpc {
@@ -85,7 +84,6 @@ class HttpStatusServer::Impl {
 
   Status Listen(const std::string& address,
                 const std::shared_ptr<const transport::TlsContext>& tls) {
-    RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(address));
     const auto adopt = [this, tls](int fd, std::string peer) {
       server_.Adopt({.fd = fd, .peer = std::move(peer), .optional_tls = tls});
     };

@@ -12,7 +12,6 @@
 #include "env/posix/posix_clock.h"
 #include "rpc/server/listener.h"
 #include "rpc/server/server_connection.h"
-#include "transport/h2/listen_address.h"
 
 namespace rutile::rpc {
 
@@ -147,7 +146,6 @@ class H2Server final : public Server {
 Result<std::unique_ptr<Server>> StartH2Server(const ServerOptions& options, Methods methods,
                                               const std::vector<posix::EventLoop*>& loops) {
   RUTILE_CHECK(!loops.empty(), "a server needs at least one event loop");
-  RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(options.listen));
   auto server = std::make_unique<H2Server>(options, std::move(methods), loops);
   RUTILE_RETURN_IF_ERROR(server->Start());
   return std::unique_ptr<Server>(std::move(server));

@@ -67,19 +67,12 @@ Result<std::unique_ptr<Listener>> Listener::Start(const std::string& address,
                                                   posix::EventLoop& loop, AcceptCallback on_accept,
                                                   Log log) {
   RUTILE_ASSIGN_OR_RETURN(const transport::HostAndPort parts, transport::SplitAddress(address));
-  addrinfo hints = {};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_PASSIVE;
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(parts.host.c_str(), parts.port.c_str(), &hints, &found) != 0) {
-    return transport::ExplainBindFailure(address);
-  }
+  const Result<transport::AddressList> list = transport::LookUpHost(parts, AI_PASSIVE, address);
+  if (!list.ok()) return transport::ExplainBindFailure(address);
   int fd = -1;
-  for (const addrinfo* candidate = found; candidate != nullptr && fd < 0;
-       candidate = candidate->ai_next) {
-    fd = Listen(*candidate);
+  for (const addrinfo* one = list.value().get(); one != nullptr && fd < 0; one = one->ai_next) {
+    fd = Listen(*one);
   }
-  ::freeaddrinfo(found);
   if (fd < 0) return transport::ExplainBindFailure(address);
   std::unique_ptr<Listener> listener(
       new Listener(fd, PortOf(fd), loop, std::move(on_accept), std::move(log)));

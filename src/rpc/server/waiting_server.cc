@@ -5,7 +5,6 @@
 #include "rpc/server/h2_server.h"
 #include "rpc/server/health.h"
 #include "rpc/server/listener.h"
-#include "transport/h2/listen_address.h"
 #include "transport/http/server.h"
 
 namespace rutile::rpc {
@@ -35,7 +34,6 @@ Result<std::unique_ptr<WaitingServer>> WaitingServer::Start(ServerOptions option
   waiting->SetReason(std::move(reason));
   HttpServer* const http = waiting->http_.get();
   if (!status_listen.empty()) {
-    RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(status_listen));
     const auto adopt = [http, tls = options.tls](int fd, std::string peer) {
       http->Adopt({.fd = fd, .peer = std::move(peer), .optional_tls = tls});
     };

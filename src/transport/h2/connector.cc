@@ -27,21 +27,13 @@ posix::ThreadExecutor& Resolver() {
 
 Result<std::vector<SocketAddress>> LookUp(const std::string& address, int flags) {
   RUTILE_ASSIGN_OR_RETURN(const HostAndPort parts, SplitAddress(address));
-  addrinfo hints = {};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = flags;
-  addrinfo* found = nullptr;
-  const int error = ::getaddrinfo(parts.host.c_str(), parts.port.c_str(), &hints, &found);
-  if (error != 0) {
-    return Status(Code::kUnavailable, "cannot look up " + address + ": " + ::gai_strerror(error));
-  }
+  RUTILE_ASSIGN_OR_RETURN(const auto list, LookUpHost(parts, flags, "cannot look up " + address));
   std::vector<SocketAddress> addresses;
-  for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
+  for (const addrinfo* one = list.get(); one != nullptr; one = one->ai_next) {
     addresses.push_back(
         {.family = one->ai_family,
          .bytes = std::string(reinterpret_cast<const char*>(one->ai_addr), one->ai_addrlen)});
   }
-  ::freeaddrinfo(found);
   return addresses;
 }
 

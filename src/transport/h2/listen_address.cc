@@ -19,13 +19,12 @@ namespace rutile::transport {
 namespace {
 
 // Splits an address such as "[::1]:80" into "::1" and "80".
-void Split(const std::string& address, std::string* host, std::string* port) {
-  const HostPortView written = SplitHostPort(address);
-  *host = written.host;
-  *port = written.port;
-  if (host->size() > 2 && host->front() == '[' && host->back() == ']') {
-    *host = host->substr(1, host->size() - 2);
+HostAndPort Split(const std::string& address) {
+  auto [host, port] = SplitHostPort(address);
+  if (host.size() > 2 && host.front() == '[' && host.back() == ']') {
+    host = host.substr(1, host.size() - 2);
   }
+  return {.host = std::string(host), .port = std::string(port)};
 }
 
 // Tries to bind and listen. Returns errno, or 0 on success.
@@ -42,23 +41,21 @@ int TryBind(const addrinfo& address) {
   return error;
 }
 
-using AddressList = std::unique_ptr<addrinfo, void (*)(addrinfo*)>;
+}  // namespace
 
-Result<AddressList> LookUpStreamAddresses(const std::string& host, const std::string& port) {
+Result<AddressList> LookUpHost(const HostAndPort& address, int flags, const std::string& context) {
   addrinfo hints = {};
   hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = flags;
   addrinfo* found = nullptr;
-  if (const int error = ::getaddrinfo(host.c_str(), port.c_str(), &hints, &found); error != 0) {
-    return Status(Code::kUnavailable, host + ": " + ::gai_strerror(error));
-  }
+  const int error = ::getaddrinfo(address.host.c_str(), address.port.c_str(), &hints, &found);
+  if (error != 0) return Status(Code::kUnavailable, context + ": " + ::gai_strerror(error));
   return AddressList(found, ::freeaddrinfo);
 }
 
-}  // namespace
-
 Result<ResolvedHost> ResolveHost(const std::string& address) {
   RUTILE_ASSIGN_OR_RETURN(const HostAndPort parts, SplitAddress(address));
-  RUTILE_ASSIGN_OR_RETURN(const AddressList list, LookUpStreamAddresses(parts.host, "0"));
+  RUTILE_ASSIGN_OR_RETURN(const AddressList list, LookUpHost({parts.host, "0"}, 0, parts.host));
   ResolvedHost host{.is_loopback = true};
   for (const addrinfo* one = list.get(); one != nullptr; one = one->ai_next) {
     char text[NI_MAXHOST] = {};
@@ -75,7 +72,7 @@ Result<ResolvedHost> ResolveHost(const std::string& address) {
 bool AcceptsConnections(const std::string& address, Duration timeout) {
   const Result<HostAndPort> parts = SplitAddress(address);
   if (!parts.ok()) return false;
-  const Result<AddressList> list = LookUpStreamAddresses(parts.value().host, parts.value().port);
+  const Result<AddressList> list = LookUpHost(parts.value(), 0, address);
   if (!list.ok()) return false;
   const timeval limit{.tv_sec = ToMilliseconds(timeout) / 1000,
                       .tv_usec = ToMilliseconds(timeout) % 1000 * 1000};
@@ -93,9 +90,7 @@ bool AcceptsConnections(const std::string& address, Duration timeout) {
 Status CheckListenAddress(const std::string& address) { return SplitAddress(address).status(); }
 
 Result<HostAndPort> SplitAddress(const std::string& address) {
-  std::string host;
-  std::string port;
-  Split(address, &host, &port);
+  auto [host, port] = Split(address);
   // Existing clusters and clients use IPv6 addresses without brackets, and they can be dialed.
   in6_addr bare = {};
   const bool is_bare_ipv6 =
@@ -107,40 +102,22 @@ Result<HostAndPort> SplitAddress(const std::string& address) {
 
 Status CheckHostIsLocal(const std::string& address) {
   RUTILE_ASSIGN_OR_RETURN(const HostAndPort parts, SplitAddress(address));
-  addrinfo hints = {};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_PASSIVE | AI_NUMERICHOST;
-  addrinfo* found = nullptr;
   // Only the host matters, so any port will do.
-  if (::getaddrinfo(parts.host.c_str(), "0", &hints, &found) == 0) {
-    ::freeaddrinfo(found);
-    return {};
+  const HostAndPort any_port{.host = parts.host, .port = "0"};
+  if (LookUpHost(any_port, AI_PASSIVE | AI_NUMERICHOST, parts.host).ok()) return {};
+  RUTILE_ASSIGN_OR_RETURN(const AddressList list, LookUpHost(any_port, AI_PASSIVE, parts.host));
+  for (const addrinfo* one = list.get(); one != nullptr; one = one->ai_next) {
+    if (TryBind(*one) != EADDRNOTAVAIL) return {};
   }
-  hints.ai_flags = AI_PASSIVE;
-  if (const int error = ::getaddrinfo(parts.host.c_str(), "0", &hints, &found); error != 0) {
-    return Status(Code::kUnavailable, parts.host + ": " + ::gai_strerror(error));
-  }
-  bool is_elsewhere = true;
-  for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
-    is_elsewhere &= TryBind(*one) == EADDRNOTAVAIL;
-  }
-  ::freeaddrinfo(found);
-  if (!is_elsewhere) return {};
   return Status(Code::kUnavailable, parts.host + " is an address of another machine");
 }
 
 Result<std::string> FindSourceAddress(const std::string& address) {
   RUTILE_ASSIGN_OR_RETURN(const HostAndPort parts, SplitAddress(address));
-  addrinfo hints = {};
-  hints.ai_socktype = SOCK_DGRAM;  // Connecting a UDP socket sends no packet.
-  addrinfo* found = nullptr;
-  if (const int error = ::getaddrinfo(parts.host.c_str(), parts.port.c_str(), &hints, &found);
-      error != 0) {
-    return Status(Code::kUnavailable, parts.host + ": " + ::gai_strerror(error));
-  }
+  RUTILE_ASSIGN_OR_RETURN(const AddressList list, LookUpHost(parts, 0, parts.host));
   std::string host;
-  for (const addrinfo* one = found; one != nullptr && host.empty(); one = one->ai_next) {
-    const int socket = ::socket(one->ai_family, one->ai_socktype, one->ai_protocol);
+  for (const addrinfo* one = list.get(); one != nullptr && host.empty(); one = one->ai_next) {
+    const int socket = ::socket(one->ai_family, SOCK_DGRAM, 0);  // Connecting it sends no packet.
     if (socket < 0) continue;
     sockaddr_storage own = {};
     socklen_t size = sizeof(own);
@@ -153,34 +130,24 @@ Result<std::string> FindSourceAddress(const std::string& address) {
     }
     ::close(socket);
   }
-  ::freeaddrinfo(found);
   if (host.empty()) return Status(Code::kUnavailable, "there is no route to " + address);
   return host;
 }
 
 Status ExplainBindFailure(const std::string& address) {
-  const std::string what = "cannot listen on " + address + ": ";
-  std::string host;
-  std::string port;
-  Split(address, &host, &port);
-  addrinfo hints = {};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_PASSIVE;
-  addrinfo* found = nullptr;
-  if (const int error = ::getaddrinfo(host.c_str(), port.c_str(), &hints, &found); error != 0) {
-    return Status(Code::kInvalidArgument, what + ::gai_strerror(error));
-  }
+  const std::string what = "cannot listen on " + address;
+  const Result<AddressList> list = LookUpHost(Split(address), AI_PASSIVE, what);
+  if (!list.ok()) return Status(Code::kInvalidArgument, list.status().message());
   int error = 0;
-  for (const addrinfo* one = found; one != nullptr && error == 0; one = one->ai_next) {
+  for (const addrinfo* one = list.value().get(); one != nullptr && error == 0; one = one->ai_next) {
     error = TryBind(*one);
   }
-  ::freeaddrinfo(found);
   if (error == 0)
-    return Status(Code::kUnavailable, what + "the attempt failed, but may succeed now");
+    return Status(Code::kUnavailable, what + ": the attempt failed, but may succeed now");
   const Code code = error == EADDRINUSE                         ? Code::kAlreadyExists
                     : error == EACCES || error == EADDRNOTAVAIL ? Code::kInvalidArgument
                                                                 : Code::kIoError;
-  return Status(code, what + std::strerror(error));
+  return Status(code, what + ": " + std::strerror(error));
 }
 
 bool IsLoopback(const std::string& address) {

@@ -1,9 +1,12 @@
 #pragma once
 
+#include <memory>
 #include <string>
 
 #include "base/status.h"
 #include "base/time.h"
+
+struct addrinfo;
 
 namespace rutile::transport {
 
@@ -19,6 +22,11 @@ Result<HostAndPort> SplitAddress(const std::string& address);
 
 // Returns OK if SplitAddress accepts the address.
 Status CheckListenAddress(const std::string& address);
+
+// Calls getaddrinfo() for stream sockets with `flags`, which blocks while a name is looked up.
+// Returns kUnavailable with `context` and the resolver's reason if that fails.
+using AddressList = std::unique_ptr<addrinfo, void (*)(addrinfo*)>;
+Result<AddressList> LookUpHost(const HostAndPort& address, int flags, const std::string& context);
 
 // Returns kUnavailable if the host of `address` is a name that does not resolve, or that resolves
 // only to other machines. This may be temporary, because the DNS records of a new machine can lag
