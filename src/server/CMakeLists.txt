@@ -11,7 +11,6 @@ rutile_library(server
     bootstrap/identify_client.cc
     bootstrap/joining.cc
     bootstrap/loopback_check.cc
-    bootstrap/node_names.cc
     bootstrap/own_address.cc
     bootstrap/own_cluster.cc
     bootstrap/startup.cc
@@ -49,7 +48,6 @@ rutile_library(server
     storage/data_directory.cc
     storage/data_encryption.cc
     storage/deleted_files.cc
-    storage/disk_space_wait.cc
     storage/storage.cc
   DEPS base codec codec_crc env crypto wal engine txn store kv placement schedule transport transport_h2 client
        access monitoring node transport_http api rpc api_admin api_br monitoring_status console config recovery proto

@@ -26,8 +26,8 @@ class PdRoutesTest : public ::testing::Test {
  protected:
   explicit PdRoutesTest(bool is_encrypted = false) {
     node_.AwaitLeaders();
-    server_ = HttpStatusServer::Start(
-                  "127.0.0.1:0", node_.node(), [] { return true; }, nullptr, is_encrypted)
+    server_ = HttpStatusServer::Start("127.0.0.1:0", node_.node(), [] { return true; }, nullptr,
+                                      {.pd = {.is_encrypted = is_encrypted}})
                   .value();
   }
   TestHttpReply Send(const std::string& method, const std::string& path,

@@ -9,7 +9,6 @@
 #include "api/pd_http/pd_routes.h"
 #include "monitoring/status/node_metrics.h"
 #include "node/health/health_monitor.h"
-#include "rpc/server/listener.h"
 #include "transport/http/server.h"
 
 namespace rutile::rpc {
@@ -76,46 +75,19 @@ void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()>
 
 }  // namespace
 
-class HttpStatusServer::Impl {
- public:
-  explicit Impl(HttpService service) : server_(std::move(service)) {}
-  // The listener may be destroyed only after its loop has stopped.
-  ~Impl() { server_.Stop(); }
-
-  Status Listen(const std::string& address,
-                const std::shared_ptr<const transport::TlsContext>& tls) {
-    const auto adopt = [this, tls](int fd, std::string peer) {
-      server_.Adopt({.fd = fd, .peer = std::move(peer), .optional_tls = tls});
-    };
-    RUTILE_ASSIGN_OR_RETURN(listener_, Listener::Start(address, server_.loop(), adopt));
-    return {};
-  }
-  std::uint16_t port() const { return listener_->port(); }
-
- private:
-  HttpServer server_;
-  std::unique_ptr<Listener> listener_;
-};
-
-HttpStatusServer::HttpStatusServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-HttpStatusServer::~HttpStatusServer() = default;
-
 Result<std::unique_ptr<HttpStatusServer>> HttpStatusServer::Start(
     const std::string& listen, node::Node& node, std::function<bool()> serving,
-    std::function<std::string()> more_metrics, bool is_encrypted, HttpExtras extras) {
-  HttpService service =
-      NewPdService(node, {.is_encrypted = is_encrypted,
-                          .has_access_control = std::move(extras.has_access_control),
-                          .connect = std::move(extras.connect),
-                          .unsupported = extras.unsupported,
-                          .settings = std::move(extras.settings)});
+    std::function<std::string()> more_metrics, const HttpExtras& extras) {
+  HttpService service = NewPdService(node, extras.pd);
   AddStatusRoutes(service.router, node, std::move(serving), std::move(more_metrics), extras);
   if (extras.mount_console) extras.mount_console(service);
-  auto impl = std::make_unique<Impl>(std::move(service));
-  RUTILE_RETURN_IF_ERROR(impl->Listen(listen, extras.tls));
-  return std::unique_ptr<HttpStatusServer>(new HttpStatusServer(std::move(impl)));
+  std::unique_ptr<HttpStatusServer> status(new HttpStatusServer(std::move(service)));
+  HttpServer& http = status->server_;
+  const auto adopt = [&http, tls = extras.tls](int fd, std::string peer) {
+    http.Adopt({.fd = fd, .peer = std::move(peer), .optional_tls = tls});
+  };
+  RUTILE_ASSIGN_OR_RETURN(status->listener_, Listener::Start(listen, http.loop(), adopt));
+  return status;
 }
-
-std::uint16_t HttpStatusServer::port() const { return impl_->port(); }
 
 }  // namespace rutile::rpc

@@ -5,11 +5,12 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "api/pd_http/pd_api.h"
 #include "base/status.h"
-#include "client/channel.h"
 #include "node/node.h"
+#include "rpc/server/listener.h"
 #include "transport/h2/tls.h"
 #include "transport/http/server.h"
 
@@ -20,17 +21,12 @@ struct HttpExtras {
   // Collects a profile over the given duration, and blocks until it is complete.
   using Profile = std::function<Result<std::string>(Duration)>;
 
-  // Returns whether access control is on.
-  std::function<bool()> has_access_control = [] { return false; };
+  PdApiOptions pd = {};
   std::map<std::string, Profile> profiles = {};  // By the NAME in /debug/pprof/NAME.
   // If set, the port serves TLS as well as plaintext.
   std::shared_ptr<const transport::TlsContext> tls = {};
   // Adds the web console to the port's service. It may be null.
   std::function<void(HttpService&)> mount_console = {};
-  // PdApiOptions describes these three.
-  client::Connect connect = {};
-  UnsupportedCalls* unsupported = nullptr;
-  std::function<SettingValues()> settings = [] { return SettingValues(); };
 };
 
 // The status port: it serves a node's state over HTTP, for operators and monitoring systems. See
@@ -53,22 +49,21 @@ class HttpStatusServer {
   // Listens on `listen`, which is "host:port"; port 0 picks any free port. `node` must outlive the
   // server. `serving` says whether the node serves clients. `more_metrics`, which may be null,
   // renders further metrics for /metrics. Both run on the server's threads and must not block.
-  // `is_encrypted` says whether the node's gRPC connections use TLS.
   static Result<std::unique_ptr<HttpStatusServer>> Start(
       const std::string& listen, node::Node& node, std::function<bool()> serving,
-      std::function<std::string()> more_metrics = nullptr, bool is_encrypted = false,
-      HttpExtras extras = {});
+      std::function<std::string()> more_metrics = nullptr, const HttpExtras& extras = {});
   // Completes the requests in progress, which may take seconds if the node is stuck.
-  ~HttpStatusServer();
+  ~HttpStatusServer() { server_.Stop(); }
   HttpStatusServer(const HttpStatusServer&) = delete;
   HttpStatusServer& operator=(const HttpStatusServer&) = delete;
 
-  std::uint16_t port() const;
+  std::uint16_t port() const { return listener_->port(); }
 
  private:
-  class Impl;
-  explicit HttpStatusServer(std::unique_ptr<Impl> impl);
-  const std::unique_ptr<Impl> impl_;
+  explicit HttpStatusServer(HttpService service) : server_(std::move(service)) {}
+
+  HttpServer server_;
+  std::unique_ptr<Listener> listener_;  // It may be destroyed only after its loop has stopped.
 };
 
 }  // namespace rutile::rpc

@@ -32,7 +32,7 @@ class HttpStatusTest : public ::testing::Test {
   std::unique_ptr<HttpStatusServer> Start() {
     return HttpStatusServer::Start(
                "127.0.0.1:0", node_.node(), [this] { return serving_.load(); },
-               [this] { return log_metrics_.registry().Render(); }, /*is_encrypted=*/false,
+               [this] { return log_metrics_.registry().Render(); },
                {.mount_console = [](HttpService& service) { AddConsolePages(service.router); }})
         .value();
   }
@@ -96,15 +96,15 @@ TEST_F(HttpStatusTest, ConfigReportsTheApiVersion) {
 
 TEST_F(HttpStatusTest, ConfigShowsSettingsOnlyWithoutAccessControl) {
   std::atomic<bool> has_access_control = false;
-  const HttpExtras extras{
+  const PdApiOptions pd{
       .has_access_control = [&] { return has_access_control.load(); },
       .settings =
           [] {
             return SettingValues{{"region-bytes", "1048576"}, {"data", "/d"}, {"zone", "west"}};
           }};
-  const auto server = HttpStatusServer::Start(
-                          "127.0.0.1:0", node_.node(), [] { return true; }, nullptr, false, extras)
-                          .value();
+  const auto server =
+      HttpStatusServer::Start("127.0.0.1:0", node_.node(), [] { return true; }, nullptr, {.pd = pd})
+          .value();
   const auto split_size = HasSubstr(
       R"("region-max-size":"1536KiB","region-split-keys":10000,"region-split-size":"1MiB")");
   const auto own_settings = AllOf(HasSubstr(R"("data-dir":"/d")"), HasSubstr(R"("zone":"west")"));

@@ -99,10 +99,7 @@ struct PeerTransport::Shared {
   // The key is the store and whether the lane is for bulk data.
   std::map<std::pair<StoreId, bool>, std::shared_ptr<Peer>> peers GUARDED_BY(mutex);
 
-  struct {
-    std::atomic<std::uint64_t> sent{0}, batches{0}, received{0}, dropped_full{0},
-        dropped_unknown{0}, dropped_lost{0}, streams_opened{0}, streams_refused{0};
-  } counters;
+  Counters counters;
 };
 
 // Marks a stream callback as running, so that Shared::Stop() waits for it.
@@ -492,19 +489,6 @@ void PeerTransport::SendOnLane(bool is_bulk, StoreId to, std::string message) {
   Peer::Send(peer, std::move(message));
 }
 
-PeerTransport::Counters PeerTransport::counters() const {
-  const auto read = [](const std::atomic<std::uint64_t>& counter) {
-    return counter.load(std::memory_order_relaxed);
-  };
-  const auto& from = shared_->counters;
-  return Counters{.sent = read(from.sent),
-                  .batches = read(from.batches),
-                  .received = read(from.received),
-                  .dropped_full = read(from.dropped_full),
-                  .dropped_unknown = read(from.dropped_unknown),
-                  .dropped_lost = read(from.dropped_lost),
-                  .streams_opened = read(from.streams_opened),
-                  .streams_refused = read(from.streams_refused)};
-}
+const PeerTransport::Counters& PeerTransport::counters() const { return shared_->counters; }
 
 }  // namespace rutile::rpc

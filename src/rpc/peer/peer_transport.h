@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -67,14 +68,14 @@ class PeerTransport final : public Transport {
  public:
   // Totals since the transport was created.
   struct Counters {
-    std::uint64_t sent = 0;     // Messages written to a stream.
-    std::uint64_t batches = 0;  // The batches that carried them.
-    std::uint64_t received = 0;
-    std::uint64_t dropped_full = 0;     // The queue was full.
-    std::uint64_t dropped_unknown = 0;  // The store's address was unknown.
-    std::uint64_t dropped_lost = 0;     // The stream broke while they were queued.
-    std::uint64_t streams_opened = 0;
-    std::uint64_t streams_refused = 0;  // Incoming streams that were rejected.
+    std::atomic<std::uint64_t> sent = 0;     // Messages written to a stream.
+    std::atomic<std::uint64_t> batches = 0;  // The batches that carried them.
+    std::atomic<std::uint64_t> received = 0;
+    std::atomic<std::uint64_t> dropped_full = 0;     // The queue was full.
+    std::atomic<std::uint64_t> dropped_unknown = 0;  // The store's address was unknown.
+    std::atomic<std::uint64_t> dropped_lost = 0;     // The stream broke while they were queued.
+    std::atomic<std::uint64_t> streams_opened = 0;
+    std::atomic<std::uint64_t> streams_refused = 0;  // Incoming streams that were rejected.
   };
   using ChannelFactory =
       std::function<std::unique_ptr<transport::Channel>(const std::string& address)>;
@@ -99,7 +100,7 @@ class PeerTransport final : public Transport {
   void Send(StoreId to, std::string message) override;
   void SendBulk(StoreId to, std::string message) override;
 
-  Counters counters() const;
+  const Counters& counters() const;
 
  private:
   struct Shared;

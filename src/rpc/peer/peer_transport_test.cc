@@ -106,7 +106,7 @@ TEST(PeerTransport, DeliversInOrderInBothDirections) {
     ASSERT_EQ(b.received_.Take(), "1:" + std::to_string(i));
     ASSERT_EQ(a.received_.Take(), "2:" + std::to_string(-i));
   }
-  const PeerTransport::Counters counters = a.transport_.counters();
+  const PeerTransport::Counters& counters = a.transport_.counters();
   EXPECT_EQ(counters.sent, static_cast<std::uint64_t>(kMessages));
   EXPECT_EQ(counters.streams_opened, 1u);
   EXPECT_LT(counters.batches, counters.sent);  // Messages sent during a write were batched.
@@ -186,7 +186,7 @@ TEST(PeerTransport, FullQueueDropsTheNewestWithoutBlocking) {
     for (std::uint64_t i = 0; i < kSent; ++i) {
       a.transport_.Send(StoreId(2), std::string(100, 'm'));
     }
-    const auto counters = a.transport_.counters();
+    const auto& counters = a.transport_.counters();
     EXPECT_GT(counters.dropped_full, 1000u);
     // The messages that were neither sent nor dropped are queued. The queue holds five.
     EXPECT_LE(counters.sent + counters.dropped_full, kSent);

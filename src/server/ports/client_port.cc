@@ -119,18 +119,13 @@ void ClientPort::CreateAdminServices(rpc::Methods* methods) {
 Status ClientPort::Listen(const std::string& address, std::size_t max_connections,
                           rpc::Methods methods) {
   Security& security = deps_.security;
-  rpc::UnsupportedCalls& unsupported = deps_.telemetry.unsupported_calls();
   rpc::RegisterHealth(methods, [this] { return deps_.is_serving.load(std::memory_order_relaxed); });
   methods.RecordIn(deps_.telemetry.calls());
 
-  rpc::HttpService service = rpc::NewPdService(
-      deps_.node, {.is_encrypted = security.has_tls(),
-                   .has_access_control = [&security] { return security.is_access_control_on(); },
-                   .guard = &security.guard(),
-                   .connect = deps_.connect,
-                   .unsupported = &unsupported,
-                   .settings = deps_.settings,
-                   .events = &deps_.telemetry.events().journal()});
+  rpc::PdApiOptions pd = PdOptionsOf(deps_);
+  pd.guard = &security.guard();
+  pd.events = &deps_.telemetry.events().journal();
+  rpc::HttpService service = rpc::NewPdService(deps_.node, pd);
   MountConsole(deps_, "client", service);
   http_ = std::make_unique<rpc::HttpServer>(std::move(service));
 
@@ -140,7 +135,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   options.tls = security.server_tls();
   options.guard = &security.guard();
   options.slow = &deps_.telemetry.slow_requests();
-  options.unsupported = &unsupported;
+  options.unsupported = &deps_.telemetry.unsupported_calls();
   options.http = http_.get();
   options.max_connections = max_connections;
   options.log = [&logger = logger_](std::string_view line) { RUTILE_LOG(logger, kWarn, line); };

@@ -25,4 +25,14 @@ struct PortDeps {
   std::function<void(rpc::HttpRouter&)> add_console_api = {};
 };
 
+// Returns the options of PD's HTTP API that both ports share.
+inline rpc::PdApiOptions PdOptionsOf(const PortDeps& deps) {
+  const Security& security = deps.security;
+  return {.is_encrypted = security.has_tls(),
+          .has_access_control = [&security] { return security.is_access_control_on(); },
+          .connect = deps.connect,
+          .unsupported = &deps.telemetry.unsupported_calls(),
+          .settings = deps.settings};
+}
+
 }  // namespace rutile::server

@@ -18,19 +18,15 @@ Result<std::unique_ptr<rpc::HttpStatusServer>> OpenStatusPort(const std::string&
   const auto is_serving = [&flag = deps.is_serving] { return flag.load(); };
   const auto metrics = [&telemetry, &security] { return telemetry.Render(security); };
   const rpc::HttpExtras extras{
-      .has_access_control = [&security] { return security.is_access_control_on(); },
+      .pd = PdOptionsOf(deps),
       .profiles = {{"profile", std::bind_front(TakeProfile, Profile::Kind::kCpu, is_serving)},
                    {"heap", std::bind_front(TakeProfile, Profile::Kind::kHeap, is_serving)}},
       .tls = security.server_tls(),
-      .mount_console =
-          [&deps](rpc::HttpService& service) { MountConsole(deps, "status", service); },
-      .connect = deps.connect,
-      .unsupported = &telemetry.unsupported_calls(),
-      .settings = deps.settings};
-  RUTILE_ASSIGN_OR_RETURN(
-      std::unique_ptr<rpc::HttpStatusServer> http,
-      rpc::HttpStatusServer::Start(listen, node, is_serving, metrics,
-                                   /*is_encrypted=*/security.has_tls(), extras));
+      .mount_console = [&deps](rpc::HttpService& service) {
+        MountConsole(deps, "status", service);
+      }};
+  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<rpc::HttpStatusServer> http,
+                          rpc::HttpStatusServer::Start(listen, node, is_serving, metrics, extras));
   const std::string& node_address = node.cluster().Find(node.identity().store)->address;
   node.placement().heartbeats().SetStatusAddress(
       ReachableAddress(listen, http->port(), node_address));

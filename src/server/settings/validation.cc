@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/host_port.h"
+#include "base/printable.h"
 #include "config/address_url.h"
 #include "server/bootstrap/own_cluster.h"
 
@@ -158,6 +159,15 @@ Status CompleteServerOptions(const std::set<std::string>& chosen, ServerOptions&
                   "--name " + server.name + ": --cluster has no node of that name");
   }
   return CompleteAddresses(&cluster, &server);
+}
+
+Status CheckNodeNames(const ServerOptions& options) {
+  RUTILE_RETURN_IF_ERROR(CheckPrintable("--name", options.name));
+  RUTILE_RETURN_IF_ERROR(CheckPrintable("--zone", options.zone));
+  RUTILE_RETURN_IF_ERROR(CheckPrintable("--listen", options.listen, kMaxAddressBytes));
+  RUTILE_RETURN_IF_ERROR(CheckPrintable("--advertise", options.advertise, kMaxAddressBytes));
+  RUTILE_RETURN_IF_ERROR(CheckPrintable("--join", options.join, kMaxAddressBytes));
+  return CheckPrintable("--status-listen", options.status_listen, kMaxAddressBytes);
 }
 
 }  // namespace rutile::server

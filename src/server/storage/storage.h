@@ -33,7 +33,10 @@ class Storage {
 
   // The result points into this object. REQUIRES: the directory's encryption is open.
   engine::RocksOptions EngineOptions(const ServerOptions& options, std::size_t max_open_files);
-  // Calls `open_node`, and retries while the disk is full. `pause` is as in Server::Process.
+  // Calls `open_node` until it no longer fails for lack of space, so that a node that exited
+  // because
+  // of a full disk recovers automatically. Between attempts it removes the files that a stopped
+  // node does not need. `pause` is as in Server::Process.
   Status Open(const ServerOptions& options, const std::function<bool(Duration)>& pause,
               const std::function<Status()>& open_node);
   // Returns a handler that passes the failures which must end the process to `on_fatal`.
