@@ -34,7 +34,7 @@ class Server {
     std::function<void()> on_waiting = [] {};
     // Sleeps for the given time, and returns false if the process should stop instead. Start()
     // calls it between retries, for example while the disk is full or the node's own host name does
-    // not resolve. If it is null, Start() fails in those two cases instead of retrying.
+    // not resolve. It must not be null.
     std::function<bool(Duration)> pause = {};
     // Returns the most recent log lines, for debug bundles and log searches. Called on any thread.
     std::function<std::string()> recent_log = [] { return std::string(); };

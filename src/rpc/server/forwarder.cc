@@ -23,7 +23,7 @@ Result<std::optional<std::string>> FindForwardTarget(const ForwardOptions& optio
   }
   if (address.ends_with('/')) address.remove_suffix(1);
   if (address == options.self) return std::optional<std::string>();
-  const std::vector<std::string> nodes = options.current ? options.current() : options.nodes;
+  const std::vector<std::string> nodes = options.nodes();
   const auto found = std::ranges::find(nodes, address);
   if (found != nodes.end()) return std::optional<std::string>(*found);
   std::string known;

@@ -56,7 +56,8 @@ class ForwarderTest : public ::testing::Test {
  protected:
   ForwarderTest() : other_(StartLocal(MethodsOf("other"))) {
     ServerOptions options;
-    options.forward = {.nodes = {"here:1", LocalAddress(*other_), "127.0.0.1:1"}, .self = "here:1"};
+    const std::vector<std::string> nodes = {"here:1", LocalAddress(*other_), "127.0.0.1:1"};
+    options.forward = {.nodes = [nodes] { return std::vector(nodes); }, .self = "here:1"};
     here_ = StartLocal(MethodsOf("here"), options);
   }
   std::map<std::string, std::string> Get(const std::string& header, const std::string& host,
@@ -105,7 +106,8 @@ TEST_F(ForwarderTest, StreamsAreForwardedToo) {
 
 TEST_F(ForwarderTest, DeferredCallsRunOnceAForwardedResponseIsRead) {
   ServerOptions options;
-  options.forward = {.nodes = {"here:1", LocalAddress(*other_)}, .self = "here:1"};
+  const std::vector<std::string> nodes = {"here:1", LocalAddress(*other_)};
+  options.forward = {.nodes = [nodes] { return std::vector(nodes); }, .self = "here:1"};
   options.unsent_bytes = 1;  // Any unsent byte defers the connection's further calls.
   const auto here = StartLocal(MethodsOf("here"), options);
   RawClient client(*here);

@@ -22,11 +22,8 @@ class UnsupportedCalls;
 // Configures request forwarding, with which a client sends a call through this node to another one
 // that it cannot reach.
 struct ForwardOptions {
-  // The "host:port" of every node. It is ignored if `current` is set.
-  std::vector<std::string> nodes = {};
-  // Returns the current node addresses, for a cluster whose membership changes. It runs on any
-  // thread, and may be null.
-  std::function<std::vector<std::string>()> current = {};
+  // Returns the current "host:port" of every node. It runs on any thread.
+  std::function<std::vector<std::string>()> nodes = [] { return std::vector<std::string>(); };
   std::string self = {};  // This node's address.
   // The client-side TLS context. If it is null, connections to other nodes are not encrypted.
   std::shared_ptr<const transport::TlsContext> tls = {};

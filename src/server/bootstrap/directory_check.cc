@@ -81,7 +81,7 @@ Status CheckWithWitnesses(const ClusterFinder& finder, const ServerOptions& opti
       if (heartbeat_age + kReportInFlight < waited) return CloneError(identity, known->address());
       may_be_running = may_be_running || heartbeat_age < kOriginalStoppedAfter;
     }
-    if (!stale.ok() || !may_be_running || !finder.pause) return stale;
+    if (!stale.ok() || !may_be_running) return stale;
     if (!finder.pause(kWitnessPoll)) {
       return Status(Code::kUnavailable, "the node was stopped before it had started");
     }

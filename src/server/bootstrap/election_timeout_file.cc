@@ -5,7 +5,6 @@
 #include <charconv>
 #include <cstdint>
 #include <string>
-#include <thread>
 
 namespace rutile::server {
 namespace {
@@ -35,9 +34,7 @@ Status AwaitEarlierLeases(FileSystem& files, Duration timeout, const Clock& cloc
   RUTILE_LOG(logger, kInfo, "election-timeout-ms was lowered; waiting for earlier leases to expire",
              {"wait_ms", std::to_string(ToMilliseconds(wait))});
   for (const Instant end = clock.Now() + wait; clock.Now() < end;) {
-    if (!pause) {
-      std::this_thread::sleep_for(kStep);
-    } else if (!pause(kStep)) {
+    if (!pause(kStep)) {
       return Status(Code::kUnavailable, "the node was stopped before it had started");
     }
   }

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <memory>
 #include <set>
-#include <thread>
 #include <utility>
 
 #include "base/mutex.h"
@@ -367,11 +366,7 @@ Result<FoundingStep> FoundingSession::Run() {
     const bool is_early = finder_.clock.Now() - began < kFoundingLogDelay;
     Duration pause = is_early ? kFastFoundingPoll : kSlowFoundingPoll;
     if (step.request.ballot != 0) pause = Duration();
-    if (!finder_.pause) {
-      std::this_thread::sleep_for(pause);
-    } else if (!finder_.pause(pause)) {
-      return Status(Code::kUnavailable, Describe(step.wait, survey));
-    }
+    if (!finder_.pause(pause)) return Status(Code::kUnavailable, Describe(step.wait, survey));
   }
   RUTILE_RETURN_IF_ERROR(acceptor_
                              .Update([&](node::FoundingRecord& record) {

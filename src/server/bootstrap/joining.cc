@@ -202,7 +202,6 @@ Result<JoinResponse> Joiner::RetryUntilDecided(const node::Identity& identity) {
     why = std::move(why).WithContext("--join " + options_.join);
     hang_ups = !reply.ok() && SuggestsTlsMismatch(why) ? hang_ups + 1 : 0;
     if (hang_ups == kMaxHangUps) return TlsMismatchError(why, !options_.tls.empty());
-    if (!finder_.pause) return why;
     const bool is_new_reason = std::exchange(last_reason, reason) != reason;
     if (is_new_reason || waited % kJoinReminderInterval == Duration(0)) {
       RUTILE_LOG(finder_.logger, kWarn, "cannot join the cluster yet; retrying",

@@ -1,7 +1,6 @@
 #include "server/bootstrap/startup.h"
 
 #include <cstddef>
-#include <thread>
 
 #include "transport/h2/listen_address.h"
 
@@ -31,7 +30,7 @@ Status AwaitOwnName(const std::string& listen, Logger& logger,
                     const std::function<bool(Duration)>& pause) {
   for (Duration waited{0};; waited += kNamePoll) {
     Status status = transport::CheckHostIsLocal(listen);
-    if (status.ok() || !pause) return status;
+    if (status.ok()) return status;
     if (waited % kStartupReminder == Duration(0)) {
       RUTILE_LOG(logger, kWarn,
                  "this node's host name does not resolve to this machine yet; the node starts when "
@@ -48,9 +47,7 @@ Status AwaitPlacement(const std::function<bool()>& has_placement, const std::str
     if (waited % kStartupReminder == Duration(0)) {
       RUTILE_LOG(logger, kInfo, "waiting for the placement snapshot", {"name", node_name});
     }
-    if (!pause) {
-      std::this_thread::sleep_for(kPlacementPoll);
-    } else if (!pause(kPlacementPoll)) {
+    if (!pause(kPlacementPoll)) {
       return Status(Code::kUnavailable, "the node was stopped before it had joined");
     }
   }

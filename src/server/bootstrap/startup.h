@@ -15,8 +15,8 @@ namespace rutile::server {
 Result<posix::FileShares> ReserveOpenFiles(Logger& logger);
 
 // Blocks until the host name in `listen` resolves to this machine, since peers could not reach the
-// node before that. `pause` is as in Server::Process. Returns the last lookup error if `pause` is
-// null or asks to stop.
+// node before that. `pause` is as in Server::Process. Returns the last lookup error if `pause` asks
+// to stop.
 Status AwaitOwnName(const std::string& listen, Logger& logger,
                     const std::function<bool(Duration)>& pause);
 

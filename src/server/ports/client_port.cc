@@ -141,7 +141,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   options.log = [&logger = logger_](std::string_view line) { RUTILE_LOG(logger, kWarn, line); };
   options.metrics = &deps_.telemetry.client_port();
   options.forward.tls = security.channel_options().tls;
-  options.forward.current = [&membership = membership_] { return membership.Addresses(); };
+  options.forward.nodes = [&membership = membership_] { return membership.Addresses(); };
   options.forward.self = membership_.initial_cluster().Find(membership_.identity().store)->address;
   RUTILE_ASSIGN_OR_RETURN(grpc_,
                           rpc::StartH2Server(options, std::move(methods), threads_.client_loops()));

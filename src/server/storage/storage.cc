@@ -90,7 +90,7 @@ Status Storage::Open(const ServerOptions& options, const std::function<bool(Dura
   for (Duration waited{0};; waited += kSpacePoll) {
     std::uint64_t free = FreeBytesToOpen(files);
     Status status = free < kSpaceToOpen ? NoSpaceToOpen(options.data, free) : open_node();
-    if (status.code() != Code::kResourceExhausted || !pause) return status;
+    if (status.code() != Code::kResourceExhausted) return status;
     // Other processes change the free space too. Waiting does not help against other limits, but
     // one failure may be because the space has only just come back.
     free = FreeBytesToOpen(files);
