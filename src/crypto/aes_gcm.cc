@@ -1,7 +1,6 @@
 #include "crypto/aes_gcm.h"
 
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 
 #include <algorithm>
 #include <memory>
@@ -20,12 +19,7 @@ using GcmContext = std::unique_ptr<EVP_CIPHER_CTX, void (*)(EVP_CIPHER_CTX*)>;
 // message, so the nonce can be constant.
 bool RunGcmWithDerivedKey(std::string_view key, std::string_view salt, std::string_view context,
                           bool encrypts, std::string* bytes, std::string* tag) {
-  const std::string input = std::string(salt).append(context);
-  std::string derived(32, '\0');
-  const unsigned char* const made =
-      ::HMAC(::EVP_sha256(), key.data(), static_cast<int>(key.size()), AsUnsigned(input),
-             input.size(), AsMutableUnsigned(derived.data()), nullptr);
-  RUTILE_CHECK(made != nullptr, "OpenSSL failed to compute an HMAC");
+  const std::string derived = HmacSha256(key, std::string(salt).append(context));
   return RunGcm(derived, std::string(kNonceBytes, '\0'), encrypts, bytes, tag);
 }
 

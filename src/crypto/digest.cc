@@ -3,6 +3,7 @@
 #include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 
@@ -18,6 +19,15 @@ std::string Sha256(std::string_view bytes) {
   std::string digest(SHA256_DIGEST_LENGTH, '\0');
   ::SHA256(AsUnsigned(bytes), bytes.size(), AsMutableUnsigned(digest.data()));
   return ToHex(digest);
+}
+
+std::string HmacSha256(std::string_view key, std::string_view message) {
+  std::string mac(SHA256_DIGEST_LENGTH, '\0');
+  const unsigned char* const result =
+      ::HMAC(::EVP_sha256(), key.data(), static_cast<int>(key.size()), AsUnsigned(message),
+             message.size(), AsMutableUnsigned(mac.data()), nullptr);
+  RUTILE_CHECK(result != nullptr, "OpenSSL cannot compute HMAC-SHA256");
+  return mac;
 }
 
 void Hasher::FreeContext::operator()(EVP_MD_CTX* context) const { ::EVP_MD_CTX_free(context); }

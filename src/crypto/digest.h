@@ -16,6 +16,8 @@ namespace rutile::crypto {
 
 // Returns the SHA-256 digest as 64 hexadecimal digits.
 std::string Sha256(std::string_view bytes);
+// Returns the 32 bytes of the HMAC of `message`.
+std::string HmacSha256(std::string_view key, std::string_view message);
 // Returns `count` cryptographically secure random bytes.
 std::string SecureRandomBytes(std::size_t count);
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/key_range.h"
+#include "base/range_gaps.h"
 
 namespace rutile::recovery {
 
@@ -37,15 +38,9 @@ class RangeMap {
 
   // Returns the parts of `range` that have no value, in order.
   std::vector<KeyRange> Gaps(const KeyRange& range) const {
-    std::vector<KeyRange> gaps;
-    KeyRange rest = range;
-    for (const auto& [keys, value] : Within(range)) {
-      if (rest.lower < keys.lower) gaps.push_back({rest.lower, keys.lower});
-      if (keys.upper.empty()) return gaps;
-      rest.lower = keys.upper;
-    }
-    if (!rest.empty()) gaps.push_back(std::move(rest));
-    return gaps;
+    GapFinder finder(range);
+    for (const auto& [keys, value] : Within(range)) finder.Add(keys.lower, keys.upper);
+    return finder.Gaps();
   }
 
  private:

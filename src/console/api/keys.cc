@@ -27,9 +27,8 @@ Result<std::string> ParseKeyText(std::string_view text) {
       key += text[i];
       continue;
     }
-    const bool is_escape = i + 3 < text.size() && text[i + 1] == 'x';
-    const std::optional<std::string> byte =
-        is_escape ? FromHex(text.substr(i + 2, 2)) : std::nullopt;
+    const bool is_escape = text.substr(i + 1).starts_with('x');
+    const std::optional<char> byte = is_escape ? FirstHexByte(text.substr(i + 2)) : std::nullopt;
     if (!byte) {
       return Status(Code::kInvalidArgument,
                     "a backslash in a key must begin \\xNN; write \\x5c for the backslash itself");

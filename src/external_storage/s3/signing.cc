@@ -1,8 +1,6 @@
 #include "external_storage/s3/signing.h"
 
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
-#include <openssl/sha.h>
 
 #include <array>
 #include <ctime>
@@ -12,15 +10,6 @@
 
 namespace rutile::external::s3 {
 namespace {
-
-std::string HmacSha256(std::string_view key, std::string_view message) {
-  std::string mac(SHA256_DIGEST_LENGTH, '\0');
-  const unsigned char* const result =
-      ::HMAC(::EVP_sha256(), key.data(), static_cast<int>(key.size()), crypto::AsUnsigned(message),
-             message.size(), crypto::AsMutableUnsigned(mac.data()), nullptr);
-  RUTILE_CHECK(result != nullptr, "OpenSSL cannot compute HMAC-SHA256");
-  return mac;
-}
 
 std::string HexToBase64(const std::string& digits) {
   const std::string bytes = FromHex(digits).value_or("");
@@ -67,10 +56,10 @@ void Sign(const Credentials& credentials, const SigningScope& scope, HttpRequest
   std::string path;
   for (const std::string& part :
        {time.substr(0, 8), scope.region, scope.service, std::string("aws4_request")}) {
-    key = HmacSha256(key, part);
+    key = crypto::HmacSha256(key, part);
     path.append(path.empty() ? "" : "/").append(part);
   }
-  const std::string signature = ToHex(HmacSha256(
+  const std::string signature = ToHex(crypto::HmacSha256(
       key, "AWS4-HMAC-SHA256\n" + time + "\n" + path + "\n" + crypto::Sha256(canonical)));
   headers["authorization"] = "AWS4-HMAC-SHA256 Credential=" + credentials.access_key + "/" + path +
                              ", SignedHeaders=" + names + ", Signature=" + signature;

@@ -37,6 +37,12 @@ std::string HostOf(const std::string& address) {
 
 Instant Now() { return posix::PosixClock().Now(); }
 
+Status ParseResponse(std::string_view bytes, Message* message) {
+  if (message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return {};
+  return Status(Code::kInvalidArgument, std::to_string(bytes.size()) + " bytes that are not a " +
+                                            std::string(message->GetTypeName()));
+}
+
 class Core;
 
 // The base of unary and streaming client calls. It collects the response's status. Used only by the
@@ -182,11 +188,7 @@ class ClientStream final : public ClientCall {
   }
   void OnMessage(std::string_view bytes) override {
     Message* message = prototype_.New(&arena_);
-    if (!message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-      return OnBadMessage(Status(Code::kInvalidArgument, std::to_string(bytes.size()) +
-                                                             " bytes that are not a " +
-                                                             std::string(message->GetTypeName())));
-    }
+    if (Status parsed = ParseResponse(bytes, message); !parsed.ok()) return OnBadMessage(parsed);
     if (failure_.ok()) handler_->OnMessage(*message);
     arena_.Reset();
     if (handler_ != nullptr && !handler_->wants_input()) PauseReading();
@@ -250,7 +252,6 @@ class Core final : public std::enable_shared_from_this<Core> {
   void TryNextAddress();
   void OnConnected();
   void OnLost(const Connection* connection, const Status& why);
-  void FailWaiting(const Status& why);
   void ScheduleDeadlineCheck();
 
   const std::string address_;
@@ -360,16 +361,14 @@ void Core::TryNextAddress() {
   }
   connecting_ = false;
   retry_at_ = Now() + backoff_.Next();
-  FailWaiting(last_failure_);
+  for (const auto& call : std::exchange(waiting_, {})) call->Fail(last_failure_);
 }
 
 void Core::OnConnected() {
   connecting_ = false;
   backoff_.Reset();
   addresses_.clear();
-  std::vector<std::shared_ptr<ClientCall>> waiting;
-  waiting.swap(waiting_);
-  for (std::shared_ptr<ClientCall>& call : waiting) Start(std::move(call));
+  for (auto& call : std::exchange(waiting_, {})) Start(std::move(call));
   OnCallEnded();
 }
 
@@ -380,12 +379,6 @@ void Core::OnLost(const Connection* connection, const Status& why) {
   last_failure_ = why;
   if (loop_.IsShutDown()) addresses_.clear();
   TryNextAddress();
-}
-
-void Core::FailWaiting(const Status& why) {
-  std::vector<std::shared_ptr<ClientCall>> waiting;
-  waiting.swap(waiting_);
-  for (const std::shared_ptr<ClientCall>& call : waiting) call->Fail(why);
 }
 
 void Core::WatchDeadline(const std::shared_ptr<ClientUnary>& call) {
@@ -434,13 +427,7 @@ class H2Channel final : public Channel {
     if (Status status = AppendFramed(request, &framed); !status.ok()) return done(status);
     Start(method, std::move(framed), timeout,
           [response, done = std::move(done)](Status status, std::string_view bytes) {
-            if (status.ok() &&
-                !response->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-              status = Status(Code::kInvalidArgument, std::to_string(bytes.size()) +
-                                                          " bytes that are not a " +
-                                                          std::string(response->GetTypeName()));
-            }
-            done(std::move(status));
+            done(status.ok() ? ParseResponse(bytes, response) : std::move(status));
           });
   }
 

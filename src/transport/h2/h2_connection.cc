@@ -288,9 +288,7 @@ void H2Stream::StartResponse() {
   responded_ = true;
   const std::array<nghttp2_nv, 2> headers = {Header(":status", "200"),
                                              Header("content-type", "application/grpc")};
-  nghttp2_data_provider body = {};
-  body.source.ptr = this;
-  body.read_callback = H2Callbacks::ReadBody;
+  const nghttp2_data_provider body{{.ptr = this}, H2Callbacks::ReadBody};
   nghttp2_submit_response(connection_->session_, id_, headers.data(), headers.size(), &body);
   connection_->MarkDirty();
 }
@@ -344,9 +342,7 @@ void H2Stream::SendHttpResponse(int status, const Metadata& metadata, std::strin
   Write(std::move(body));
   finishing_ = true;
   responded_ = true;
-  nghttp2_data_provider provider = {};
-  provider.source.ptr = this;
-  provider.read_callback = H2Callbacks::ReadBody;
+  const nghttp2_data_provider provider{{.ptr = this}, H2Callbacks::ReadBody};
   nghttp2_submit_response(connection_->session_, id_, headers.data(), headers.size(), &provider);
 }
 
@@ -434,7 +430,7 @@ void H2Connection::Adopt(std::int32_t id, std::shared_ptr<H2Stream> stream) {
   stream->id_ = id;
   stream->is_server_ = is_server_;
   stream->reader_ = MessageReader(options_.max_receive_bytes);
-  nghttp2_session_set_stream_user_data(session_, id, stream.get());
+  if (is_server_) nghttp2_session_set_stream_user_data(session_, id, stream.get());
   streams_.emplace(id, std::move(stream));
 }
 
@@ -450,9 +446,7 @@ void H2Connection::Request(const std::string& authority, const std::string& path
                                      Header("grpc-timeout", timeout_text)};
   if (timeout == Duration::zero()) headers.pop_back();
   for (const auto& [name, value] : metadata) headers.push_back(Header(name, value));
-  nghttp2_data_provider body = {};
-  body.source.ptr = stream.get();
-  body.read_callback = H2Callbacks::ReadBody;
+  const nghttp2_data_provider body{{.ptr = stream.get()}, H2Callbacks::ReadBody};
   const std::int32_t id = nghttp2_submit_request(session_, nullptr, headers.data(), headers.size(),
                                                  &body, stream.get());
   if (id < 0) {
@@ -460,10 +454,7 @@ void H2Connection::Request(const std::string& authority, const std::string& path
     Break(Unavailable(nghttp2_strerror(id)));
     return stream->OnClosed(Unavailable(nghttp2_strerror(id)));
   }
-  stream->connection_ = this;
-  stream->id_ = id;
-  stream->reader_ = MessageReader(options_.max_receive_bytes);
-  streams_.emplace(id, std::move(stream));
+  Adopt(id, std::move(stream));
   MarkDirty();
 }
 

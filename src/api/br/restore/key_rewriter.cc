@@ -2,6 +2,7 @@
 
 #include <cstddef>
 
+#include "base/key_range.h"
 #include "codec/keys.h"
 #include "engine/kv_engine.h"
 
@@ -11,14 +12,6 @@ namespace {
 constexpr std::size_t kMaxRewritePrefixBytes = 4096;
 // BR spells "no upper bound" as the new prefix followed by this.
 constexpr std::string_view kOpenEndSuffix = "\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff";
-
-// Returns the first string after all that begin with `prefix`, if there is one.
-std::optional<std::string> EndOfRewritePrefix(std::string prefix) {
-  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
-  if (prefix.empty()) return std::nullopt;
-  prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
-  return prefix;
-}
 
 Status RangeOutsidePrefix() {
   return Status(Code::kInvalidArgument,
@@ -53,8 +46,9 @@ Result<KeyRewriter> KeyRewriter::Create(const import_sstpb::DownloadRequest& req
   if (range.end().empty()) return rewriter;
   const bool is_open =
       !request.sst().end_key_exclusive() && range.end() == new_prefix + std::string(kOpenEndSuffix);
-  if (is_open || range.end() == EndOfRewritePrefix(new_prefix)) {
-    if (const auto end = EndOfRewritePrefix(old_prefix)) rewriter.end_ = stored(*end);
+  if (is_open || range.end() == KeyRange::WithPrefix(new_prefix).upper) {
+    const std::string end = KeyRange::WithPrefix(old_prefix).upper;
+    if (!end.empty()) rewriter.end_ = stored(end);
     return rewriter;
   }
   if (!range.end().starts_with(new_prefix)) return RangeOutsidePrefix();
