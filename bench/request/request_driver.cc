@@ -164,7 +164,8 @@ class CommandStream {
         txn_(node.txn(), config_),
         store_(node.store(), node.txn(), config_, {}) {
     slow_.SetThreshold(Seconds(1));
-    batch_.Register(&methods_);
+    rpc::RegisterBatchService(
+        {.raw = raw_, .txn = txn_, .store = store_, .slow = &slow_, .calls = &calls_}, &methods_);
     handler_ = std::get<rpc::Methods::Stream>(*methods_.Find("/tikvpb.Tikv/BatchCommands"))
                    .open("", std::make_shared<Sender>(*this));
   }
@@ -217,7 +218,6 @@ class CommandStream {
   rpc::RawService raw_;
   rpc::TxnService txn_;
   rpc::StoreService store_;
-  rpc::BatchService batch_{raw_, txn_, store_, {}, &slow_, nullptr, &calls_};
   rpc::Methods methods_;
   std::vector<std::string> sent_;
   std::unique_ptr<transport::StreamHandler> handler_;

@@ -9,10 +9,10 @@
 #include <deque>
 #include <functional>
 #include <memory>
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "api/tikv/batch_responses.h"
 #include "base/exceptions.h"
@@ -132,20 +132,13 @@ class PendingResponse {
 class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequest>,
                           public transport::PartialMessageHandler {
  public:
-  BatchStream(RawService& raw, TxnService& txn, StoreService& store,
-              std::shared_ptr<transport::StreamSender> sender, std::shared_ptr<BatchQuotas> quotas,
-              const BatchLimits& limits, SlowRequests* slow, UnsupportedCalls* unsupported,
-              std::span<CallRecorder* const> recorders)
-      : raw_(raw),
-        txn_(txn),
-        store_(store),
-        limits_(limits),
-        slow_(slow),
-        unsupported_(unsupported),
-        recorders_(recorders),
+  BatchStream(const BatchDeps& deps, std::vector<CallRecorder*> recorders,
+              std::shared_ptr<BatchQuotas> quotas, std::shared_ptr<transport::StreamSender> sender)
+      : deps_(deps),
+        recorders_(std::move(recorders)),
         caller_(sender->caller()),
         quotas_(std::move(quotas)),
-        responses_(std::make_shared<BatchResponses>(sender, store, quotas_, limits)),
+        responses_(std::make_shared<BatchResponses>(sender, deps.store, quotas_, deps.limits)),
         sender_(std::move(sender)) {}
 
   void OnTyped(const BatchCommandsRequest& batch) override {
@@ -190,7 +183,7 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   // Returns whether `more` bytes of reads may be deferred in addition to `held`. The node-wide
   // limit does not apply if `held` is zero.
   bool CanDefer(std::size_t held, std::size_t more) const {
-    return held + more <= limits_.deferred &&
+    return held + more <= deps_.limits.deferred &&
            (held == 0 || quotas_->deferred.used_bytes() < quotas_->deferred.limit_bytes());
   }
   // Checks access, and then starts the command or defers it.
@@ -223,12 +216,13 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
     static_cast<void>(CatchExceptions("starting a command of BatchCommands", [&] {
       PendingResponse pending(responses_, std::move(destination), charge);
       auto* response = std::invoke(member, pending.response());
-      const std::shared_ptr<RequestTrace> trace = slow_ == nullptr ? nullptr : slow_->Begin();
+      const std::shared_ptr<RequestTrace> trace =
+          deps_.slow == nullptr ? nullptr : deps_.slow->Begin();
       const RequestTrace::Scope scope(trace);
       (service.*call)(
           request, response,
-          [pending = std::move(pending), slow = slow_, recorder = RecorderOf(command), response,
-           trace]() mutable {
+          [pending = std::move(pending), slow = deps_.slow, recorder = RecorderOf(command),
+           response, trace]() mutable {
             const Duration time = trace ? slow->End(*trace, name) : Duration();
             if (recorder != nullptr) RecordCommand(*recorder, time, *response);
             pending.Send();
@@ -238,13 +232,8 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
     return true;
   }
 
-  RawService& raw_;
-  TxnService& txn_;
-  StoreService& store_;
-  const BatchLimits limits_;
-  SlowRequests* const slow_;
-  UnsupportedCalls* const unsupported_;
-  const std::span<CallRecorder* const> recorders_;
+  const BatchDeps deps_;
+  const std::vector<CallRecorder*> recorders_;  // The index is a command's field number.
   const std::shared_ptr<const transport::Caller> caller_;
   const std::shared_ptr<BatchQuotas> quotas_;
   const std::shared_ptr<BatchResponses> responses_;
@@ -267,11 +256,11 @@ bool BatchStream::CheckIds(std::size_t requests, std::size_t ids) {
 }
 
 bool BatchStream::CheckMessageSize(std::size_t commands) {
-  if (commands > limits_.message_commands && !std::exchange(has_ended_, true)) {
+  if (commands > deps_.limits.message_commands && !std::exchange(has_ended_, true)) {
     sender_->Finish(
         Status(Code::kResourceExhausted,
                fmt::format("BatchCommands: a message has more than {} commands; send fewer at once",
-                           limits_.message_commands)));
+                           deps_.limits.message_commands)));
   }
   return !has_ended_;
 }
@@ -346,7 +335,7 @@ void BatchStream::Accept(const Request& request, Destination destination) {
       return Reject(static_cast<int>(request.cmd_case()), destination,
                     fmt::format("the reads in one message exceed the limit of {} bytes, or the "
                                 "node is busy; send fewer at once",
-                                limits_.deferred));
+                                deps_.limits.deferred));
     }
     partial_read_bytes_ += bytes;
   }
@@ -370,8 +359,8 @@ void BatchStream::Start(const Request& request, Destination destination, std::si
     const int command = CommandNumber(request);
     response = UnsupportedResponse(command);
     RecordRejection(command, grpc_code::kUnimplemented);
-    if (unsupported_ != nullptr) {
-      unsupported_->Record(UnsupportedCalls::Protocol::kGrpc, BatchCommandName(command));
+    if (deps_.unsupported != nullptr) {
+      deps_.unsupported->Record(UnsupportedCalls::Protocol::kGrpc, BatchCommandName(command));
     }
   }
   responses_->Add(destination, std::move(response), charge);
@@ -387,7 +376,7 @@ bool BatchStream::DispatchRaw(const Request& command, Destination& destination,
                               const BatchResponses::Charge& charge) {
   using Service = RawService;
   const auto call = [&](auto handle, const auto& request, auto member) {
-    return Call(command.cmd_case(), raw_, handle, request, member, destination, charge);
+    return Call(command.cmd_case(), deps_.raw, handle, request, member, destination, charge);
   };
   switch (command.cmd_case()) {
     case Request::kRawGet:
@@ -423,7 +412,8 @@ bool BatchStream::DispatchTxn(const Request& command, Destination& destination,
                               const BatchResponses::Charge& charge) {
   using Service = TxnService;
   const auto call = [&](auto handle, const auto& request, auto member, const auto&... more) {
-    return Call(command.cmd_case(), txn_, handle, request, member, destination, charge, more...);
+    return Call(command.cmd_case(), deps_.txn, handle, request, member, destination, charge,
+                more...);
   };
   switch (command.cmd_case()) {
     case Request::kGet: return call(&Service::Get, command.get(), &CommandResponse::mutable_get);
@@ -485,7 +475,7 @@ bool BatchStream::DispatchStore(const Request& command, Destination& destination
                                 const BatchResponses::Charge& charge) {
   using Service = StoreService;
   const auto call = [&](auto handle, const auto& request, auto member) {
-    return Call(command.cmd_case(), store_, handle, request, member, destination, charge);
+    return Call(command.cmd_case(), deps_.store, handle, request, member, destination, charge);
   };
   switch (command.cmd_case()) {
     case Request::kCoprocessor:
@@ -498,9 +488,7 @@ bool BatchStream::DispatchStore(const Request& command, Destination& destination
   }
 }
 
-}  // namespace
-
-std::vector<CallRecorder*> BatchService::RecordersOf(CallMetrics* calls) {
+std::vector<CallRecorder*> RecordersOf(CallMetrics* calls) {
   if (calls == nullptr) return {};
   // The empty command has the highest number. It is not a call.
   std::vector<CallRecorder*> recorders(BatchCommandsRequest::Request::kEmpty);
@@ -512,13 +500,11 @@ std::vector<CallRecorder*> BatchService::RecordersOf(CallMetrics* calls) {
   return recorders;
 }
 
-void BatchService::Register(Methods* methods) {
-  methods->HandleStream<BatchCommandsRequest>(
-      kBatchCommands,
-      [this](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
-        return std::make_unique<BatchStream>(raw_, txn_, store_, std::move(sender), quotas_,
-                                             limits_, slow_, unsupported_, recorders_);
-      });
+}  // namespace
+
+void RegisterBatchService(const BatchDeps& deps, Methods* methods) {
+  methods->HandleStreamWith<BatchCommandsRequest, BatchStream>(
+      kBatchCommands, deps, RecordersOf(deps.calls), std::make_shared<BatchQuotas>(deps.limits));
 }
 
 }  // namespace rutile::rpc

@@ -80,9 +80,8 @@ class BatchTest : public ::testing::Test {
   }
 
   void Serve(const BatchLimits& limits = {}, ServerOptions options = {}) {
-    service_ = std::make_unique<BatchService>(*raw_, *txn_, *store_, limits);
     Methods methods;
-    service_->Register(&methods);
+    RegisterBatchService({*raw_, *txn_, *store_, limits}, &methods);
     server_ = StartLocal(std::move(methods), std::move(options));
     channel_ = NewChannel(LocalAddress(*server_), {.max_receive_bytes = std::size_t{1} << 30,
                                                    .stream_limit_bytes = std::size_t{1} << 30});
@@ -152,7 +151,6 @@ class BatchTest : public ::testing::Test {
   static inline TxnService* txn_ = nullptr;
   static inline StoreService* store_ = nullptr;
   const std::shared_ptr<Client> client_ = std::make_shared<Client>();
-  std::unique_ptr<BatchService> service_;
   std::unique_ptr<Server> server_;
   std::unique_ptr<transport::Channel> channel_;
   std::shared_ptr<transport::StreamSender> stream_;
@@ -332,9 +330,9 @@ TEST_F(BatchTest, ResponsesOfOneHandoffBatchShareAMessage) {
 // Regression test: such reads were rejected permanently when earlier reads had used up the limit
 // for deferred reads.
 TEST_F(BatchTest, ReadsOfALargeMessageWaitBehindOthers) {
-  BatchService service(*raw_, *txn_, *store_, {.stream_responses = 1, .deferred = 2000});
   Methods methods;
-  service.Register(&methods);
+  RegisterBatchService({*raw_, *txn_, *store_, {.stream_responses = 1, .deferred = 2000}},
+                       &methods);
   const auto sent = std::make_shared<SentMessages>();
   const auto stream = std::get<Methods::Stream>(*methods.Find(kStream)).open("client", sent);
   transport::PartialMessageHandler& parts = *stream->partial_handler();

@@ -10,6 +10,7 @@
 #include "api/pd/resource_groups.h"
 #include "api/pd_http/pd_routes.h"
 #include "api/pd_http/statistics_calls.h"
+#include "api/tikv/batch_service.h"
 #include "api/tikv/import_service.h"
 #include "client/routing/region_admin_client.h"
 #include "env/posix/posix_clock.h"
@@ -61,10 +62,13 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
                                                options.query_memory_bytes, posix::RandomSeed(),
                                                &deps_.telemetry.coprocessor());
   store_->Register(methods);
-  batch_ = std::make_unique<rpc::BatchService>(
-      *raw_, *txn_, *store_, rpc::BatchLimits(), &deps_.telemetry.slow_requests(),
-      &deps_.telemetry.unsupported_calls(), &deps_.telemetry.calls());
-  batch_->Register(methods);
+  rpc::RegisterBatchService({.raw = *raw_,
+                             .txn = *txn_,
+                             .store = *store_,
+                             .slow = &deps_.telemetry.slow_requests(),
+                             .unsupported = &deps_.telemetry.unsupported_calls(),
+                             .calls = &deps_.telemetry.calls()},
+                            methods);
   rpc::RegisterImportService(node.regions(), node.imports(), served, methods);
   const auto placement_value = [&node](std::string_view key) {
     const placement::EtcdKeyValuePtr found = node.placement().View()->etcd.Find(key);

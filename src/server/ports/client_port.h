@@ -6,7 +6,6 @@
 #include <string>
 #include <utility>
 
-#include "api/tikv/batch_service.h"
 #include "api/tikv/raw_service.h"
 #include "api/tikv/store_service.h"
 #include "api/txn/txn_service.h"
@@ -74,7 +73,6 @@ class ClientPort {
   std::unique_ptr<rpc::RawService> raw_;
   std::unique_ptr<rpc::TxnService> txn_;
   std::unique_ptr<rpc::StoreService> store_;
-  std::unique_ptr<rpc::BatchService> batch_;
   std::function<void()> check_feed_access_;
   std::unique_ptr<rpc::HttpServer> http_;
   std::unique_ptr<rpc::Server> grpc_;
