@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "base/check.h"
+#include "base/text.h"
 
 namespace rutile::sim {
 namespace {
@@ -132,14 +133,6 @@ std::string_view TakeWord(std::string_view* line) {
 Status Expected(std::string_view what, std::string_view found) {
   return Status(Code::kInvalidArgument,
                 "expected " + std::string(what) + ", found '" + std::string(found) + "'");
-}
-
-template <class Number>
-std::optional<Number> ParseInteger(std::string_view text) {
-  Number number{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
 }
 
 // Parses seconds with up to six decimals. The result is exact, unlike a floating-point number.

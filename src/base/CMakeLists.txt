@@ -39,6 +39,7 @@ rutile_test(base
     small_vector_test.cc
     status_test.cc
     task_test.cc
+    text_test.cc
     units_test.cc
   DEPS base)
 

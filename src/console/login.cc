@@ -12,6 +12,7 @@
 
 #include "api/pd_http/pd_api.h"
 #include "base/json.h"
+#include "base/text.h"
 #include "console/sessions.h"
 #include "env/posix/posix_clock.h"
 

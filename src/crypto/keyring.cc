@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/hex.h"
+#include "base/text.h"
 #include "base/trim.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"
@@ -53,9 +54,7 @@ Result<MasterKeys> ParseMasterKeys(std::string_view text) {
   const std::string remedy = "; `openssl rand -hex 32` makes one";
   MasterKeys keys;
   for (int number = 1; !text.empty(); ++number) {
-    const std::size_t end = std::min(text.find('\n'), text.size());
-    const std::string_view line = Trim(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
+    const std::string_view line = Trim(TakeField(&text, '\n'));
     if (line.empty() || line.starts_with('#')) continue;
     std::optional<std::string> key = FromHex(line);
     if (!key || key->size() != kKeyBytes) {

@@ -4,6 +4,7 @@
 #include <cstddef>
 
 #include "base/printable.h"
+#include "base/text.h"
 
 namespace rutile::external {
 namespace {
@@ -19,9 +20,7 @@ Status BadPath(std::string_view path, const char* why) {
 std::vector<std::string> NonEmptyParts(std::string_view text, char separator) {
   std::vector<std::string> parts;
   while (!text.empty()) {
-    const std::size_t end = std::min(text.find(separator), text.size());
-    if (end > 0) parts.emplace_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
+    if (const auto part = TakeField(&text, separator); !part.empty()) parts.emplace_back(part);
   }
   return parts;
 }

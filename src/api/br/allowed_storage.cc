@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "base/text.h"
 #include "base/trim.h"
 #include "external_storage/paths.h"
 #include "external_storage/s3/http.h"
@@ -24,28 +25,15 @@ bool IsAlphanumericOr(std::string_view others, std::string_view text) {
   });
 }
 
-std::string AsciiLowercase(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return lower;
-}
-
 std::string_view WithoutOuterSlashes(std::string_view text) {
   while (text.starts_with('/')) text.remove_prefix(1);
   while (text.ends_with('/')) text.remove_suffix(1);
   return text;
 }
 
-// Removes the text up to the first slash, and that slash, from `path`. Returns that text.
-std::string_view TakeFirstComponent(std::string_view* path) {
-  const std::string_view first = path->substr(0, path->find('/'));
-  path->remove_prefix(std::min(first.size() + 1, path->size()));
-  return first;
-}
-
 Result<std::string> NormalizeEndpoint(std::string_view endpoint) {
   if (endpoint.empty()) return std::string();
-  const std::string text = AsciiLowercase(WithoutOuterSlashes(endpoint));
+  const std::string text = AsciiLower(WithoutOuterSlashes(endpoint));
   const std::size_t scheme_end = text.find("://");
   if (scheme_end != std::string::npos && text.size() <= 2 * kMaxAddressBytes &&
       IsAlphanumericOr("-_.:[]", text.substr(scheme_end + 3))) {
@@ -60,7 +48,7 @@ Result<std::string> NormalizeEndpoint(std::string_view endpoint) {
 
 Result<S3Location> ParseS3Entry(std::string_view entry) {
   const std::size_t scheme_end = entry.find("://");
-  const std::string scheme = AsciiLowercase(entry.substr(0, scheme_end));
+  const std::string scheme = AsciiLower(entry.substr(0, scheme_end));
   if (scheme_end == std::string_view::npos ||
       (scheme != "s3" && scheme != "http" && scheme != "https")) {
     return Status(Code::kInvalidArgument,
@@ -73,8 +61,8 @@ Result<S3Location> ParseS3Entry(std::string_view entry) {
   }
   std::string_view rest = entry.substr(scheme_end + 3);
   std::string endpoint;
-  if (scheme != "s3") endpoint = scheme + "://" + std::string(TakeFirstComponent(&rest));
-  const std::string_view bucket = TakeFirstComponent(&rest);
+  if (scheme != "s3") endpoint = scheme + "://" + std::string(TakeField(&rest, '/'));
+  const std::string_view bucket = TakeField(&rest, '/');
   if (bucket.empty() && (endpoint.empty() || !rest.empty())) {
     return Status(Code::kInvalidArgument, "the name of the bucket is missing");
   }
@@ -133,7 +121,7 @@ Result<std::string> NormalizeDirectory(std::string_view path) {
   }
   std::string normalized;
   while (!path.empty()) {
-    const std::string_view part = TakeFirstComponent(&path);
+    const std::string_view part = TakeField(&path, '/');
     if (!part.empty() && part != ".") normalized.append("/").append(part);
   }
   RUTILE_RETURN_IF_ERROR(external::CheckPath(normalized));

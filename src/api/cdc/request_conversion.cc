@@ -4,13 +4,13 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <compare>
 #include <cstdint>
 #include <string>
 #include <utility>
 
 #include "base/printable.h"
+#include "base/text.h"
 #include "codec/memcomparable.h"
 #include "proto/cdcpb.pb.h"
 
@@ -33,20 +33,13 @@ constexpr ClientVersion kSendsClusterId = {.numbers = {5, 3, 0}};
 
 // Returns 0.0.0 if `text` is not a semantic version.
 ClientVersion ParseClientVersion(std::string_view text) {
-  ClientVersion version;
-  for (std::size_t i = 0; i < version.numbers.size(); ++i) {
-    if (i > 0) {
-      if (!text.starts_with('.')) return {};
-      text.remove_prefix(1);
-    }
-    const auto [end, error] =
-        std::from_chars(text.data(), text.data() + text.size(), version.numbers[i]);
-    if (error != std::errc()) return {};
-    text.remove_prefix(static_cast<std::size_t>(end - text.data()));
-  }
-  version.is_release = !text.starts_with('-');
-  if (version.is_release && !text.empty() && !text.starts_with('+')) return {};
-  return version;
+  const std::size_t end = std::min(text.find_first_of("-+"), text.size());
+  std::string_view numbers = text.substr(0, end);
+  const auto major = ParseInteger<std::uint64_t>(TakeField(&numbers, '.'));
+  const auto minor = ParseInteger<std::uint64_t>(TakeField(&numbers, '.'));
+  const auto patch = ParseInteger<std::uint64_t>(numbers);
+  if (!major || !minor || !patch) return {};
+  return {.numbers = {*major, *minor, *patch}, .is_release = !text.substr(end).starts_with('-')};
 }
 
 std::string_view TrimBlanks(std::string_view text) {
@@ -130,15 +123,13 @@ Result<CallKind> ParseFeatures(std::string_view header) {
   constexpr std::size_t kMaxShownBytes = 64;
   CallKind call{.is_v2 = true};
   while (!header.empty()) {
-    const std::size_t comma = std::min(header.find(','), header.size());
-    const std::string_view feature = TrimBlanks(header.substr(0, comma));
+    const std::string_view feature = TrimBlanks(TakeField(&header, ','));
     if (feature != kMultiplexing) {
       return Status(Code::kUnimplemented,
                     fmt::format("the change feed feature '{}' is not supported; the only one is {}",
                                 Printable(feature.substr(0, kMaxShownBytes)), kMultiplexing));
     }
     call.is_multiplexed = true;
-    header.remove_prefix(std::min(comma + 1, header.size()));
   }
   return call;
 }

@@ -12,6 +12,7 @@
 #include "api/pd_http/pd_routes.h"
 #include "base/json.h"
 #include "base/range_gaps.h"
+#include "base/text.h"
 #include "schedule/plan/affinity_groups.h"
 
 namespace rutile::rpc {

@@ -1,11 +1,11 @@
 #include "api/pd_http/pd_api.h"
 
-#include <charconv>
 #include <chrono>
 #include <cstdlib>
 #include <future>
 #include <thread>
 
+#include "base/text.h"
 #include "rpc/server/guard.h"
 
 namespace rutile::rpc {
@@ -88,9 +88,7 @@ std::uint64_t RegionBytesOf(const PdApiOptions& options) {
 }
 
 Result<std::uint64_t> ParseUnsignedParam(std::string_view what, std::string_view text) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error == std::errc() && end == text.data() + text.size()) return number;
+  if (const auto number = ParseInteger<std::uint64_t>(text)) return *number;
   return Status(Code::kInvalidArgument, std::string(what) + " must be an unsigned integer, not '" +
                                             std::string(text) + "'");
 }

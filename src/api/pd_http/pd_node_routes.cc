@@ -17,6 +17,7 @@
 #include "api/pd_http/pd_routes.h"
 #include "api/pd_http/region_operators.h"
 #include "api/pd_http/route_advice.h"
+#include "base/text.h"
 #include "proto/metapb.pb.h"
 
 namespace rutile::rpc {

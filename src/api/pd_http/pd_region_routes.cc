@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -16,6 +15,7 @@
 #include "api/pd_http/region_statistics.h"
 #include "base/hex.h"
 #include "base/range_gaps.h"
+#include "base/text.h"
 
 namespace rutile::rpc {
 namespace {
@@ -38,12 +38,9 @@ Result<std::size_t> ParseRegionLimit(const HttpRequest& request) {
   constexpr std::int64_t kMaxLimit = 10240;
   const std::string text = request.Param("limit").value_or("");
   if (text.empty()) return kDefaultLimit;
-  std::int64_t limit = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), limit);
-  if (error != std::errc() || end != text.data() + text.size()) {
-    return Status(Code::kInvalidArgument, "limit must be an integer, not '" + text + "'");
-  }
-  return static_cast<std::size_t>(std::clamp<std::int64_t>(limit, 0, kMaxLimit));
+  const auto limit = ParseInteger<std::int64_t>(text);
+  if (!limit) return Status(Code::kInvalidArgument, "limit must be an integer, not '" + text + "'");
+  return static_cast<std::size_t>(std::clamp<std::int64_t>(*limit, 0, kMaxLimit));
 }
 
 HttpResponse DescribeRegion(StoreCaller& stores, const placement::Route& route) {

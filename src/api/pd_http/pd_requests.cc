@@ -11,6 +11,7 @@
 #include "api/pd_http/route_advice.h"
 #include "base/hex.h"
 #include "base/json.h"
+#include "base/text.h"
 #include "crypto/digest.h"
 #include "placement/keyspace/keyspace.h"
 #include "schedule/plan/temporary_limits.h"
@@ -435,12 +436,9 @@ Result<std::uint64_t> ParseSchedulerDelay(std::string_view body) {
 Result<TimestampReset> ParseTimestampReset(std::string_view body) {
   RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
   RUTILE_ASSIGN_OR_RETURN(const std::string digits, StringMember(json, "tso"));
-  TimestampReset reset;
-  const char* const end = digits.data() + digits.size();
-  const auto parsed = std::from_chars(digits.data(), end, reset.timestamp);
-  if (parsed.ec != std::errc() || parsed.ptr != end) {
-    return MalformedBody("'tso' must be a timestamp in decimal");
-  }
+  const auto timestamp = ParseInteger<std::uint64_t>(digits);
+  if (!timestamp) return MalformedBody("'tso' must be a timestamp in decimal");
+  TimestampReset reset{.timestamp = *timestamp};
   RUTILE_ASSIGN_OR_RETURN(reset.is_forced, BoolMember(json, "force-use-larger"));
   return reset;
 }

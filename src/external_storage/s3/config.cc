@@ -4,11 +4,11 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <initializer_list>
 #include <string_view>
 
 #include "base/printable.h"
+#include "base/text.h"
 
 namespace rutile::external::s3 {
 namespace {
@@ -110,9 +110,7 @@ std::string Config::CaFile() const {
 Result<int> Config::MaxAttempts() const {
   const std::string text = Setting("AWS_MAX_ATTEMPTS", "max_attempts");
   if (text.empty()) return kDefaultAttempts;
-  int attempts = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), attempts);
-  if (error == std::errc() && end == text.data() + text.size() && attempts > 0) return attempts;
+  if (const int attempts = ParseInteger<int>(text).value_or(0); attempts > 0) return attempts;
   return Status(Code::kInvalidArgument,
                 "AWS_MAX_ATTEMPTS or max_attempts is " + Printable(text) + "; give 1 or more");
 }

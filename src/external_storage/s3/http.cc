@@ -13,6 +13,7 @@
 
 #include "base/hex.h"
 #include "base/printable.h"
+#include "base/text.h"
 #include "base/trim.h"
 
 namespace rutile::external::s3 {
@@ -73,9 +74,7 @@ std::size_t OnHeaderLine(char* bytes, std::size_t size, std::size_t count, void*
   if (line.starts_with("HTTP/")) headers.clear();
   const std::size_t colon = line.find(':');
   if (colon != std::string_view::npos && headers.size() < kMaxResponseHeaders) {
-    std::string name(line.substr(0, colon));
-    for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    headers[name] = Trim(line.substr(colon + 1));
+    headers[AsciiLower(line.substr(0, colon))] = Trim(line.substr(colon + 1));
   }
   return line.size();
 }

@@ -3,9 +3,9 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <cctype>
 
 #include "base/printable.h"
+#include "base/text.h"
 #include "base/trim.h"
 
 namespace rutile::external::s3 {
@@ -70,8 +70,7 @@ Status Profiles::Parse(std::string_view text, const std::string& path, bool is_c
   std::string parent;
   std::size_t parent_indent = 0;
   for (int number = 1; !text.empty(); ++number) {
-    const std::string_view raw = text.substr(0, text.find('\n'));
-    text.remove_prefix(std::min(raw.size() + 1, text.size()));
+    const std::string_view raw = TakeField(&text, '\n');
     const std::string_view line = Trim(WithoutComment(raw));
     if (line.empty()) continue;
     const std::size_t indent = raw.find_first_not_of(" \t");
@@ -89,8 +88,7 @@ Status Profiles::Parse(std::string_view text, const std::string& path, bool is_c
           Code::kInvalidArgument,
           fmt::format("{}, line {}: expected [SECTION], then NAME = VALUE", path, number));
     }
-    std::string name(Trim(line.substr(0, separator)));
-    for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    std::string name = AsciiLower(Trim(line.substr(0, separator)));
     if (is_nested) {
       name.insert(0, parent + ".");
     } else {

@@ -3,12 +3,12 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <charconv>
 #include <nlohmann/json.hpp>
 
 #include "base/diagnostics/event.h"
 #include "base/json.h"
 #include "base/printable.h"
+#include "base/text.h"
 
 namespace rutile::monitoring {
 namespace {
@@ -42,17 +42,11 @@ std::string EventId(const ClusterEvent& event) {
 }
 
 std::optional<EventOrder> ParseEventId(std::string_view id) {
-  EventOrder order = {};
-  for (std::uint64_t& part : order) {
-    if (&part != order.data()) {
-      if (!id.starts_with('-')) return std::nullopt;
-      id.remove_prefix(1);
-    }
-    const auto [end, error] = std::from_chars(id.data(), id.data() + id.size(), part);
-    if (error != std::errc()) return std::nullopt;
-    id.remove_prefix(static_cast<std::size_t>(end - id.data()));
-  }
-  return id.empty() ? std::optional(order) : std::nullopt;
+  const auto time_ms = ParseInteger<std::uint64_t>(TakeField(&id, '-'));
+  const auto origin = ParseInteger<std::uint64_t>(TakeField(&id, '-'));
+  const auto sequence = ParseInteger<std::uint64_t>(id);
+  if (!time_ms || !origin || !sequence) return std::nullopt;
+  return EventOrder{*time_ms, *origin, *sequence};
 }
 
 std::string EventJson(const ClusterEvent& event) {

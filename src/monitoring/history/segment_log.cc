@@ -2,8 +2,7 @@
 
 #include <fmt/core.h>
 
-#include <charconv>
-
+#include "base/text.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"
 
@@ -39,8 +38,7 @@ std::vector<std::string> SegmentLog::Load() {
   const Result<std::vector<std::string>> names = files_.List(directory_);
   if (!names.ok()) return {};
   for (const std::string& name : names.value()) {
-    std::uint64_t segment = 0;
-    std::from_chars(name.data(), name.data() + name.size(), segment);
+    const std::uint64_t segment = ParseInteger<std::uint64_t>(name).value_or(0);
     if (name == std::to_string(segment)) counts_[segment] = 0;
   }
   std::vector<std::string> records;

@@ -1,12 +1,12 @@
 #include "monitoring/status/backup_metrics.h"
 
-#include <charconv>
 #include <cstdint>
 #include <map>
 #include <string>
 #include <string_view>
 
 #include "base/printable.h"
+#include "base/text.h"
 #include "codec/backup_progress.h"
 
 namespace rutile::rpc {
@@ -22,11 +22,8 @@ std::map<std::string, std::int64_t> RecordedBackupTimes(const placement::EtcdSto
   std::map<std::string, std::int64_t> times;
   int visited = 0;
   const auto add = [&](const placement::EtcdKeyValuePtr& pair) {
-    const char* const end = pair->value.data() + pair->value.size();
-    std::int64_t seconds = 0;
-    const std::from_chars_result parsed = std::from_chars(pair->value.data(), end, seconds);
-    if (parsed.ec == std::errc() && parsed.ptr == end) {
-      times[Printable(std::string_view(pair->key).substr(prefix.size()))] = seconds;
+    if (const auto seconds = ParseInteger<std::int64_t>(pair->value)) {
+      times[Printable(std::string_view(pair->key).substr(prefix.size()))] = *seconds;
     }
     return ++visited < kMaxBackupLocations;
   };

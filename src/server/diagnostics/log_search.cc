@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/printable.h"
+#include "base/text.h"
 
 namespace rutile::server {
 namespace {
@@ -100,9 +101,7 @@ Result<diagnosticspb::SearchLogResponse> SearchLog(std::string_view log,
     if (clock.Now() > deadline) {
       return Status(Code::kDeadlineExceeded, "the log search took too long; use simpler patterns");
     }
-    const std::string_view text = log.substr(0, log.find('\n'));
-    log.remove_prefix(std::min(text.size() + 1, log.size()));
-    std::optional<LogMessage> line = ParseLogLine(text);
+    std::optional<LogMessage> line = ParseLogLine(TakeField(&log, '\n'));
     if (line && IsSelected(*line, request, patterns)) *response.add_messages() = *std::move(line);
   }
   return response;

@@ -1,8 +1,8 @@
 #include "server/security/secrets.h"
 
 #include <algorithm>
-#include <sstream>
 
+#include "base/text.h"
 #include "base/trim.h"
 #include "env/posix/read_file.h"
 
@@ -17,9 +17,8 @@ Result<std::vector<std::string>> ReadSecrets(const std::string& path) {
                        path +
                            ": expected a line of at least 16 printable characters, without spaces; "
                            "`openssl rand -hex 32` generates one");
-  std::istringstream lines(text);
-  for (std::string line; std::getline(lines, line);) {
-    const std::string_view secret = Trim(line);
+  for (std::string_view rest = text; !rest.empty();) {
+    const std::string_view secret = Trim(TakeField(&rest, '\n'));
     if (secret.empty() || secret.starts_with('#')) continue;
     const bool is_word = std::ranges::all_of(secret, [](char c) { return c > ' ' && c <= '~'; });
     if (!is_word || secret.size() < kMinLength || secret.size() > kMaxLength) return invalid;

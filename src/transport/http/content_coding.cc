@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text.h"
 #include "transport/h2/inflater.h"
 
 namespace rutile::rpc {

@@ -12,6 +12,8 @@
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
+
 namespace rutile::rpc {
 
 namespace beast = boost::beast;

@@ -61,7 +61,6 @@ HttpResponse HttpError(const Status& error);
 Result<std::string> UnescapePath(std::string_view text);
 Result<std::string> UnescapeQuery(std::string_view text);
 
-std::string AsciiLower(std::string_view text);
 // Splits `text` at each separator. The result has at least one element.
 std::vector<std::string_view> SplitAt(std::string_view text, char separator);
 

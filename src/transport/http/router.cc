@@ -5,19 +5,19 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text.h"
+
 namespace rutile::rpc {
 namespace {
 
 Status ParseQuery(HttpRequest* request) {
-  const std::size_t question_mark = request->target.find('?');
-  if (question_mark == std::string::npos) return {};
-  for (const std::string_view pair :
-       SplitAt(std::string_view(request->target).substr(question_mark + 1), '&')) {
+  std::string_view rest = request->target;
+  TakeField(&rest, '?');
+  while (!rest.empty()) {
+    std::string_view pair = TakeField(&rest, '&');
     if (pair.empty()) continue;
-    const std::size_t equals = std::min(pair.find('='), pair.size());
-    RUTILE_ASSIGN_OR_RETURN(std::string name, UnescapeQuery(pair.substr(0, equals)));
-    RUTILE_ASSIGN_OR_RETURN(std::string value,
-                            UnescapeQuery(pair.substr(std::min(equals + 1, pair.size()))));
+    RUTILE_ASSIGN_OR_RETURN(std::string name, UnescapeQuery(TakeField(&pair, '=')));
+    RUTILE_ASSIGN_OR_RETURN(std::string value, UnescapeQuery(pair));
     request->query.emplace(std::move(name), std::move(value));
   }
   return {};
