@@ -208,16 +208,6 @@ MetricSnapshot::Series& MetricSnapshot::Add(Kind kind, std::string_view name, st
   return at->second;
 }
 
-void MetricSnapshot::AddCounter(std::string_view name, std::string_view help, double value,
-                                Labels labels) {
-  Add(Kind::kCounter, name, help, std::move(labels)).value = value;
-}
-
-void MetricSnapshot::AddGauge(std::string_view name, std::string_view help, double value,
-                              Labels labels) {
-  Add(Kind::kGauge, name, help, std::move(labels)).value = value;
-}
-
 void MetricSnapshot::AddHistogram(std::string_view name, std::string_view help, Distribution values,
                                   Labels labels) {
   Series& series = Add(Kind::kHistogram, name, help, std::move(labels));

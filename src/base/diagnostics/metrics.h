@@ -130,8 +130,13 @@ class MetricSnapshot {
     std::map<Labels, Series> series = {};
   };
 
-  void AddCounter(std::string_view name, std::string_view help, double value, Labels labels = {});
-  void AddGauge(std::string_view name, std::string_view help, double value, Labels labels = {});
+  // `value` is a number of any type.
+  void AddCounter(std::string_view name, std::string_view help, auto value, Labels labels = {}) {
+    Add(Kind::kCounter, name, help, std::move(labels)).value = static_cast<double>(value);
+  }
+  void AddGauge(std::string_view name, std::string_view help, auto value, Labels labels = {}) {
+    Add(Kind::kGauge, name, help, std::move(labels)).value = static_cast<double>(value);
+  }
   void AddHistogram(std::string_view name, std::string_view help, Distribution values,
                     Labels labels = {});
 

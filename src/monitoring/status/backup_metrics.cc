@@ -34,7 +34,7 @@ std::map<std::string, std::int64_t> RecordedBackupTimes(const placement::EtcdSto
 void CollectBackupMetrics(const placement::EtcdStore& values, MetricSnapshot* out) {
   const auto add = [&](std::string_view prefix, std::string_view name, std::string_view help) {
     for (const auto& [location, seconds] : RecordedBackupTimes(values, prefix)) {
-      out->AddGauge(name, help, static_cast<double>(seconds), {{"location", location}});
+      out->AddGauge(name, help, seconds, {{"location", location}});
     }
   };
   add(codec::kLastBackupPrefix, "rutile_backup_last_success_timestamp_seconds",

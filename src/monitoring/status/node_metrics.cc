@@ -42,10 +42,10 @@ double CpuSeconds() {
 void AddImports(const kv::Imports& imports, MetricSnapshot* metrics) {
   metrics->AddCounter("rutile_import_ingestions_total",
                       "Log entries with which the regions led by this node have ingested SSTs.",
-                      static_cast<double>(imports.sst_ingestions()));
+                      imports.sst_ingestions());
   metrics->AddGauge("rutile_import_staged_bytes",
                     "Uncompressed size of the SSTs that wait on this node to be ingested.",
-                    static_cast<double>(imports.waiting_sst_bytes()));
+                    imports.waiting_sst_bytes());
 }
 
 void AddConsistencyCheck(const kv::ConsistencyChecker& checker, MetricSnapshot* metrics) {
@@ -53,22 +53,22 @@ void AddConsistencyCheck(const kv::ConsistencyChecker& checker, MetricSnapshot* 
   metrics->AddCounter(
       "rutile_compared_bytes_total",
       "Bytes that consistency checks of the regions led by this node found equal on all replicas.",
-      static_cast<double>(totals.bytes));
+      totals.bytes);
   metrics->AddCounter("rutile_replica_differences_total",
                       "Consistency checks that found replicas with different data.",
-                      static_cast<double>(totals.differences));
+                      totals.differences);
 }
 
 void AddGc(node::Node& node, MetricSnapshot* metrics) {
   const kv::GcWorker::Totals totals = node.gc().totals();
   metrics->AddGauge("tikv_gcworker_autogc_safe_point",
                     "The safe point up to which this node's GC worker removes old MVCC versions.",
-                    static_cast<double>(totals.safe_point.value()));
+                    totals.safe_point.value());
   metrics->AddGauge("rutile_garbage_waiting_regions",
                     "Regions led by this node that GC has not yet brought up to the safe point.",
-                    static_cast<double>(totals.waiting));
+                    totals.waiting);
   const auto count = [metrics](std::string_view name, std::string_view help, std::uint64_t value) {
-    metrics->AddCounter(name, help, static_cast<double>(value));
+    metrics->AddCounter(name, help, value);
   };
   count("rutile_garbage_records_removed_total",
         "Obsolete write records that this node's GC worker has removed.", totals.records);
@@ -90,9 +90,9 @@ void AddGc(node::Node& node, MetricSnapshot* metrics) {
 void AddDisk(store::Store& store, MetricSnapshot* metrics) {
   const store::DiskGuard& disk = store.disk();
   metrics->AddGauge("rutile_disk_free_bytes", "Free space on the data disk, in bytes.",
-                    static_cast<double>(disk.free_bytes()));
+                    disk.free_bytes());
   metrics->AddGauge("rutile_damaged_files", "Storage engine files that are corrupt or unreadable.",
-                    static_cast<double>(store.damage().size()));
+                    store.damage().size());
   metrics->AddGauge("rutile_disk_refuses_growth",
                     "1 while writes that need disk space are rejected.",
                     disk.rejects_growth() ? 1 : 0);
@@ -100,30 +100,29 @@ void AddDisk(store::Store& store, MetricSnapshot* metrics) {
 
 void AddLongReads(const store::LongReads& reads, MetricSnapshot* metrics) {
   metrics->AddGauge("rutile_long_reads", "Reads in progress that need more than one time slice.",
-                    static_cast<double>(reads.reads()));
+                    reads.reads());
   metrics->AddGauge("rutile_long_reads_answer_bytes",
-                    "Bytes in the unfinished responses of long reads.",
-                    static_cast<double>(reads.response_bytes()));
+                    "Bytes in the unfinished responses of long reads.", reads.response_bytes());
 }
 
 void AddMemoryLocks(const kv::TxnScheduler& scheduler, MetricSnapshot* metrics) {
   metrics->AddGauge("rutile_memory_locks", "Pessimistic locks that are held only in memory.",
-                    static_cast<double>(scheduler.memory_locks().size()));
+                    scheduler.memory_locks().size());
   metrics->AddGauge("rutile_memory_locks_bytes", "Bytes that in-memory pessimistic locks use.",
-                    static_cast<double>(scheduler.memory_locks().bytes()));
+                    scheduler.memory_locks().bytes());
   const auto totals = scheduler.memory_lock_totals();
   constexpr std::string_view kName = "rutile_memory_lock_requests_total";
   constexpr std::string_view kHelp =
       "Requests that acquired or released pessimistic locks, by whether they changed only memory "
       "or went through the Raft log.";
-  metrics->AddCounter(kName, kHelp, static_cast<double>(totals.in_memory), {{"in", "memory"}});
-  metrics->AddCounter(kName, kHelp, static_cast<double>(totals.in_log), {{"in", "log"}});
+  metrics->AddCounter(kName, kHelp, totals.in_memory, {{"in", "memory"}});
+  metrics->AddCounter(kName, kHelp, totals.in_log, {{"in", "log"}});
 }
 
 void AddLockWaits(const kv::PessimisticLocks& locks, MetricSnapshot* metrics) {
   metrics->AddGauge("tikv_lock_wait_queue_entries_gauge_vec",
-                    "Requests that are waiting for a pessimistic lock.",
-                    static_cast<double>(locks.waiting()), {{"type", "waiters"}});
+                    "Requests that are waiting for a pessimistic lock.", locks.waiting(),
+                    {{"type", "waiters"}});
   metrics->AddHistogram("tikv_lock_manager_waiter_lifetime_duration",
                         "Seconds for which a request waited for a pessimistic lock.",
                         locks.wait_time().Read());
@@ -131,8 +130,7 @@ void AddLockWaits(const kv::PessimisticLocks& locks, MetricSnapshot* metrics) {
 
 void AddEngine(const engine::KvEngine& engine, MetricSnapshot* metrics) {
   constexpr std::string_view kDebtSuffix = "_pending_compaction_bytes";
-  for (const auto& [name, number] : engine.Statistics()) {
-    const auto value = static_cast<double>(number);
+  for (const auto& [name, value] : engine.Statistics()) {
     if (name == "write_stall_micros") {
       metrics->AddCounter(
           "tikv_engine_stall_micro_seconds",
@@ -157,11 +155,11 @@ void AddHealth(const node::HealthMonitor& monitor, MetricSnapshot* metrics) {
                     monitor.NotReadyReason().empty() ? 1 : 0);
   metrics->AddGauge("rutile_regions_unavailable",
                     "Data regions of the cluster that have no leader, as this node sees it.",
-                    static_cast<double>(health.unavailable_regions));
+                    health.unavailable_regions);
   metrics->AddGauge("rutile_regions_under_replicated",
                     "Data regions of the cluster that have a quorum but too few live replicas, as "
                     "this node sees it.",
-                    static_cast<double>(health.under_replicated_regions));
+                    health.under_replicated_regions);
   std::map<std::string, double> problems;
   double warnings = 0;
   for (const char* kind : node::problem_kind::kUnhealthy) problems[kind] = 0;
@@ -222,7 +220,7 @@ void LogMetrics::OnBatch(const wal::LogWriter::BatchReport& report) {
 
 void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
   metrics->AddGauge("process_resident_memory_bytes", "Resident memory of this process, in bytes.",
-                    static_cast<double>(ResidentBytes()));
+                    ResidentBytes());
   metrics->AddCounter("process_cpu_seconds_total",
                       "User and system CPU time of this process, in seconds.", CpuSeconds());
 
@@ -231,49 +229,48 @@ void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
   constexpr std::string_view kRegions = "tikv_raftstore_region_count";
   constexpr std::string_view kRegionsHelp =
       "Data regions that have a replica (type=region) or their leader (type=leader) on this node.";
-  metrics->AddGauge(kRegions, kRegionsHelp, static_cast<double>(regions), {{"type", "region"}});
-  metrics->AddGauge(kRegions, kRegionsHelp, static_cast<double>(leaders), {{"type", "leader"}});
+  metrics->AddGauge(kRegions, kRegionsHelp, regions, {{"type", "region"}});
+  metrics->AddGauge(kRegions, kRegionsHelp, leaders, {{"type", "leader"}});
 
   AddHealth(node.health(), metrics);
   AddPlacement(node.placement(), metrics);
   metrics->AddGauge("rutile_log_pending_bytes",
                     "Bytes submitted to the Raft log that are not yet durable.",
-                    static_cast<double>(node.store().pending_log_bytes()));
+                    node.store().pending_log_bytes());
   const store::LogMemory& memory = node.store().log_memory();
   metrics->AddGauge("rutile_log_memory_bytes",
-                    "Bytes of memory that the Raft logs of all regions use.",
-                    static_cast<double>(memory.used_bytes()));
+                    "Bytes of memory that the Raft logs of all regions use.", memory.used_bytes());
   metrics->AddGauge("rutile_log_memory_limit_bytes",
                     "Memory quota for the Raft logs of all regions, in bytes.",
-                    static_cast<double>(memory.limit_bytes()));
+                    memory.limit_bytes());
   metrics->AddCounter(
       "tikv_raft_entries_evict_bytes",
       "Bytes of Raft log entries that were evicted from memory and remain only on disk.",
-      static_cast<double>(memory.evicted_bytes()));
+      memory.evicted_bytes());
   metrics->AddCounter("rutile_log_memory_refused_writes_total",
                       "Writes that were rejected because the Raft log's memory quota was full.",
-                      static_cast<double>(memory.rejected_writes()));
+                      memory.rejected_writes());
   metrics->AddCounter(
       "rutile_log_memory_pauses_total",
       "Times that a region's writes were delayed because the Raft log's memory quota was "
       "nearly full.",
-      static_cast<double>(memory.write_delays()));
+      memory.write_delays());
   const store::LogTotals logs = node.store().log_totals();
   metrics->AddGauge("tikv_raft_entries_caches",
                     "Bytes of Raft log entries in the entry caches (log tails) of all regions.",
-                    static_cast<double>(logs.cached_bytes));
+                    logs.cached_bytes);
   metrics->AddGauge(
       "rutile_log_applied_ahead_entries",
       "The largest number of entries that any replica on this node has applied but not "
       "yet persisted.",
-      static_cast<double>(logs.max_ahead_entries));
+      logs.max_ahead_entries);
   metrics->AddGauge("rutile_poisoned_replicas",
                     "Replicas that have stopped permanently because of a broken invariant.",
-                    static_cast<double>(logs.poisoned));
+                    logs.poisoned);
   metrics->AddGauge(
       "rutile_impaired_replicas",
       "Replicas that lost acknowledged log entries and cannot lead until they have caught up.",
-      static_cast<double>(logs.impaired));
+      logs.impaired);
   AddDisk(node.store(), metrics);
   AddLongReads(node.store().long_reads(), metrics);
   AddGc(node, metrics);

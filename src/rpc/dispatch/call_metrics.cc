@@ -63,8 +63,8 @@ void CallRecorder::RecordErrors(const ResponseErrors& errors) {
 
 void CallRecorder::Collect(MetricSnapshot* out) const {
   if (const std::uint64_t messages = messages_.value(); messages > 0) {
-    out->AddCounter("grpc_server_msg_received_total", "Messages received on streams.",
-                    static_cast<double>(messages), labels_);
+    out->AddCounter("grpc_server_msg_received_total", "Messages received on streams.", messages,
+                    labels_);
   }
   Distribution time = time_.Read();
   std::uint64_t coded = 0;
@@ -84,7 +84,7 @@ void CallRecorder::CollectAsTikv(Distribution time, double failures, MetricSnaps
   const auto add_errors = [&](const char* type, const Counter& responses) {
     out->AddCounter("rutile_grpc_msg_errors_total",
                     "Responses to TiKV calls and commands that contain an error.",
-                    static_cast<double>(responses.value()), WithLabel(labels_, "error", type));
+                    responses.value(), WithLabel(labels_, "error", type));
   };
   add_errors("region", region_errors_);
   add_errors("key", key_errors_);
@@ -101,14 +101,13 @@ void CallRecorder::CollectAsPd(Distribution time, MetricSnapshot* out) const {
     if (calls == 0) continue;
     out->AddCounter("grpc_server_handled_total",
                     "Streams, and calls other than TiKV's unary ones, by their final status.",
-                    static_cast<double>(calls),
-                    WithLabel(labels_, "grpc_code", kGrpcCodeNames[code]));
+                    calls, WithLabel(labels_, "grpc_code", kGrpcCodeNames[code]));
   }
   if (style_ == Style::kStream) return;
   const std::uint64_t errors = region_errors_.value() + key_errors_.value() + other_errors_.value();
   out->AddCounter("rutile_grpc_response_errors_total",
                   "Responses to calls other than TiKV's that contain an error, as in PD's header.",
-                  static_cast<double>(errors), labels_);
+                  errors, labels_);
 }
 
 CallRecorder& CallMetrics::ForMethod(std::string_view path, bool is_stream) {

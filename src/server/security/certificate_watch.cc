@@ -26,7 +26,7 @@ void CertificateWatch::Collect(std::int64_t expiry, MetricSnapshot* out) {
   out->AddGauge("rutile_certificate_expiry_timestamp_seconds",
                 "Expiry time of the node's TLS certificate in seconds since the Unix epoch, or 0 "
                 "without TLS.",
-                static_cast<double>(expiry));
+                expiry);
 }
 
 // Hashes the contents of the files. Modification times are unreliable when symbolic links are
