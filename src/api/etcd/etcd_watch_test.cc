@@ -26,8 +26,8 @@ class EtcdWatchTest : public ::testing::Test {
   }
   std::int64_t Run(const placement::EtcdCommand& command) {
     Inbox<std::int64_t> revisions;
-    rig_.node.placement().Execute(command, [&](const Result<std::string>& result) {
-      revisions.Put(ToOutcome(result).value().revision);
+    ExecuteEtcd(rig_.node.placement(), command, [&](Result<placement::EtcdOutcome> outcome) {
+      revisions.Put(outcome.value().revision);
     });
     return revisions.Take();
   }

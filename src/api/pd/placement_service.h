@@ -1,5 +1,7 @@
 #pragma once
 
+#include <string>
+
 #include "base/diagnostics/metrics.h"
 #include "env/env.h"
 #include "placement/placement.h"

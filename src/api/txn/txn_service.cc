@@ -11,6 +11,7 @@
 #include "api/txn/txn_errors.h"
 #include "api/txn/txn_requests.h"
 #include "kv/lock/region_resolver.h"
+#include "rpc/dispatch/fill_response.h"
 
 namespace rutile::rpc {
 namespace {
