@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "codec/fields.h"
 
@@ -56,10 +57,12 @@ Result<std::string> EncodeAffinityGroups(const AffinityGroups& groups) {
 
 std::optional<AffinityGroups> DecodeAffinityGroups(std::string_view bytes) {
   if (bytes.size() > kMaxAffinityGroupsBytes) return std::nullopt;
+  std::vector<std::pair<std::string, AffinityGroup>> listed;
+  if (!codec::DecodeTagged(bytes, kAffinityGroupsFormat, listed)) return std::nullopt;
   AffinityGroups groups;
-  if (!codec::DecodeTagged(bytes, kAffinityGroupsFormat, groups)) return std::nullopt;
-  for (const auto& [id, group] : groups) {
+  for (auto& [id, group] : listed) {
     if (group.range.empty()) return std::nullopt;
+    groups[id] = std::move(group);
   }
   return groups;
 }

@@ -75,5 +75,10 @@ TEST(AffinityGroups, ARegionIsColocatedIfItHasTheVotersAndTheLeaderOfTheAnchor) 
   EXPECT_EQ(MeasureAffinity(routes).colocated_regions, 0U);
 }
 
+TEST(AffinityGroupsFormat, AnEmptyRangeIsRejectedEvenIfItsIdIsRepeated) {
+  EXPECT_TRUE(DecodeAffinityGroups("\1\2\1g\1\1a\1b\1g\1\1a\1b").has_value());
+  EXPECT_FALSE(DecodeAffinityGroups("\1\2\1g\1\1b\1a\1g\1\1a\1b").has_value());
+}
+
 }  // namespace
 }  // namespace rutile::schedule

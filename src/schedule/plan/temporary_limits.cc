@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <utility>
+#include <vector>
 
 #include "codec/fields.h"
 
@@ -31,10 +32,12 @@ std::string EncodeTemporaryLimits(const TemporaryLimits& limits) {
 TemporaryLimits ReadTemporaryLimits(const placement::EtcdStore& etcd, std::uint64_t now_ms) {
   const placement::EtcdKeyValuePtr stored = etcd.Find(TemporaryLimits::kKey);
   if (stored == nullptr || stored->value.size() > kMaxTemporaryLimitsBytes) return {};
+  std::vector<std::pair<std::string, TemporaryLimits::Limit>> listed;
+  if (!codec::DecodeTagged(stored->value, kTemporaryLimitsFormat, listed)) return {};
   TemporaryLimits limits;
-  if (!codec::DecodeTagged(stored->value, kTemporaryLimitsFormat, limits.by_name)) return {};
-  std::erase_if(limits.by_name,
-                [now_ms](const auto& entry) { return entry.second.expires_at_ms <= now_ms; });
+  for (const auto& [name, limit] : listed) {
+    if (limit.expires_at_ms > now_ms) limits.by_name[name] = limit;
+  }
   return limits;
 }
 
