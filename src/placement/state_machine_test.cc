@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "base/hex.h"
 #include "engine/kv_engine.h"
 
 namespace rutile::placement {
@@ -51,6 +52,35 @@ TEST(PlacementState, CommandsSurviveEncoding) {
   EXPECT_FALSE(DecodeCommand("").ok());
   EXPECT_FALSE(DecodeCommand("\x63").ok());
   EXPECT_FALSE(DecodeCommand(EncodeCommand(AllocateIds{7}) + "x").ok());
+}
+
+TEST(PlacementState, CommandsHaveGoldenBytes) {
+  const auto expect = [](const Command& command, const std::string& hex) {
+    EXPECT_EQ(ToHex(EncodeCommand(command)), hex);
+    EXPECT_EQ(ToHex(EncodeCommand(DecodeCommand(*FromHex(hex)).value())), hex);
+  };
+  const StoreInfo info{StoreId(3), "a", "b", "c"};
+  const Move move{.kind = static_cast<OperatorKind>(1),
+                  .from = StoreId(2),
+                  .to = StoreId(3),
+                  .peer = PeerId(4)};
+  expect(PutStore{info}, "0103016101620163");
+  expect(AllocateIds{300}, "02ac02");
+  expect(RaiseTimestampBound{9}, "0309");
+  expect(RaiseGcSafePoint{9}, "0409");
+  expect(SetServiceSafePoint{"a", {2, 3}, 4}, "050161020304");
+  expect(PutValue{"a", "b"}, "060161010162");
+  expect(CompareAndPutValue{"a", std::nullopt, "b"}, "07016100010162");
+  expect(CreateKeyspace{"a", {{"b", "c"}}, 9}, "080001610009000101620163");
+  expect(SetKeyspaceState{3, Keyspace::State::kArchived, 9}, "09030002000900");
+  expect(RaiseClusterVersion{2}, "0a02");
+  expect(BeginMove{RegionId(7), move}, "0b0701020304");
+  expect(EndMove{RegionId(7)}, "0c07");
+  expect(AddStore{info}, "0d03016101620163");
+  expect(SetStoreState{StoreId(3), static_cast<StoreState>(1)}, "0e0301");
+  expect(SetReplicas{3}, "0f03");
+  expect(PutSetting{2, "a", std::nullopt}, "1002016100");
+  expect(EtcdCommand(CompactHistory{5}), "200305");
 }
 
 TEST(PlacementState, GuardedVersionsAreRaisedByACommandThatEarlierReleasesDoNotKnow) {

@@ -46,6 +46,7 @@ struct SliceVerdict {
   PeerId peer = {};
   Index at = {};
 };
+// The order of the alternatives is part of the encoding.
 using ConsistencyCheckMessage = std::variant<SliceQuery, SliceReply, SliceVerdict>;
 
 // The format is described in docs/formats/peer-message.md.

@@ -244,5 +244,19 @@ TEST(DataHasher, IgnoresObsoleteVersions) {
   EXPECT_GT(dropped, 100u);
 }
 
+TEST(ConsistencyCheckMessages, HaveGoldenBytes) {
+  const auto expect = [](const ConsistencyCheckMessage& message, const std::string& bytes) {
+    EXPECT_EQ(Encode(message), bytes);
+    EXPECT_EQ(Encode(DecodeConsistencyCheckMessage(bytes).value()), bytes);
+  };
+  const DataPosition position{.range = 6, .key = "k"};
+  expect(SliceQuery{RegionId(2), PeerId(3), 4, Index(5), position, 7, Index(2), 1},
+         "\1\2\3\4\5\6\1k\7\2\1");
+  const DataHash found{.hash = 0x4142434445464748, .records = 2, .bytes = 3, .next = position};
+  expect(SliceReply{RegionId(2), PeerId(3), 4, Index(5), found, true},
+         "\2\2\3\4\5HGFEDCBA\2\3\6\1k\1");
+  expect(SliceVerdict{RegionId(2), PeerId(3), Index(5)}, "\3\2\3\5");
+}
+
 }  // namespace
 }  // namespace rutile::kv

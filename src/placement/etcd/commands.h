@@ -71,6 +71,7 @@ struct EtcdCompare {
 
 struct EtcdTxn;
 // A nested transaction is a vector with one element, because EtcdTxn is incomplete here.
+// The order of the alternatives is part of the encoding.
 using EtcdOp = std::variant<EtcdRangeOp, EtcdPutOp, EtcdDeleteOp, std::vector<EtcdTxn>>;
 // Executes `success` if all comparisons hold, and otherwise `failure`. All writes get the same
 // revision.
@@ -97,6 +98,7 @@ struct RevokeLeases {
 struct CompactHistory {
   Revision revision = 0;
 };
+// The order of the alternatives is part of the encoding.
 using EtcdCommand = std::variant<EtcdTxn, GrantLease, RevokeLeases, CompactHistory>;
 
 // The reason why a command had no effect. The numeric values are part of the encoding.

@@ -114,5 +114,17 @@ TEST(EtcdCommands, AKeyIsWrittenOnceInATransaction) {
   EXPECT_TRUE(HasDuplicateKey(txn));
 }
 
+TEST(EtcdCommands, OperationsHaveGoldenKinds) {
+  const auto kind = [](const EtcdOp& operation) {
+    EtcdTxn txn;
+    txn.success.push_back(operation);
+    return Encoded(txn).at(3);  // It follows the command's kind and two sizes.
+  };
+  EXPECT_EQ(kind(EtcdRangeOp()), '\0');
+  EXPECT_EQ(kind(EtcdPutOp()), '\1');
+  EXPECT_EQ(kind(EtcdDeleteOp()), '\2');
+  EXPECT_EQ(kind(std::vector<EtcdTxn>(1)), '\3');
+}
+
 }  // namespace
 }  // namespace rutile::placement
