@@ -205,6 +205,21 @@ TEST(PeerMessageCodec, SnapshotChunksAndDatagrams) {
   EXPECT_EQ(std::get<Datagram>(DecodePeerMessage(Encode(datagram)).value()).payload, "report");
 }
 
+TEST(PeerMessageCodec, GoldenBytesOfControlMessages) {
+  const auto expect = []<class Message>(const Message& message, const std::string& hex) {
+    EXPECT_EQ(Hex(Encode(message)), hex);
+    EXPECT_EQ(Hex(Encode(std::get<Message>(DecodePeerMessage(Encode(message)).value()))), hex);
+  };
+  const raft::SnapshotMeta meta{.id = {Term(8), Index(9)}, .configuration = {{PeerId(3)}}};
+  expect(SnapshotChunk{RegionId(2), PeerId(3), PeerId(4), 5, 6, 7, true, meta, Term(10), "a"},
+         "020203040506070108090103000000000a0161");
+  expect(SnapshotChunkReply{RegionId(2), PeerId(3), PeerId(4), 5, 6, true}, "03020304050601");
+  expect(Datagram{200, "a"}, "04c80161");
+  expect(MembershipQuery{RegionId(2), PeerId(3)}, "060203");
+  expect(RebuildQuery{RegionId(2), PeerId(3), 4}, "08020304");
+  expect(RebuildPermit{RegionId(2), PeerId(3), 4}, "09020304");
+}
+
 TEST(PeerMessageCodec, GoldenBytesOfLeases) {
   const StoreHeartbeat heartbeat{
       .incarnation = 1, .replica_failures = 2, .number = 3, .support = Support{4, 5, 6}};

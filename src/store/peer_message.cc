@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "codec/fields.h"
 #include "codec/integers.h"
 
 namespace rutile::store {
@@ -91,6 +92,14 @@ raft::PeerIds GetPeers(codec::Reader& reader) {
   const std::uint64_t count = GetListLength(reader, kMaxPeersInMessage);
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) peers.emplace_back(reader.Varint());
   return peers;
+}
+
+void AppendConfiguration(std::string* out, const raft::Configuration& configuration) {
+  PutPeers(out, configuration.voters);
+  PutPeers(out, configuration.outgoing);
+  PutPeers(out, configuration.learners);
+  PutPeers(out, configuration.learners_next);
+  codec::PutFixed8(out, configuration.auto_leave ? 1 : 0);
 }
 
 raft::Configuration GetConfiguration(codec::Reader& reader) {
@@ -228,81 +237,37 @@ raft::Message GetRaftMessage(codec::Reader& reader, LogMemory* memory) {
   return m;
 }
 
-std::string BeginMessage(MessageKind kind) {
-  std::string out;
-  codec::PutFixed8(&out, static_cast<std::uint8_t>(kind));
-  return out;
-}
-
-SnapshotChunk GetSnapshotChunk(codec::Reader& reader) {
-  SnapshotChunk chunk;
-  chunk.region = RegionId(reader.Varint());
-  chunk.from = PeerId(reader.Varint());
-  chunk.to = PeerId(reader.Varint());
-  chunk.transfer = reader.Varint();
-  chunk.number = reader.Varint();
-  chunk.acknowledged = reader.Varint();
-  chunk.last = reader.Fixed8() != 0;
-  chunk.meta.id = GetLogId(reader);
-  chunk.meta.configuration = GetConfiguration(reader);
-  chunk.term = Term(reader.Varint());
-  chunk.data = reader.Bytes();
-  return chunk;
-}
-
-SnapshotChunkReply GetSnapshotChunkReply(codec::Reader& reader) {
-  SnapshotChunkReply reply;
-  reply.region = RegionId(reader.Varint());
-  reply.from = PeerId(reader.Varint());
-  reply.to = PeerId(reader.Varint());
-  reply.transfer = reader.Varint();
-  reply.next = reader.Varint();
-  reply.refused = reader.Fixed8() != 0;
-  return reply;
-}
-
-// RebuildQuery and RebuildPermit have the same fields.
-template <class Message>
-std::string EncodeRebuild(MessageKind kind, const Message& message) {
-  std::string out = BeginMessage(kind);
-  codec::PutVarint(&out, message.region.value());
-  codec::PutVarint(&out, message.peer.value());
-  codec::PutVarint(&out, message.number);
-  return out;
-}
-
-template <class Message>
-Message GetRebuild(codec::Reader& reader) {
-  Message message;
-  message.region = RegionId(reader.Varint());
-  message.peer = PeerId(reader.Varint());
-  message.number = reader.Varint();
-  return message;
-}
-
-StoreHeartbeat GetStoreHeartbeat(codec::Reader& reader, bool has_support) {
-  StoreHeartbeat heartbeat{.incarnation = reader.Varint(),
-                           .replica_failures = reader.Varint(),
-                           .number = reader.Varint()};
-  if (has_support) {
-    heartbeat.support = Support{
-        .incarnation = reader.Varint(), .number = reader.Varint(), .epoch = reader.Varint()};
-  }
-  return heartbeat;
-}
-
 bool IsKnown(raft::MessageType type) {
   return type >= raft::MessageType::kPreVote && type <= raft::MessageType::kReadIndexReply;
 }
 
 }  // namespace
 
-void AppendConfiguration(std::string* out, const raft::Configuration& configuration) {
-  PutPeers(out, configuration.voters);
-  PutPeers(out, configuration.outgoing);
-  PutPeers(out, configuration.learners);
-  PutPeers(out, configuration.learners_next);
-  codec::PutFixed8(out, configuration.auto_leave ? 1 : 0);
+// Lists the fields that precede the configuration.
+void Fields(auto& io, codec::Is<SnapshotChunk> auto& chunk) {
+  io(chunk.region, chunk.from, chunk.to, chunk.transfer, chunk.number, chunk.acknowledged,
+     codec::Fixed(chunk.last), chunk.meta.id.term, chunk.meta.id.index);
+}
+void Fields(auto& io, codec::Is<SnapshotChunkReply> auto& reply) {
+  io(reply.region, reply.from, reply.to, reply.transfer, reply.next, codec::Fixed(reply.refused));
+}
+void Fields(auto& io, codec::Is<LeasePromiseQuery> auto& query) {
+  io(query.region, query.term, codec::Fixed(query.is_over));
+}
+void Fields(auto& io, codec::Is<MembershipQuery> auto& query) { io(query.region, query.peer); }
+void Fields(auto& io, codec::Is<RebuildQuery> auto& query) {
+  io(query.region, query.peer, query.number);
+}
+void Fields(auto& io, codec::Is<RebuildPermit> auto& permit) {
+  io(permit.region, permit.peer, permit.number);
+}
+void Fields(auto& io, codec::Is<Datagram> auto& datagram) {
+  io(codec::Fixed(datagram.channel), datagram.payload);
+}
+// The kind of the message says whether it has support, so a decoder must create that first.
+void Fields(auto& io, codec::Is<StoreHeartbeat> auto& heartbeat) {
+  io(heartbeat.incarnation, heartbeat.replica_failures, heartbeat.number);
+  if (auto& support = heartbeat.support) io(support->incarnation, support->number, support->epoch);
 }
 
 std::string Encode(const RaftEnvelope& envelope) {
@@ -311,7 +276,7 @@ std::string Encode(const RaftEnvelope& envelope) {
 
 std::string Encode(RegionId region, const raft::Message& message, std::uint64_t promise_epoch) {
   std::string out =
-      BeginMessage(promise_epoch == 0 ? MessageKind::kRaft : MessageKind::kRaftWithPromise);
+      codec::EncodeTagged(promise_epoch == 0 ? MessageKind::kRaft : MessageKind::kRaftWithPromise);
   std::size_t bytes = 64;
   for (const Entry& entry : message.slice.entries) bytes += entry.size_bytes();
   out.reserve(bytes);
@@ -322,85 +287,50 @@ std::string Encode(RegionId region, const raft::Message& message, std::uint64_t 
 }
 
 std::string Encode(const LeasePromiseQuery& query) {
-  std::string out = BeginMessage(MessageKind::kLeasePromiseQuery);
-  codec::PutVarint(&out, query.region.value());
-  codec::PutVarint(&out, query.term.value());
-  codec::PutFixed8(&out, query.is_over ? 1 : 0);
-  return out;
+  return codec::EncodeTagged(MessageKind::kLeasePromiseQuery, query);
 }
 
 std::string Encode(const SnapshotChunk& chunk) {
-  std::string out = BeginMessage(MessageKind::kSnapshotChunk);
+  std::string out = codec::EncodeTagged(MessageKind::kSnapshotChunk, chunk);
   out.reserve(chunk.data.size() + 128);
-  codec::PutVarint(&out, chunk.region.value());
-  codec::PutVarint(&out, chunk.from.value());
-  codec::PutVarint(&out, chunk.to.value());
-  codec::PutVarint(&out, chunk.transfer);
-  codec::PutVarint(&out, chunk.number);
-  codec::PutVarint(&out, chunk.acknowledged);
-  codec::PutFixed8(&out, chunk.last ? 1 : 0);
-  PutLogId(&out, chunk.meta.id);
   AppendConfiguration(&out, chunk.meta.configuration);
-  codec::PutVarint(&out, chunk.term.value());
-  codec::PutBytes(&out, chunk.data);
+  codec::FieldWriter{&out}(chunk.term, chunk.data);
   return out;
 }
 
 std::string Encode(const SnapshotChunkReply& reply) {
-  std::string out = BeginMessage(MessageKind::kSnapshotChunkReply);
-  codec::PutVarint(&out, reply.region.value());
-  codec::PutVarint(&out, reply.from.value());
-  codec::PutVarint(&out, reply.to.value());
-  codec::PutVarint(&out, reply.transfer);
-  codec::PutVarint(&out, reply.next);
-  codec::PutFixed8(&out, reply.refused ? 1 : 0);
-  return out;
+  return codec::EncodeTagged(MessageKind::kSnapshotChunkReply, reply);
 }
 
 std::string Encode(const MembershipQuery& query) {
-  std::string out = BeginMessage(MessageKind::kMembershipQuery);
-  codec::PutVarint(&out, query.region.value());
-  codec::PutVarint(&out, query.peer.value());
-  return out;
+  return codec::EncodeTagged(MessageKind::kMembershipQuery, query);
 }
 
 std::string Encode(const MembershipUpdate& update) {
-  std::string out = BeginMessage(MessageKind::kMembershipUpdate);
-  codec::PutVarint(&out, update.to.value());
-  codec::PutBytes(&out, EncodeRegion(update.region));
-  return out;
+  return codec::EncodeTagged(MessageKind::kMembershipUpdate, update.to,
+                             EncodeRegion(update.region));
 }
 
 std::string Encode(const RebuildQuery& query) {
-  return EncodeRebuild(MessageKind::kRebuildQuery, query);
+  return codec::EncodeTagged(MessageKind::kRebuildQuery, query);
 }
 
 std::string Encode(const RebuildPermit& permit) {
-  return EncodeRebuild(MessageKind::kRebuildPermit, permit);
+  return codec::EncodeTagged(MessageKind::kRebuildPermit, permit);
 }
 
 std::string Encode(const Datagram& datagram) {
-  std::string out = BeginMessage(MessageKind::kDatagram);
-  codec::PutFixed8(&out, datagram.channel);
-  codec::PutBytes(&out, datagram.payload);
-  return out;
+  return codec::EncodeTagged(MessageKind::kDatagram, datagram);
 }
 
 std::string Encode(const StoreHeartbeat& heartbeat) {
-  std::string out = BeginMessage(heartbeat.support ? MessageKind::kStoreHeartbeatWithSupport
-                                                   : MessageKind::kStoreHeartbeat);
-  codec::PutVarint(&out, heartbeat.incarnation);
-  codec::PutVarint(&out, heartbeat.replica_failures);
-  codec::PutVarint(&out, heartbeat.number);
-  if (!heartbeat.support) return out;
-  codec::PutVarint(&out, heartbeat.support->incarnation);
-  codec::PutVarint(&out, heartbeat.support->number);
-  codec::PutVarint(&out, heartbeat.support->epoch);
-  return out;
+  const MessageKind kind =
+      heartbeat.support ? MessageKind::kStoreHeartbeatWithSupport : MessageKind::kStoreHeartbeat;
+  return codec::EncodeTagged(kind, heartbeat);
 }
 
 Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory) {
-  codec::Reader reader(bytes);
+  codec::FieldReader reader(bytes);
   const std::uint8_t kind = reader.Fixed8();
   PeerMessage message;
   switch (static_cast<MessageKind>(kind)) {
@@ -417,15 +347,15 @@ Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory)
       message = std::move(envelope);
       break;
     }
-    case MessageKind::kSnapshotChunk: message = GetSnapshotChunk(reader); break;
-    case MessageKind::kSnapshotChunkReply: message = GetSnapshotChunkReply(reader); break;
-    case MessageKind::kMembershipQuery: {
-      MembershipQuery query;
-      query.region = RegionId(reader.Varint());
-      query.peer = PeerId(reader.Varint());
-      message = query;
+    case MessageKind::kSnapshotChunk: {
+      SnapshotChunk chunk = reader.Read<SnapshotChunk>();
+      chunk.meta.configuration = GetConfiguration(reader);
+      reader(chunk.term, chunk.data);
+      message = std::move(chunk);
       break;
     }
+    case MessageKind::kSnapshotChunkReply: message = reader.Read<SnapshotChunkReply>(); break;
+    case MessageKind::kMembershipQuery: message = reader.Read<MembershipQuery>(); break;
     case MessageKind::kMembershipUpdate: {
       MembershipUpdate update;
       update.to = PeerId(reader.Varint());
@@ -435,26 +365,15 @@ Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory)
       message = std::move(update);
       break;
     }
-    case MessageKind::kRebuildQuery: message = GetRebuild<RebuildQuery>(reader); break;
-    case MessageKind::kRebuildPermit: message = GetRebuild<RebuildPermit>(reader); break;
-    case MessageKind::kDatagram: {
-      Datagram datagram;
-      datagram.channel = reader.Fixed8();
-      datagram.payload = reader.Bytes();
-      message = std::move(datagram);
-      break;
-    }
-    case MessageKind::kStoreHeartbeat:
-      message = GetStoreHeartbeat(reader, /*has_support=*/false);
-      break;
+    case MessageKind::kRebuildQuery: message = reader.Read<RebuildQuery>(); break;
+    case MessageKind::kRebuildPermit: message = reader.Read<RebuildPermit>(); break;
+    case MessageKind::kDatagram: message = reader.Read<Datagram>(); break;
+    case MessageKind::kStoreHeartbeat: message = reader.Read<StoreHeartbeat>(); break;
     case MessageKind::kStoreHeartbeatWithSupport:
-      message = GetStoreHeartbeat(reader, /*has_support=*/true);
+      message = StoreHeartbeat{.support = Support()};
+      reader(std::get<StoreHeartbeat>(message));
       break;
-    case MessageKind::kLeasePromiseQuery:
-      message = LeasePromiseQuery{.region = RegionId(reader.Varint()),
-                                  .term = Term(reader.Varint()),
-                                  .is_over = reader.Fixed8() != 0};
-      break;
+    case MessageKind::kLeasePromiseQuery: message = reader.Read<LeasePromiseQuery>(); break;
     default: return Status(Code::kCorruption, fmt::format("peer message: unknown kind {}", kind));
   }
   if (!reader.Done()) return Status(Code::kCorruption, "peer message: wrong length");

@@ -123,6 +123,4 @@ Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory 
 std::string EncodeHardState(const raft::HardState& state);
 Result<raft::HardState> DecodeHardState(std::string_view bytes);
 
-void AppendConfiguration(std::string* out, const raft::Configuration& configuration);
-
 }  // namespace rutile::store
