@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "codec/integers.h"
+#include "codec/fields.h"
 
 namespace rutile::store {
 namespace {
@@ -25,18 +25,12 @@ PeerRole RoleOf(const raft::Configuration& config, PeerId id) {
 Result<std::vector<Peer>> DecodeNewPeers(std::string_view bytes) {
   std::vector<Peer> peers;
   if (bytes.empty()) return peers;
-  codec::Reader reader(bytes);
-  const std::uint8_t format = reader.Fixed8();
-  const std::uint64_t count = reader.Varint();
-  for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
-    Peer peer;
-    peer.id = PeerId(reader.Varint());
-    peer.store = StoreId(reader.Varint());
-    peers.push_back(peer);
-  }
-  if (format != kMembershipFormat || !reader.Done()) {
+  std::vector<std::pair<PeerId, StoreId>> listed;
+  if (!codec::DecodeTagged(bytes, kMembershipFormat, listed)) {
     return Status(Code::kCorruption, "cannot decode the new peers of a configuration entry");
   }
+  peers.reserve(listed.size());
+  for (const auto& [id, store] : listed) peers.push_back({.id = id, .store = store});
   return peers;
 }
 
@@ -65,13 +59,8 @@ raft::Configuration ConfigurationOf(const Region& region) {
 }
 
 std::string EncodeNewPeers(const std::vector<Peer>& peers) {
-  std::string out;
-  codec::PutFixed8(&out, kMembershipFormat);
-  codec::PutVarint(&out, peers.size());
-  for (const Peer& peer : peers) {
-    codec::PutVarint(&out, peer.id.value());
-    codec::PutVarint(&out, peer.store.value());
-  }
+  std::string out = codec::EncodeTagged(kMembershipFormat, peers.size());
+  for (const Peer& peer : peers) out += codec::EncodeFields(peer.id, peer.store);
   return out;
 }
 

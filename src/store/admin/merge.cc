@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "codec/fields.h"
 #include "codec/integers.h"
 
 namespace rutile::store {
@@ -19,13 +20,8 @@ bool HasVotersOnStoresOf(const Region& region, const Region& other) {
 }  // namespace
 
 std::string EncodeMerge(const MergeCommand& command) {
-  std::string out;
-  codec::PutFixed8(&out, kMergeFormat);
-  codec::PutFixed8(&out, static_cast<std::uint8_t>(command.kind));
-  codec::PutVarint(&out, command.epoch.conf_version);
-  codec::PutVarint(&out, command.epoch.version);
-  codec::PutBytes(&out, EncodeRegion(command.other));
-  return out;
+  return codec::EncodeTagged(kMergeFormat, codec::Fixed(command.kind), command.epoch.conf_version,
+                             command.epoch.version, EncodeRegion(command.other));
 }
 
 bool IsMerge(RegionId region, std::string_view payload) {

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/random.h"
-#include "codec/integers.h"
+#include "codec/fields.h"
 
 namespace rutile::store {
 namespace {
@@ -24,19 +24,15 @@ RegionId ChooseRegionId(std::uint64_t first, std::uint64_t count) {
 
 }  // namespace
 
+void Fields(auto& io, codec::Is<SplitCommand::Child> auto& child) {
+  io(child.end_key, child.region, child.peers);
+}
+void Fields(auto& io, codec::Is<SplitCommand> auto& split) {
+  io(split.epoch.conf_version, split.epoch.version, split.children);
+}
+
 std::string EncodeSplit(const SplitCommand& split) {
-  std::string out;
-  codec::PutFixed8(&out, kSplitFormat);
-  codec::PutVarint(&out, split.epoch.conf_version);
-  codec::PutVarint(&out, split.epoch.version);
-  codec::PutVarint(&out, split.children.size());
-  for (const SplitCommand::Child& child : split.children) {
-    codec::PutBytes(&out, child.end_key);
-    codec::PutVarint(&out, child.region.value());
-    codec::PutVarint(&out, child.peers.size());
-    for (const PeerId peer : child.peers) codec::PutVarint(&out, peer.value());
-  }
-  return out;
+  return codec::EncodeTagged(kSplitFormat, split);
 }
 
 bool IsSplit(std::string_view payload) {
@@ -44,24 +40,9 @@ bool IsSplit(std::string_view payload) {
 }
 
 Result<SplitCommand> DecodeSplit(std::string_view bytes) {
-  codec::Reader reader(bytes);
-  if (reader.Fixed8() != kSplitFormat) return Status(Code::kCorruption, "split: unknown format");
-  SplitCommand split;
-  split.epoch.conf_version = reader.Varint();
-  split.epoch.version = reader.Varint();
-  const std::uint64_t count = reader.Varint();
-  for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
-    SplitCommand::Child child;
-    child.end_key = reader.Bytes();
-    child.region = RegionId(reader.Varint());
-    const std::uint64_t peers = reader.Varint();
-    for (std::uint64_t j = 0; j < peers && reader.ok(); ++j) {
-      child.peers.emplace_back(reader.Varint());
-    }
-    split.children.push_back(std::move(child));
-  }
-  if (!reader.Done()) return Status(Code::kCorruption, "split: wrong length");
-  return split;
+  if (!IsSplit(bytes)) return Status(Code::kCorruption, "split: unknown format");
+  if (SplitCommand split; codec::DecodeTagged(bytes, kSplitFormat, split)) return split;
+  return Status(Code::kCorruption, "split: wrong length");
 }
 
 std::vector<Region> RegionsAfterSplit(const Region& region, const SplitCommand& split) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "codec/fields.h"
 #include "codec/integers.h"
 #include "codec/keys.h"
 
@@ -19,6 +20,14 @@ constexpr std::uint8_t kHasPendingMerge = 8;
 constexpr std::uint8_t kAllFlags = 15;
 
 }  // namespace
+
+void Fields(auto& io, codec::Is<Peer> auto& peer) {
+  io(peer.id, peer.store, codec::Fixed(peer.role));
+}
+void Fields(auto& io, codec::Is<RegionEpoch> auto& epoch) { io(epoch.conf_version, epoch.version); }
+void Fields(auto& io, codec::Is<PendingMerge> auto& merge) {
+  io(merge.target, merge.epoch, merge.merges, codec::Fixed(merge.is_committed));
+}
 
 const Peer* Region::PeerOn(StoreId store) const {
   for (const Peer& peer : peers) {
@@ -47,34 +56,16 @@ std::string EncodeRegion(const Region& region) {
                                                    (has_last_peer ? kHasLastPeer : 0) +
                                                    (region.merges > 0 ? kHasMerged : 0) +
                                                    (region.pending_merge ? kHasPendingMerge : 0)));
-  codec::PutVarint(&out, region.id.value());
-  codec::PutBytes(&out, region.start_key);
-  codec::PutBytes(&out, region.end_key);
-  codec::PutVarint(&out, region.epoch.conf_version);
-  codec::PutVarint(&out, region.epoch.version);
-  codec::PutVarint(&out, region.peers.size());
-  for (const Peer& peer : region.peers) {
-    codec::PutVarint(&out, peer.id.value());
-    codec::PutVarint(&out, peer.store.value());
-    codec::PutFixed8(&out, static_cast<std::uint8_t>(peer.role));
-  }
-  if (has_last_peer) codec::PutVarint(&out, region.last_peer.value());
-  if (region.merges > 0) {
-    codec::PutVarint(&out, region.merges);
-    codec::PutVarint(&out, region.last_merge_source.value());
-  }
-  if (region.pending_merge) {
-    codec::PutVarint(&out, region.pending_merge->target.value());
-    codec::PutVarint(&out, region.pending_merge->epoch.conf_version);
-    codec::PutVarint(&out, region.pending_merge->epoch.version);
-    codec::PutVarint(&out, region.pending_merge->merges);
-    codec::PutFixed8(&out, region.pending_merge->is_committed ? 1 : 0);
-  }
+  codec::FieldWriter writer(&out);
+  writer(region.id, region.start_key, region.end_key, region.epoch, region.peers);
+  if (has_last_peer) writer(region.last_peer);
+  if (region.merges > 0) writer(region.merges, region.last_merge_source);
+  if (region.pending_merge) writer(*region.pending_merge);
   return out;
 }
 
 Result<Region> DecodeRegion(std::string_view bytes) {
-  codec::Reader reader(bytes);
+  codec::FieldReader reader(bytes);
   const std::uint8_t format = reader.Fixed8();
   if (format < kRegionFormat || format > kRegionFormat + kAllFlags) {
     return Status(Code::kCorruption,
@@ -83,38 +74,22 @@ Result<Region> DecodeRegion(std::string_view bytes) {
   const std::uint8_t flags = format - kRegionFormat;
   Region region;
   region.joint = (flags & kJoint) != 0;
-  region.id = RegionId(reader.Varint());
-  region.start_key = reader.Bytes();
-  region.end_key = reader.Bytes();
-  region.epoch.conf_version = reader.Varint();
-  region.epoch.version = reader.Varint();
+  reader(region.id, region.start_key, region.end_key, region.epoch);
   const std::uint64_t count = reader.Varint();
   region.peers.reserve(std::min<std::uint64_t>(count, reader.rest().size()));
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
-    Peer peer;
-    peer.id = PeerId(reader.Varint());
-    peer.store = StoreId(reader.Varint());
-    const std::uint8_t role = reader.Fixed8();
-    if (role > static_cast<std::uint8_t>(PeerRole::kLeavingVoter)) {
+    reader(region.peers.emplace_back());
+    if (region.peers.back().role > PeerRole::kLeavingVoter) {
       return Status(Code::kCorruption, "region descriptor: unknown peer role");
     }
-    peer.role = static_cast<PeerRole>(role);
-    region.peers.push_back(peer);
   }
-  if ((flags & kHasLastPeer) != 0) region.last_peer = PeerId(reader.Varint());
+  if ((flags & kHasLastPeer) != 0) reader(region.last_peer);
   if ((flags & kHasMerged) != 0) {
-    region.merges = reader.Varint();
-    region.last_merge_source = RegionId(reader.Varint());
+    reader(region.merges, region.last_merge_source);
     if (region.merges == 0)
       return Status(Code::kCorruption, "region descriptor: merge count is zero");
   }
-  if ((flags & kHasPendingMerge) != 0) {
-    region.pending_merge =
-        PendingMerge{.target = RegionId(reader.Varint()),
-                     .epoch = {.conf_version = reader.Varint(), .version = reader.Varint()},
-                     .merges = reader.Varint(),
-                     .is_committed = reader.Fixed8() != 0};
-  }
+  if ((flags & kHasPendingMerge) != 0) region.pending_merge = reader.Read<PendingMerge>();
   if (!reader.Done()) return Status(Code::kCorruption, "region descriptor: wrong length");
   return region;
 }

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "codec/fields.h"
 #include "codec/integers.h"
 
 namespace rutile::store {
@@ -12,11 +13,7 @@ constexpr std::uint8_t kTombstoneFormat = 1;
 }  // namespace
 
 std::string EncodeTombstone(const Tombstone& tombstone) {
-  std::string out;
-  codec::PutFixed8(&out, kTombstoneFormat);
-  codec::PutVarint(&out, tombstone.peer.value());
-  codec::PutBytes(&out, EncodeRegion(tombstone.last));
-  return out;
+  return codec::EncodeTagged(kTombstoneFormat, tombstone.peer, EncodeRegion(tombstone.last));
 }
 
 Result<Tombstone> DecodeTombstone(std::string_view bytes) {

@@ -4,8 +4,9 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
-#include "codec/integers.h"
+#include "codec/fields.h"
 #include "codec/keys.h"
 
 namespace rutile::store {
@@ -19,16 +20,13 @@ Status StoreFence::Load(engine::KvEngine& engine) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
                           engine.Get(engine::ColumnFamily::kMeta, codec::StoreFenceKey()));
   if (!stored) return {};
-  codec::Reader reader(*stored);
-  const std::uint8_t format = reader.Fixed8();
-  const bool recovering = reader.Fixed8() != 0;
-  std::set<StoreId> fenced;
-  while (reader.ok() && !reader.rest().empty()) fenced.emplace(reader.Varint());
-  if (format != kFenceFormat || !reader.Done()) {
+  bool recovering = false;
+  std::vector<StoreId> fenced;
+  if (!codec::DecodeTagged(*stored, kFenceFormat, codec::Fixed(recovering), codec::Rest(fenced))) {
     return Status(Code::kCorruption,
                   "the list of fenced stores cannot be read; was it written by a newer version?");
   }
-  Publish(std::move(fenced), recovering);
+  Publish({fenced.begin(), fenced.end()}, recovering);
   return {};
 }
 
@@ -36,12 +34,9 @@ Status StoreFence::Update(engine::KvEngine& engine, const std::set<StoreId>& sto
                           bool is_recovering) {
   std::set<StoreId> fenced = this->stores();
   fenced.insert(stores.begin(), stores.end());
-  std::string value;
-  codec::PutFixed8(&value, kFenceFormat);
-  codec::PutFixed8(&value, is_recovering ? 1 : 0);
-  for (const StoreId store : fenced) codec::PutVarint(&value, store.value());
   engine::WriteBatch batch;
-  batch.Put(engine::ColumnFamily::kMeta, codec::StoreFenceKey(), std::move(value));
+  batch.Put(engine::ColumnFamily::kMeta, codec::StoreFenceKey(),
+            codec::EncodeTagged(kFenceFormat, codec::Fixed(is_recovering), codec::Rest(fenced)));
   RUTILE_RETURN_IF_ERROR(engine.Write(batch));
   RUTILE_RETURN_IF_ERROR(engine.Flush());
   Publish(std::move(fenced), is_recovering);
