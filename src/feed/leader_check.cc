@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/mutex.h"
+#include "codec/fields.h"
 #include "codec/integers.h"
 #include "codec/memcomparable.h"
 #include "kv/changes/change_tap.h"
@@ -34,6 +35,10 @@ void SendCheckRequests(store::RegionAccess& store, StoreId to, mvcc::Timestamp a
 }
 
 }  // namespace
+
+void Fields(auto& io, codec::Is<Confirmation> auto& one) {
+  io(one.region, one.version, one.index, codec::Fixed(one.bound));
+}
 
 // Admits a timestamp like a read of all keys, and remembers the writes that are in flight below it.
 class LeaderCheck::Admission {
@@ -108,13 +113,7 @@ void LeaderCheck::Receive(StoreId from, std::string_view payload) {
   const std::uint8_t kind = reader.Fixed8();
   if (kind == kCheckResponse) {
     std::vector<Confirmation> confirmations;
-    while (reader.ok() && !reader.rest().empty()) {
-      confirmations.push_back({.region = RegionId(reader.Varint()),
-                               .version = reader.Varint(),
-                               .index = Index(reader.Varint()),
-                               .bound = mvcc::Timestamp(reader.Fixed64())});
-    }
-    if (reader.ok()) handler_(confirmations);
+    if (codec::DecodeFields(reader.rest(), codec::Rest(confirmations))) handler_(confirmations);
     return;
   }
   const mvcc::Timestamp at(reader.Fixed64());
@@ -168,15 +167,8 @@ void LeaderCheck::OnLeadershipChecked(Confirmation confirmation, Term term, Repl
 void LeaderCheck::Reply(StoreId to, const std::vector<Confirmation>& confirmations) {
   if (confirmations.empty()) return;
   if (to == deps_.store.id()) return handler_(confirmations);
-  store::Datagram datagram{.channel = kChannel};
-  codec::PutFixed8(&datagram.payload, kCheckResponse);
-  for (const Confirmation& one : confirmations) {
-    codec::PutVarint(&datagram.payload, one.region.value());
-    codec::PutVarint(&datagram.payload, one.version);
-    codec::PutVarint(&datagram.payload, one.index.value());
-    codec::PutFixed64(&datagram.payload, one.bound.value());
-  }
-  deps_.store.SendDatagram(to, datagram);
+  std::string payload = codec::EncodeTagged(kCheckResponse, codec::Rest(confirmations));
+  deps_.store.SendDatagram(to, {.channel = kChannel, .payload = std::move(payload)});
 }
 
 }  // namespace rutile::feed

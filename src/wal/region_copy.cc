@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "codec/crc32c.h"
+#include "codec/fields.h"
 #include "codec/integers.h"
 #include "wal/format/entry_block.h"
 #include "wal/format/format.h"
@@ -48,24 +49,21 @@ Status ReadEntries(codec::Reader& reader, std::uint64_t file_bytes, LogSlice* sl
 
 }  // namespace
 
+// Lists the fields that precede the entries.
+void Fields(auto& io, codec::Is<RegionCopy> auto& copy) {
+  io(copy.region, copy.peer, copy.mark_term, copy.mark_epoch, copy.slice.prev.index,
+     copy.slice.prev.term, copy.state);
+}
+
 std::string EncodeRegionCopy(const RegionCopy& copy) {
   std::string body;
   codec::PutFixed64(&body, 0);
-  codec::PutVarint(&body, copy.region.value());
-  codec::PutVarint(&body, copy.peer.value());
-  codec::PutVarint(&body, copy.mark_term.value());
-  codec::PutVarint(&body, copy.mark_epoch);
-  PutLogId(&body, copy.slice.prev);
-  codec::PutBytes(&body, copy.state);
-  codec::PutVarint(&body, copy.slice.entries.size());
+  codec::FieldWriter writer(&body);
+  writer(copy, copy.slice.entries.size());
   for (const Entry& entry : copy.slice.entries) {
-    codec::PutVarint(&body, entry.id.term.value());
-    codec::PutFixed8(&body, static_cast<std::uint8_t>(entry.type));
-    codec::PutBytes(&body, entry.payload.view());
+    writer(entry.id.term, codec::Fixed(entry.type), entry.payload.view());
   }
-  std::string size;
-  codec::PutFixed64(&size, kPrefixBytes + body.size());
-  body.replace(0, size.size(), size);
+  codec::EncodeFixed64(body.data(), kPrefixBytes + body.size());
   std::string out(kMagic);
   codec::PutFixed32(&out, kVersion);
   codec::PutFixed32(&out, codec::Crc32c(body));
@@ -73,7 +71,7 @@ std::string EncodeRegionCopy(const RegionCopy& copy) {
 }
 
 Result<RegionCopy> DecodeRegionCopy(std::string_view bytes) {
-  codec::Reader reader(bytes);
+  codec::FieldReader reader(bytes);
   if (reader.Raw(kMagic.size()) != kMagic) {
     return CorruptFileError(0, "this is not an exported region log");
   }
@@ -93,14 +91,7 @@ Result<RegionCopy> DecodeRegionCopy(std::string_view bytes) {
                             fmt::format("the file is truncated; it had {} bytes", size));
   }
   if (codec::Crc32c(body) != crc) return CorruptFileError(12, "checksum mismatch");
-  RegionCopy copy;
-  copy.region = RegionId(reader.Varint());
-  copy.peer = PeerId(reader.Varint());
-  copy.mark_term = Term(reader.Varint());
-  copy.mark_epoch = reader.Varint();
-  copy.slice.prev.index = Index(reader.Varint());
-  copy.slice.prev.term = Term(reader.Varint());
-  copy.state = reader.Bytes();
+  RegionCopy copy = reader.Read<RegionCopy>();
   RUTILE_RETURN_IF_ERROR(ReadEntries(reader, bytes.size(), &copy.slice));
   if (!reader.Done() || copy.region.IsZero() || !copy.slice.Validate()) {
     return CorruptFileError(kPrefixBytes,

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "codec/fields.h"
 #include "codec/integers.h"
 
 namespace rutile::node {
@@ -12,19 +13,10 @@ namespace {
 
 constexpr std::uint8_t kHealthReportFormat = 1;
 
-void PutMillis(std::string* out, Duration duration) {
-  codec::PutVarint(out, static_cast<std::uint64_t>(ToMilliseconds(duration)));
-}
-
 Duration ReadMillis(codec::Reader& reader) {
   // This is about 35 years, so sums of such durations do not overflow.
   constexpr std::uint64_t kMaxMillis = std::uint64_t{1} << 40;
   return Milliseconds(static_cast<std::int64_t>(std::min(reader.Varint(), kMaxMillis)));
-}
-
-void PutStamp(std::string* out, const HealthReport::Stamp& stamp) {
-  codec::PutVarint(out, stamp.process);
-  PutMillis(out, stamp.uptime);
 }
 
 HealthReport::Stamp ReadStamp(codec::Reader& reader) {
@@ -65,33 +57,23 @@ void RegionSample::Merge(const RegionSample& other) {
 }
 
 std::string Encode(const HealthReport& report) {
-  std::string out;
-  codec::PutFixed8(&out, kHealthReportFormat);
-  PutStamp(&out, report.sent);
-  PutStamp(&out, report.echo);
-  codec::PutVarint(&out, report.surveyed_process);
-  PutMillis(&out, report.survey_idle);
-  codec::PutFixed8(&out, static_cast<std::uint8_t>(report.readiness));
-  codec::PutBytes(&out, report.not_ready_reason);
-  codec::PutVarint(&out, report.unheard.size());
-  for (const StoreId store : report.unheard) codec::PutVarint(&out, store.value());
-  codec::PutVarint(&out, report.findings.size());
+  std::string out = codec::EncodeTagged(kHealthReportFormat);
+  codec::FieldWriter writer(&out);
+  for (const auto& stamp : {report.sent, report.echo}) {
+    writer(stamp.process, ToMilliseconds(stamp.uptime));
+  }
+  writer(report.surveyed_process, ToMilliseconds(report.survey_idle),
+         codec::Fixed(report.readiness), report.not_ready_reason, report.unheard,
+         report.findings.size());
   for (const Finding& finding : report.findings) {
-    codec::PutFixed8(&out, static_cast<std::uint8_t>(finding.kind));
-    codec::PutVarint(&out, finding.store.value());
-    codec::PutVarint(&out, finding.overdue.count);
-    codec::PutVarint(&out, finding.overdue.ids.size());
-    for (const RegionId id : finding.overdue.ids) codec::PutVarint(&out, id.value());
+    writer(codec::Fixed(finding.kind), finding.store, finding.overdue.count, finding.overdue.ids);
   }
   std::vector<Problem> problems = report.problems;
   std::ranges::stable_sort(problems, std::greater<>(), &Problem::severity);
   problems.resize(std::min(problems.size(), HealthReport::kMaxProblems));
-  codec::PutVarint(&out, problems.size());
+  writer(problems.size());
   for (const Problem& problem : problems) {
-    codec::PutBytes(&out, problem.kind);
-    codec::PutFixed8(&out, static_cast<std::uint8_t>(problem.severity));
-    codec::PutBytes(&out, problem.what);
-    codec::PutBytes(&out, problem.action);
+    writer(problem.kind, codec::Fixed(problem.severity), problem.what, problem.action);
   }
   return out;
 }
