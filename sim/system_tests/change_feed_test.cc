@@ -173,8 +173,8 @@ class WatchedCluster {
     });
     EXPECT_TRUE(std::holds_alternative<kv::RangeRemoved>(reply));
   }
-  template <class T, class Request>
-  T Call(void (kv::TxnKv::*call)(const store::RequestHeader&, Request, kv::TxnDone<T>),
+  template <class T, class Component, class Request>
+  T Call(void (Component::*call)(const store::RequestHeader&, Request, kv::TxnDone<T>),
          const Request& request) {
     return std::get<T>(Await<kv::TxnReply<T>>([&](node::Node& node, auto done) {
       (node.txn().*call)(kHeader, request, std::move(done));

@@ -348,10 +348,8 @@ void TxnService::UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& re
                                   ? codec::KeyMode::kRaw
                                   : codec::KeyMode::kTransactional;
   if (RejectIfInvalidTxn(request, config_, response, done, mode)) return;
-  const auto destroy =
-      mode == codec::KeyMode::kRaw ? &kv::TxnKv::DestroyRawRange : &kv::TxnKv::DestroyRange;
-  (txn_.*destroy)(request.start_key(), request.end_key(),
-                  TxnCallback<kv::RangeRemoved>(response, std::move(done)));
+  txn_.DestroyRange(request.start_key(), request.end_key(), /*is_raw=*/mode == codec::KeyMode::kRaw,
+                    TxnCallback<kv::RangeRemoved>(response, std::move(done)));
 }
 
 void TxnService::Commit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResponse* response,

@@ -288,8 +288,8 @@ TEST_F(TimestampedWritesTest, RangeDeletionsAreRememberedWithoutTheSetting) {
     removed += std::holds_alternative<RangeRemoved>(reply) ? 1 : 0;
   };
   txn.DeleteRange(Header(), "a", "b", /*notify_only=*/false, count);
-  txn.DestroyRange("c", "d", count);
-  txn.DestroyRawRange("r", "s", count);
+  txn.DestroyRange("c", "d", /*is_raw=*/false, count);
+  txn.DestroyRange("r", "s", /*is_raw=*/true, count);
   ASSERT_TRUE(world_.RunUntil([&] { return removed == 3; }, Seconds(10)));
   const auto deletion = [](const char* start, const char* end, std::uint64_t at) {
     return BulkChange{.kind = BulkChange::Kind::kDeleteRange,

@@ -35,8 +35,9 @@ class PessimisticCounters : public testing::TxnStores {
 
   // Sends one request to the client's store. The client starts over after a timeout, as if the
   // response were lost.
-  template <class T, class Request, class Then>
-  void Send(Client& client, void (TxnKv::*call)(const store::RequestHeader&, Request, TxnDone<T>),
+  template <class T, class Component, class Request, class Then>
+  void Send(Client& client,
+            void (Component::*call)(const store::RequestHeader&, Request, TxnDone<T>),
             Request request, Then then) {
     const std::uint64_t generation = ++client.generation;
     world_.After(Milliseconds(600), [this, &client, generation] {

@@ -72,8 +72,8 @@ class TxnStores : public store::testing::SimulatedStores {
   }
 
   // Makes a call on the leader and waits for its reply.
-  template <class T, class Request>
-  TxnReply<T> Await(void (TxnKv::*call)(const store::RequestHeader&, Request, TxnDone<T>),
+  template <class T, class Component, class Request>
+  TxnReply<T> Await(void (Component::*call)(const store::RequestHeader&, Request, TxnDone<T>),
                     Request request, const store::RequestHeader& header = Header()) {
     auto response = std::make_shared<std::optional<TxnReply<T>>>();
     (kv().*call)(header, std::move(request),

@@ -18,7 +18,7 @@ class DestroyRangeTest : public testing::TxnStores {
   }
   std::string Destroy(std::size_t store, const std::string& start, const std::string& end) {
     std::optional<TxnReply<RangeRemoved>> response;
-    kv_[store]->DestroyRange(start, end,
+    kv_[store]->DestroyRange(start, end, /*is_raw=*/false,
                              [&](TxnReply<RangeRemoved> reply) { response = std::move(reply); });
     EXPECT_TRUE(world_.RunUntil([&] { return response.has_value(); }, Seconds(10)));
     if (auto* status = std::get_if<Status>(&*response)) return status->ToString();

@@ -243,8 +243,9 @@ class AsyncClients : public TxnAsyncTest {
     return kv_[leader && !random_.OneIn(10) ? *leader : random_.Below(kStores)].get();
   }
 
-  template <class T, class Request, class Then>
-  void Send(Client& client, void (TxnKv::*call)(const store::RequestHeader&, Request, TxnDone<T>),
+  template <class T, class Component, class Request, class Then>
+  void Send(Client& client,
+            void (Component::*call)(const store::RequestHeader&, Request, TxnDone<T>),
             const std::string& key, Request request, Then then,
             std::function<void()> otherwise = nullptr) {
     if (!otherwise) otherwise = [this, &client] { StartTransaction(client); };

@@ -89,10 +89,13 @@ class TxnCommands {
 
   TxnScheduler& scheduler() { return scheduler_; }
   const TxnScheduler& scheduler() const { return scheduler_; }
-  const std::shared_ptr<PessimisticLocks>& locks() const { return locks_; }
+  const PessimisticLocks& locks() const { return *locks_; }
   const MaxTimestampSync& max_timestamp_sync() const { return *sync_; }
 
  private:
+  // It passes `scheduler_` and `locks_` to its other bases, before it may call any method.
+  friend class TxnKv;
+
   template <class T, class Request>
   using Action = Result<T> (*)(mvcc::Reader& reader, const Request& request);
 

@@ -1,5 +1,7 @@
 #include "kv/txn/txn_kv.h"
 
+#include <utility>
+
 namespace rutile::kv {
 namespace {
 
@@ -11,31 +13,37 @@ TxnValidator::Limits RequestLimitsOf(const TxnLimits& limits) {
 
 }  // namespace
 
+TxnSharedState::TxnSharedState(const Clock& time, Executor& executor, const TxnLimits& limits,
+                               TimestampSource timestamps)
+    : request_validator(RequestLimitsOf(limits)),
+      ts_limit(time, executor, std::move(timestamps), limits.max_ts) {}
+
 TxnKv::TxnKv(store::RegionAccess& store, Executor& executor, const TxnLimits& limits,
              TimestampSource timestamps, TimestampedWrites* timestamped_writes)
-    : validator_(RequestLimitsOf(limits)),
-      ts_limit_(store.clock(), executor, std::move(timestamps), limits.max_ts),
-      commands_({.store = store,
-                 .executor = executor,
-                 .validator = validator_,
-                 .concurrency = concurrency_,
-                 .ts_limit = ts_limit_},
-                limits.scheduler, limits.locks),
-      reads_({.store = store,
-              .validator = validator_,
-              .concurrency = concurrency_,
-              .ts_limit = ts_limit_,
-              .pessimistic_locks = commands_.scheduler().memory_locks()},
-             limits.inspect),
-      ranges_({.store = store,
-               .executor = executor,
-               .validator = validator_,
-               .ts_limit = ts_limit_,
-               .reads = reads_,
-               .scheduler = commands_.scheduler(),
-               .locks = commands_.locks(),
-               .timestamped_writes = timestamped_writes}) {}
+    : TxnSharedState(store.clock(), executor, limits, std::move(timestamps)),
+      TxnCommands({.store = store,
+                   .executor = executor,
+                   .validator = request_validator,
+                   .concurrency = concurrency_manager,
+                   .ts_limit = ts_limit},
+                  limits.scheduler, limits.locks),
+      TxnReads({.store = store,
+                .validator = request_validator,
+                .concurrency = concurrency_manager,
+                .ts_limit = ts_limit,
+                .pessimistic_locks = TxnCommands::scheduler_.memory_locks()},
+               limits.inspect),
+      RangeCommands({.store = store,
+                     .executor = executor,
+                     .validator = request_validator,
+                     .ts_limit = ts_limit,
+                     .reads = *this,
+                     .scheduler = TxnCommands::scheduler_,
+                     .locks = TxnCommands::locks_,
+                     .timestamped_writes = timestamped_writes}) {}
 
-void TxnKv::SetLimits(const TxnLimits& limits) { validator_.SetLimits(RequestLimitsOf(limits)); }
+void TxnKv::SetLimits(const TxnLimits& limits) {
+  request_validator.SetLimits(RequestLimitsOf(limits));
+}
 
 }  // namespace rutile::kv

@@ -409,8 +409,9 @@ class Counters : public TxnKvTest {
   }
 
   // Sends one request to the client's store.
-  template <class T, class Request, class Then>
-  void Send(Client& client, void (TxnKv::*call)(const store::RequestHeader&, Request, TxnDone<T>),
+  template <class T, class Component, class Request, class Then>
+  void Send(Client& client,
+            void (Component::*call)(const store::RequestHeader&, Request, TxnDone<T>),
             Request request, Then then) {
     const std::uint64_t generation = StartTimeout(client);
     TxnKv* const kv = kv_[client.store].get();
