@@ -53,7 +53,7 @@ class KeyspaceGcUpdate : public std::enable_shared_from_this<KeyspaceGcUpdate> {
     }
     const std::string key = fmt::format("/keyspaces/tidb/{}{}", keyspace_, kTxnSafePointKey);
     const std::uint64_t safe_point = gc.value().txn_safe_point;
-    if (ParseUintOrZero(ValueAt(state, key).value_or("")) >= safe_point) return done_(Status());
+    if (ParseUintOrZero(state.etcd.Get(key).value_or("")) >= safe_point) return done_(Status());
     Replace(state, key, std::to_string(safe_point));
   }
 
@@ -61,7 +61,7 @@ class KeyspaceGcUpdate : public std::enable_shared_from_this<KeyspaceGcUpdate> {
   void Replace(const placement::State& state, const std::string& key, std::string value) {
     placement_.Execute(
         placement::CompareAndPutValue{
-            .key = key, .expected = ValueAt(state, key), .value = std::move(value)},
+            .key = key, .expected = state.etcd.Get(key), .value = std::move(value)},
         [self = shared_from_this()](const Result<std::string>& result) {
           if (!result.ok()) return self->done_(result.status());
           if (result.value() == "1") self->is_applied_ = true;

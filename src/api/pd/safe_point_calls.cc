@@ -203,7 +203,7 @@ void HandleScoped(const PlacementCalls& pd, const Clock& clock, const char* name
 // Makes one attempt to raise the external timestamp from its value in `state`.
 void RaiseExternalTimestamp(Placement& placement, std::uint64_t wanted, const State& state,
                             Done done) {
-  const std::optional<std::string> current = ValueAt(state, kExternalTimestampKey);
+  const std::optional<std::string> current = state.etcd.Get(kExternalTimestampKey);
   if (current && ParseUintOrZero(*current) > wanted) {
     return done(Status(
         Code::kInvalidArgument,
@@ -509,7 +509,7 @@ void RegisterSafePointCalls(Placement& placement, const Clock& clock, Methods* m
       "GetExternalTimestamp",
       FromView(placement, [](const auto&, const State& state, auto* response) {
         response->set_timestamp(
-            ParseUintOrZero(ValueAt(state, kExternalTimestampKey).value_or("")));
+            ParseUintOrZero(state.etcd.Get(kExternalTimestampKey).value_or("")));
         return Status();
       }));
   pd.Handle<pdpb::SetExternalTimestampRequest, pdpb::SetExternalTimestampResponse>(

@@ -70,7 +70,7 @@ class TxnSafePointAdvancer : public std::enable_shared_from_this<TxnSafePointAdv
     move_ = {.before = current, .after = std::max(current, target_), .blocker = {}};
     move_.blocker = FindBlocker(state, move_.after, now_seconds_);
     if (move_.blocker) move_.after = std::max(current, move_.blocker->point.safe_point);
-    saved_value_ = ValueAt(state, kTxnSafePointKey);
+    saved_value_ = state.etcd.Get(kTxnSafePointKey);
     if (move_.after == move_.before) return Publish();
     Reserve();
   }
@@ -124,14 +124,9 @@ std::uint64_t ParseUintOrZero(std::string_view text) {
   return number;
 }
 
-std::optional<std::string> ValueAt(const State& state, std::string_view key) {
-  const auto found = state.etcd.find(key);
-  return found == state.etcd.end() ? std::nullopt : std::optional(found->second);
-}
-
 std::uint64_t TxnSafePoint(const State& state) {
   return std::max(state.gc_safe_point,
-                  ParseUintOrZero(ValueAt(state, kTxnSafePointKey).value_or("")));
+                  ParseUintOrZero(state.etcd.Get(kTxnSafePointKey).value_or("")));
 }
 
 Status CheckSafePointTarget(const State& state, std::uint64_t target, std::uint64_t now_seconds) {
@@ -148,7 +143,7 @@ Status CheckSafePointTarget(const State& state, std::uint64_t target, std::uint6
 }
 
 bool IsGcManagedByTidb(const State& state) {
-  return state.etcd.find(kTidbSchemaVersionKey) != state.etcd.end();
+  return state.etcd.Find(kTidbSchemaVersionKey) != nullptr;
 }
 
 std::optional<Blocker> FindBarrier(const std::map<std::string, ServiceSafePoint>& barriers,
@@ -166,16 +161,18 @@ std::optional<Blocker> FindBarrier(const std::map<std::string, ServiceSafePoint>
 std::optional<Blocker> FindBlocker(const State& state, std::uint64_t target,
                                    std::uint64_t now_seconds) {
   std::optional<Blocker> lowest = FindBarrier(state.service_safe_points, target, now_seconds);
-  for (auto at = state.etcd.lower_bound(std::string(kMinStartTsPrefix));
-       at != state.etcd.end() && at->first.starts_with(kMinStartTsPrefix); ++at) {
-    const std::uint64_t start = ParseUintOrZero(at->second);
-    if (start == 0 || start >= (lowest ? lowest->point.safe_point : target)) continue;
-    const std::string server = at->first.substr(kMinStartTsPrefix.size());
+  const auto consider = [&](const placement::EtcdKeyValuePtr& pair) {
+    const std::uint64_t start = ParseUintOrZero(pair->value);
+    if (start == 0 || start >= (lowest ? lowest->point.safe_point : target)) return true;
+    const std::string server = pair->key.substr(kMinStartTsPrefix.size());
     lowest = Blocker{.name = "tidb_min_start_ts_" + server,
                      .point = {.safe_point = start, .expires_at = ServiceSafePoint::kNever},
                      .description = fmt::format("TiDBMinStartTS {{ Key: {}, MinStartTS: {} }}",
                                                 Quoted(server), start)};
-  }
+    return true;
+  };
+  state.etcd.Visit(placement::EtcdKeyRange::WithPrefix(kMinStartTsPrefix),
+                   placement::EtcdStore::kNewest, consider);
   return lowest;
 }
 

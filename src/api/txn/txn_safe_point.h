@@ -18,8 +18,6 @@ inline constexpr char kTxnSafePointKey[] = "/tidb/store/gcworker/saved_safe_poin
 
 // Parses a decimal string. Returns 0 if it is not a number.
 std::uint64_t ParseUintOrZero(std::string_view text);
-// Returns the value of an etcd key, or nullopt if it does not exist.
-std::optional<std::string> ValueAt(const placement::State& state, std::string_view key);
 
 // Returns the txn safe point, below which transactions must not read. It is at least the GC safe
 // point.

@@ -90,6 +90,11 @@ EtcdKeyValuePtr EtcdStore::Find(std::string_view key, Revision at) const {
   return found != nullptr && !found->deleted ? found : nullptr;
 }
 
+std::optional<std::string> EtcdStore::Get(std::string_view key) const {
+  const EtcdKeyValuePtr found = Find(key);
+  return found == nullptr ? std::nullopt : std::optional(found->value);
+}
+
 EtcdKeyValuePtr EtcdStore::Previous(const EtcdKeyValue& version) const {
   return Find(version.key, version.mod_revision - 1);
 }
@@ -120,18 +125,6 @@ void EtcdStore::Visit(const EtcdKeyRange& keys, Revision at,
 void EtcdStore::VisitHistory(Revision from,
                              const std::function<bool(const EtcdKeyValuePtr&)>& visit) const {
   history_.VisitFrom(std::tuple(from, std::uint32_t{0}, std::string_view()), visit);
-}
-
-EtcdStore::Iterator EtcdStore::find(std::string_view key) const { return {*this, Find(key)}; }
-EtcdStore::Iterator EtcdStore::end() const { return {*this, nullptr}; }
-EtcdStore::Iterator EtcdStore::lower_bound(std::string_view key) const {
-  EtcdKeyValuePtr first;
-  Visit({.key = std::string(key), .end = std::string(1, '\0')}, kNewest,
-        [&](const EtcdKeyValuePtr& pair) {
-          first = pair;
-          return false;
-        });
-  return {*this, std::move(first)};
 }
 
 void EtcdStore::VisitLeases(

@@ -77,6 +77,8 @@ class EtcdStore {
 
   // Returns the key's version at revision `at`, or null if the key did not exist then.
   EtcdKeyValuePtr Find(std::string_view key, Revision at = kNewest) const;
+  // Returns the latest value of the key, if it exists.
+  std::optional<std::string> Get(std::string_view key) const;
   // Calls `visit` for the keys in `keys` at revision `at`, in key order, until it returns false.
   void Visit(const EtcdKeyRange& keys, Revision at,
              const std::function<bool(const EtcdKeyValuePtr&)>& visit) const;
@@ -86,13 +88,6 @@ class EtcdStore {
   // Returns the version that `version` has replaced, or null if the key did not exist or that
   // version was compacted.
   EtcdKeyValuePtr Previous(const EtcdKeyValue& version) const;
-
-  // A read-only view of the latest values with the interface of a std::map of strings. An iterator
-  // must not outlive this object.
-  class Iterator;
-  Iterator find(std::string_view key) const;
-  Iterator lower_bound(std::string_view key) const;
-  Iterator end() const;
 
   std::shared_ptr<const Lease> FindLease(std::int64_t id) const { return leases_.Find(id); }
   void VisitLeases(const std::function<bool(const std::shared_ptr<const Lease>&)>& visit) const;
@@ -169,25 +164,6 @@ class EtcdStore {
   PersistentSet<EtcdKeyValue, ByRevision> history_ = {};  // The same versions, ordered by revision.
   PersistentSet<Lease, ById> leases_ = {};
   PersistentSet<LeasedKey, ByLease> leased_ = {};  // The live keys that are attached to a lease.
-};
-
-// Iterates over the live keys in order. Each increment is a new lookup.
-class EtcdStore::Iterator {
- public:
-  struct Pair {
-    const std::string& first;
-    const std::string& second;
-    const Pair* operator->() const { return this; }
-  };
-  Iterator(const EtcdStore& etcd, EtcdKeyValuePtr at) : etcd_(&etcd), at_(std::move(at)) {}
-
-  Pair operator->() const { return {.first = at_->key, .second = at_->value}; }
-  Iterator& operator++() { return *this = etcd_->lower_bound(at_->key + '\0'); }
-  bool operator==(const Iterator& other) const { return at_ == other.at_; }
-
- private:
-  const EtcdStore* etcd_;
-  EtcdKeyValuePtr at_;  // It is null at the end.
 };
 
 }  // namespace rutile::placement

@@ -61,16 +61,13 @@ TEST(EtcdStore, RangesFollowEtcdConventions) {
   EXPECT_EQ(EtcdKeyRange::WithPrefix("\xff").end, std::string(1, '\0'));
 }
 
-TEST(EtcdStore, HasAMapInterface) {
+TEST(EtcdStore, GetReturnsOnlyLiveValues) {
   EtcdReplica replica;
   for (const char* key : {"a", "b1", "b2", "c"}) replica.Put(key, std::string(key) + "!");
   replica.Delete("b1");
   const EtcdStore& etcd = replica.etcd();
-  EXPECT_EQ(etcd.find("a")->second, "a!");
-  EXPECT_TRUE(etcd.find("b1") == etcd.end());
-  std::vector<std::string> keys;
-  for (auto at = etcd.lower_bound("b"); at != etcd.end(); ++at) keys.push_back(at->first);
-  EXPECT_THAT(keys, ElementsAre("b2", "c"));
+  EXPECT_EQ(etcd.Get("a"), "a!");
+  EXPECT_EQ(etcd.Get("b1"), std::nullopt);
 }
 
 TEST(EtcdStore, CompactionDropsOnlyObsoleteVersions) {

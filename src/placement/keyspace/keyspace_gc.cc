@@ -38,9 +38,9 @@ Result<KeyspaceGc> DecodeKeyspaceGc(std::string_view bytes) {
 
 Result<KeyspaceGc> LoadKeyspaceGc(const State& state, std::uint32_t keyspace) {
   const std::string key = KeyspaceGcKey(keyspace);
-  const auto value = state.etcd.find(key);
-  if (value == state.etcd.end()) return KeyspaceGc();
-  Result<KeyspaceGc> gc = DecodeKeyspaceGc(value->second);
+  const auto value = state.etcd.Get(key);
+  if (!value) return KeyspaceGc();
+  Result<KeyspaceGc> gc = DecodeKeyspaceGc(*value);
   if (gc.ok()) return gc;
   return Status(gc.status()).WithContext("etcd key " + key);
 }
