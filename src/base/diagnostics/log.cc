@@ -1,5 +1,6 @@
 #include "base/diagnostics/log.h"
 
+#include <chrono>
 #include <cstdio>
 
 #include "base/check.h"
@@ -7,36 +8,14 @@
 namespace rutile {
 namespace {
 
-struct Date {
-  std::int64_t year;
-  unsigned month;
-  unsigned day;
-};
-
-// Converts days since 1970 to a calendar date. The algorithm is in the public domain: Howard
-// Hinnant, "chrono-Compatible Low-Level Date Algorithms",
-// http://howardhinnant.github.io/date_algorithms.html#civil_from_days
-Date CivilFromDays(std::int64_t days) {
-  days += 719'468;
-  const std::int64_t era = days / 146'097;
-  const auto day_of_era = static_cast<unsigned>(days - era * 146'097);
-  const unsigned year_of_era =
-      (day_of_era - day_of_era / 1'460 + day_of_era / 36'524 - day_of_era / 146'096) / 365;
-  const unsigned day_of_year =
-      day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-  const unsigned shifted_month = (5 * day_of_year + 2) / 153;
-  const unsigned month = shifted_month < 10 ? shifted_month + 3 : shifted_month - 9;
-  return {era * 400 + year_of_era + (month <= 2 ? 1 : 0), month,
-          day_of_year - (153 * shifted_month + 2) / 5 + 1};
-}
-
 std::string FormatDateTime(std::uint64_t wall_millis, char within_date, char before_time) {
   const std::uint64_t seconds = wall_millis / 1000;
-  const Date date = CivilFromDays(static_cast<std::int64_t>(seconds / 86'400));
+  const std::chrono::sys_days day{std::chrono::days(seconds / 86'400)};
+  const std::chrono::year_month_day date(day);
   char text[64];
-  std::snprintf(text, sizeof(text), "%04lld%c%02u%c%02u%c%02u:%02u:%02u.%03u",
-                static_cast<long long>(date.year), within_date, date.month, within_date, date.day,
-                before_time, static_cast<unsigned>(seconds / 3600 % 24),
+  std::snprintf(text, sizeof(text), "%04d%c%02u%c%02u%c%02u:%02u:%02u.%03u", int{date.year()},
+                within_date, unsigned{date.month()}, within_date, unsigned{date.day()}, before_time,
+                static_cast<unsigned>(seconds / 3600 % 24),
                 static_cast<unsigned>(seconds / 60 % 60), static_cast<unsigned>(seconds % 60),
                 static_cast<unsigned>(wall_millis % 1000));
   return text;

@@ -8,6 +8,7 @@
 #include <array>
 #include <charconv>
 
+#include "base/diagnostics/log.h"
 #include "base/exceptions.h"
 #include "client/txn_error.h"
 #include "crypto/digest.h"
@@ -89,15 +90,7 @@ std::optional<std::uint64_t> ParseTimestampPrefix(std::string_view name) {
 }
 
 std::string FormatTimestamp(std::uint64_t timestamp) {
-  const std::uint64_t millis = client::PhysicalMillis(client::Timestamp(timestamp));
-  using std::chrono::milliseconds;
-  const std::chrono::sys_time<milliseconds> time{milliseconds(millis)};
-  const auto day = std::chrono::floor<std::chrono::days>(time);
-  const std::chrono::year_month_day date(day);
-  const std::uint64_t seconds = millis / 1000;
-  return fmt::format("{}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", int{date.year()},
-                     unsigned{date.month()}, unsigned{date.day()}, seconds / 3600 % 24,
-                     seconds / 60 % 60, seconds % 60, millis % 1000);
+  return FormatUtcTime(client::PhysicalMillis(client::Timestamp(timestamp)));
 }
 
 std::vector<Segment> ContiguousSegmentsFrom(std::uint64_t timestamp,
