@@ -8,17 +8,6 @@
 #include "store/apply/applied_position.h"
 
 namespace rutile::feed {
-namespace {
-
-template <class Source>
-Result<kv::RegionMetadata> MetadataIn(const Source& source, RegionId region) {
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
-                          source.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(region)));
-  if (!stored) return kv::RegionMetadata();
-  return kv::DecodeRegionMetadata(*stored);
-}
-
-}  // namespace
 
 Result<std::optional<ReplicaView>> ViewReplica(const Feeds::Deps& deps, RegionId region,
                                                std::uint64_t version, Index at_least) {
@@ -31,23 +20,21 @@ Result<std::optional<ReplicaView>> ViewReplica(const Feeds::Deps& deps, RegionId
     return std::optional<ReplicaView>();
   }
   RUTILE_ASSIGN_OR_RETURN(
-      const std::optional<std::string> stored,
-      view.snapshot->Get(engine::ColumnFamily::kMeta, codec::AppliedKey(region)));
-  if (stored) {
-    RUTILE_ASSIGN_OR_RETURN(const LogId applied, store::DecodeApplied(*stored));
-    view.applied = applied.index;
-  }
-  view.applied = std::max(view.applied, before->applied);
+      const LogId applied,
+      kv::ReadMetaRecord(*view.snapshot, codec::AppliedKey(region), store::DecodeApplied));
+  view.applied = std::max(applied.index, before->applied);
   if (view.applied < at_least) return std::optional<ReplicaView>();
   return std::optional(std::move(view));
 }
 
 Result<kv::RegionMetadata> ReadMetadata(const engine::Snapshot& snapshot, RegionId region) {
-  return MetadataIn(snapshot, region);
+  return kv::ReadMetaRecord(snapshot, codec::SafePointKey(region), kv::DecodeRegionMetadata);
 }
 
 Result<mvcc::Timestamp> LatestSafePoint(const engine::KvEngine& engine, RegionId region) {
-  RUTILE_ASSIGN_OR_RETURN(const kv::RegionMetadata metadata, MetadataIn(engine, region));
+  RUTILE_ASSIGN_OR_RETURN(
+      const kv::RegionMetadata metadata,
+      kv::ReadMetaRecord(engine, codec::SafePointKey(region), kv::DecodeRegionMetadata));
   return metadata.safe_point;
 }
 

@@ -11,10 +11,6 @@
 namespace rutile::feed {
 namespace {
 
-bool IsPutOrDelete(const mvcc::Write& write) {
-  return write.kind == mvcc::Write::Kind::kPut || write.kind == mvcc::Write::Kind::kDelete;
-}
-
 // An import has timestamps of its own choice, which may be below resolved timestamps.
 bool IsImported(const mvcc::Write& write, mvcc::Timestamp commit_ts) {
   return write.start_ts == commit_ts || (write.source & mvcc::kSourceImport) != 0;
@@ -83,7 +79,7 @@ Result<std::optional<Row>> RowReader::ReadTransactional(std::string_view engine_
                               : snapshot_.Get(engine::ColumnFamily::kWrite, engine_key));
   if (!record) return std::optional<Row>();
   RUTILE_ASSIGN_OR_RETURN(mvcc::Write write, mvcc::DecodeWrite(*record));
-  if (!IsPutOrDelete(write) || IsImported(write, parts.timestamp)) return std::optional<Row>();
+  if (!write.is_version() || IsImported(write, parts.timestamp)) return std::optional<Row>();
 
   Row row{.start_ts = write.start_ts, .commit_ts = parts.timestamp, .source = write.source};
   RUTILE_ASSIGN_OR_RETURN(row.key, mvcc::UserKeyOf(parts.lock_key));
@@ -105,7 +101,7 @@ Result<std::optional<std::string>> RowReader::SeekVersion(std::string_view engin
 Result<std::optional<std::string>> RowReader::ReadPredecessor(std::string_view lock_key) {
   for (versions_->Next(); versions_->Valid(); versions_->Next()) {
     RUTILE_ASSIGN_OR_RETURN(mvcc::Write write, mvcc::DecodeWrite(versions_->value()));
-    if (IsPutOrDelete(write)) return ValueOf(lock_key, std::move(write));
+    if (write.is_version()) return ValueOf(lock_key, std::move(write));
   }
   RUTILE_RETURN_IF_ERROR(versions_->status());
   return std::optional<std::string>();
