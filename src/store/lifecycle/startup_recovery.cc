@@ -74,8 +74,8 @@ class StartupRecovery {
  private:
   using Contents = ReplicaRegistry::Contents;
 
-  Status LoadTombstones();
-  // Loads the engine's descriptors, and stores those of the initial regions that are new here.
+  // Loads the engine's tombstones and descriptors, and stores the initial regions that are new
+  // here.
   Status LoadRegions();
   // Deletes the data of replicas whose destruction or wipe was interrupted by a crash.
   Status RemoveLeftoverData();
@@ -109,29 +109,18 @@ class StartupRecovery {
   std::vector<LogRepair> repairs_;
 };
 
-Status StartupRecovery::LoadTombstones() {
-  const std::unique_ptr<const engine::Snapshot> snapshot = deps_.store.engine.GetSnapshot();
-  const std::unique_ptr<engine::Iterator> iterator =
-      snapshot->NewIterator(engine::ColumnFamily::kMeta,
-                            {.lower = codec::RegionKeysBegin(), .upper = codec::RegionKeysEnd()});
-  for (iterator->Seek(codec::RegionKeysBegin()); iterator->Valid(); iterator->Next()) {
-    const RegionId id = codec::RegionOfTombstoneKey(iterator->key());
-    if (id == RegionId()) continue;
-    RUTILE_ASSIGN_OR_RETURN(tombstones_[id], DecodeTombstone(iterator->value()));
-  }
-  return iterator->status();
-}
-
 Status StartupRecovery::LoadRegions() {
   const std::unique_ptr<const engine::Snapshot> snapshot = deps_.store.engine.GetSnapshot();
   const std::unique_ptr<engine::Iterator> iterator =
       snapshot->NewIterator(engine::ColumnFamily::kMeta,
                             {.lower = codec::RegionKeysBegin(), .upper = codec::RegionKeysEnd()});
   for (iterator->Seek(codec::RegionKeysBegin()); iterator->Valid(); iterator->Next()) {
-    const RegionId id = codec::RegionOfDescriptorKey(iterator->key());
-    if (id == RegionId()) continue;
-    RUTILE_ASSIGN_OR_RETURN(Region region, DecodeRegion(iterator->value()));
-    regions_.emplace(id, std::move(region));
+    if (const RegionId id = codec::RegionOfTombstoneKey(iterator->key()); !id.IsZero()) {
+      RUTILE_ASSIGN_OR_RETURN(tombstones_[id], DecodeTombstone(iterator->value()));
+    }
+    if (const RegionId id = codec::RegionOfDescriptorKey(iterator->key()); !id.IsZero()) {
+      RUTILE_ASSIGN_OR_RETURN(regions_[id], DecodeRegion(iterator->value()));
+    }
   }
   RUTILE_RETURN_IF_ERROR(iterator->status());
 
@@ -329,7 +318,6 @@ Status StartupRecovery::Register(const Contents& registry) {
 }
 
 Status StartupRecovery::Run() {
-  RUTILE_RETURN_IF_ERROR(LoadTombstones());
   RUTILE_RETURN_IF_ERROR(LoadRegions());
   RUTILE_RETURN_IF_ERROR(RemoveLeftoverData());
   return deps_.registry.Load([this](const Contents& registry) { return Register(registry); });
