@@ -47,6 +47,11 @@ struct LogSlice {
   Entries entries = {};
 
   bool empty() const { return entries.empty(); }
+  std::size_t size_bytes() const {
+    std::size_t bytes = 0;
+    for (const Entry& entry : entries) bytes += entry.size_bytes();
+    return bytes;
+  }
   // Returns the id of the last entry, or `prev` if there are no entries.
   LogId last() const { return entries.empty() ? prev : entries.back().id; }
   // Returns whether the invariants hold.

@@ -277,9 +277,7 @@ std::string Encode(const RaftEnvelope& envelope) {
 std::string Encode(RegionId region, const raft::Message& message, std::uint64_t promise_epoch) {
   std::string out =
       codec::EncodeTagged(promise_epoch == 0 ? MessageKind::kRaft : MessageKind::kRaftWithPromise);
-  std::size_t bytes = 64;
-  for (const Entry& entry : message.slice.entries) bytes += entry.size_bytes();
-  out.reserve(bytes);
+  out.reserve(64 + message.slice.size_bytes());
   codec::PutVarint(&out, region.value());
   if (promise_epoch != 0) codec::PutVarint(&out, promise_epoch);
   PutRaftMessage(&out, message);

@@ -20,8 +20,7 @@ constexpr Duration kSpaceRetryInterval = Milliseconds(100);
 std::size_t EstimateSize(const RegionWrite& write) {
   std::size_t bytes = 64;  // The approximate overhead of its item and batch header.
   if (write.state) bytes += write.state->size();
-  for (const Entry& entry : write.slice.entries) bytes += entry.size_bytes();
-  return bytes;
+  return bytes + write.slice.size_bytes();
 }
 
 // A write that only compacts durable entries may overtake earlier writes of its region.

@@ -218,8 +218,7 @@ void Replicator::SendEmptyAppend(LocalPeer& self, PeerId to, Progress& peer) {
 
 void Replicator::SendSlice(LocalPeer& self, PeerId to, Progress& peer, LogSlice&& slice) {
   if (self.configuration().IsWitness(to)) StripData(slice);
-  std::size_t bytes = 0;
-  for (const Entry& entry : slice.entries) bytes += entry.size_bytes();
+  const std::size_t bytes = slice.size_bytes();
   if (!slice.empty() || peer.state() == Progress::State::kProbe) {
     peer.OnSent(slice.last().index, bytes);
   }

@@ -5,15 +5,6 @@
 #include "base/diagnostics/probe.h"
 
 namespace rutile::raft {
-namespace {
-
-std::size_t BytesOf(const LogSlice& slice) {
-  std::size_t bytes = 0;
-  for (const Entry& entry : slice.entries) bytes += entry.size_bytes();
-  return bytes;
-}
-
-}  // namespace
 
 std::uint64_t Backpressure::FreeCapacity(std::size_t limit) const {
   const std::size_t held = bytes();
@@ -23,11 +14,11 @@ std::uint64_t Backpressure::FreeCapacity(std::size_t limit) const {
 }
 
 void Backpressure::OnSubmitted(const LogTail::Write& write) {
-  writing_.Add(write.mark.write.value(), BytesOf(write.slice));
+  writing_.Add(write.mark.write.value(), write.slice.size_bytes());
 }
 
 void Backpressure::OnDispatched(const LogSlice& slice) {
-  applying_.Add(slice.last().index.value(), BytesOf(slice));
+  applying_.Add(slice.last().index.value(), slice.size_bytes());
 }
 
 }  // namespace rutile::raft

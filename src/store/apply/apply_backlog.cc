@@ -15,7 +15,7 @@ bool ApplyBacklog::Push(ApplyWork&& work) {
 ApplyBacklog::Action ApplyBacklog::PushDelayed(ApplyWork&& work) {
   SmallMutexLock lock(mutex_);
   delayed_entries_ += work.slice.entries.size();
-  for (const Entry& entry : work.slice.entries) delayed_bytes_ += entry.size_bytes();
+  delayed_bytes_ += work.slice.size_bytes();
   waiting_.push_back(std::move(work));
   if (is_scheduled_) return Action::kNone;
   if (delayed_entries_ >= kMaxDelayedEntries || delayed_bytes_ >= kMaxDelayedBytes) {

@@ -14,12 +14,6 @@ constexpr Duration kIdlePeerTimeout = Seconds(60);
 // A message with more entry bytes is not held. Its sender repeats it.
 constexpr std::size_t kMaxHeldBytes = std::size_t{64} << 10;
 
-std::size_t SizeOf(const LogSlice& slice) {
-  std::size_t bytes = 0;
-  for (const Entry& entry : slice.entries) bytes += entry.size_bytes();
-  return bytes;
-}
-
 bool IsNewer(const Region& region, const Region& than) {
   if (than.IsUninitialized()) return !region.IsUninitialized();
   return region.epoch.version >= than.epoch.version &&
@@ -34,7 +28,7 @@ void UninitializedPeers::OnMessage(RegionId region, StoreId from, raft::Message 
   peer.last_heard = clock_.Now();
   // A later peer must not inherit the log of an earlier one, which has to be destroyed first.
   if (!peer.recovered) peer.self = std::max(peer.self, message.to);
-  if (peer.self == message.to && SizeOf(message.slice) <= kMaxHeldBytes) {
+  if (peer.self == message.to && message.slice.size_bytes() <= kMaxHeldBytes) {
     peer.message = std::move(message);
   }
 }
