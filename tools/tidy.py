@@ -42,7 +42,7 @@ LAYERS = {
     'external_storage': {'base', 'env', 'crypto'},
     'job': {'base', 'codec', 'codec_crc', 'env', 'crypto', 'client', 'client_grpc', 'proto', 'transport'},
     'transfer': {'base', 'codec', 'codec_pairs', 'env', 'crypto', 'client', 'external_storage', 'job',
-                 'codec_crc', 'proto', 'transport'},
+                 'codec_crc', 'proto', 'transfer_formats', 'transport'},
     'transfer_formats': {'base', 'env'},
     'access': {'base', 'codec', 'proto', 'transport'},
     'monitoring': {'base', 'codec', 'codec_crc', 'env', 'proto'},

@@ -14,6 +14,7 @@ namespace {
 
 void FillContext(const Route& route, kvrpcpb::Context* context) {
   const Route::Peer& peer = route.peers[route.target];
+  context->set_cluster_id(route.cluster);
   context->set_region_id(route.region);
   context->mutable_region_epoch()->set_conf_ver(route.conf_ver);
   context->mutable_region_epoch()->set_version(route.version);

@@ -87,7 +87,7 @@ void Routes::FetchMembers() {
               parsed = Status(Code::kUnavailable, "placement has no leader");
             }
             if (!parsed.ok()) return TryNextEndpoint(parsed);
-            cluster_ = response.header().cluster_id();
+            if (cluster_ == 0) cluster_ = response.header().cluster_id();
             for (const pdpb::Member& member : response.members()) {
               for (const std::string& url : member.client_urls()) {
                 const std::string address = WithoutScheme(url);
@@ -114,7 +114,8 @@ void Routes::FetchRegions(const std::string& address) {
               routes_.clear();
               for (const pdpb::Region& region : response.regions()) {
                 if (region.region().peers().empty()) continue;
-                routes_.insert_or_assign(region.region().start_key(), ToRoute(region));
+                routes_.insert_or_assign(region.region().start_key(), ToRoute(region))
+                    .first->second.cluster = cluster_;
               }
               FetchStores(peer);
             });

@@ -20,6 +20,7 @@ struct Route {
     std::uint64_t store = 0;
   };
 
+  std::uint64_t cluster = 0;
   std::uint64_t region = 0;
   std::uint64_t conf_ver = 0;
   std::uint64_t version = 0;
@@ -48,7 +49,7 @@ class Routes {
   void Refresh(std::function<void(const Status&)> done);
   // Returns the placement leader as of the last refresh, or null before the first one.
   H2Peer* placement() const { return placement_; }
-  // Returns the cluster id as of the last refresh.
+  // Returns the cluster id. The first refresh fixes it.
   std::uint64_t cluster() const { return cluster_; }
 
  private:

@@ -14,12 +14,10 @@ rutile_library(cmd SOURCES
   backup/copy_follow.cc
   client_session.cc
   cluster/cluster_health.cc
-  cluster/cluster_table.cc
   cluster/debug_bundle.cc
   cluster/event_reader.cc
   cluster/events_command.cc
   cluster/node_command.cc
-  cluster/node_settings.cc
   cluster/node_status.cc
   cluster/node_versions.cc
   cluster/recover.cc
@@ -27,13 +25,10 @@ rutile_library(cmd SOURCES
   cluster/region_admin.cc
   cluster/region_key.cc
   cluster/region_list.cc
-  cluster/region_pages.cc
-  cluster/replica_table.cc
   cluster/status.cc
   doctor/doctor.cc
   doctor/examine.cc
   doctor/rules.cc
-  fail.cc
   flag_units.cc
   help/catalog.cc
   help/command_info.cc
@@ -44,12 +39,10 @@ rutile_library(cmd SOURCES
   help/man_page.cc
   help/suggest.cc
   kv/bench.cc
-  kv/copy_pairs.cc
   kv/key_commands.cc
   kv/line_editor.cc
   kv/lock_wait_reporter.cc
   kv/shell_history.cc
-  kv/ttl.cc
   kv/txn_shell.cc
   kv/watch_command.cc
   kv/watch_printer.cc
@@ -64,7 +57,6 @@ rutile_library(cmd SOURCES
   serve/stale_access_control.cc
   serve/stderr_log.cc
   serve/tidb.cc
-  session_command.cc
   sim/sim_command.cc
   sim/sim_jobs.cc
   sim/sim_run.cc

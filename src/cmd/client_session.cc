@@ -10,22 +10,16 @@
 #include <utility>
 
 #include "base/trim.h"
+#include "cmd/commands.h"
 #include "config/address_url.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/read_file.h"
-#include "job/cluster.h"
-#include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
 #include "server/security/secrets.h"
 #include "transport/h2/listen_address.h"
 
 namespace rutile::cmd {
 namespace {
-
-void SetKeyspace(std::uint32_t keyspace, client::ClientOptions* options) {
-  options->raw.api = options->txn.api = codec::ApiVersion::kV2;
-  options->raw.keyspace = options->txn.keyspace = keyspace;
-}
 
 // Waits until one of `endpoints` accepts a TCP connection, and returns whether one did. Even by
 // default it waits briefly, because scripts run commands right after they start a node.
@@ -65,33 +59,31 @@ Status CannotConnect(const std::vector<std::string>& endpoints,
                                         flag);
 }
 
-}  // namespace
-
-Status CheckEndpointsAgree(const ClientFlags& flags) {
-  return CheckEndpointsAgree(flags, "--endpoint");
+std::uint64_t ClusterIdIn(const Result<std::string>& response) {
+  pdpb::GetMembersResponse members;
+  return response.ok() && members.ParseFromString(response.value()) ? members.header().cluster_id()
+                                                                    : 0;
 }
 
-Status CheckEndpointsAgree(const ClientFlags& flags, const std::string& flag) {
+// Returns the id of the endpoints' cluster, or zero if none of them has told it.
+Result<std::uint64_t> ProbeEndpoints(ClientFlags flags, const std::string& flag) {
   constexpr Duration kEndpointTimeout = Milliseconds(500);
   const std::vector<std::string> endpoints = flags.EndpointList();
-  ClientFlags unchecked = flags;
-  unchecked.allows_mixed_clusters = true;
-  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(unchecked));
-  const std::vector<Result<std::string>> responses =
-      session->CallAll(endpoints, "/pdpb.PD/GetMembers", {},
-                       std::min(kEndpointTimeout, Milliseconds(flags.timeout_ms)));
-  if (std::ranges::none_of(responses, &Result<std::string>::ok)) {
-    return AwaitListener(flags, endpoints) ? Status() : CannotConnect(endpoints, responses, flag);
+  flags.allows_mixed_clusters = true;
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
+  const std::vector<Result<std::string>> responses = session->CallAll(
+      endpoints, "/pdpb.PD/GetMembers", {}, std::min(kEndpointTimeout, session->timeout()));
+  if (std::ranges::none_of(responses, &Result<std::string>::ok) &&
+      !AwaitListener(flags, endpoints)) {
+    return CannotConnect(endpoints, responses, flag);
   }
   std::map<std::uint64_t, std::string> by_cluster;
   for (std::size_t i = 0; i < responses.size(); ++i) {
-    pdpb::GetMembersResponse members;
-    if (!responses[i].ok() || !members.ParseFromString(responses[i].value())) continue;
-    std::string& list = by_cluster[members.header().cluster_id()];
+    std::string& list = by_cluster[ClusterIdIn(responses[i])];
     list += (list.empty() ? "" : ",") + endpoints[i];
   }
   by_cluster.erase(0);
-  if (by_cluster.size() < 2) return {};
+  if (by_cluster.size() < 2) return by_cluster.empty() ? 0 : by_cluster.begin()->first;
   std::string groups;
   for (const auto& [cluster, list] : by_cluster) {
     groups += fmt::format("{}{} to cluster {}", groups.empty() ? "" : ", ", list, cluster);
@@ -103,15 +95,18 @@ Status CheckEndpointsAgree(const ClientFlags& flags, const std::string& flag) {
           "status` with the endpoints of either for the steps to resolve the conflict");
 }
 
+}  // namespace
+
+Status CheckEndpointsAgree(const ClientFlags& flags, const std::string& flag) {
+  return ProbeEndpoints(flags, flag).status();
+}
+
 Result<std::unique_ptr<client::Client>> OpenClient(const ClientFlags& flags,
                                                    client::ClientOptions options) {
-  if (flags.keyspace.empty()) {
-    RUTILE_RETURN_IF_ERROR(CheckEndpointsAgree(flags));
-  } else {
-    RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
-    RUTILE_ASSIGN_OR_RETURN(const std::optional<std::uint32_t> keyspace, session->FindKeyspace());
-    SetKeyspace(*keyspace, &options);
-  }
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
+  RUTILE_ASSIGN_OR_RETURN(const auto keyspace, session->FindGivenKeyspace());
+  options.raw.api = options.txn.api = session->api();
+  options.raw.keyspace = options.txn.keyspace = keyspace.value_or(0);
   return client::Client::Open(std::move(options));
 }
 
@@ -154,13 +149,9 @@ void ClientFlags::AddKeyspaceTo(CLI::App& command) {
 
 std::vector<std::string> ClientFlags::EndpointList() const {
   std::vector<std::string> list;
-  std::size_t begin = 0;
-  while (begin <= endpoints.size()) {
-    const std::size_t end = std::min(endpoints.find(',', begin), endpoints.size());
+  for (const std::string& part : CLI::detail::split(endpoints, ',')) {
     // Allow spaces after the commas.
-    const std::string_view endpoint = Trim(std::string_view(endpoints).substr(begin, end - begin));
-    if (!endpoint.empty()) list.push_back(ReplaceUrls(endpoint));
-    begin = end + 1;
+    if (!Trim(part).empty()) list.push_back(ReplaceUrls(Trim(part)));
   }
   return list;
 }
@@ -183,63 +174,63 @@ Result<std::unique_ptr<ClientSession>> ClientSession::Open(const ClientFlags& fl
   if (flags.tls.empty()) {
     RUTILE_RETURN_IF_ERROR(RejectHttps("--endpoint", flags.endpoints, "--tls-ca"));
   }
-  if (!flags.allows_mixed_clusters) RUTILE_RETURN_IF_ERROR(CheckEndpointsAgree(flags));
-  Result<std::unique_ptr<client::Client>> client = client::Client::Open(flags.ToOptions());
-  if (!client.ok()) return client.status();
-  return std::unique_ptr<ClientSession>(new ClientSession(flags, std::move(client).value()));
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
+                          flags.allows_mixed_clusters ? 0UL : ProbeEndpoints(flags, "--endpoint"));
+  client::ClientOptions options = flags.ToOptions();
+  if (!flags.keyspace.empty()) options.txn.api = codec::ApiVersion::kV2;
+  RUTILE_ASSIGN_OR_RETURN(auto environment, job::ThisProcess().Connect(options));
+  environment->cluster.known->Accept(id);
+  return std::unique_ptr<ClientSession>(new ClientSession(flags, std::move(environment)));
 }
 
-void ClientSession::SetClient(std::unique_ptr<client::Client> client) {
-  // The connections use the client's channels, so they must be destroyed first.
-  connections_.reset();
-  client_ = std::move(client);
-  connections_.emplace(client_->connect());
-}
-
-Result<std::optional<std::uint32_t>> ClientSession::FindKeyspace() {
+Result<std::optional<std::uint32_t>> ClientSession::FindGivenKeyspace() {
   if (flags_.keyspace.empty()) return std::optional<std::uint32_t>();
-  RUTILE_ASSIGN_OR_RETURN(const std::uint32_t id, LookUpKeyspaceId(flags_.keyspace));
-  return std::optional<std::uint32_t>(id);
+  RUTILE_ASSIGN_OR_RETURN(const std::uint32_t keyspace, FindKeyspace(flags_.keyspace));
+  return std::optional(keyspace);
 }
 
-Result<std::uint32_t> ClientSession::LookUpKeyspaceId(const std::string& name) {
-  keyspacepb::LoadKeyspaceRequest request;
-  request.set_name(name);
-  RUTILE_ASSIGN_OR_RETURN(const auto response,
-                          CallPlacement<keyspacepb::LoadKeyspaceResponse>(
-                              "/keyspacepb.Keyspace/LoadKeyspace", std::move(request)));
-  if (response.header().has_error()) {
-    return Status(Code::kNotFound, response.header().error().message());
+std::vector<std::uint64_t> ClientSession::ReadClusterIds(Duration limit) {
+  const auto responses = CallAll(flags_.EndpointList(), "/pdpb.PD/GetMembers", {}, limit);
+  std::vector<std::uint64_t> ids(responses.size());
+  std::ranges::transform(responses, ids.begin(), ClusterIdIn);
+  return ids;
+}
+
+Result<std::string> ClientSession::CallAny(const std::string& method,
+                                           const transport::Message& request,
+                                           const char* if_too_old, Duration patience) {
+  Status error;
+  for (std::size_t left = addresses_.size(); left > 0; --left) {
+    Result<std::string> response = Call(addresses_.front(), method, request.SerializeAsString(),
+                                        left == 1 ? timeout() : std::min(timeout(), patience));
+    if (response.ok()) return response;
+    if (client::IsOtherCluster(response.status())) {
+      error = response.status().WithContext(addresses_.front() + " belongs to another cluster now");
+    } else if (response.status().code() == Code::kUnimplemented) {
+      error = Status(Code::kFailedPrecondition, addresses_.front() + " " + if_too_old);
+    } else if (!client::IsOtherCluster(error)) {
+      error = response.status();
+    }
+    std::ranges::rotate(addresses_, addresses_.begin() + 1);
   }
-  return response.keyspace().id();
+  return error;
 }
 
-Status ClientSession::UseKeyspace() {
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::uint32_t> keyspace, FindKeyspace());
-  if (!keyspace) return {};
-  client::ClientOptions options = flags_.ToOptions();
-  SetKeyspace(*keyspace, &options);
-  RUTILE_ASSIGN_OR_RETURN(auto client, client::Client::Open(std::move(options)));
-  SetClient(std::move(client));
-  return {};
+void ClientSession::AddNodeAddress(const std::string& address) {
+  if (std::ranges::count(addresses_, address) == 0) addresses_.push_back(address);
 }
 
-Result<std::string> ClientSession::CallPlacementEncoded(client::PlacementCall call) {
-  call.timeout = Milliseconds(flags_.timeout_ms);
-  return client::Await(*client_, &client::Client::CallPlacement, std::move(call));
-}
-
-Result<std::string> ClientSession::Call(const std::string& address, const std::string& method,
-                                        const std::string& request, Duration timeout) {
-  return CallAll({address}, method, request, timeout).front();
-}
-
-std::vector<Result<std::string>> ClientSession::CallAll(const std::vector<std::string>& addresses,
-                                                        const std::string& method,
-                                                        const std::string& request,
-                                                        Duration timeout) {
-  return job::Cluster::CallAll(job::ThisProcess(), *connections_, addresses, method, request,
-                               timeout);
+CLI::App* AddSessionCommand(CLI::App& parent, const char* name, const char* description,
+                            ClientFlags* client, bool* as_json,
+                            std::function<Status(ClientSession&)> action, int* exit_code) {
+  CLI::App* command = parent.add_subcommand(name, description);
+  client->AddTo(*command);
+  if (as_json != nullptr) command->add_flag("--json", *as_json, "Print JSON");
+  OnRun(*command, exit_code, [client, action = std::move(action)] {
+    const auto session = ClientSession::Open(*client);
+    return session.ok() ? action(*session.value()) : session.status();
+  });
+  return command;
 }
 
 }  // namespace rutile::cmd

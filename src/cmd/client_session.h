@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -9,7 +10,7 @@
 
 #include "base/status.h"
 #include "client/client.h"
-#include "client/routing/connections.h"
+#include "job/cluster.h"
 
 namespace CLI {
 class App;
@@ -47,70 +48,66 @@ struct ClientFlags {
 //
 // Fails with kUnavailable if no endpoint accepts connections within a second, or within the timeout
 // if the user gave one. A cluster that is reachable but has no leader passes.
-Status CheckEndpointsAgree(const ClientFlags& flags);
-// The same for endpoints that were given with `flag` instead of --endpoint.
-Status CheckEndpointsAgree(const ClientFlags& flags, const std::string& flag);
+//
+// `flag` is the one that gave the endpoints.
+Status CheckEndpointsAgree(const ClientFlags& flags, const std::string& flag = "--endpoint");
 
-// A command's connection to the cluster. It wraps a client::Client and offers blocking RPCs to the
-// placement leader and to individual nodes.
+// A command's connection to the cluster that its flags select. Unlike a job, it can be opened
+// without a placement leader, because it takes the cluster's id from the endpoints.
 //
 // Not thread-safe: used by the command's main thread.
-class ClientSession {
+class ClientSession final : public job::Cluster {
  public:
   // Returns kInvalidArgument if the flags are invalid, or the error of CheckEndpointsAgree().
   static Result<std::unique_ptr<ClientSession>> Open(const ClientFlags& flags);
 
-  client::RawClient& client() { return client_->raw(); }
-  // Returns the id of the keyspace called `name`, or kNotFound.
-  Result<std::uint32_t> LookUpKeyspaceId(const std::string& name);
+  const ClientFlags& flags() const { return flags_; }
   // Returns the id of the keyspace given by --keyspace, or nullopt if the flag is not set.
-  Result<std::optional<std::uint32_t>> FindKeyspace();
-  // Switches client() to the keyspace given by --keyspace, if any. Call it before the first
-  // operation, because it replaces the client.
-  Status UseKeyspace();
-  // Calls `method` ("/package.Service/Call") on the placement leader, which it discovers through
-  // the endpoints. If `is_once` is set, the call is not retried, and kDeadlineExceeded means that
-  // its outcome is unknown.
+  Result<std::optional<std::uint32_t>> FindGivenKeyspace();
+  // Returns the id of each endpoint's cluster, or zero if it does not respond within `limit`.
+  std::vector<std::uint64_t> ReadClusterIds(Duration limit);
+
+  // Calls the placement leader. If `is_once` is set, the call is not retried, and kDeadlineExceeded
+  // means that its outcome is unknown.
   template <class Response, class Request>
-  Result<Response> CallPlacement(const std::string& method, Request request, bool is_once = false);
-  // Calls `method` on the server at `address` and returns the serialized response.
+  Result<Response> CallPlacement(const std::string& method, Request request, bool is_once = false) {
+    return CallPlacementLeader<Response>(method, std::move(request), timeout(), is_once);
+  }
+  // Calls the server at `address` and returns the serialized response.
   Result<std::string> Call(const std::string& address, const std::string& method,
-                           const std::string& request, Duration timeout);
-  // Like Call(), but calls all `addresses` concurrently, so that an unresponsive server does not
-  // delay the others. The results are in the order of `addresses`.
-  std::vector<Result<std::string>> CallAll(const std::vector<std::string>& addresses,
-                                           const std::string& method, const std::string& request,
-                                           Duration timeout);
+                           const std::string& request, Duration limit) {
+    return CallAll({address}, method, request, limit).front();
+  }
+  // Calls one node after another until one responds, and starts with that one the next time. All
+  // but the last get at most `patience`. `if_too_old` describes a node that lacks the method.
+  Result<std::string> CallAny(const std::string& method, const transport::Message& request,
+                              const char* if_too_old, Duration patience = Duration::max());
+  // Lets CallAny() use `address` in addition to the endpoints.
+  void AddNodeAddress(const std::string& address);
 
  private:
-  ClientSession(ClientFlags flags, std::unique_ptr<client::Client> client)
-      : flags_(std::move(flags)) {
-    SetClient(std::move(client));
-  }
-
-  void SetClient(std::unique_ptr<client::Client> client);
-  Result<std::string> CallPlacementEncoded(client::PlacementCall call);
+  ClientSession(const ClientFlags& flags, std::shared_ptr<client::WatchEnvironment> environment)
+      : Cluster(job::ThisProcess(), std::move(environment), flags.ToOptions().raw), flags_(flags) {}
 
   const ClientFlags flags_;
-  std::unique_ptr<client::Client> client_;
-  std::optional<client::Connections> connections_;
+  std::vector<std::string> addresses_ = flags_.EndpointList();
 };
 
-template <class Response, class Request>
-Result<Response> ClientSession::CallPlacement(const std::string& method, Request request,
-                                              bool is_once) {
-  const auto encode = [&request](std::uint64_t cluster) {
-    if constexpr (requires { request.mutable_header(); }) {
-      request.mutable_header()->set_cluster_id(cluster);
-    }
-    return request.SerializeAsString();
-  };
-  RUTILE_ASSIGN_OR_RETURN(
-      const std::string bytes,
-      CallPlacementEncoded({.method = method, .request = encode, .is_once = is_once}));
-  Response response;
-  if (response.ParseFromString(bytes)) return response;
-  return Status(Code::kInternal, method + ": cannot parse the response");
+// Registers a subcommand of `parent` that has the connection flags and --json, and that runs
+// `action` with a session. `client` and `as_json` must live as long as `action`. If `as_json` is
+// null, the command has no --json.
+CLI::App* AddSessionCommand(CLI::App& parent, const char* name, const char* description,
+                            ClientFlags* client, bool* as_json,
+                            std::function<Status(ClientSession&)> action, int* exit_code);
+
+// The same for a struct of flags that has the fields `client` and `as_json`.
+template <class Flags>
+CLI::App* AddSessionCommand(CLI::App& parent, const char* name, const char* description,
+                            const std::shared_ptr<Flags>& flags,
+                            Status (*action)(const Flags&, ClientSession&), int* exit_code) {
+  return AddSessionCommand(
+      parent, name, description, &flags->client, &flags->as_json,
+      [flags, action](ClientSession& session) { return action(*flags, session); }, exit_code);
 }
 
 // Opens a client. If the flags name a keyspace, this looks it up and scopes the client to it.

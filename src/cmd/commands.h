@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -59,6 +60,10 @@ void PrintWarning(std::string_view message);
 int Fail(const Status& status);
 // Makes `command` run `action`, and sets `*exit_code` with Fail() if that fails.
 void OnRun(CLI::App& command, int* exit_code, std::function<Status()> action);
+// The same for an action that chooses its exit code unless it fails.
+void OnRunWithCode(CLI::App& command, int* exit_code, std::function<Result<int>()> action);
+// Registers --format, which selects the encoding of `what`.
+void AddFormat(CLI::App& command, std::string* format, const std::string& what = "keys and values");
 
 // A destructive command has --dry-run, with which it passes what it would do to PrintDryRun().
 void AddDryRun(CLI::App& command, bool* is_dry_run);
@@ -71,6 +76,12 @@ void ReserveStandardStreams();
 bool IsOutputTerminal();
 // Prints a line to stdout. The line may contain any bytes.
 void PrintLine(std::string_view line);
+// The same, but it flushes the line.
+void PrintNow(std::string_view line);
+// Prints a line to stderr.
+void PrintNote(std::string line);
+// Formats a size with a binary unit, for example "3.4 GiB".
+std::string FormatRoundedSize(std::uint64_t bytes);
 // Returns an error if a write to stdout has failed, for example on a full disk or a closed pipe.
 // Each failure is reported once, and the buffered output is discarded.
 Status CheckOutput();

@@ -115,7 +115,6 @@ int Main(std::vector<std::string> words) {
   ::umask(S_IRWXG | S_IRWXO);
   CLI::App app("Rutile: a distributed, transactional, ordered key-value store", "rutile");
   app.set_version_flag("--version", std::string("rutile ") + kVersion);
-  app.require_subcommand(1);
   app.fallthrough(false);
   int exit_code = kExitOk;
   CommandInfo root;

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/commands.h"
 #include "cmd/flag_units.h"
 #include "config/address_url.h"
 
@@ -55,6 +56,28 @@ void ReadFromEnv(CLI::Option& option, const std::string& variable) {
 
 }  // namespace
 
+void OnRun(CLI::App& command, int* exit_code, std::function<Status()> action) {
+  command.callback([exit_code, action = std::move(action)] {
+    if (const Status status = action(); !status.ok()) *exit_code = Fail(status);
+  });
+}
+
+void AddDryRun(CLI::App& command, bool* is_dry_run) {
+  command.add_flag("--dry-run", *is_dry_run, "Print what would be changed, and change nothing");
+}
+
+void OnRunWithCode(CLI::App& command, int* exit_code, std::function<Result<int>()> action) {
+  command.callback([exit_code, action = std::move(action)] {
+    const Result<int> code = action();
+    *exit_code = code.ok() ? code.value() : Fail(code.status());
+  });
+}
+
+void AddFormat(CLI::App& command, std::string* format, const std::string& what) {
+  command.add_option("--format", *format, "Encoding of " + what + ": text, hex or escaped")
+      ->capture_default_str();
+}
+
 void ApplyConventions(CLI::App& command) {
   for (CLI::Option* option : command.get_options()) {
     if (TakesNumber(*option)) ReadNumbersAsDecimal(*option);
@@ -68,6 +91,7 @@ void ApplyConventions(CLI::App& command) {
   }
   RejectEmptyOptions(command);
   for (CLI::App* subcommand : command.get_subcommands([](CLI::App*) { return true; })) {
+    command.require_subcommand(1);
     ApplyConventions(*subcommand);
   }
 }

@@ -1,12 +1,16 @@
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <stdio_ext.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <nlohmann/json.hpp>
 #include <string>
 
+#include "base/json.h"
 #include "cmd/commands.h"
 
 namespace rutile::cmd {
@@ -25,6 +29,49 @@ bool IsOutputTerminal() { return ::isatty(STDOUT_FILENO) != 0; }
 void PrintLine(std::string_view line) {
   std::fwrite(line.data(), 1, line.size(), stdout);
   std::fputc('\n', stdout);
+}
+
+void PrintNow(std::string_view line) {
+  PrintLine(line);
+  std::fflush(stdout);
+}
+
+void PrintNote(std::string line) {
+  line += '\n';
+  std::fwrite(line.data(), 1, line.size(), stderr);
+}
+
+void PrintError(std::string_view message) { PrintNote("error: " + std::string(message)); }
+
+void PrintWarning(std::string_view message) { PrintNote("warning: " + std::string(message)); }
+
+int Fail(const Status& status) {
+  PrintError(status.message());
+  switch (status.code()) {
+    case Code::kInvalidArgument: return kExitUsage;
+    case Code::kUnavailable:
+    case Code::kDeadlineExceeded: return kExitUnreachable;
+    case Code::kCorruption:
+    case Code::kIoError: return kExitDataFailed;
+    default: return kExitFailed;
+  }
+}
+
+Status PrintDryRun(const std::string& effect, bool as_json) {
+  PrintLine(as_json ? DumpJson(nlohmann::json{{"dry_run", true}, {"effect", effect}})
+                    : "dry run: would " + effect);
+  return FlushOutput();
+}
+
+std::string FormatRoundedSize(std::uint64_t bytes) {
+  constexpr std::array kUnits = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
+  auto amount = static_cast<double>(bytes);
+  std::size_t unit = 0;
+  while (amount >= 1024 && unit + 1 < kUnits.size()) {
+    amount /= 1024;
+    ++unit;
+  }
+  return fmt::format("{:.{}f} {}", amount, amount < 10 && unit > 0 ? 1 : 0, kUnits[unit]);
 }
 
 Status CheckOutput() {

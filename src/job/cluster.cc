@@ -12,11 +12,13 @@
 
 namespace rutile::job {
 
-Cluster::Cluster(Process& process, std::shared_ptr<client::WatchEnvironment> environment)
+Cluster::Cluster(Process& process, std::shared_ptr<client::WatchEnvironment> environment,
+                 client::RawClientOptions raw)
     : process_(process),
       env_(std::move(environment)),
       closed_(process.NewEvent()),
-      connections_(std::make_unique<client::Connections>(env_->connect)) {
+      connections_(std::make_unique<client::Connections>(env_->connect)),
+      raw_options_(std::move(raw)) {
   // The core and each watch hold a copy of this callback, and the last one sets the event.
   const std::shared_ptr<void> guard(nullptr, [closed = closed_](void*) { closed->Set(); });
   env_->on_closed = [guard] {};
@@ -31,6 +33,7 @@ Cluster::Cluster(Process& process, std::shared_ptr<client::WatchEnvironment> env
 }
 
 Cluster::~Cluster() {
+  if (raw_) raw_->Close(env_->on_closed);
   core_ = nullptr;
   env_->on_closed = nullptr;
   while (!closed_->Wait(timeout())) {
@@ -40,34 +43,43 @@ Cluster::~Cluster() {
 Result<std::shared_ptr<Cluster>> Cluster::Open(Process& process,
                                                const client::ClientOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(auto environment, process.Connect(options));
-  std::shared_ptr<Cluster> cluster(new Cluster(process, std::move(environment)));
-  // Any response has the id. GetMembers would report an election in its header, and not be retried.
-  RUTILE_ASSIGN_OR_RETURN(const auto response,
-                          cluster->CallPlacementLeader<pdpb::IsBootstrappedResponse>(
-                              "/pdpb.PD/IsBootstrapped", pdpb::IsBootstrappedRequest()));
-  cluster->env_->cluster.known->Accept(response.header().cluster_id());
+  std::shared_ptr<Cluster> cluster(new Cluster(process, std::move(environment), options.raw));
+  RUTILE_RETURN_IF_ERROR(cluster->Identify());
   return cluster;
 }
 
-Result<std::string> Cluster::CallPlacement(const std::string& method,
-                                           const std::function<std::string(std::uint64_t)>& encode,
-                                           Duration limit) {
-  return process_.Await<Result<std::string>>([&](const auto& done) {
-    core_->CallEncoded({.method = method, .request = encode, .timeout = std::min(limit, timeout())},
-                       done);
-  });
+Status Cluster::Identify(Duration limit) {
+  // Any response has the id. GetMembers would report an election in its header, and not be retried.
+  RUTILE_ASSIGN_OR_RETURN(const auto response,
+                          CallPlacementLeader<pdpb::IsBootstrappedResponse>(
+                              "/pdpb.PD/IsBootstrapped", pdpb::IsBootstrappedRequest(), limit));
+  Accept(response.header().cluster_id());
+  return {};
 }
 
-std::vector<Result<std::string>> Cluster::CallAll(Process& process,
-                                                  client::Connections& connections,
-                                                  const std::vector<std::string>& addresses,
+Status Cluster::UseKeyspace(const std::string& name) {
+  RUTILE_ASSIGN_OR_RETURN(raw_options_.keyspace, name.empty() ? 0U : FindKeyspace(name));
+  raw_options_.endpoints = env_->cluster.endpoints;
+  raw_options_.known = env_->cluster.known;
+  raw_options_.api = api();
+  raw_.emplace(raw_options_, env_->connect, env_->clock, env_->executor);
+  return {};
+}
+
+Result<std::string> Cluster::CallEncoded(client::PlacementCall call) {
+  call.timeout = std::min(call.timeout, timeout());
+  return process_.Await<Result<std::string>>(
+      [&](const auto& done) { core_->CallEncoded(std::move(call), done); });
+}
+
+std::vector<Result<std::string>> Cluster::CallAll(const std::vector<std::string>& addresses,
                                                   const std::string& method, std::string request,
                                                   Duration limit) {
   std::vector<Result<std::string>> responses(addresses.size(), std::string());
   if (addresses.empty()) return responses;
   std::atomic<std::size_t> pending = addresses.size();
   const AbortOnException guard("calling nodes");  // The callbacks refer to this frame.
-  process.Await<bool>([&](const auto& done) {
+  process_.Await<bool>([&](const auto& done) {
     for (std::size_t i = 0; i < addresses.size(); ++i) {
       const auto on_response = [&, i, done](Status status, std::string bytes) {
         // An unreachable node must not be mistaken for a failure of a disk.
@@ -76,7 +88,7 @@ std::vector<Result<std::string>> Cluster::CallAll(Process& process,
         if (--pending == 0) done(true);
       };
       const bool is_last = i + 1 == addresses.size();
-      connections.To(addresses[i])
+      connections_->To(addresses[i])
           .Call(method, is_last ? std::exchange(request, {}) : request, limit, on_response);
     }
   });
@@ -115,8 +127,9 @@ Result<std::uint32_t> Cluster::FindKeyspace(const std::string& name) {
   request.set_name(name);
   const auto found = CallPlacementLeader<keyspacepb::LoadKeyspaceResponse>(
       "/keyspacepb.Keyspace/LoadKeyspace", request);
-  if (!found.ok()) return found.status().WithContext("keyspace " + name);
-  return found.value().keyspace().id();
+  if (found.ok()) return found.value().keyspace().id();
+  const bool has_name = found.status().message().find(name) != std::string_view::npos;
+  return has_name ? found.status() : found.status().WithContext("keyspace " + name);
 }
 
 Result<std::uint64_t> Cluster::GetTimestamp(Duration limit) {

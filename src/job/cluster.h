@@ -5,9 +5,12 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "client/await.h"
+#include "client/raw_client.h"
 #include "client/routing/region_cursor.h"
 #include "client/txn/txn_core.h"
 #include "job/process.h"
@@ -25,7 +28,7 @@ inline constexpr Duration kBriefTimeout = Seconds(3);
 //
 // As a Clock, it has the local monotonic time, and the wall time of the TSO as of the last
 // GetTimestamp(). Thread-safe.
-class Cluster final : public Clock {
+class Cluster : public Clock {
  public:
   // `options.txn` has the API version, and the timeout of each later call, including its retries.
   static Result<std::shared_ptr<Cluster>> Open(Process& process,
@@ -41,6 +44,27 @@ class Cluster final : public Clock {
   std::uint64_t id() const { return core_->cluster_id(); }
   codec::ApiVersion api() const { return env_->cluster.api; }
   Duration timeout() const { return env_->cluster.timeout; }
+
+  // Asks placement for the cluster's id. That also keeps the list of its members current.
+  Status Identify(Duration limit = Duration::max());
+  // Returns whether `id` is this cluster's. If none is known yet, all later calls name `id`.
+  bool Accept(std::uint64_t id) { return env_->cluster.known->Accept(id); }
+  const client::WatchEnvironment& environment() const { return *env_; }
+
+  // Creates raw() for the keyspace called `name`, which is empty in API V1. It must succeed only
+  // once, and before other threads use raw().
+  Status UseKeyspace(const std::string& name);
+  client::RawClient& raw() { return *raw_; }
+  client::KeyCodec raw_codec() const {
+    return {api(), codec::KeyMode::kRaw, raw_options_.keyspace};
+  }
+  // Calls a method of raw(), and returns the value that it passes to its callback.
+  template <class... Parameters, class... Arguments>
+  auto CallRaw(void (client::RawClient::*method)(Parameters...), Arguments&&... arguments) {
+    using Callback = std::tuple_element_t<sizeof...(Arguments), std::tuple<Parameters...>>;
+    return process_.Await<typename client::internal::CallbackArg<Callback>::Type>(
+        [&](const auto& done) { (raw().*method)(std::forward<Arguments>(arguments)..., done); });
+  }
 
   // Returns a cursor over raw or transactional keys.
   client::RegionCursor Walk(bool is_raw, KeyRange range) const {
@@ -78,17 +102,19 @@ class Cluster final : public Clock {
     });
   }
 
-  // Calls `method`, which has the form "/package.Service/Call", on the placement leader.
+  // Calls `method`, which has the form "/package.Service/Call", on the placement leader. For
+  // `is_once`, see client::PlacementCall.
   template <class Response, class Request>
   Result<Response> CallPlacementLeader(const std::string& method, Request request,
-                                       Duration limit = Duration::max()) {
+                                       Duration limit = Duration::max(), bool is_once = false) {
     const auto encode = [&request](std::uint64_t cluster) {
       if constexpr (requires { request.header(); }) {
         request.mutable_header()->set_cluster_id(cluster);
       }
       return request.SerializeAsString();
     };
-    return Parse<Response>(CallPlacement(method, encode, limit));
+    return Parse<Response>(
+        CallEncoded({.method = method, .request = encode, .timeout = limit, .is_once = is_once}));
   }
 
   // Calls all `addresses` concurrently, and returns their responses in the same order.
@@ -98,17 +124,15 @@ class Cluster final : public Clock {
                                           Duration limit) {
     std::vector<Result<Response>> responses;
     for (const Result<std::string>& bytes :
-         CallAll(process_, *connections_, addresses, method, request.SerializeAsString(), limit)) {
+         CallAll(addresses, method, request.SerializeAsString(), limit)) {
       responses.push_back(Parse<Response>(bytes));
     }
     return responses;
   }
-  // The same with serialized messages, and on any connections.
-  static std::vector<Result<std::string>> CallAll(Process& process,
-                                                  client::Connections& connections,
-                                                  const std::vector<std::string>& addresses,
-                                                  const std::string& method, std::string request,
-                                                  Duration limit);
+  // The same with serialized messages.
+  std::vector<Result<std::string>> CallAll(const std::vector<std::string>& addresses,
+                                           const std::string& method, std::string request,
+                                           Duration limit);
 
   // Sends `request` to the leader of the region at `where`; see client::RegionRequestSender::Run().
   template <class Response, class Request, class... Fill>
@@ -120,12 +144,7 @@ class Cluster final : public Clock {
     });
   }
 
- private:
-  Cluster(Process& process, std::shared_ptr<client::WatchEnvironment> environment);
-  Result<std::string> CallPlacement(const std::string& method,
-                                    const std::function<std::string(std::uint64_t)>& encode,
-                                    Duration limit);
-
+  // Parses a response. An error in its header becomes kFailedPrecondition.
   template <class Response>
   static Result<Response> Parse(const Result<std::string>& bytes) {
     RUTILE_RETURN_IF_ERROR(bytes.status());
@@ -141,11 +160,20 @@ class Cluster final : public Clock {
     return response;
   }
 
+ protected:
+  Cluster(Process& process, std::shared_ptr<client::WatchEnvironment> environment,
+          client::RawClientOptions raw);
+
+ private:
+  Result<std::string> CallEncoded(client::PlacementCall call);
+
   Process& process_;
   const std::shared_ptr<client::WatchEnvironment> env_;
-  const std::shared_ptr<Event> closed_;  // It is set once `core_` and all watches have closed.
+  const std::shared_ptr<Event> closed_;  // It is set once all clients and watches have closed.
   const std::unique_ptr<client::Connections> connections_;
   std::shared_ptr<client::TxnCore> core_;
+  client::RawClientOptions raw_options_;
+  std::optional<client::RawClient> raw_;
   std::atomic<std::uint64_t> clock_offset_ms_ = 0;  // It wraps around if the TSO is behind.
 };
 

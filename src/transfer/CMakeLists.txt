@@ -25,6 +25,8 @@ rutile_library(transfer
     backup/create.cc
     backup/progress_records.cc
     backup/snapshot.cc
+    bulk/bulk_job.cc
+    bulk/load.cc
     copy/cluster_side.cc
     copy/comparison.cc
     copy/copy.cc

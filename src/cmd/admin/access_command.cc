@@ -11,10 +11,10 @@
 
 #include "access/policy.h"
 #include "base/hex.h"
+#include "cmd/client_session.h"
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
-#include "cmd/session_command.h"
 #include "crypto/digest.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/rutile/operator.pb.h"
@@ -111,7 +111,7 @@ Status ShowAccess(const AccessFlags& flags, ClientSession& session) {
 Status FillGrant(const AccessFlags& flags, ClientSession& session, AccessGrant* grant) {
   RUTILE_ASSIGN_OR_RETURN(const TextFormat format, ParseTextFormat(flags.format));
   RUTILE_ASSIGN_OR_RETURN(*grant->mutable_prefix(), ParseBytes(format, flags.prefix));
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::uint32_t> keyspace, session.FindKeyspace());
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::uint32_t> keyspace, session.FindGivenKeyspace());
   if (keyspace) grant->set_keyspace(*keyspace);
   grant->set_right(flags.right == "admin"   ? AccessGrant::ADMIN
                    : flags.right == "write" ? AccessGrant::WRITE
@@ -161,8 +161,7 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
   // GetSettings makes each node catch up with placement, so the change is in effect everywhere when
   // the command exits and not a second later. The change is already committed, so errors are
   // ignored.
-  static_cast<void>(
-      CallMembers(session, flags.client, "/rutile.Operator/GetSettings", "", Seconds(2)));
+  static_cast<void>(CallMembers(session, "/rutile.Operator/GetSettings", "", Seconds(2)));
   return {};
 }
 
@@ -170,7 +169,6 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
 
 void AddAccess(CLI::App& app, int* exit_code) {
   CLI::App* access = app.add_subcommand("access", "Manage users, roles and permissions");
-  access->require_subcommand(1);
   const auto flags = std::make_shared<AccessFlags>();
   const auto change = [&](const char* name, const char* what, ChangeAccessRequest::Kind kind) {
     bool* const as_json = kind == ChangeAccessRequest::ADD_USER ? &flags->as_json : nullptr;
@@ -191,8 +189,7 @@ void AddAccess(CLI::App& app, int* exit_code) {
     flags->client.AddKeyspaceTo(*command);
     command->add_option("--prefix", flags->prefix,
                         "Key prefix that the grant covers (default: all keys)");
-    command->add_option("--format", flags->format, "Encoding of --prefix: text, hex or escaped")
-        ->capture_default_str();
+    AddFormat(*command, &flags->format, "--prefix");
     return command;
   };
   AddSessionCommand(*access, "show", "List all users and roles", flags, ShowAccess, exit_code);

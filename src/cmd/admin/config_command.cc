@@ -5,13 +5,11 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <cstdio>
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
 
 #include "base/printable.h"
-#include "cmd/cluster/node_settings.h"
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/flag_units.h"
@@ -96,16 +94,14 @@ OrderedJson SettingJson(const config::Setting& setting) {
 }
 
 Status Explain(const ConfigFlags& flags) {
-  if (flags.name.empty() && flags.as_json) {
-    OrderedJson all = OrderedJson::array();
-    for (const config::Setting& one : ListSettings()) all.push_back(SettingJson(one));
-    PrintJson(OrderedJson{{"settings", std::move(all)}});
-    return {};
-  }
   if (flags.name.empty()) {
+    OrderedJson all = OrderedJson::array();
     for (const config::Setting& one : ListSettings()) {
+      all.push_back(SettingJson(one));
+      if (flags.as_json) continue;
       PrintLine(fmt::format("{:24} {:10} {}", one.name, DescribeScope(one.scope), one.Get()));
     }
+    if (flags.as_json) PrintJson(OrderedJson{{"settings", std::move(all)}});
     return {};
   }
   RUTILE_ASSIGN_OR_RETURN(const config::Setting one, FindSetting(flags.name));
@@ -124,47 +120,35 @@ Status Explain(const ConfigFlags& flags) {
 }
 
 // Prints one line per setting if all nodes agree, and otherwise one line per distinct value. If
-// `only` is not empty, prints only that setting.
-void PrintSettings(const std::map<std::string, GetSettingsResponse>& nodes, std::string_view only) {
+// `only` is not empty, prints only that setting. `is_set` means that the cluster has just stored
+// it.
+Status PrintSettings(ClientSession& session, bool as_json, std::string_view only, bool is_set) {
+  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(session));
+  nlohmann::json json = nlohmann::json::object();
   std::map<std::string, std::map<std::string, std::string>> nodes_by_state;
   for (const auto& [node, response] : nodes) {
     for (const NodeSetting& one : response.settings()) {
       if (!only.empty() && one.name() != only) continue;
+      json[node][one.name()] = {{"value", one.value()}, {"origin", one.origin()}};
       std::string state = (one.value().empty() ? "-" : one.value()) + "  (" + one.origin();
-      if (one.has_next_value()) state += "; " + one.next_value() + " from the next start on";
-      nodes_by_state[one.name()][state + ")"] += " " + node;
+      if (one.has_next_value()) {
+        json[node][one.name()]["next_value"] = one.next_value();
+        state += "; " + one.next_value() + " from the next start on";
+      }
+      if (!as_json) nodes_by_state[one.name()][state + ")"] += " " + node;
+      if (is_set && (one.origin() == "flag" || one.origin() == "file")) {
+        PrintWarning(fmt::format("node {} keeps the value of its own {}; remove {} there", node,
+                                 one.origin(), only));
+      }
     }
   }
+  if (as_json) PrintJson(json);
   for (const auto& [name, states] : nodes_by_state) {
     for (const auto& [state, names] : states) {
-      const std::string where = states.size() == 1 ? "" : "  on" + names;
-      std::printf("%-24s %s%s\n", name.c_str(), state.c_str(), where.c_str());
+      PrintLine(fmt::format("{:24} {}{}", name, state, states.size() == 1 ? "" : "  on" + names));
     }
   }
-}
-
-void PrintSettingsJson(const std::map<std::string, GetSettingsResponse>& nodes,
-                       std::string_view only) {
-  nlohmann::json json = nlohmann::json::object();
-  for (const auto& [node, response] : nodes) {
-    for (const NodeSetting& one : response.settings()) {
-      if (!only.empty() && one.name() != only) continue;
-      json[node][one.name()] = {{"value", one.value()}, {"origin", one.origin()}};
-      if (one.has_next_value()) json[node][one.name()]["next_value"] = one.next_value();
-    }
-  }
-  PrintJson(json);
-}
-
-void WarnOfOverrides(const std::map<std::string, GetSettingsResponse>& nodes,
-                     const std::string& name) {
-  for (const auto& [node, response] : nodes) {
-    for (const NodeSetting& one : response.settings()) {
-      if (one.name() != name || (one.origin() != "flag" && one.origin() != "file")) continue;
-      std::fprintf(stderr, "warning: node %s keeps the value of its own %s; remove %s there\n",
-                   node.c_str(), one.origin().c_str(), name.c_str());
-    }
-  }
+  return {};
 }
 
 Status ShowSettings(const ConfigFlags& flags) {
@@ -173,9 +157,7 @@ Status ShowSettings(const ConfigFlags& flags) {
     RUTILE_ASSIGN_OR_RETURN(only, FindSetting(flags.name));
   }
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
-  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(*session, flags.client));
-  (flags.as_json ? PrintSettingsJson : PrintSettings)(nodes, only.name);
-  return {};
+  return PrintSettings(*session, flags.as_json, only.name, /*is_set=*/false);
 }
 
 Status ChangeAndPrint(ClientSession& session, const ConfigFlags& flags,
@@ -186,10 +168,7 @@ Status ChangeAndPrint(ClientSession& session, const ConfigFlags& flags,
   }
   RUTILE_RETURN_IF_ERROR(
       session.CallPlacement<OperatorDone>("/rutile.Operator/SetSetting", request).status());
-  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(session, flags.client));
-  (flags.as_json ? PrintSettingsJson : PrintSettings)(nodes, request.name());
-  if (request.has_value()) WarnOfOverrides(nodes, request.name());
-  return {};
+  return PrintSettings(session, flags.as_json, request.name(), request.has_value());
 }
 
 // Unlike SetForCluster(), this does not validate the change on the nodes. Any stored setting can be
@@ -214,8 +193,8 @@ Status SetForCluster(const ConfigFlags& flags) {
   request.set_value(value);
   RUTILE_ASSIGN_OR_RETURN(
       const std::vector<MemberResponse> checks,
-      CallMembers(*session, flags.client, "/rutile.Operator/CheckSetting",
-                  request.SerializeAsString(), Milliseconds(flags.client.timeout_ms)));
+      CallMembers(*session, "/rutile.Operator/CheckSetting", request.SerializeAsString(),
+                  Milliseconds(flags.client.timeout_ms)));
   // An unreachable node picks up the setting later. Enabling access control needs all nodes,
   // because one that lacks the cluster secret would be locked out.
   const bool needs_all = setting.name == "access-control" && flags.value == "on";
@@ -232,7 +211,6 @@ Status SetForCluster(const ConfigFlags& flags) {
 
 void AddConfig(CLI::App& app, int* exit_code) {
   CLI::App* config = app.add_subcommand("config", "Inspect and change settings");
-  config->require_subcommand(1);
   AddConfigCheck(*config, exit_code);
   const auto flags = std::make_shared<ConfigFlags>();
   const auto add = [&](const char* name, const char* what, Status (*action)(const ConfigFlags&)) {

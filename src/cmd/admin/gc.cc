@@ -10,16 +10,13 @@
 #include <string>
 
 #include "api/txn/txn_safe_point.h"
-#include "base/random.h"
 #include "base/units.h"
 #include "client/gc/gc_rounds.h"
 #include "cmd/client_session.h"
-#include "cmd/cluster/node_settings.h"
+#include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "config/gc_life.h"
-#include "env/posix/posix_clock.h"
-#include "env/posix/thread_executor.h"
 #include "proto/meta_storagepb.pb.h"
 
 namespace rutile::cmd {
@@ -35,14 +32,6 @@ struct GcFlags {
   bool is_dry_run = false;
 };
 
-Status CheckGcLife(const std::string& flag, std::int64_t life_ms) {
-  if (life_ms >= 1000 && life_ms <= server::kMaxGcMillis) return {};
-  return Status(Code::kInvalidArgument,
-                fmt::format("{} {}: the range is 1000 milliseconds to 30 days; transactions that "
-                            "run longer than the GC life time must be retried",
-                            flag, life_ms));
-}
-
 // Returns the longest gc-life-ms among the nodes that respond. It fails if TiDB controls GC,
 // because TiDB keeps its life time in a SQL table.
 Result<std::int64_t> FetchGcLife(const ClientFlags& flags) {
@@ -51,13 +40,12 @@ Result<std::int64_t> FetchGcLife(const ClientFlags& flags) {
   request.set_key(rpc::kTidbSchemaVersionKey);
   RUTILE_ASSIGN_OR_RETURN(const auto tidb, session->CallPlacement<meta_storagepb::GetResponse>(
                                                "/meta_storagepb.MetaStorage/Get", request));
-  if (tidb.header().has_error()) return Status(Code::kUnavailable, tidb.header().error().message());
   if (tidb.kvs_size() > 0) {
     return Status(Code::kFailedPrecondition,
                   "TiDB controls GC in this cluster, so gc-life-ms does not apply; leave GC to "
                   "TiDB, or pass a --life-ms of at least its tidb_gc_life_time");
   }
-  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(*session, flags));
+  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(*session));
   std::int64_t longest = 0;
   for (const auto& [name, response] : nodes) {
     for (const NodeSetting& setting : response.settings()) {
@@ -73,8 +61,11 @@ Result<std::int64_t> FetchGcLife(const ClientFlags& flags) {
 
 Result<std::int64_t> ChooseGcLife(const GcFlags& flags) {
   if (flags.life_ms) {
-    RUTILE_RETURN_IF_ERROR(CheckGcLife("--life-ms", *flags.life_ms));
-    return *flags.life_ms;
+    if (*flags.life_ms >= 1000 && *flags.life_ms <= server::kMaxGcMillis) return *flags.life_ms;
+    return Status(Code::kInvalidArgument,
+                  fmt::format("--life-ms {}: the range is 1000 milliseconds to 30 days; "
+                              "transactions that run longer than the GC life time must be retried",
+                              *flags.life_ms));
   }
   Result<std::int64_t> configured = FetchGcLife(flags.client);
   if (configured.ok()) return configured;
@@ -102,23 +93,17 @@ Status RunRound(const GcFlags& flags) {
   const Result<codec::ApiVersion> api = codec::ParseApiVersion(flags.api_version);
   if (!api.ok()) return api.status().WithContext("--api-version");
   RUTILE_ASSIGN_OR_RETURN(const std::int64_t life_ms, ChooseGcLife(flags));
-  // The client only provides the connections.
-  RUTILE_ASSIGN_OR_RETURN(const auto client, OpenClient(flags.client, flags.client.ToOptions()));
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   if (flags.is_dry_run) {
     return PrintDryRun("discard the versions that were replaced more than " +
                            FormatDuration(Milliseconds(life_ms)) +
                            " ago, unless a transaction or a GC barrier needs them",
                        flags.as_json);
   }
-  const posix::BootClock clock;
-  SeededRandom random(posix::RandomSeed());
-  posix::ThreadExecutor executor("gc");
-  client::GcOptions options;
-  options.client.endpoints = flags.client.EndpointList();
-  options.client.timeout = Milliseconds(flags.client.timeout_ms);
+  const client::WatchEnvironment& env = session->environment();
+  client::GcOptions options{.client = env.cluster, .life_time = Milliseconds(life_ms)};
   options.client.api = api.value();
-  options.life_time = Milliseconds(life_ms);
-  client::GcRounds rounds(options, client->connect(), clock, random, executor);
+  client::GcRounds rounds(options, env.connect, env.clock, env.random, env.executor);
   const Result<client::GcRoundResult> round = client::Await(rounds, &client::GcRounds::Run);
   client::AwaitClosed(rounds);
   if (round.ok()) Print(round.value(), flags.as_json);

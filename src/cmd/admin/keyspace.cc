@@ -10,7 +10,6 @@
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
-#include "cmd/session_command.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/rutile/node.pb.h"
 
@@ -45,11 +44,8 @@ Status List(const KeyspaceFlags& flags, ClientSession& session) {
           "/keyspacepb.Keyspace/GetAllKeyspaces", keyspacepb::GetAllKeyspacesRequest()));
   OrderedJson list = OrderedJson::array();
   for (const keyspacepb::KeyspaceMeta& keyspace : all.keyspaces()) {
-    if (flags.as_json) {
-      list.push_back(KeyspaceJson(keyspace));
-    } else {
-      Print(keyspace);
-    }
+    list.push_back(KeyspaceJson(keyspace));
+    if (!flags.as_json) Print(keyspace);
   }
   if (flags.as_json) PrintJson(OrderedJson{{"keyspaces", std::move(list)}});
   return {};
@@ -93,7 +89,7 @@ Status SetState(const KeyspaceFlags& flags, ClientSession& session) {
                   "unknown keyspace state '" + flags.state +
                       "'; the states are ENABLED, DISABLED, ARCHIVED and TOMBSTONE");
   }
-  RUTILE_ASSIGN_OR_RETURN(const std::uint32_t id, session.LookUpKeyspaceId(flags.name));
+  RUTILE_ASSIGN_OR_RETURN(const std::uint32_t id, session.FindKeyspace(flags.name));
   if (flags.is_dry_run)
     return PrintDryRun("set keyspace " + flags.name + " to " + flags.state, flags.as_json);
   request.set_id(id);
@@ -101,14 +97,7 @@ Status SetState(const KeyspaceFlags& flags, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const auto changed,
                           session.CallPlacement<keyspacepb::UpdateKeyspaceStateResponse>(
                               "/keyspacepb.Keyspace/UpdateKeyspaceState", request));
-  if (changed.header().has_error()) {
-    return Status(Code::kFailedPrecondition, changed.header().error().message());
-  }
-  if (flags.as_json) {
-    PrintJson(KeyspaceJson(changed.keyspace()));
-  } else {
-    Print(changed.keyspace());
-  }
+  flags.as_json ? PrintJson(KeyspaceJson(changed.keyspace())) : Print(changed.keyspace());
   return {};
 }
 
@@ -116,7 +105,6 @@ Status SetState(const KeyspaceFlags& flags, ClientSession& session) {
 
 void AddKeyspace(CLI::App& app, int* exit_code) {
   CLI::App* keyspace = app.add_subcommand("keyspace", "Manage keyspaces (API version v2 only)");
-  keyspace->require_subcommand(1);
   const auto flags = std::make_shared<KeyspaceFlags>();
   AddSessionCommand(*keyspace, "list", "List the id, name and state of each keyspace", flags, List,
                     exit_code);

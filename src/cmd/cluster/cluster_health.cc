@@ -14,7 +14,6 @@
 #include "base/json.h"
 #include "client/routing/placement_client.h"
 #include "cmd/commands.h"
-#include "env/posix/posix_clock.h"
 #include "node/bootstrap/cluster_conflicts.h"
 #include "node/health/health_json.h"
 
@@ -203,17 +202,15 @@ ClusterHealth CombineHealth(std::vector<MemberResponse> members) {
   return cluster;
 }
 
-Result<ClusterHealth> FetchHealth(ClientSession& session, const ClientFlags& flags,
-                                  node::StatusScope scope) {
-  const posix::PosixClock clock;
-  const Duration limit = Milliseconds(flags.timeout_ms);
-  const Instant deadline = clock.Now() + std::min(kStartupWait, limit);
+Result<ClusterHealth> FetchHealth(ClientSession& session, node::StatusScope scope) {
+  const Duration limit = session.timeout();
+  const Instant deadline = session.Now() + std::min(kStartupWait, limit);
   while (true) {
     RUTILE_ASSIGN_OR_RETURN(
         std::vector<MemberResponse> members,
-        FetchMemberStatuses(session, flags, std::min(kHealthCallTimeout, limit), scope));
+        FetchMemberStatuses(session, std::min(kHealthCallTimeout, limit), scope));
     ClusterHealth cluster = CombineHealth(std::move(members));
-    if (clock.Now() >= deadline || !IsAboutToBeReady(cluster)) return cluster;
+    if (session.Now() >= deadline || !IsAboutToBeReady(cluster)) return cluster;
     std::this_thread::sleep_for(kStartupPoll);
   }
 }

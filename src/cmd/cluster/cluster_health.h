@@ -29,8 +29,7 @@ ClusterHealth CombineHealth(std::vector<MemberResponse> members);
 
 // Queries all members and combines their responses. If a node has only just started, this waits up
 // to three seconds for it to become ready.
-Result<ClusterHealth> FetchHealth(ClientSession& session, const ClientFlags& flags,
-                                  node::StatusScope scope);
+Result<ClusterHealth> FetchHealth(ClientSession& session, node::StatusScope scope);
 
 // Returns "what: action" for each warning, or for each problem that is not a warning.
 std::vector<std::string> DescribeWarnings(const node::Health& health);

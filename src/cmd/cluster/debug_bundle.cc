@@ -44,7 +44,7 @@ Status Collect(ClientSession& session, const BundleFlags& flags, const std::stri
                const std::string& request, BundleFiles* files, const OnResponse& on_response) {
   const Duration timeout = Milliseconds(flags.client.timeout_ms) + Seconds(flags.profile_seconds);
   RUTILE_ASSIGN_OR_RETURN(const std::vector<MemberResponse> nodes,
-                          CallMembers(session, flags.client, method, request, timeout));
+                          CallMembers(session, method, request, timeout));
   for (const MemberResponse& node : nodes) {
     Response response;
     if (node.status.ok() && response.ParseFromString(node.status.value())) {
@@ -58,8 +58,9 @@ Status Collect(ClientSession& session, const BundleFlags& flags, const std::stri
   return {};
 }
 
-void CollectEvents(ClientSession& session, const ClientFlags& flags, BundleFiles* files) {
-  const Result<std::vector<ClusterEvent>> events = EventReader(session, flags).ReadNew();
+void CollectEvents(ClientSession& session, BundleFiles* files) {
+  monitoring::EventCursor cursor;
+  const Result<std::vector<ClusterEvent>> events = ReadNewEvents(session, &cursor);
   if (!events.ok()) {
     (*files)["missing.txt"] += "events: " + events.status().ToString() + "\n";
     return;
@@ -73,6 +74,8 @@ void CollectEvents(ClientSession& session, const ClientFlags& flags, BundleFiles
 Result<BundleFiles> CollectAll(BundleFlags flags) {
   flags.client.allows_mixed_clusters = true;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
+  const Duration patience = std::min(Seconds(2), session->timeout());
+  const std::vector<std::uint64_t> before = session->ReadClusterIds(patience);
   BundleFiles files;
   StatusRequest status;
   status.set_brief(true);
@@ -96,7 +99,14 @@ Result<BundleFiles> CollectAll(BundleFlags flags) {
       [](const DiagnoseResponse& response, const auto& add) {
         for (const auto& [name, bytes] : response.files()) add(name, bytes);
       }));
-  CollectEvents(*session, flags.client, &files);
+  const auto may_be_same = [](auto a, auto b) { return a == b || a == 0 || b == 0; };
+  if (!std::ranges::equal(before, session->ReadClusterIds(patience), may_be_same)) {
+    return Status(
+        Code::kFailedPrecondition,
+        flags.client.endpoints +
+            " belongs to another cluster now; no bundle was written, so run the command again");
+  }
+  CollectEvents(*session, &files);
   return files;
 }
 

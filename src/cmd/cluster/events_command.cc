@@ -62,11 +62,14 @@ Status PrintEvents(std::vector<ClusterEvent> events, const EventsFlags& flags, s
   return FlushOutput();
 }
 
-// Returns only if the output fails. It waits for a cluster that is down, whose events matter most.
-Status FollowEvents(EventReader& reader, const EventsFlags& flags) {
+// Returns only if the output fails or another cluster has replaced this one. It waits for a cluster
+// that is down, whose events matter most.
+Status FollowEvents(ClientSession& session, monitoring::EventCursor cursor,
+                    const EventsFlags& flags) {
   for (bool was_failing = false;;) {
     std::this_thread::sleep_for(kFollowInterval);
-    Result<std::vector<ClusterEvent>> events = reader.ReadNew();
+    Result<std::vector<ClusterEvent>> events = ReadNewEvents(session, &cursor);
+    if (client::IsOtherCluster(events.status())) return events.status();
     if (!std::exchange(was_failing, !events.ok()) && !events.ok()) {
       std::fprintf(stderr, "warning: cannot read events from any node; retrying: %s\n",
                    Printable(events.status().message()).c_str());
@@ -81,8 +84,8 @@ Status ShowEvents(EventsFlags flags) {
     RUTILE_ASSIGN_OR_RETURN(flags.filter.since_ms, ParseSince(flags.since));
   }
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
-  EventReader reader(*session, flags.client);
-  RUTILE_ASSIGN_OR_RETURN(std::vector<ClusterEvent> events, reader.ReadNew());
+  monitoring::EventCursor cursor;
+  RUTILE_ASSIGN_OR_RETURN(std::vector<ClusterEvent> events, ReadNewEvents(*session, &cursor));
   const monitoring::EventFilter by_node{.node = flags.filter.node};
   const auto involves_node = [&](const ClusterEvent& event) { return by_node.Matches(event); };
   if (!by_node.node.empty() && std::ranges::none_of(events, involves_node)) {
@@ -92,7 +95,7 @@ Status ShowEvents(EventsFlags flags) {
   const std::size_t limit =
       flags.limit.value_or(flags.since.empty() ? kDefaultEventLimit : SIZE_MAX);
   RUTILE_RETURN_IF_ERROR(PrintEvents(std::move(events), flags, limit));
-  return flags.follow ? FollowEvents(reader, flags) : Status();
+  return flags.follow ? FollowEvents(*session, std::move(cursor), flags) : Status();
 }
 
 }  // namespace

@@ -3,9 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdint>
-#include <cstdio>
 #include <deque>
-#include <functional>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -17,14 +15,14 @@
 #include "base/json.h"
 #include "cmd/client_session.h"
 #include "cmd/cluster/cluster_health.h"
-#include "cmd/cluster/cluster_table.h"
+#include "cmd/cluster/node_versions.h"
 #include "cmd/commands.h"
-#include "cmd/session_command.h"
-#include "env/posix/posix_clock.h"
 #include "proto/rutile/node.pb.h"
 
 namespace rutile::cmd {
 namespace {
+
+using Json = nlohmann::json;
 
 constexpr Duration kPollInterval = Seconds(1);
 constexpr Duration kReportInterval = Seconds(10);
@@ -43,10 +41,19 @@ struct NodeFlags {
   bool is_dry_run = false;
 };
 
-Result<std::string> FetchCluster(ClientSession& session) {
+Result<Json> FetchCluster(ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(auto response, session.CallPlacement<StatusResponse>(
                                              "/rutile.Node/Cluster", StatusRequest()));
-  return std::move(*response.mutable_json());
+  return ParseJson<Json>(response.json());
+}
+
+// Finds a node by name, address or store id in the output of node::ClusterJson, or returns null.
+const Json* FindListedNode(const Json& cluster, const std::string& name) {
+  for (const Json& node : cluster["nodes"]) {
+    if (node["name"] == name || node["address"] == name || node["store_id"].dump() == name)
+      return &node;
+  }
+  return nullptr;
 }
 
 Status SetNode(ClientSession& session, const SetNodeRequest& request) {
@@ -68,30 +75,24 @@ Status SetState(ClientSession& session, const std::string& node, SetNodeRequest:
 // progress. It only watches: the operation continues if the command exits.
 class ProgressWatcher {
  public:
-  // Describes what the node still has to give up, or returns nullopt when it is done. The argument
-  // is nullopt if the node is no longer in the cluster.
-  using DescribeRemaining =
-      std::function<std::optional<std::string>(const std::optional<NodeSummary>&)>;
+  // Describes what the node still has to give up, or returns an empty string when it is done.
+  using DescribeRemaining = std::string (*)(const Json& node);
 
-  ProgressWatcher(ClientSession& session, const NodeFlags& flags,
-                  DescribeRemaining describe_remaining)
-      : session_(session),
-        flags_(flags),
-        describe_remaining_(std::move(describe_remaining)),
-        started_at_(clock_.Now()) {}
+  ProgressWatcher(ClientSession& session, const NodeFlags& flags, DescribeRemaining describe)
+      : session_(session), flags_(flags), describe_remaining_(describe) {}
 
   // Returns kDeadlineExceeded if --wait-seconds expires first. The operation continues in that
   // case.
   Status Run() {
     while (true) {
-      const Result<std::string> cluster = FetchCluster(session_);
-      const Instant now = clock_.Now();
+      const Result<Json> cluster = FetchCluster(session_);
+      if (client::IsOtherCluster(cluster.status())) return cluster.status();
+      const Instant now = session_.Now();
       if (cluster.ok()) {
         last_response_at_ = now;
-        const std::optional<NodeSummary> summary = FindNodeSummary(cluster.value(), flags_.node);
-        const std::optional<std::string> remaining = describe_remaining_(summary);
-        if (!remaining) return {};
-        if (summary) ReportProgress(*summary, *remaining, now);
+        const Json* node = FindListedNode(cluster.value(), flags_.node);
+        if (node == nullptr || describe_remaining_(*node).empty()) return {};
+        ReportProgress(*node, now);
       } else if (now - last_response_at_ > kUnreachableTimeout) {
         return Status(cluster.status())
             .WithContext("the operation continues, but its progress cannot be read");
@@ -108,42 +109,36 @@ class ProgressWatcher {
   }
 
  private:
-  void ReportProgress(const NodeSummary& summary, const std::string& remaining, Instant now) {
-    byte_samples_.emplace_back(now, summary.bytes);
+  void ReportProgress(const Json& node, Instant now) {
+    byte_samples_.emplace_back(now, node["bytes"].get<std::uint64_t>());
     while (now - byte_samples_.front().first > kRateWindow) byte_samples_.pop_front();
-    if (summary.stuck != stuck_) {
-      stuck_ = summary.stuck;
-      for (const NodeSummary::Stuck& one : stuck_) {
-        std::printf("region %llu does not move: %s\n", static_cast<unsigned long long>(one.region),
-                    one.why.c_str());
+    if (std::exchange(stuck_, node["stuck"]) != node["stuck"]) {
+      for (const Json& one : stuck_) {
+        PrintNow("region " + one["region"].dump() + " does not move: " + one.value("why", ""));
       }
-      std::fflush(stdout);
     }
-    removal_waits_ = summary.removal_waits;
+    removal_waits_ = node.value("removal_waits", "");
     if (last_report_at_ && now - *last_report_at_ < kReportInterval) return;
     last_report_at_ = now;
-    std::printf("%s: %s left%s\n", flags_.node.c_str(), remaining.c_str(),
-                FormatRate(summary, now).c_str());
-    if (!removal_waits_.empty()) {
-      std::printf("%s is not removed yet: %s\n", flags_.node.c_str(), removal_waits_.c_str());
-    }
-    std::fflush(stdout);
+    PrintNow(flags_.node + ": " + describe_remaining_(node) + " left" + FormatRate());
+    if (!removal_waits_.empty()) PrintNow(flags_.node + " is not removed yet: " + removal_waits_);
   }
 
   // Returns the last known reason for the delay, as the end of an error message.
   std::string FormatBlocker() const {
     if (stuck_.empty()) return removal_waits_.empty() ? "" : ": " + removal_waits_;
-    return fmt::format(": region {} does not move because {}", stuck_.front().region,
-                       stuck_.front().why);
+    return fmt::format(": region {} does not move because {}", stuck_[0]["region"].dump(),
+                       stuck_[0].value("why", ""));
   }
 
   // Returns the rate and the estimated time remaining, or an empty string if nothing has moved.
-  std::string FormatRate(const NodeSummary& summary, Instant now) const {
+  std::string FormatRate() const {
+    const auto& [now, left] = byte_samples_.back();
     const auto& [since, bytes] = byte_samples_.front();
     const double seconds = ToSeconds(now - since);
-    if (bytes <= summary.bytes || seconds <= 0) return {};
-    const double rate = static_cast<double>(bytes - summary.bytes) / seconds;
-    const auto eta_seconds = static_cast<std::uint64_t>(static_cast<double>(summary.bytes) / rate);
+    if (bytes <= left || seconds <= 0) return {};
+    const double rate = static_cast<double>(bytes - left) / seconds;
+    const auto eta_seconds = static_cast<std::uint64_t>(static_cast<double>(left) / rate);
     return fmt::format(", {}/s, about {} s to go",
                        FormatRoundedSize(static_cast<std::uint64_t>(rate)), eta_seconds);
   }
@@ -151,25 +146,22 @@ class ProgressWatcher {
   ClientSession& session_;
   const NodeFlags& flags_;
   const DescribeRemaining describe_remaining_;
-  const posix::PosixClock clock_;
-  const Instant started_at_;
+  const Instant started_at_ = session_.Now();
   Instant last_response_at_ = started_at_;
   // The node's data size at each poll within kRateWindow.
   std::deque<std::pair<Instant, std::uint64_t>> byte_samples_;
-  std::vector<NodeSummary::Stuck> stuck_;
+  Json stuck_;  // The regions that cannot be moved off the node. The list may be incomplete.
   std::string removal_waits_;
   std::optional<Instant> last_report_at_;
 };
 
-std::optional<std::string> DescribeLeaders(const std::optional<NodeSummary>& node) {
-  if (!node || node->leaders == 0) return std::nullopt;
-  return fmt::format("{} leaders", node->leaders);
+std::string DescribeLeaders(const Json& node) {
+  return node["leaders"] == 0 ? "" : node["leaders"].dump() + " leaders";
 }
 
-std::optional<std::string> DescribeReplicas(const std::optional<NodeSummary>& node) {
-  if (!node) return std::nullopt;
-  return fmt::format("{} regions with {}{}", node->regions, FormatRoundedSize(node->bytes),
-                     node->is_placement_member ? " and a part of placement" : "");
+std::string DescribeReplicas(const Json& node) {
+  return node["regions"].dump() + " regions with " + FormatRoundedSize(node["bytes"]) +
+         (node["is_placement_member"].get<bool>() ? " and a part of placement" : "");
 }
 
 Status NoSuchNode(const std::string& node) {
@@ -183,10 +175,11 @@ Status Drain(const NodeFlags& flags, ClientSession& session) {
 
 Status Remove(const NodeFlags& flags, ClientSession& session) {
   if (flags.is_dry_run) {
-    RUTILE_ASSIGN_OR_RETURN(const std::string cluster, FetchCluster(session));
-    const auto replicas = DescribeReplicas(FindNodeSummary(cluster, flags.node));
-    if (!replicas) return NoSuchNode(flags.node);
-    return PrintDryRun("remove " + flags.node + ", if other nodes can take its " + *replicas);
+    RUTILE_ASSIGN_OR_RETURN(const Json cluster, FetchCluster(session));
+    const Json* node = FindListedNode(cluster, flags.node);
+    if (node == nullptr) return NoSuchNode(flags.node);
+    return PrintDryRun("remove " + flags.node + ", if other nodes can take its " +
+                       DescribeReplicas(*node));
   }
   RUTILE_RETURN_IF_ERROR(SetState(session, flags.node, SetNodeRequest::LEAVING));
   return ProgressWatcher(session, flags, DescribeReplicas).Run();
@@ -194,9 +187,9 @@ Status Remove(const NodeFlags& flags, ClientSession& session) {
 
 Status SetReplicaCount(const NodeFlags& flags, ClientSession& session) {
   if (flags.is_dry_run) {
-    RUTILE_ASSIGN_OR_RETURN(const std::string cluster, FetchCluster(session));
+    RUTILE_ASSIGN_OR_RETURN(const Json cluster, FetchCluster(session));
     return PrintDryRun(fmt::format("keep {} replicas of each region instead of {}", flags.replicas,
-                                   ParseJson<nlohmann::json>(cluster)["replicas"].dump()));
+                                   cluster["replicas"].dump()));
   }
   SetNodeRequest request;
   request.set_replicas(flags.replicas);
@@ -211,22 +204,20 @@ Status Replace(const NodeFlags& flags, ClientSession& session) {
                   "`rutile serve --name " +
                       flags.node + " --join ADDRESS`; no command is needed");
   }
-  const posix::PosixClock clock;
-  const Instant started_at = clock.Now();
+  const Instant started_at = session.Now();
   for (bool has_printed = false;; has_printed = true) {
-    RUTILE_ASSIGN_OR_RETURN(const std::string cluster, FetchCluster(session));
-    if (!FindNodeSummary(cluster, flags.node)) return NoSuchNode(flags.node);
-    if (flags.is_dry_run || FindNodeSummary(cluster, flags.replacement))
+    RUTILE_ASSIGN_OR_RETURN(const Json cluster, FetchCluster(session));
+    if (FindListedNode(cluster, flags.node) == nullptr) return NoSuchNode(flags.node);
+    if (flags.is_dry_run || FindListedNode(cluster, flags.replacement) != nullptr)
       return Remove(flags, session);
-    if (flags.wait_seconds && clock.Now() - started_at >= Seconds(*flags.wait_seconds)) {
+    if (flags.wait_seconds && session.Now() - started_at >= Seconds(*flags.wait_seconds)) {
       return Status(Code::kNotFound, "node " + flags.replacement +
                                          " has not joined; start it with `rutile serve --join`");
     }
     if (!has_printed) {
-      std::printf("waiting for node %s to join: start it with `rutile serve --name %s --join %s`\n",
-                  flags.replacement.c_str(), flags.replacement.c_str(),
-                  flags.client.EndpointList().front().c_str());
-      std::fflush(stdout);
+      PrintNow(fmt::format(
+          "waiting for node {0} to join: start it with `rutile serve --name {0} --join {1}`",
+          flags.replacement, flags.client.EndpointList().front()));
     }
     std::this_thread::sleep_for(kPollInterval);
   }
@@ -234,38 +225,82 @@ Status Replace(const NodeFlags& flags, ClientSession& session) {
 
 using NodeAction = Status (*)(const NodeFlags&, ClientSession&);
 
-// Unlike FetchCluster(), this works without a placement leader.
-Result<std::string> FetchClusterFromPrimary(ClientSession& session, const ClientFlags& flags,
-                                            const ClusterHealth& cluster) {
-  const std::vector<std::string> addresses =
-      cluster.primary ? std::vector{cluster.members[*cluster.primary].address}
-                      : flags.EndpointList();
-  Status last;
-  for (const Result<std::string>& answer :
-       session.CallAll(addresses, "/rutile.Node/Cluster", "", Milliseconds(flags.timeout_ms))) {
-    StatusResponse response;
-    if (answer.ok() && response.ParseFromString(answer.value())) return response.json();
-    last =
-        answer.ok() ? Status(Code::kInternal, "cannot parse the list of nodes") : answer.status();
-  }
-  return last;
+// Returns the "state" column. For a serving node that is not up, the health (such as "silent")
+// replaces the state, because it says more.
+std::string StateOf(const Json& node) {
+  std::string state = node["state"];
+  const std::string health = node["health"];
+  if (health == "up") return state;
+  return state == "serving" ? health : state + ", " + health;
 }
 
-int List(NodeFlags flags) {
+void PrintNodes(const Json& nodes, const NodeVersions& versions) {
+  static constexpr char kRow[] = "{:10} {:22} {:17} {:>8} {:>8} {:>10} {:>10}  {:8} {}";
+  PrintLine(fmt::format(kRow, "node", "address", "state", "regions", "leaders", "size", "free",
+                        "zone", "version"));
+  for (const Json& node : nodes) {
+    const std::string zone = node["zone"];
+    const auto version = versions.find(node["store_id"].get<std::uint64_t>());
+    PrintLine(fmt::format(kRow, node.value("name", ""), node.value("address", ""), StateOf(node),
+                          node["regions"].dump(), node["leaders"].dump(),
+                          FormatRoundedSize(node["bytes"]), FormatRoundedSize(node["free_bytes"]),
+                          zone.empty() ? "-" : zone,
+                          version == versions.end() ? kUnknownNodeVersion : version->second));
+  }
+}
+
+void PrintMoves(const Json& cluster) {
+  if (cluster["moves_under_way"] == 0) return;
+  PrintLine("\n" + cluster["moves_under_way"].dump() + " replicas on their way:");
+  for (const Json& move : cluster["moves"]) {
+    const std::string from = move["from"].is_null() ? "" : " from " + move.value("from", "");
+    const std::string to = move["to"].is_null() ? "" : " to " + move.value("to", "");
+    PrintLine(fmt::format("- region {} ({}){}{}: {}", move["region"].dump(),
+                          FormatRoundedSize(move["bytes"]), from, to, move.value("why", "")));
+    const std::string stuck = move.value("stuck", "");
+    if (!stuck.empty()) PrintLine("  stuck: " + stuck);
+  }
+}
+
+void PrintStuck(const Json& node) {
+  const std::string name = node["name"];
+  const std::string waits = node.value("removal_waits", "");
+  if (!waits.empty()) PrintLine("\n" + name + " is not removed yet: " + waits);
+  if (node["stuck_regions"] == 0) return;
+  PrintLine("\n" + node["stuck_regions"].dump() + " regions do not leave " + name + ":");
+  for (const Json& stuck : node["stuck"]) {
+    PrintLine("- region " + stuck["region"].dump() + ": " + stuck.value("why", ""));
+  }
+}
+
+// Returns `cluster` with `health` in place of the verdict of the node that described it.
+std::string WithHealth(const std::string& cluster, const node::Health& health) {
+  using Ordered = nlohmann::ordered_json;
+  Ordered json = ParseJson<Ordered>(cluster);
+  const Ordered verdict = ParseJson<Ordered>(node::HealthJson(health));
+  for (const char* field : {"healthy", "problems", "warnings"}) json[field] = verdict[field];
+  return DumpJson(json);
+}
+
+Result<int> List(NodeFlags flags) {
   flags.client.allows_mixed_clusters = true;
-  const auto session = ClientSession::Open(flags.client);
-  if (!session.ok()) return Fail(session.status());
-  const Result<ClusterHealth> verdict =
-      FetchHealth(*session.value(), flags.client, {.is_brief = true});
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
+  const Result<ClusterHealth> verdict = FetchHealth(*session, {.is_brief = true});
   if (!verdict.ok()) return FailWithoutVerdict(verdict.status());
-  const Result<std::string> cluster =
-      FetchClusterFromPrimary(*session.value(), flags.client, verdict.value());
-  if (!cluster.ok()) return Fail(cluster.status());
-  const node::Health& health = verdict.value().health;
+  const auto& [members, health, primary] = verdict.value();
+  // Unlike FetchCluster(), this works without a placement leader.
+  const auto responses = session->CallNodes<StatusResponse>(
+      primary ? std::vector{members[*primary].address} : flags.client.EndpointList(),
+      "/rutile.Node/Cluster", StatusRequest(), session->timeout());
+  const auto response = std::ranges::find_if(responses, &Result<StatusResponse>::ok);
+  if (response == responses.end()) return responses.back().status();
   if (flags.as_json) {
-    PrintLine(WithHealth(cluster.value(), health));
+    PrintLine(WithHealth(response->value().json(), health));
   } else {
-    PrintCluster(cluster.value(), FindNodeVersions(verdict.value().members));
+    const Json cluster = ParseJson<Json>(response->value().json());
+    PrintNodes(cluster["nodes"], FindNodeVersions(members));
+    PrintMoves(cluster);
+    for (const Json& node : cluster["nodes"]) PrintStuck(node);
     PrintHealth(health, DescribeWarnings(health));
   }
   return ExitCodeOf(health);
@@ -275,7 +310,6 @@ int List(NodeFlags flags) {
 
 void AddNode(CLI::App& app, int* exit_code) {
   CLI::App* node = app.add_subcommand("node", "List, drain, decommission and replace nodes");
-  node->require_subcommand(1);
   const auto flags = std::make_shared<NodeFlags>();
   const auto add = [&](const char* name, const char* what, NodeAction action) {
     const auto run = [flags, action](ClientSession& session) {
@@ -301,7 +335,7 @@ void AddNode(CLI::App& app, int* exit_code) {
       "list", "List nodes, their data and replica moves in progress; exits with 4 if unhealthy");
   flags->client.AddTo(*list);
   list->add_flag("--json", flags->as_json, "Print JSON");
-  list->callback([flags, exit_code] { *exit_code = List(*flags); });
+  OnRunWithCode(*list, exit_code, [flags] { return List(*flags); });
 
   add_wait_option(add_node_argument(
       add("drain", "Move all leaders off a node, for example before maintenance", Drain)));

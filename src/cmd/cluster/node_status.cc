@@ -8,6 +8,7 @@
 
 #include "base/json.h"
 #include "client/routing/placement_client.h"
+#include "cmd/commands.h"
 #include "proto/rutile/node.pb.h"
 
 namespace rutile::cmd {
@@ -18,6 +19,7 @@ constexpr Duration kTimeToListReplica = Microseconds(500);
 
 // Turns the status of a node that is not a member of `cluster` into an error.
 void MarkIfForeign(std::uint64_t cluster, MemberResponse* response) {
+  response->is_foreign = client::IsOtherCluster(response->status.status());
   if (!response->status.ok()) return;
   const auto found =
       ParseJson<nlohmann::json>(response->status.value()).value("cluster_id", cluster);
@@ -67,6 +69,10 @@ std::vector<Result<std::string>> FetchNodeStatuses(ClientSession& session,
   std::vector<Result<std::string>> responses =
       session.CallAll(addresses, "/rutile.Node/Status", request.SerializeAsString(), timeout);
   for (std::size_t i = 0; i < responses.size(); ++i) {
+    if (client::IsOtherCluster(responses[i].status())) {
+      responses[i] =
+          responses[i].status().WithContext(addresses[i] + " belongs to another cluster");
+    }
     if (!responses[i].ok()) continue;
     rutile::StatusResponse status_response;
     const bool is_status = status_response.ParseFromString(responses[i].value()) &&
@@ -81,11 +87,10 @@ std::vector<Result<std::string>> FetchNodeStatuses(ClientSession& session,
   return responses;
 }
 
-Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session,
-                                                        const ClientFlags& flags, Duration timeout,
+Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session, Duration timeout,
                                                         node::StatusScope scope) {
   Status last(Code::kInvalidArgument, "--endpoint: no address given");
-  const std::vector<std::string> endpoints = flags.EndpointList();
+  const std::vector<std::string> endpoints = session.flags().EndpointList();
   const std::vector<Result<std::string>> brief =
       FetchNodeStatuses(session, endpoints, timeout, {.is_brief = true});
   for (const Result<std::string>& first : brief) {
@@ -112,21 +117,21 @@ Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session,
       MarkIfForeign(status["cluster_id"], &responses.back());
       MarkIfSuccessor(&responses.back());
     }
-    if (flags.allows_mixed_clusters) {
+    if (session.flags().allows_mixed_clusters) {
       AddForeignEndpoints(status["cluster_id"], endpoints, brief, &responses);
     }
     return responses;
   }
   if (client::IsDenial(last) || endpoints.empty()) return last;
-  return std::move(last).WithContext("cannot connect to " + flags.endpoints + ": no node answered");
+  return std::move(last).WithContext("cannot connect to " + session.flags().endpoints +
+                                     ": no node answered");
 }
 
-Result<std::vector<MemberResponse>> CallMembers(ClientSession& session, const ClientFlags& flags,
-                                                const std::string& method,
+Result<std::vector<MemberResponse>> CallMembers(ClientSession& session, const std::string& method,
                                                 const std::string& request, Duration timeout) {
-  const Duration brief = std::min(Seconds(2), Milliseconds(flags.timeout_ms));
+  const Duration brief = std::min(Seconds(2), session.timeout());
   RUTILE_ASSIGN_OR_RETURN(std::vector<MemberResponse> members,
-                          FetchMemberStatuses(session, flags, brief, {.is_brief = true}));
+                          FetchMemberStatuses(session, brief, {.is_brief = true}));
   std::vector<std::string> addresses;
   addresses.reserve(members.size());
   for (const MemberResponse& member : members) {
@@ -138,6 +143,22 @@ Result<std::vector<MemberResponse>> CallMembers(ClientSession& session, const Cl
     if (!member.is_foreign) member.status = std::move(*response++);
   }
   return members;
+}
+
+Result<std::map<std::string, GetSettingsResponse>> FetchNodeSettings(ClientSession& session) {
+  RUTILE_ASSIGN_OR_RETURN(
+      const std::vector<MemberResponse> nodes,
+      CallMembers(session, "/rutile.Operator/GetSettings", "", session.timeout()));
+  std::map<std::string, GetSettingsResponse> all;
+  for (const MemberResponse& node : nodes) {
+    if (node.status.status().code() == Code::kFailedPrecondition) return node.status.status();
+    std::string problem(node.status.status().message());
+    if (node.status.ok() && all[node.name].ParseFromString(node.status.value())) {
+      problem = all[node.name].error();
+    }
+    if (!problem.empty()) PrintWarning("node " + node.name + ": " + problem);
+  }
+  return all;
 }
 
 }  // namespace rutile::cmd

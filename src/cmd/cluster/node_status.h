@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -8,6 +9,7 @@
 #include "base/time.h"
 #include "cmd/client_session.h"
 #include "node/status_json.h"
+#include "proto/rutile/operator.pb.h"
 
 namespace rutile::cmd {
 
@@ -31,13 +33,14 @@ struct MemberResponse {
 };
 // Gets the member list from the first endpoint that responds, and returns the status of every
 // member. If the flags allow mixed clusters, endpoints of other clusters are appended.
-Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session,
-                                                        const ClientFlags& flags, Duration timeout,
+Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session, Duration timeout,
                                                         node::StatusScope scope);
 
 // Calls `method` on all members concurrently. Each `status` holds the serialized response.
-Result<std::vector<MemberResponse>> CallMembers(ClientSession& session, const ClientFlags& flags,
-                                                const std::string& method,
+Result<std::vector<MemberResponse>> CallMembers(ClientSession& session, const std::string& method,
                                                 const std::string& request, Duration timeout);
+
+// Returns the settings of each node that responds, by node name, and warns about the other nodes.
+Result<std::map<std::string, GetSettingsResponse>> FetchNodeSettings(ClientSession& session);
 
 }  // namespace rutile::cmd

@@ -1,13 +1,10 @@
 #include <CLI/CLI.hpp>
-#include <cstdio>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
-#include "env/posix/posix_clock.h"
 #include "recovery/recovery.h"
 
 namespace rutile::cmd {
@@ -30,19 +27,12 @@ class RecoverEnvironment final : public recovery::Environment {
                                            Duration timeout) override {
     return session_.CallAll(addresses, method, request, timeout);
   }
-  Instant Now() override { return clock_.Now(); }
-  Status Sleep(Duration duration) override {
-    std::this_thread::sleep_for(duration);
-    return {};
-  }
-  void Print(const std::string& line) override {
-    std::printf("%s\n", line.c_str());
-    std::fflush(stdout);
-  }
+  Instant Now() override { return session_.Now(); }
+  Status Sleep(Duration duration) override { return session_.process().Sleep(duration); }
+  void Print(const std::string& line) override { PrintNow(line); }
 
  private:
   ClientSession& session_;
-  const posix::PosixClock clock_ = {};
 };
 
 Status Recover(const RecoverFlags& flags) {

@@ -48,7 +48,7 @@ void AddCurrentMembers(RegionAdmin& admin, OrderedJson& result) {
 
 Status Run(const RegionFlags& flags, const RegionAction& action) {
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
-  RegionAdmin admin(*session, flags.client, RegionId(flags.region), Seconds(flags.wait_seconds),
+  RegionAdmin admin(*session, RegionId(flags.region), Seconds(flags.wait_seconds),
                     flags.as_json ? stderr : stdout);
   if (flags.is_dry_run) {
     const PeerId peer(flags.peer);
@@ -109,7 +109,6 @@ CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string
 void AddRegion(CLI::App& app, int* exit_code) {
   CLI::App* region =
       app.add_subcommand("region", "List regions, split them, and move their replicas and leaders");
-  region->require_subcommand(1);
   AddRegionListing(*region, exit_code);
   const auto flags = std::make_shared<RegionFlags>();
   const auto peer = [&](CLI::App* command) {

@@ -13,9 +13,8 @@
 #include <utility>
 
 #include "base/json.h"
-#include "client/routing/placement_client.h"
 #include "cmd/cluster/node_status.h"
-#include "env/posix/posix_clock.h"
+#include "job/retry.h"
 #include "proto/pdpb.pb.h"
 #include "store/region/region.h"
 
@@ -27,26 +26,12 @@ using Json = nlohmann::json;
 constexpr Duration kCallTimeout = Seconds(5);
 constexpr Duration kRetryInterval = Milliseconds(200);
 
-Instant Now() { return posix::PosixClock().Now(); }
-
 MemberStep Step(MemberStep::Kind kind, PeerId peer, StoreId store = {}) {
   MemberStep step;
   step.set_kind(kind);
   step.set_peer_id(peer.value());
   step.set_store_id(store.value());
   return step;
-}
-
-template <class Response>
-Result<Response> Call(ClientSession& session, const std::string& address, const std::string& method,
-                      const google::protobuf::Message& request) {
-  RUTILE_ASSIGN_OR_RETURN(const std::string bytes,
-                          session.Call(address, method, request.SerializeAsString(), kCallTimeout));
-  Response response;
-  if (!response.ParseFromString(bytes)) {
-    return Status(Code::kCorruption, address + ": cannot parse the response");
-  }
-  return response;
 }
 
 // Updates `*found` if the node's status shows it as the region's leader in a higher term.
@@ -72,26 +57,31 @@ void UpdateLeaderView(RegionId region, const std::string& address, const Json& s
 }  // namespace
 
 const RegionAdmin::Member* RegionAdmin::View::Find(PeerId peer) const {
-  const auto found = std::find_if(members.begin(), members.end(),
-                                  [peer](const Member& member) { return member.peer == peer; });
+  const auto found = std::ranges::find(members, peer, &Member::peer);
   return found == members.end() ? nullptr : &*found;
 }
 
-RegionAdmin::RegionAdmin(ClientSession& session, const ClientFlags& flags, RegionId region,
-                         Duration limit, std::FILE* progress)
-    : session_(session),
-      flags_(flags),
-      region_(region),
-      deadline_(Now() + limit),
-      progress_(progress) {}
+template <class Response>
+Result<Response> RegionAdmin::CallLeader(const View& view, const char* method,
+                                         const transport::Message& request) {
+  return session_.CallNodes<Response>({view.leader_address}, method, request, kCallTimeout).front();
+}
+
+Result<RegionAdmin::View> RegionAdmin::AwaitView() {
+  while (true) {
+    Result<View> view = FetchView();
+    if (view.ok()) return view;
+    RUTILE_RETURN_IF_ERROR(BackOff(view.status()));
+  }
+}
 
 Result<RegionAdmin::View> RegionAdmin::FetchView() {
   Status last(Code::kUnavailable, "no node answered");
   std::optional<View> found;
   bool is_known = false;
-  bool all_responded = true;
+  bool all_responded = true, has_any_responded = false;
   std::set<std::string> queried;
-  std::vector<std::string> to_query = flags_.EndpointList();
+  std::vector<std::string> to_query = session_.flags().EndpointList();
   while (!to_query.empty()) {
     queried.insert(to_query.begin(), to_query.end());
     const std::vector<Result<std::string>> statuses =
@@ -99,15 +89,16 @@ Result<RegionAdmin::View> RegionAdmin::FetchView() {
     std::set<std::string> named;
     for (std::size_t i = 0; i < statuses.size(); ++i) {
       if (!statuses[i].ok()) {
-        last = statuses[i].status();
+        // Another cluster ends the command, but only if no node of this one is left.
+        const bool is_stray = has_any_responded && client::IsOtherCluster(statuses[i].status());
+        if (!is_stray && !client::IsOtherCluster(last)) last = statuses[i].status();
         all_responded = false;
         continue;
       }
       last = Status(Code::kUnavailable, "region " + ToString(region_) + " has no leader");
       const Json status = ParseJson<Json>(statuses[i].value());
-      for (const Json& member : status["members"]) {
-        named.insert(member["address"].get<std::string>());
-      }
+      has_any_responded |= session_.Accept(status["cluster_id"]);
+      for (const Json& member : status["members"]) named.insert(member.value("address", ""));
       UpdateLeaderView(region_, to_query[i], status, &found);
       is_known = is_known || std::ranges::any_of(status["replicas"], [&](const Json& replica) {
                    return replica["region"].get<std::uint64_t>() == region_.value();
@@ -134,7 +125,7 @@ Result<PeerId> RegionAdmin::AllocatePeerId() {
 }
 
 Status RegionAdmin::BackOff(const Status& why) const {
-  if (Now() > deadline_ || is_region_missing_ || client::IsDenial(why)) return why;
+  if (session_.Now() > deadline_ || is_region_missing_ || job::EndsJob(why)) return why;
   std::this_thread::sleep_for(kRetryInterval);
   return {};
 }
@@ -146,26 +137,22 @@ Status RegionAdmin::ChangeMembers(const Steps& steps, const Goal& reached) {
   rutile::ChangeMembersRequest request;
   request.set_region_id(region_.value());
   request.mutable_steps()->Add(steps.begin(), steps.end());
-  std::optional<Status> rejection;
+  Status rejection;
   while (true) {
-    const Result<View> view = FetchView();
-    Status last = view.status();
-    if (view.ok()) {
-      if (reached(view.value())) return {};
-      if (rejection) return *rejection;
-      const auto response = Call<rutile::ChangeMembersResponse>(
-          session_, view.value().leader_address, "/rutile.Node/ChangeMembers", request);
-      if (response.ok() && response.value().error().empty()) continue;
-      last = response.ok() ? Status(Code::kFailedPrecondition, response.value().error())
-                           : response.status();
-      const bool final =
-          response.ok() && !response.value().try_again() && !response.value().undetermined();
-      if (final) {
-        rejection = last;
-        continue;
-      }
+    const Result<View> view = AwaitView();
+    if (view.ok() && reached(view.value())) return {};
+    if (!rejection.ok()) return rejection;
+    RUTILE_RETURN_IF_ERROR(view.status());
+    const auto response =
+        CallLeader<ChangeMembersResponse>(view.value(), "/rutile.Node/ChangeMembers", request);
+    if (response.ok() && response.value().error().empty()) continue;
+    const Status error = response.ok() ? Status(Code::kFailedPrecondition, response.value().error())
+                                       : response.status();
+    if (response.ok() && !response.value().try_again() && !response.value().undetermined()) {
+      rejection = error;
+    } else {
+      RUTILE_RETURN_IF_ERROR(BackOff(error));
     }
-    RUTILE_RETURN_IF_ERROR(BackOff(rejection.value_or(last)));
   }
 }
 
@@ -251,15 +238,11 @@ Status RegionAdmin::AwaitPlacementPeer(const View& before, PeerId peer) {
   const std::string what = "placement to add a new peer on store " + ToString(store);
   std::fprintf(progress_, "waiting for %s\n", what.c_str());
   while (true) {
-    const Result<View> view = FetchView();
-    if (view.ok() && voters_of(view.value()) >= wanted &&
-        std::ranges::count(view.value().members, store, &Member::store) > 0) {
-      return {};
-    }
-    RUTILE_RETURN_IF_ERROR(
-        BackOff(view.ok() ? Status(Code::kDeadlineExceeded,
-                                   "still waiting for " + what + "; check that its node is up")
-                          : view.status()));
+    RUTILE_ASSIGN_OR_RETURN(const View view, AwaitView());
+    const bool is_added = std::ranges::count(view.members, store, &Member::store) > 0;
+    if (is_added && voters_of(view) >= wanted) return {};
+    RUTILE_RETURN_IF_ERROR(BackOff(
+        {Code::kDeadlineExceeded, "still waiting for " + what + "; check that its node is up"}));
   }
 }
 
@@ -269,24 +252,18 @@ Status RegionAdmin::Split(const std::optional<std::string>& split_key,
   request.set_region_id(region_.value());
   if (split_key) request.set_key(*split_key);
   while (true) {
-    const Result<View> view = FetchView();
-    Status last = view.status();
-    if (view.ok()) {
-      const auto response = Call<rutile::SplitRegionResponse>(session_, view.value().leader_address,
-                                                              "/rutile.Node/SplitRegion", request);
-      if (response.ok() && response.value().error().empty()) {
-        regions->assign(response.value().region_ids().begin(), response.value().region_ids().end());
-        const std::string id_list = fmt::to_string(fmt::join(*regions, ", "));
-        std::fprintf(progress_, "the regions are now, in the order of keys: %s\n", id_list.c_str());
-        return {};
-      }
-      // Do not retry: the split may have succeeded, and a retry would split the region again.
-      if (!response.ok()) return response.status();
-      last = Status(Code::kFailedPrecondition, response.value().error());
-      if (!response.value().try_again()) return last;
-    }
-    RUTILE_RETURN_IF_ERROR(BackOff(last));
+    RUTILE_ASSIGN_OR_RETURN(const View view, AwaitView());
+    // Do not retry a failed call: it may have succeeded, and a retry would split the region again.
+    RUTILE_ASSIGN_OR_RETURN(const auto response, CallLeader<SplitRegionResponse>(
+                                                     view, "/rutile.Node/SplitRegion", request));
+    regions->assign(response.region_ids().begin(), response.region_ids().end());
+    if (response.error().empty()) break;
+    const Status error(Code::kFailedPrecondition, response.error());
+    RUTILE_RETURN_IF_ERROR(response.try_again() ? BackOff(error) : error);
   }
+  const std::string id_list = fmt::to_string(fmt::join(*regions, ", "));
+  std::fprintf(progress_, "the regions are now, in the order of keys: %s\n", id_list.c_str());
+  return {};
 }
 
 Status RegionAdmin::TransferLeader(PeerId peer) {
@@ -294,23 +271,17 @@ Status RegionAdmin::TransferLeader(PeerId peer) {
   request.set_region_id(region_.value());
   request.set_peer_id(peer.value());
   while (true) {
-    const Result<View> view = FetchView();
-    Status last = view.status();
-    if (view.ok()) {
-      if (view.value().leader == peer) return {};
-      const Member* member = view.value().Find(peer);
-      if (member == nullptr || member->role == "learner") {
-        return Status(Code::kFailedPrecondition,
-                      "peer " + ToString(peer) + " is not a voter of region " + ToString(region_));
-      }
-      last = Call<rutile::TransferLeadershipResponse>(session_, view.value().leader_address,
-                                                      "/rutile.Node/TransferLeadership", request)
-                 .status();
-      if (last.ok()) {
-        last = Status(Code::kDeadlineExceeded, "peer " + ToString(peer) + " is not the leader yet");
-      }
+    RUTILE_ASSIGN_OR_RETURN(const View view, AwaitView());
+    if (view.leader == peer) return {};
+    const Member* member = view.Find(peer);
+    if (member == nullptr || member->role == "learner") {
+      return Status(Code::kFailedPrecondition,
+                    "peer " + ToString(peer) + " is not a voter of region " + ToString(region_));
     }
-    RUTILE_RETURN_IF_ERROR(BackOff(last));
+    const auto sent =
+        CallLeader<TransferLeadershipResponse>(view, "/rutile.Node/TransferLeadership", request);
+    const Status late(Code::kDeadlineExceeded, "peer " + ToString(peer) + " is not the leader yet");
+    RUTILE_RETURN_IF_ERROR(BackOff(sent.ok() ? late : sent.status()));
   }
 }
 

@@ -40,8 +40,8 @@ class RegionAdmin {
 
   // `limit` is the total time, counted from now, to wait for a leader or for a peer to catch up.
   // Progress is printed to `progress`.
-  RegionAdmin(ClientSession& session, const ClientFlags& flags, RegionId region, Duration limit,
-              std::FILE* progress);
+  RegionAdmin(ClientSession& session, RegionId region, Duration limit, std::FILE* progress)
+      : session_(session), region_(region), deadline_(session.Now() + limit), progress_(progress) {}
 
   // Each of these methods prints its progress and returns once the leader has applied the change.
   Status AddPeer(StoreId store, bool learner, PeerId* added);
@@ -74,11 +74,15 @@ class RegionAdmin {
   // Proposes `steps` until `reached` holds, the leader rejects them permanently, or time runs out.
   Status ChangeMembers(const Steps& steps, const Goal& reached);
   Status Promote(const Steps& steps, PeerId learner);
+  template <class Response>
+  Result<Response> CallLeader(const View& view, const char* method,
+                              const transport::Message& request);
+  // Like FetchView(), but retries while the region has no leader.
+  Result<View> AwaitView();
   // Sleeps before a retry. Returns `why` instead if the deadline has passed or a retry cannot help.
   Status BackOff(const Status& why) const;
 
   ClientSession& session_;
-  const ClientFlags& flags_;
   const RegionId region_;
   const Instant deadline_;
   std::FILE* const progress_;

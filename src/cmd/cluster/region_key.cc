@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <cstdint>
 
+#include "cmd/commands.h"
 #include "codec/api_version.h"
 #include "codec/memcomparable.h"
 
@@ -29,14 +30,13 @@ std::string BoundaryCodec::Format(std::string_view boundary) const {
 
 void RegionKey::AddTo(CLI::App& command, const std::string& name, const std::string& description) {
   command.add_option(name, text, description);
-  command.add_option("--format", format, "Encoding of the key: text, hex or escaped")
-      ->capture_default_str();
+  AddFormat(command, &format, "the key");
   command.add_flag("--txn", is_transactional, "Treat the key as transactional instead of raw");
 }
 
 Result<BoundaryCodec> RegionKey::FindCodec(ClientSession& session) const {
   RUTILE_ASSIGN_OR_RETURN(const TextFormat form, ParseTextFormat(format));
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::uint32_t> keyspace, session.FindKeyspace());
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::uint32_t> keyspace, session.FindGivenKeyspace());
   const codec::KeyMode mode =
       is_transactional ? codec::KeyMode::kTransactional : codec::KeyMode::kRaw;
   return BoundaryCodec{.format = form,

@@ -15,13 +15,14 @@
 #include <vector>
 
 #include "base/json.h"
+#include "base/key_range.h"
 #include "base/range_gaps.h"
-#include "cmd/cluster/cluster_table.h"
+#include "base/time.h"
+#include "cmd/client_session.h"
 #include "cmd/cluster/region_key.h"
-#include "cmd/cluster/region_pages.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
-#include "cmd/session_command.h"
+#include "proto/rutile/node.pb.h"
 #include "store/region/region.h"
 
 namespace rutile::cmd {
@@ -209,22 +210,38 @@ void WarnOfRouteGaps(const std::vector<KeyRange>& gaps, const BoundaryCodec& bou
                boundaries.Format(gaps.front().upper).c_str(), others.c_str());
 }
 
+// Every node has the routing table, so this works without a placement leader.
+Result<ListRegionsResponse> FetchRegions(ClientSession& session,
+                                         const ListRegionsRequest& request) {
+  return ClientSession::Parse<ListRegionsResponse>(
+      session.CallAny("/rutile.Node/ListRegions", request,
+                      "runs an older version that cannot list regions; use the endpoint of an "
+                      "upgraded node, or `rutile status --all`"));
+}
+
+// The pages are not a snapshot, so a region that merges meanwhile can appear twice.
 Status ListRegions(const RegionListFlags& flags, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const BoundaryCodec boundaries, flags.key.FindCodec(session));
   RUTILE_ASSIGN_OR_RETURN(const KeyRange keys, ParseListedRange(flags, boundaries.format));
   RegionLister lister(flags, boundaries);
   const KeyRange range = boundaries.Encode(keys);
   GapFinder finder(range);
-  const auto on_page = [&](const ListRegionsResponse& page) -> Result<bool> {
+  ListRegionsRequest request;
+  request.set_start_key(range.lower);
+  request.set_end_key(range.upper);
+  while (true) {
+    RUTILE_ASSIGN_OR_RETURN(const ListRegionsResponse page, FetchRegions(session, request));
     for (const ListedRegion& region : page.regions()) {
       finder.Add(region.start_key(), region.end_key());
     }
     RUTILE_ASSIGN_OR_RETURN(const bool wants_more, lister.AddPage(page));
+    if (page.regions().empty()) break;
+    const std::string& end = page.regions().rbegin()->end_key();
     // The keys after the limit are not wanted, so they are no gap.
-    if (!wants_more && !page.regions().empty()) finder.Add(page.regions().rbegin()->end_key(), "");
-    return wants_more;
-  };
-  RUTILE_RETURN_IF_ERROR(RegionPages(session, flags.client).Scan(range, on_page));
+    if (!wants_more) finder.Add(end, "");
+    if (!wants_more || end.empty() || !range.Contains(end)) break;
+    request.set_start_key(end);
+  }
   RUTILE_RETURN_IF_ERROR(lister.Flush());
   WarnOfRouteGaps(finder.Gaps(), boundaries);
   return {};
@@ -243,8 +260,7 @@ Status ShowRegion(const RegionListFlags& flags, ClientSession& session) {
     request.set_start_key(boundaries.Encode(key));
     request.set_end_key(request.start_key() + '\0');
   }
-  RUTILE_ASSIGN_OR_RETURN(const ListRegionsResponse page,
-                          RegionPages(session, flags.client).Fetch(request));
+  RUTILE_ASSIGN_OR_RETURN(const ListRegionsResponse page, FetchRegions(session, request));
   if (page.regions().empty() && flags.key.text) {
     return Status(Code::kUnavailable,
                   "no leader has reported the region of that key; see `rutile status`");

@@ -20,7 +20,6 @@
 #include "cmd/cluster/node_status.h"
 #include "cmd/cluster/node_versions.h"
 #include "cmd/cluster/region_key.h"
-#include "cmd/cluster/replica_table.h"
 #include "cmd/commands.h"
 #include "mvcc/types.h"
 #include "node/health/health_json.h"
@@ -97,7 +96,6 @@ void PrintNodes(const std::vector<NodeResponse>& nodes) {
 // upgrade.
 void PrintClusterVersion(const std::vector<NodeResponse>& nodes) {
   for (const NodeResponse& node : nodes) {
-    if (node.status.is_null()) continue;
     // Nodes of earlier versions omit this field.
     const std::string held_by = node.status.value("cluster_version_held_by", "");
     if (held_by.empty()) continue;
@@ -112,7 +110,6 @@ void PrintGcProgress(const std::vector<NodeResponse>& nodes) {
   mvcc::Timestamp safe_point;
   std::uint64_t removed = 0, waiting = 0;
   for (const NodeResponse& node : nodes) {
-    if (node.status.is_null()) continue;
     // Nodes of earlier versions omit this field.
     const Json gc = node.status.value("garbage", Json::object());
     safe_point = std::max(safe_point, mvcc::Timestamp(gc.value("safe_point", 0UL)));
@@ -136,14 +133,15 @@ struct StatusFlags {
   RegionKey key = {};
 };
 
-// If --key is given, sets --region to the region that contains the key.
-Status FindRegion(ClientSession& session, StatusFlags* flags) {
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> region_key,
-                          flags->key.EncodeAsBoundary(session));
-  if (!region_key) return {};
+// If --key is given, sets --region to the region that contains the key. It has its own session,
+// because a placement call binds a session to one cluster.
+Status FindRegion(StatusFlags* flags) {
+  if (!flags->key.text) return {};
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags->client));
+  RUTILE_ASSIGN_OR_RETURN(const auto region_key, flags->key.EncodeAsBoundary(*session));
   pdpb::GetRegionRequest request;
   request.set_region_key(*region_key);
-  RUTILE_ASSIGN_OR_RETURN(const auto response, session.CallPlacement<pdpb::GetRegionResponse>(
+  RUTILE_ASSIGN_OR_RETURN(const auto response, session->CallPlacement<pdpb::GetRegionResponse>(
                                                    "/pdpb.PD/GetRegion", std::move(request)));
   if (!response.has_region())
     return Status(Code::kUnavailable, "placement has no region for that key");
@@ -228,6 +226,88 @@ void PrintHotRanges(const Json& ranges) {
   }
 }
 
+// With more regions than this, the full table is too long to read.
+constexpr std::size_t kMaxListedRegions = 20;
+constexpr std::size_t kMaxAbnormalRows = 20;
+// A replica that is more entries behind than this counts as lagging.
+constexpr std::uint64_t kFarBehind = 1000;
+
+std::uint64_t Number(const Json& json, const char* name) { return json[name].get<std::uint64_t>(); }
+
+std::uint64_t LagOf(const Json& replica) {
+  return Number(replica, "last") - Number(replica, "applied");
+}
+
+bool IsAbnormal(const Json& replica) {
+  if (replica.contains("poisoned") || replica.contains("impaired_until")) return true;
+  if (replica.contains("frozen_for")) return true;
+  if (Number(replica, "leader") == 0 || LagOf(replica) > kFarBehind) return true;
+  for (const Json& peer : replica["peers"]) {
+    if (!peer["active"].get<bool>() || Number(peer, "lag") > kFarBehind) return true;
+  }
+  return false;
+}
+
+constexpr char kReplicaRow[] =
+    "{:7} {:10} {:8} {:15} {:>6} {:>10} {:>10} {:>10} {:>10} {:>8} {:>8} {:>8}";
+
+void PrintHeader() {
+  PrintLine("\n" + fmt::format(kReplicaRow, "region", "kind", "node", "role", "term", "applied",
+                               "durable", "committed", "last", "lag", "KiB", "segments"));
+}
+
+void PrintReplica(const std::string& node, const Json& replica) {
+  const auto field = [&](const char* name) { return replica.value(name, 0UL); };
+  PrintLine(fmt::format(
+      kReplicaRow, replica["region"].dump(), replica.value("kind", ""), node,
+      replica.value("role", "") + (replica.value("quiet", false) ? ", quiet" : ""), field("term"),
+      field("applied"), field("durable"), field("committed"), field("last"), LagOf(replica),
+      (field("log_bytes_in_memory") + 1023) / 1024, field("log_segments")));
+  if (replica.contains("frozen_for")) {
+    PrintLine("        frozen, to be merged into region " + replica["frozen_for"].dump());
+  }
+  for (const Json& peer : replica["peers"]) {
+    if (Number(peer, "lag") == 0 && peer["active"].get<bool>()) continue;
+    PrintLine(fmt::format("        follower on store {}: {}, {} entries behind{}",
+                          peer["store"].dump(), peer.value("state", ""), peer["lag"].dump(),
+                          peer["active"].get<bool>() ? "" : ", silent"));
+  }
+}
+
+void PrintTotals(const NodeResponse& node) {
+  // These are the totals of the replicas that the node did not list.
+  const Json unlisted = node.status.value("unlisted", Json::object());
+  std::size_t leaders = unlisted.value("leads", 0UL);
+  std::size_t hibernated = unlisted.value("quiet", 0UL);
+  std::uint64_t bytes = unlisted.value("log_bytes_in_memory", 0UL);
+  for (const Json& replica : node.status["replicas"]) {
+    if (replica["role"] == "leader") ++leaders;
+    if (replica.value("quiet", false)) ++hibernated;
+    bytes += Number(replica, "log_bytes_in_memory");
+  }
+  std::printf("%-8s %9zu %9zu %9zu %9llu\n", node.name.c_str(),
+              node.status["replicas"].size() + unlisted.value("replicas", 0UL), leaders, hibernated,
+              static_cast<unsigned long long>((bytes + 1023) / 1024));
+}
+
+// Prints per-node totals and the abnormal replicas, for a cluster with too many regions to list.
+void PrintSummary(const std::vector<NodeResponse>& nodes, std::size_t regions) {
+  std::printf("\n%-8s %9s %9s %9s %9s\n", "node", "replicas", "leads", "quiet", "log KiB");
+  for (const NodeResponse& node : nodes) PrintTotals(node);
+  std::size_t abnormal = 0;
+  for (const NodeResponse& node : nodes) {
+    for (const Json& replica : node.status["replicas"]) {
+      if (!IsAbnormal(replica) || ++abnormal > kMaxAbnormalRows) continue;
+      if (abnormal == 1) PrintHeader();
+      PrintReplica(node.name, replica);
+    }
+  }
+  if (abnormal > kMaxAbnormalRows) {
+    std::printf("and %zu more replicas like these\n", abnormal - kMaxAbnormalRows);
+  }
+  std::printf("\n%zu regions; --region ID or --key KEY shows one, --all every one\n", regions);
+}
+
 // Every line starts with a label, so that no script takes it for the row of a node or a replica.
 void PrintOverview(const std::vector<NodeResponse>& nodes, std::size_t regions,
                    const node::Health& health, std::size_t warnings) {
@@ -251,21 +331,23 @@ void PrintOverview(const std::vector<NodeResponse>& nodes, std::size_t regions,
   PrintLine("version:  " + versions + "\n");
 }
 
-void PrintStatusText(const StatusFlags& flags, const std::vector<NodeResponse>& nodes,
+void PrintStatusText(const StatusFlags& flags, std::vector<NodeResponse> nodes,
                      const node::Health& health) {
   const std::vector<std::string> warnings = StatusWarnings(nodes, health);
   const std::size_t regions = CountRegions(nodes);
   if (!flags.region) PrintOverview(nodes, regions, health, warnings.size());
   PrintNodes(nodes);
+  std::erase_if(nodes, [](const NodeResponse& node) { return node.status.is_null(); });
   PrintClusterVersion(nodes);
   if (flags.hot) {
     PrintHotRanges(CollectHotRanges(nodes));
+  } else if (!flags.all && regions > kMaxListedRegions) {
+    PrintSummary(nodes, regions);
   } else {
-    std::vector<NodeStatusJson> statuses;
+    PrintHeader();
     for (const NodeResponse& node : nodes) {
-      if (!node.status.is_null()) statuses.push_back({node.name, DumpJson(node.status)});
+      for (const Json& replica : node.status["replicas"]) PrintReplica(node.name, replica);
     }
-    PrintReplicas(statuses, regions, flags.all);
   }
   PrintGcProgress(nodes);
   PrintHealth(health, warnings);
@@ -291,22 +373,20 @@ void PrintStatusJson(const StatusFlags& flags, const std::vector<NodeResponse>& 
   PrintLine(DumpJson(out, 2));
 }
 
-int RunStatus(StatusFlags flags) {
+Result<int> RunStatus(StatusFlags flags) {
   flags.client.allows_mixed_clusters = true;
-  const auto session = ClientSession::Open(flags.client);
-  if (!session.ok()) return Fail(session.status());
-  if (Status status = FindRegion(*session.value(), &flags); !status.ok()) return Fail(status);
+  RUTILE_RETURN_IF_ERROR(FindRegion(&flags));
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   const bool lists_all = !flags.region && !flags.hot && (flags.as_json || flags.all);
   const node::StatusScope scope{.is_brief = !lists_all,
                                 .region = RegionId(flags.region.value_or(0))};
-  Result<ClusterHealth> cluster = FetchHealth(*session.value(), flags.client, scope);
+  Result<ClusterHealth> cluster = FetchHealth(*session, scope);
   if (!cluster.ok()) return FailWithoutVerdict(cluster.status());
   const node::Health health = cluster.value().health;
   std::vector<NodeResponse> nodes = ParseResponses(std::move(cluster).value().members);
-  if (flags.region) {
-    if (Status status = SelectRegion(*flags.region, &nodes); !status.ok()) return Fail(status);
-  }
-  (flags.as_json ? PrintStatusJson : PrintStatusText)(flags, nodes, health);
+  if (flags.region) RUTILE_RETURN_IF_ERROR(SelectRegion(*flags.region, &nodes));
+  flags.as_json ? PrintStatusJson(flags, nodes, health)
+                : PrintStatusText(flags, std::move(nodes), health);
   return ExitCodeOf(health);
 }
 
@@ -330,7 +410,7 @@ void AddStatus(CLI::App& app, int* exit_code) {
       ->excludes(region)
       ->excludes("--key")
       ->excludes("--all");
-  command->callback([flags, exit_code] { *exit_code = RunStatus(*flags); });
+  OnRunWithCode(*command, exit_code, [flags] { return RunStatus(*flags); });
 }
 
 }  // namespace rutile::cmd

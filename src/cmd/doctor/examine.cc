@@ -176,7 +176,7 @@ Result<Findings> ExamineMachine(const std::string& data) {
 Result<Findings> ExamineCluster(ClientFlags flags) {
   flags.allows_mixed_clusters = true;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
-  Result<ClusterHealth> cluster = FetchHealth(*session, flags, {.is_brief = true});
+  Result<ClusterHealth> cluster = FetchHealth(*session, {.is_brief = true});
   if (!cluster.ok()) {
     const Status& error = cluster.status();
     if (client::IsDenial(error) || error.code() == Code::kInvalidArgument) return error;

@@ -128,7 +128,8 @@ Status CheckOnlyBenchValues(const BenchFlags& flags, const bench::Workload& work
   constexpr std::size_t kMaxCheckedBytes = std::size_t{32} << 20;
   constexpr std::size_t kMinDistinctiveBytes = 4;  // Shorter values match by chance.
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
-  const auto scan = session->client().OpenScan(range.lower, range.upper, {.limit = 100'000});
+  RUTILE_RETURN_IF_ERROR(session->UseKeyspace(""));
+  const auto scan = session->raw().OpenScan(range.lower, range.upper, {.limit = 100'000});
   // Binary values of these sizes count as random. That is fast, and it covers other seeds.
   std::set<std::size_t> sizes = {flags.load.workload.value_bytes};
   for (std::size_t bytes = 0; bytes < kMaxCheckedBytes;) {

@@ -3,8 +3,10 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -12,16 +14,19 @@
 #include "base/printable.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
-#include "cmd/kv/copy_pairs.h"
 #include "env/posix/read_file.h"
-#include "proto/pdpb.pb.h"
+#include "job/posix/progress_line.h"
+#include "job/posix/signals.h"
+#include "transfer/bulk/load.h"
+#include "transfer/formats/other_formats.h"
+#include "transfer/formats/pair_csv.h"
 #include "transfer/formats/pair_json.h"
+#include "transfer/formats/pair_lines.h"
 #include "transfer/formats/text.h"
 
 namespace rutile::cmd {
 namespace {
 
-using client::Await;
 using client::RawClient;
 
 // The flags of the raw key-value commands. Each command uses a subset.
@@ -37,8 +42,9 @@ struct KeyFlags {
   bool is_unbounded = false;
   bool with_ttl = false;
   bool progress = false;
-  ScanRequest scan = {};
-  WriteRequest write = {};
+  bulk::ScanRequest scan = {};
+  std::string path = "-";
+  std::string state_path = {};
   std::optional<std::string> expected = {};
   std::optional<std::string> prefix = {};
   bool as_json = false;
@@ -88,7 +94,7 @@ Result<std::string> ReadValueArgument(const KeyFlags& flags, TextFormat format) 
 }
 
 Status PreviewKeyChange(const char* verb, const std::string& key, ClientSession& session) {
-  RUTILE_ASSIGN_OR_RETURN(const auto old, Await(session.client(), &RawClient::Get, key));
+  RUTILE_ASSIGN_OR_RETURN(const auto old, session.CallRaw(&RawClient::Get, key));
   return PrintDryRun(
       fmt::format("{} the key '{}', which {}", verb, Printable(key),
                   old ? fmt::format("has a value of {} bytes", old->size()) : "does not exist"));
@@ -98,13 +104,13 @@ Status DoPut(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const std::string key, ParseKey(flags, format));
   RUTILE_ASSIGN_OR_RETURN(const std::string value, ReadValueArgument(flags, format));
   if (flags.is_dry_run) return PreviewKeyChange("write", key, session);
-  return Await(session.client(), &RawClient::Put, key, value, flags.ttl_seconds);
+  return session.CallRaw(&RawClient::Put, key, value, flags.ttl_seconds);
 }
 
 Status DoGet(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const std::string key, ParseKey(flags, format));
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> value,
-                          Await(session.client(), &RawClient::Get, key));
+                          session.CallRaw(&RawClient::Get, key));
   if (!value) return Status(Code::kNotFound, "key not found: " + flags.key);
   PrintLine(flags.as_json ? FormatPairJson(LayoutOf(flags, format), {.pair = {key, *value}})
                           : FormatBytes(format, *value));
@@ -114,7 +120,7 @@ Status DoGet(const KeyFlags& flags, TextFormat format, ClientSession& session) {
 Status DoDelete(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const std::string key, ParseKey(flags, format));
   if (flags.is_dry_run) return PreviewKeyChange("delete", key, session);
-  return Await(session.client(), &RawClient::Delete, key);
+  return session.CallRaw(&RawClient::Delete, key);
 }
 
 Status DoDeleteRange(const KeyFlags& flags, TextFormat format, ClientSession& session) {
@@ -125,34 +131,97 @@ Status DoDeleteRange(const KeyFlags& flags, TextFormat format, ClientSession& se
                       " is empty (is a shell variable unset?); nothing was deleted. Pass "
                       "--unbounded to let an empty START or END leave that side of the range open");
   }
-  if (flags.is_dry_run) return PreviewRangeDeletion(session.client(), range);
-  return DeleteKeyRange(session.client(), range);
+  job::CatchSignals();
+  bulk::BulkJob job(session);
+  if (!flags.is_dry_run) return job.DeleteRange(range);
+  RUTILE_ASSIGN_OR_RETURN(const std::string keys, job.DescribeRange(range));
+  return PrintDryRun("delete " + keys);
+}
+
+std::string FormatPair(const PairLayout& layout, const PairWithTtl& entry) {
+  switch (layout.syntax) {
+    case PairLayout::Syntax::kLines: return FormatPairLine(layout, entry);
+    case PairLayout::Syntax::kCsv: return FormatPairCsv(layout, entry);
+    case PairLayout::Syntax::kJson: return FormatPairJson(layout, entry);
+  }
+  RUTILE_UNREACHABLE();
+}
+
+Result<std::unique_ptr<PairReader>> OpenPairs(const std::string& path, const PairLayout& layout) {
+  if (layout.syntax == PairLayout::Syntax::kCsv) return OpenPairCsv(path, layout);
+  if (layout.syntax == PairLayout::Syntax::kJson) return OpenPairJson(path, layout);
+  RUTILE_ASSIGN_OR_RETURN(auto lines, PairLines::Open(path, layout));
+  return std::unique_ptr<PairReader>(std::move(lines));
 }
 
 Status DoScan(const KeyFlags& flags, TextFormat format, ClientSession& session) {
-  ScanRequest scan = flags.scan;
-  scan.layout = LayoutOf(flags, format);
-  // By default, do not mix progress lines with the pairs on one terminal.
-  scan.progress = flags.progress || (::isatty(STDERR_FILENO) != 0 && !IsOutputTerminal());
   RUTILE_ASSIGN_OR_RETURN(const KeyRange range, ParseKeyRange(flags, format));
-  scan.start = range.lower;
-  scan.end = range.upper;
+  bulk::ScanRequest scan{range.lower, range.upper, flags.scan.options, flags.with_ttl};
   if (flags.prefix && scan.options.reverse) std::swap(scan.start, scan.end);
-  return PrintPairs(session.client(), scan);
+  const PairLayout layout = LayoutOf(flags, format);
+  // By default, do not mix progress lines with the pairs on one terminal.
+  const bool has_progress = flags.progress || (::isatty(STDERR_FILENO) != 0 && !IsOutputTerminal());
+  job::ProgressLine line(Seconds(1));
+  bulk::BulkJob job(session, [&](const job::Progress& progress) {
+    if (has_progress) line.Show(progress);
+  });
+  std::uint64_t inexact = 0;  // The pairs that do not round-trip as text.
+  std::string last;
+  if (flags.as_csv && layout.has_header) PrintLine(FormatCsvHeader(layout));
+  job::CatchSignals();
+  Status status = job.Scan(scan, [&](const bulk::Entries& page) {
+    if (IsOutputTerminal()) line.Clear();
+    for (const PairWithTtl& entry : page) {
+      PrintLine(FormatPair(layout, entry));
+      if (!IsExactAsText(entry.pair.first, entry.pair.second)) ++inexact;
+    }
+    RUTILE_RETURN_IF_ERROR(FlushOutput());
+    last = FormatBytes(TextFormat::kEscaped, page.back().pair.first);
+    return Status();
+  });
+  if (has_progress) line.PrintNote(line.Format(job.progress()));
+  if (!status.ok() && job.progress().pairs > 0) {
+    return Status(
+        status.code(),
+        fmt::format("after {} pairs, up to the key '{}': {}; to resume, scan from that key",
+                    job.progress().pairs, last, status.message()));
+  }
+  if (status.ok() && inexact > 0 && layout.syntax == PairLayout::Syntax::kLines &&
+      layout.format == TextFormat::kText && layout.has_values && !IsOutputTerminal()) {
+    PrintWarning(
+        fmt::format("{} of these pairs contain line breaks, or spaces in their keys, and cannot be "
+                    "read back from this output unchanged; --format escaped is exact",
+                    inexact));
+  }
+  return status;
 }
 
 Status DoBatchPut(const KeyFlags& flags, TextFormat format, ClientSession& session) {
-  WriteRequest write = flags.write;
-  write.layout = LayoutOf(flags, format);
-  write.progress = flags.progress || ::isatty(STDERR_FILENO) != 0;
-  write.is_dry_run = flags.is_dry_run;
-  if (!write.state_path.empty()) {
-    RUTILE_ASSIGN_OR_RETURN(const auto members,
-                            session.CallPlacement<pdpb::GetMembersResponse>(
-                                "/pdpb.PD/GetMembers", pdpb::GetMembersRequest()));
-    write.destination = fmt::format("{}/{}", members.header().cluster_id(), flags.client.keyspace);
+  const PairLayout layout = LayoutOf(flags, format);
+  job::ProgressLine line(Seconds(1));
+  bulk::BulkJob job(session, [&](const job::Progress& progress) {
+    if (flags.progress || ::isatty(STDERR_FILENO) != 0) line.Show(progress);
+  });
+  RUTILE_ASSIGN_OR_RETURN(const auto reader, OpenPairs(flags.path, layout));
+  bulk::LoadOptions options{flags.state_path, flags.client.keyspace, flags.is_dry_run};
+  options.on_validated = [&](std::span<const PairWithTtl> first) {
+    constexpr std::size_t kMaxExamined = 10'000;  // These are examined for a wrong --format.
+    const auto doubt = DescribeDoubt(layout, first.first(std::min(first.size(), kMaxExamined)));
+    if (!doubt.empty()) PrintWarning(doubt);
+    job::CatchSignals();
+  };
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t existing, bulk::Load(job, *reader, options));
+  line.Clear();
+  if (!reader->Doubt().empty()) PrintWarning(reader->Doubt());
+  const std::uint64_t count = job.progress().pairs;
+  if (flags.is_dry_run) {
+    return PrintDryRun(
+        fmt::format("write {} pairs, {} of them over existing keys", count, existing),
+        flags.as_json);
   }
-  return WritePairs(session.client(), write);
+  PrintLine(flags.as_json ? fmt::format(R"({{"written":{}}})", count)
+                          : fmt::format("{} pairs written", count));
+  return {};
 }
 
 Status DoCas(const KeyFlags& flags, TextFormat format, ClientSession& session) {
@@ -162,9 +231,8 @@ Status DoCas(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   if (flags.expected) {
     RUTILE_ASSIGN_OR_RETURN(expected, ParseBytes(format, *flags.expected));
   }
-  RUTILE_ASSIGN_OR_RETURN(
-      const RawClient::Swapped swapped,
-      Await(session.client(), &RawClient::CompareAndSwap, key, expected, value));
+  RUTILE_ASSIGN_OR_RETURN(const RawClient::Swapped swapped,
+                          session.CallRaw(&RawClient::CompareAndSwap, key, expected, value));
   if (flags.as_json) {
     PrintLine(FormatSwapJson(format, swapped.swapped, swapped.previous));
   } else if (swapped.swapped) {
@@ -184,15 +252,13 @@ CLI::App* Add(CLI::App& app, const char* name, const char* description,
   CLI::App* command = app.add_subcommand(name, description);
   flags->client.AddTo(*command);
   flags->client.AddKeyspaceTo(*command);
-  command
-      ->add_option("--format", flags->format, "Encoding of keys and values: text, hex or escaped")
-      ->capture_default_str();
+  AddFormat(*command, &flags->format);
   OnRun(*command, exit_code, [flags, action]() -> Status {
     // Report a closed output pipe as an ordinary error instead of dying silently.
     ::signal(SIGPIPE, SIG_IGN);
     RUTILE_ASSIGN_OR_RETURN(const TextFormat format, ParseTextFormat(flags->format));
     RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags->client));
-    RUTILE_RETURN_IF_ERROR(session->UseKeyspace());
+    RUTILE_RETURN_IF_ERROR(session->UseKeyspace(flags->client.keyspace));
     return action(*flags, format, *session);
   });
   return command;
@@ -304,12 +370,12 @@ void AddKeyCommands(CLI::App& app, int* exit_code) {
   command = Add(app, "batch-put",
                 "Write pairs from a file with one key, a tab or space, and a value per line", flags,
                 DoBatchPut, exit_code);
-  command->add_option("file", flags->write.path, "Input file, or - for standard input")
+  command->add_option("file", flags->path, "Input file, or - for standard input")
       ->capture_default_str();
   command->add_flag(
       "--ttl", flags->with_ttl,
       "Read each key's TTL in seconds from a third column, as `scan --ttl` prints it");
-  command->add_option("--state", flags->write.state_path,
+  command->add_option("--state", flags->state_path,
                       "Keep a checkpoint in this file, and resume from it");
   AddSyntax(command, *flags, "Read");
   command->add_flag("--lines", flags->as_lines, "Read lines even if they look like another format")

@@ -349,9 +349,7 @@ void AddTxn(CLI::App& app, int* exit_code) {
       "txn", "Run transactions interactively or from standard input; type `help` for the commands");
   flags->client.AddTo(*command);
   flags->client.AddKeyspaceTo(*command);
-  command
-      ->add_option("--format", flags->format, "Encoding of keys and values: text, hex or escaped")
-      ->capture_default_str();
+  AddFormat(*command, &flags->format);
   command->add_option("--limit", flags->limit, "Maximum number of pairs per scan (default: all)")
       ->check(CLI::PositiveNumber);
   command->add_option("--history", flags->history, "Command history file; /dev/null disables it")

@@ -204,9 +204,7 @@ void AddWatch(CLI::App& app, int* exit_code) {
   command->add_flag("--initial", flags->watch.initial, "First print all pairs as of the start");
   command->add_flag("--old", flags->watch.old_values, "Also print the value before each change");
   command->add_flag("--json", flags->output.as_json, "Print one JSON object for each commit");
-  command
-      ->add_option("--format", flags->format, "Encoding of keys and values: text, hex or escaped")
-      ->capture_default_str();
+  AddFormat(*command, &flags->format);
   command
       ->add_option("--resolved-ms", flags->resolved_ms,
                    "Print the resolved timestamp after this long without other output")

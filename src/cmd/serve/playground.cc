@@ -24,6 +24,7 @@
 #include "cmd/serve/free_port.h"
 #include "cmd/serve/tidb.h"
 #include "env/posix/posix_files.h"
+#include "job/retry.h"
 #include "proto/pdpb.pb.h"
 #include "schedule/region/region_splitter.h"
 #include "transport/h2/listen_address.h"
@@ -197,33 +198,28 @@ Status WaitReady(const std::vector<Node>& nodes, bool has_keyspaces) {
   flags.timeout_ms = 30'000;
   flags.is_timeout_given = true;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
-  // The keyspace lookup fails until placement has a leader.
-  constexpr int kMaxAttempts = 600;
-  Status found = session->UseKeyspace();
-  for (int i = 0; !found.ok() && i < kMaxAttempts; ++i) {
-    ::usleep(50'000);
-    found = session->UseKeyspace();
-  }
-  RUTILE_RETURN_IF_ERROR(found);
-  RUTILE_RETURN_IF_ERROR(client::Await(session->client(), &client::RawClient::Delete,
-                                       "\xff\xffrutile-playground-ready"));
-  // The write only needed a quorum of the key's region. Placement elects its leader separately.
-  const auto knows_leader = [&](const Node& node) {
-    const Result<std::string> response =
-        session->Call(node.address(), "/pdpb.PD/GetMembers", {}, Seconds(1));
-    pdpb::GetMembersResponse members;
-    return response.ok() && members.ParseFromString(response.value()) && members.has_leader();
+  const auto retry = [&](const auto& attempt) {
+    return job::Retry(session->process(), session->timeout(), attempt,
+                      {Milliseconds(50), Milliseconds(50)});
   };
-  for (const Node& node : nodes) {
-    for (int i = 0; !knows_leader(node); ++i) {
-      if (i == kMaxAttempts) {
-        return Status(Code::kUnavailable,
-                      "node " + node.name + " does not know the placement leader");
-      }
-      ::usleep(50'000);
+  // The keyspace lookup fails until placement has a leader.
+  RUTILE_RETURN_IF_ERROR(retry([&] {
+    const Status found = session->UseKeyspace(flags.keyspace);
+    return found.ok() ? found : Status(Code::kUnavailable, found.message());
+  }));
+  RUTILE_RETURN_IF_ERROR(
+      session->CallRaw(&client::RawClient::Delete, "\xff\xffrutile-playground-ready"));
+  // The write only needed a quorum of the key's region. Placement elects its leader separately.
+  return retry([&] {
+    for (const Node& node : nodes) {
+      const auto members = ClientSession::Parse<pdpb::GetMembersResponse>(
+          session->Call(node.address(), "/pdpb.PD/GetMembers", {}, Seconds(1)));
+      if (members.ok() && members.value().has_leader()) continue;
+      return Status(Code::kUnavailable,
+                    "node " + node.name + " does not know the placement leader");
     }
-  }
-  return {};
+    return Status();
+  });
 }
 
 // Starts TiDB and returns once it accepts clients, it exits, or a signal arrives.

@@ -14,6 +14,7 @@
 #include "base/host_port.h"
 #include "base/printable.h"
 #include "base/version.h"
+#include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/serve/commit.h"
 #include "cmd/serve/config_file.h"

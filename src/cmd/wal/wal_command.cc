@@ -194,7 +194,6 @@ int WalVerify(const WalFlags& flags) {
 void AddWal(CLI::App& app, int* exit_code) {
   CLI::App* wal =
       app.add_subcommand("wal", "Inspect, export or import the Raft log of a stopped node");
-  wal->require_subcommand(1);
   const auto flags = std::make_shared<WalFlags>();
   const auto region = [&](CLI::App* command) {
     return command->add_option("--region", flags->region, "Region id, as shown by `rutile status`")

@@ -1,0 +1,169 @@
+#include "transfer/bulk/load.h"
+
+#include <fmt/core.h>
+
+#include <optional>
+#include <sstream>
+#include <utility>
+
+#include "codec/crc64.h"
+#include "job/state_file.h"
+
+namespace rutile::bulk {
+namespace {
+
+using cmd::PairReader;
+using cmd::PairWithTtl;
+
+// A dry run reads the existing values, whose sizes it does not know.
+constexpr std::size_t kDryRunBatchPairs = 256;
+// Each pair counts this many bytes in addition to its key and value.
+constexpr std::size_t kPairOverheadBytes = 64;
+
+std::size_t SizeOf(const client::RawClient::Pair& pair) {
+  return pair.first.size() + pair.second.size() + kPairOverheadBytes;
+}
+
+// Writes pairs in batches. With a state file, it saves a checkpoint after each
+// batch: the number of pairs so far, and a checksum of them and the destination. A later run skips
+// that many pairs, and goes on only if it arrives at the same checksum.
+//
+// Not thread-safe.
+class PairWriter {
+ public:
+  PairWriter(BulkJob& job, const LoadOptions& options) : job_(job), options_(options) {}
+
+  Status LoadCheckpoint() {
+    if (options_.state_path.empty() || options_.is_dry_run) return {};
+    RUTILE_RETURN_IF_ERROR(job_.cluster().Identify());
+    checksum_ = codec::Crc64(fmt::format("{}/{}", job_.cluster().id(), options_.keyspace));
+    RUTILE_RETURN_IF_ERROR(state_.emplace(job_.cluster().process(), options_.state_path).Lock());
+    RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> text, state_->Load());
+    if (!text) return {};
+    std::string kind;
+    std::istringstream(*text) >> kind >> written_ >> saved_checksum_;
+    return kind == "batch-put" ? Status() : RejectCheckpoint();
+  }
+
+  // Writes `first`, and then the pairs of `rest` unless it is null.
+  Status WriteAll(Entries first, PairReader* rest) {
+    for (PairWithTtl& entry : first) RUTILE_RETURN_IF_ERROR(Put(std::move(entry)));
+    while (rest != nullptr) {
+      RUTILE_ASSIGN_OR_RETURN(std::optional<PairWithTtl> entry, rest->Next());
+      if (!entry) break;
+      RUTILE_RETURN_IF_ERROR(Put(*std::move(entry)));
+    }
+    if (accepted() < written_) return RejectCheckpoint();
+    RUTILE_RETURN_IF_ERROR(Flush());
+    // The keys may change from now on, so another run must write them all again.
+    return SaveCheckpoint(0);
+  }
+
+  std::uint64_t accepted() const { return job_.progress().pairs; }
+  std::uint64_t written() const { return written_; }
+  std::uint64_t existing() const { return existing_; }  // Only a dry run counts these keys.
+
+ private:
+  Status Put(PairWithTtl entry) {
+    const std::size_t size = SizeOf(entry.pair);
+    if (bytes_ > 0 && bytes_ + size > options_.batch_bytes) RUTILE_RETURN_IF_ERROR(Flush());
+    job_.Count(entry.pair);
+    if (state_) {
+      const auto& [key, value] = entry.pair;
+      const std::string head =
+          fmt::format("{} {} {} {}", key.size(), value.size(), entry.ttl_seconds, key);
+      checksum_ = codec::Crc64(value, codec::Crc64(head, checksum_));
+    }
+    if (accepted() == written_ && checksum_ != saved_checksum_) return RejectCheckpoint();
+    if (accepted() <= written_) return {};
+    bytes_ += size;
+    pairs_.push_back(std::move(entry));
+    return options_.is_dry_run && pairs_.size() == kDryRunBatchPairs ? Flush() : Status();
+  }
+
+  Status Flush() {
+    // Ctrl-C also ends the producer of a pipe, so the last pair may be incomplete.
+    RUTILE_RETURN_IF_ERROR(job_.ReportProgress());
+    bytes_ = 0;
+    if (options_.is_dry_run) return CountExisting();
+    RUTILE_RETURN_IF_ERROR(job_.Put(std::exchange(pairs_, {})));
+    written_ = accepted();
+    return SaveCheckpoint(written_);
+  }
+
+  Status CountExisting() {
+    std::vector<std::string> keys;
+    for (PairWithTtl& one : std::exchange(pairs_, {})) keys.push_back(std::move(one.pair.first));
+    RUTILE_ASSIGN_OR_RETURN(const auto found,
+                            job_.cluster().CallRaw(&client::RawClient::BatchGet, keys));
+    existing_ += found.size();
+    return {};
+  }
+
+  Status SaveCheckpoint(std::uint64_t pairs) {
+    return state_ ? state_->Save(fmt::format("batch-put {} {}\n", pairs, checksum_)) : Status();
+  }
+
+  Status RejectCheckpoint() {
+    written_ = 0;
+    return Status(Code::kFailedPrecondition,
+                  options_.state_path +
+                      " is the checkpoint of other input, or of another cluster or keyspace; "
+                      "nothing was written. Choose another --state");
+  }
+
+  BulkJob& job_;
+  const LoadOptions& options_;
+  std::optional<job::StateFile> state_;
+  Entries pairs_;
+  std::size_t bytes_ = 0;
+  std::uint64_t written_ = 0;  // This includes the pairs of earlier runs.
+  std::uint64_t existing_ = 0;
+  std::uint64_t checksum_ = 0;
+  std::uint64_t saved_checksum_ = 0;
+};
+
+// Reads pairs into `*buffered`, up to the limit. Returns true if it reached the end of the input.
+Result<bool> BufferPairs(PairReader& reader, const LoadOptions& options, Entries* buffered) {
+  for (std::size_t bytes = 0; bytes < options.max_buffered_bytes;) {
+    RUTILE_ASSIGN_OR_RETURN(std::optional<PairWithTtl> entry, reader.Next());
+    if (!entry) return true;
+    bytes += SizeOf(entry->pair);
+    buffered->push_back(std::move(*entry));
+  }
+  return false;
+}
+
+// Validates the whole input and rewinds it. Returns false, without reading anything, if the input
+// cannot be rewound.
+Result<bool> ValidateAndRewind(PairReader& reader) {
+  if (!reader.Rewind()) return false;
+  while (true) {
+    RUTILE_ASSIGN_OR_RETURN(const std::optional<PairWithTtl> entry, reader.Next());
+    if (!entry) return reader.Rewind();
+  }
+}
+
+}  // namespace
+
+Result<std::uint64_t> Load(BulkJob& job, PairReader& reader, const LoadOptions& options) {
+  Entries buffered;
+  RUTILE_ASSIGN_OR_RETURN(const bool is_whole, BufferPairs(reader, options, &buffered));
+  RUTILE_ASSIGN_OR_RETURN(const bool is_rewound, is_whole ? false : ValidateAndRewind(reader));
+  options.on_validated(buffered);
+  if (is_rewound) buffered.clear();
+  PairWriter writer(job, options);
+  RUTILE_RETURN_IF_ERROR(writer.LoadCheckpoint());
+  Status status = writer.WriteAll(std::move(buffered), is_whole ? nullptr : &reader);
+  if (status.ok()) return writer.existing();
+  if (writer.written() == 0 && job.cluster().process().CheckStop().ok()) return status;
+  const char* const effect =
+      options.state_path.empty() ? "safely repeats them (see --state)" : "skips them";
+  return Status(
+      status.code(),
+      fmt::format(
+          "{}; the first {} pairs were written. To resume, run the same command again, which {}",
+          status.message(), writer.written(), effect));
+}
+
+}  // namespace rutile::bulk
