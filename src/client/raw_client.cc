@@ -10,6 +10,27 @@
 #include "proto/kvrpcpb.pb.h"
 
 namespace rutile::client {
+namespace {
+
+// Sends `request` for one user key. `done` receives an error, or what `convert` makes of the
+// response.
+template <class Response, class Request, class Done, class Convert>
+void SendForKey(RawCore& core, const char* method, RequestSpec::Effect effect, std::string key,
+                Request request, Done done, Convert convert) {
+  request.set_key(core.key_codec().is_identity() ? std::move(key)
+                                                 : core.key_codec().EncodeKey(key));
+  RequestSpec spec{
+      .method = method, .key = core.key_codec().EncodeRegionKey(request.key()), .effect = effect};
+  core.Run<Response>(std::move(spec), std::move(request),
+                     [done = std::move(done), convert](Result<Response> reply, const Route&) {
+                       if (!reply.ok()) return done(reply.status());
+                       if (!reply.value().error().empty())
+                         return done(StoreError(reply.value().error()));
+                       done(convert(reply.value()));
+                     });
+}
+
+}  // namespace
 RawCore::RawCore(const RawClientOptions& options, Connect connect, const Clock& clock,
                  Executor& executor)
     : RegionRequestSender(options, std::move(connect), clock, executor),
@@ -27,64 +48,37 @@ void RawClient::Close(std::function<void()> done) {
 }
 
 void RawClient::Get(std::string key, Done<std::optional<std::string>> done) {
-  key = core_->key_codec().EncodeKey(key);
-  kvrpcpb::RawGetRequest request;
-  request.set_key(key);
-  core_->Run<kvrpcpb::RawGetResponse>(
-      {.method = "/tikvpb.Tikv/RawGet", .key = core_->key_codec().EncodeRegionKey(key)},
-      std::move(request),
-      [done = std::move(done)](Result<kvrpcpb::RawGetResponse> reply, const Route&) {
-        if (!reply.ok()) return done(reply.status());
-        kvrpcpb::RawGetResponse& response = reply.value();
-        if (!response.error().empty()) return done(StoreError(response.error()));
-        if (response.not_found()) return done(std::optional<std::string>());
-        done(std::optional(std::move(*response.mutable_value())));
+  SendForKey<kvrpcpb::RawGetResponse>(
+      *core_, "/tikvpb.Tikv/RawGet", RequestSpec::Effect::kNone, std::move(key),
+      kvrpcpb::RawGetRequest(), std::move(done), [](auto& reply) {
+        return reply.not_found() ? std::nullopt : std::optional(std::move(*reply.mutable_value()));
       });
 }
 
 void RawClient::GetTimeToLive(std::string key, Done<std::optional<std::uint64_t>> done) {
-  key = core_->key_codec().EncodeKey(key);
-  kvrpcpb::RawGetKeyTTLRequest request;
-  request.set_key(key);
-  core_->Run<kvrpcpb::RawGetKeyTTLResponse>(
-      {.method = "/tikvpb.Tikv/RawGetKeyTTL", .key = core_->key_codec().EncodeRegionKey(key)},
-      std::move(request),
-      [done = std::move(done)](const Result<kvrpcpb::RawGetKeyTTLResponse>& reply, const Route&) {
-        if (!reply.ok()) return done(reply.status());
-        const kvrpcpb::RawGetKeyTTLResponse& response = reply.value();
-        if (!response.error().empty()) return done(StoreError(response.error()));
-        if (response.not_found()) return done(std::optional<std::uint64_t>());
-        done(std::optional<std::uint64_t>(response.ttl()));
-      });
+  SendForKey<kvrpcpb::RawGetKeyTTLResponse>(
+      *core_, "/tikvpb.Tikv/RawGetKeyTTL", RequestSpec::Effect::kNone, std::move(key),
+      kvrpcpb::RawGetKeyTTLRequest(), std::move(done),
+      [](auto& reply) { return reply.not_found() ? std::nullopt : std::optional(reply.ttl()); });
 }
 
 void RawClient::Put(std::string key, std::string value, std::uint64_t ttl_seconds,
                     StatusDone done) {
-  key = core_->key_codec().EncodeKey(key);
   kvrpcpb::RawPutRequest request;
-  request.set_key(key);
   request.set_value(std::move(value));
   request.set_ttl(ttl_seconds);
   request.set_for_cas(true);
-  core_->Run<kvrpcpb::RawPutResponse>(
-      {.method = "/tikvpb.Tikv/RawPut",
-       .key = core_->key_codec().EncodeRegionKey(key),
-       .effect = RequestSpec::Effect::kWrite},
-      std::move(request),
-      [done = std::move(done)](const Result<kvrpcpb::RawPutResponse>& reply, const Route&) {
-        if (!reply.ok()) return done(reply.status());
-        done(reply.value().error().empty() ? Status() : StoreError(reply.value().error()));
-      });
+  SendForKey<kvrpcpb::RawPutResponse>(*core_, "/tikvpb.Tikv/RawPut", RequestSpec::Effect::kWrite,
+                                      std::move(key), std::move(request), std::move(done),
+                                      [](auto&) { return Status(); });
 }
 
 void RawClient::BatchPut(std::vector<Pair> pairs, StatusDone done) {
   for (Pair& pair : pairs) pair.first = core_->key_codec().EncodeKey(pair.first);
   // Reversing first makes the last pair of each key the one that std::unique keeps.
   std::reverse(pairs.begin(), pairs.end());
-  const auto is_less = [](const Pair& a, const Pair& b) { return a.first < b.first; };
-  std::stable_sort(pairs.begin(), pairs.end(), is_less);
-  const auto is_same = [](const Pair& a, const Pair& b) { return a.first == b.first; };
-  pairs.erase(std::unique(pairs.begin(), pairs.end(), is_same), pairs.end());
+  std::ranges::stable_sort(pairs, {}, &Pair::first);
+  pairs.erase(std::ranges::unique(pairs, {}, &Pair::first).begin(), pairs.end());
   WriteBatch(core_, std::move(pairs), std::move(done));
 }
 
@@ -103,19 +97,11 @@ std::vector<std::string> RawClient::EncodeAndSort(const std::vector<std::string>
 }
 
 void RawClient::Delete(std::string key, StatusDone done) {
-  key = core_->key_codec().EncodeKey(key);
   kvrpcpb::RawDeleteRequest request;
-  request.set_key(key);
   request.set_for_cas(true);
-  core_->Run<kvrpcpb::RawDeleteResponse>(
-      {.method = "/tikvpb.Tikv/RawDelete",
-       .key = core_->key_codec().EncodeRegionKey(key),
-       .effect = RequestSpec::Effect::kWrite},
-      std::move(request),
-      [done = std::move(done)](const Result<kvrpcpb::RawDeleteResponse>& reply, const Route&) {
-        if (!reply.ok()) return done(reply.status());
-        done(reply.value().error().empty() ? Status() : StoreError(reply.value().error()));
-      });
+  SendForKey<kvrpcpb::RawDeleteResponse>(
+      *core_, "/tikvpb.Tikv/RawDelete", RequestSpec::Effect::kWrite, std::move(key),
+      std::move(request), std::move(done), [](auto&) { return Status(); });
 }
 
 namespace {
@@ -176,26 +162,15 @@ void RawClient::DeleteRange(const std::string& start, const std::string& end, St
 
 void RawClient::CompareAndSwap(std::string key, std::optional<std::string> expected,
                                std::string value, Done<Swapped> done) {
-  key = core_->key_codec().EncodeKey(key);
   kvrpcpb::RawCASRequest request;
-  request.set_key(key);
   request.set_value(std::move(value));
   request.set_previous_not_exist(!expected);
   if (expected) request.set_previous_value(std::move(*expected));
-  core_->Run<kvrpcpb::RawCASResponse>(
-      {.method = "/tikvpb.Tikv/RawCompareAndSwap",
-       .key = core_->key_codec().EncodeRegionKey(key),
-       .effect = RequestSpec::Effect::kAtMostOnce},
-      std::move(request),
-      [done = std::move(done)](Result<kvrpcpb::RawCASResponse> reply, const Route&) {
-        if (!reply.ok()) return done(reply.status());
-        kvrpcpb::RawCASResponse& response = reply.value();
-        if (!response.error().empty()) return done(StoreError(response.error()));
-        Swapped swapped{.swapped = response.succeed()};
-        if (!response.previous_not_exist()) {
-          swapped.previous = std::move(*response.mutable_previous_value());
-        }
-        done(std::move(swapped));
+  SendForKey<kvrpcpb::RawCASResponse>(
+      *core_, "/tikvpb.Tikv/RawCompareAndSwap", RequestSpec::Effect::kAtMostOnce, std::move(key),
+      std::move(request), std::move(done), [](auto& reply) {
+        if (reply.previous_not_exist()) return Swapped{.swapped = reply.succeed()};
+        return Swapped{reply.succeed(), std::move(*reply.mutable_previous_value())};
       });
 }
 

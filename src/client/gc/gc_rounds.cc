@@ -37,7 +37,7 @@ std::string DescribeKey(const std::string& key) {
 }
 
 // Returns the range of all transactional keys, in all keyspaces. An empty bound is unbounded.
-std::pair<std::string, std::string> TxnKeyRange(codec::ApiVersion api) {
+KeyRange TxnKeyRange(codec::ApiVersion api) {
   constexpr codec::KeyMode kMode = codec::KeyMode::kTransactional;
   if (api == codec::ApiVersion::kV1) return {};
   return {codec::ModeBegin(kMode), codec::ModeEnd(kMode)};
@@ -51,8 +51,7 @@ class Round : public std::enable_shared_from_this<Round> {
       : core_(std::move(core)),
         life_time_(options.life_time),
         page_limit_(options.batch_locks),
-        begin_(TxnKeyRange(options.client.api).first),
-        end_(TxnKeyRange(options.client.api).second),
+        range_(TxnKeyRange(options.client.api)),
         is_stopped_(std::move(is_stopped)),
         done_(std::move(done)) {}
 
@@ -72,7 +71,7 @@ class Round : public std::enable_shared_from_this<Round> {
         [](Round& round, const pdpb::GetGCSafePointResponse& response) {
           round.result_.safe_point = Timestamp(response.safe_point());
           if (round.CannotAdvance()) return round.done_(std::move(round.result_));
-          round.ScanLocksFrom(round.begin_);
+          round.ScanLocksFrom(round.range_.lower);
         });
   }
 
@@ -80,11 +79,11 @@ class Round : public std::enable_shared_from_this<Round> {
   // concurrent splits and merges do not affect the scan.
   void ScanLocksFrom(const std::string& key) { ScanLocks(key, core_->NewDeadline()); }
   void ScanLocks(const std::string& key, Instant deadline) {
-    if (*is_stopped_) return Fail(Stopped());
+    if (*is_stopped_) return done_(Stopped());
     kvrpcpb::ScanLockRequest request;
     request.set_max_version(target_.value());
     request.set_start_key(key);
-    if (!end_.empty()) request.set_end_key(end_);
+    if (!range_.upper.empty()) request.set_end_key(range_.upper);
     request.set_limit(static_cast<std::uint32_t>(page_limit_));
     core_->Send<kvrpcpb::ScanLockResponse>(
         {.method = "KvScanLock", .effect = RequestSpec::Effect::kNone, .deadline = deadline}, key,
@@ -107,7 +106,7 @@ class Round : public std::enable_shared_from_this<Round> {
     }
     if (result_.regions == 0 || route.region != region_) ++result_.regions;
     region_ = route.region;
-    RegionCursor cursor({key, end_}, {});
+    RegionCursor cursor({key, range_.upper}, {});
     const bool is_full =
         page.locks_size() > 0 && static_cast<std::size_t>(page.locks_size()) >= page_limit_;
     is_full ? cursor.SkipKey(page.locks().rbegin()->key()) : cursor.SkipRegion(route);
@@ -189,7 +188,7 @@ class Round : public std::enable_shared_from_this<Round> {
           round.result_.safe_point = Timestamp(response.new_safe_point());
           round.result_.is_raised = round.result_.safe_point >= round.target_;
           if (!round.result_.is_raised) {
-            return round.Fail(
+            return round.done_(
                 Status(Code::kInternal, "placement was asked to advance the safe point to " +
                                             ToString(round.target_) + " but reports " +
                                             ToString(round.result_.safe_point)));
@@ -203,11 +202,11 @@ class Round : public std::enable_shared_from_this<Round> {
   template <class Response, class Request>
   void Call(const std::string& method, const std::string& what, const Request& request,
             void (*then)(Round&, const Response&)) {
-    if (*is_stopped_) return Fail(Stopped());
+    if (*is_stopped_) return done_(Stopped());
     core_->CallPlacement<Response>(
         method, what, request, core_->NewDeadline(),
         [self = shared_from_this(), then](const Result<Response>& reply) {
-          if (!reply.ok()) return self->Fail(reply.status());
+          if (!reply.ok()) return self->done_(reply.status());
           then(*self, reply.value());
         });
   }
@@ -217,7 +216,6 @@ class Round : public std::enable_shared_from_this<Round> {
     result_.held_by = std::move(held_by);
   }
   bool CannotAdvance() const { return target_ <= result_.safe_point; }
-  void Fail(const Status& status) { done_(status); }
   void FailAt(const std::string& key, const Status& status) {
     done_(Status(status).WithContext("resolving locks from " + DescribeKey(key)));
   }
@@ -226,9 +224,7 @@ class Round : public std::enable_shared_from_this<Round> {
   const std::shared_ptr<TxnCore> core_;
   const Duration life_time_;
   const std::size_t page_limit_;
-  // The round scans [begin_, end_) for locks.
-  const std::string begin_;
-  const std::string end_;
+  const KeyRange range_;  // The round scans it for locks.
   const std::shared_ptr<const std::atomic<bool>> is_stopped_;
   const GcRounds::Done done_;
   // The candidate safe point. It only decreases, so every page of locks was scanned at least up to

@@ -35,6 +35,18 @@ std::uint64_t PairLimit(const ScanOptions& options) {
                                                 : options.limit;
 }
 
+// Appends all further pages of `scan` to `found`, and passes that to `done`.
+void ReadRemainingPages(const std::shared_ptr<RawScan>& scan,
+                        const std::shared_ptr<std::vector<RawScan::Pair>>& found,
+                        RawScan::Done done) {
+  scan->Next([scan, found, done = std::move(done)](Result<std::vector<RawScan::Pair>> page) {
+    if (!page.ok()) return done(page.status());
+    if (page.value().empty()) return done(std::move(*found));
+    for (RawScan::Pair& pair : page.value()) found->push_back(std::move(pair));
+    ReadRemainingPages(scan, found, done);
+  });
+}
+
 }  // namespace
 
 // The position of a scan. It is shared with the request in progress, which may outlive the RawScan.
@@ -121,32 +133,10 @@ std::unique_ptr<RawScan> RawClient::OpenScan(const std::string& start, const std
       new RawScan(std::make_shared<RawScan::State>(core_, start, end, options)));
 }
 
-namespace {
-
-// The state of RawClient::Scan(), which collects all pages of a RawScan.
-struct FullScan {
-  std::unique_ptr<RawScan> scan;
-  std::vector<RawScan::Pair> found;
-  RawScan::Done done;
-};
-
-void ReadRemainingPages(const std::shared_ptr<FullScan>& full_scan) {
-  full_scan->scan->Next([full_scan](Result<std::vector<RawScan::Pair>> page) {
-    if (!page.ok()) return full_scan->done(page.status());
-    if (page.value().empty()) return full_scan->done(std::move(full_scan->found));
-    for (RawScan::Pair& pair : page.value()) full_scan->found.push_back(std::move(pair));
-    ReadRemainingPages(full_scan);
-  });
-}
-
-}  // namespace
-
 void RawClient::Scan(const std::string& start, const std::string& end, ScanOptions options,
                      Done<std::vector<Pair>> done) {
-  const auto full_scan = std::make_shared<FullScan>();
-  full_scan->scan = OpenScan(start, end, options);
-  full_scan->done = std::move(done);
-  ReadRemainingPages(full_scan);
+  ReadRemainingPages(OpenScan(start, end, options), std::make_shared<std::vector<Pair>>(),
+                     std::move(done));
 }
 
 }  // namespace rutile::client

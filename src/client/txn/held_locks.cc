@@ -238,15 +238,12 @@ void HeldLocks::Lock(std::set<std::string> keys, const LockOptions& options, Txn
 void HeldLocks::PessimisticRollback(const std::set<std::string>& keys) {
   needs_timestamp_ = true;
   if (keys.empty()) return;
-  core_->SendBatches<kvrpcpb::PessimisticRollbackResponse, kvrpcpb::PessimisticRollbackRequest>(
+  kvrpcpb::PessimisticRollbackRequest request;
+  request.set_start_version(start_ts_.value());
+  request.set_for_update_ts(for_update_ts_.value());
+  core_->SendWithKeys<kvrpcpb::PessimisticRollbackResponse>(
       {.method = "KVPessimisticRollback", .deadline = core_->NewDeadline()},
-      {keys.begin(), keys.end()},
-      [start_ts = start_ts_, for_update_ts = for_update_ts_](
-          const Keys& batch, kvrpcpb::PessimisticRollbackRequest* request) {
-        request->set_start_version(start_ts.value());
-        request->set_for_update_ts(for_update_ts.value());
-        *request->mutable_keys() = {batch.begin(), batch.end()};
-      },
+      {keys.begin(), keys.end()}, request,
       // Errors are ignored, because other clients resolve any remaining locks when they encounter
       // them.
       [](const Result<kvrpcpb::PessimisticRollbackResponse>&, const Keys&) {});

@@ -176,28 +176,13 @@ class LockResolver : public std::enable_shared_from_this<LockResolver> {
 
   // Commits the current transaction's locks at `commit_ts`, or rolls them back if that is zero.
   void Resolve(Timestamp start_ts, Timestamp commit_ts) {
-    const std::set<std::string>& keys = transactions_.begin()->second.keys;
+    kvrpcpb::ResolveLockRequest request;
+    request.set_start_version(start_ts.value());
+    request.set_commit_version(commit_ts.value());
     if (transactions_.begin()->second.txn_size >= kResolveRegionThreshold) {
-      kvrpcpb::ResolveLockRequest all;
-      all.set_start_version(start_ts.value());
-      all.set_commit_version(commit_ts.value());
-      return SendToEachRegion<kvrpcpb::ResolveLockResponse>("KvResolveLock", all);
+      return SendToEachRegion<kvrpcpb::ResolveLockResponse>("KvResolveLock", request);
     }
-    const auto left = std::make_shared<std::size_t>(keys.size());
-    core_->SendBatches<kvrpcpb::ResolveLockResponse, kvrpcpb::ResolveLockRequest>(
-        {.method = "KvResolveLock", .deadline = deadline_}, {keys.begin(), keys.end()},
-        [start_ts, commit_ts](const std::vector<std::string>& batch,
-                              kvrpcpb::ResolveLockRequest* request) {
-          request->set_start_version(start_ts.value());
-          request->set_commit_version(commit_ts.value());
-          *request->mutable_keys() = {batch.begin(), batch.end()};
-        },
-        [self = shared_from_this(), left](const Result<kvrpcpb::ResolveLockResponse>& reply,
-                                          const std::vector<std::string>& batch) {
-          Status status = reply.status();
-          if (reply.ok() && reply.value().has_error()) status = ResolveError(reply.value().error());
-          self->OnResolved(std::move(status), batch.size(), left.get());
-        });
+    SendForLockedKeys<kvrpcpb::ResolveLockResponse>("KvResolveLock", request);
   }
 
   // Removes all pessimistic locks of an expired transaction from the affected regions, regardless
@@ -222,10 +207,7 @@ class LockResolver : public std::enable_shared_from_this<LockResolver> {
         request, [](const Route&, Request*) {},
         [self = shared_from_this(), method, request](const Result<Response>& reply,
                                                      const Route& route) {
-          if (!reply.ok()) return self->done_(reply.status());
-          if (const kvrpcpb::KeyError* error = ErrorIn(reply.value())) {
-            return self->done_(ResolveError(*error));
-          }
+          if (const Status status = StatusOfReply(reply); !status.ok()) return self->done_(status);
           std::set<std::string>& keys = self->transactions_.begin()->second.keys;
           keys.erase(keys.begin());
           std::erase_if(keys, [&route](const std::string& key) {
@@ -246,38 +228,30 @@ class LockResolver : public std::enable_shared_from_this<LockResolver> {
   // nothing about a commit.
   void RollBackPessimisticKeys() {
     RUTILE_SOMETIMES(true, "client: abandoned pessimistic locks are removed");
-    const TxnLocks& txn = transactions_.begin()->second;
-    const auto left = std::make_shared<std::size_t>(txn.keys.size());
-    core_->SendBatches<kvrpcpb::PessimisticRollbackResponse, kvrpcpb::PessimisticRollbackRequest>(
-        {.method = "KVPessimisticRollback", .deadline = deadline_},
-        {txn.keys.begin(), txn.keys.end()},
-        [start_ts = start_ts(), for_update_ts = txn.for_update_ts](
-            const std::vector<std::string>& batch, kvrpcpb::PessimisticRollbackRequest* request) {
-          request->set_start_version(start_ts.value());
-          request->set_for_update_ts(for_update_ts.value());
-          *request->mutable_keys() = {batch.begin(), batch.end()};
-        },
-        [self = shared_from_this(), left](const Result<kvrpcpb::PessimisticRollbackResponse>& reply,
-                                          const std::vector<std::string>& batch) {
-          Status status = reply.status();
-          if (reply.ok() && reply.value().errors_size() > 0) {
-            status = ResolveError(reply.value().errors(0));
-          }
-          self->OnResolved(std::move(status), batch.size(), left.get());
+    kvrpcpb::PessimisticRollbackRequest request;
+    request.set_start_version(start_ts().value());
+    request.set_for_update_ts(transactions_.begin()->second.for_update_ts.value());
+    SendForLockedKeys<kvrpcpb::PessimisticRollbackResponse>("KVPessimisticRollback", request);
+  }
+
+  // Sends `request` for the keys of the encountered locks, and continues once all have a response.
+  template <class Response, class Request>
+  void SendForLockedKeys(const std::string& method, const Request& request) {
+    const std::set<std::string>& keys = transactions_.begin()->second.keys;
+    const auto left = std::make_shared<std::size_t>(keys.size());
+    core_->SendWithKeys<Response>(
+        {.method = method, .deadline = deadline_}, {keys.begin(), keys.end()}, request,
+        [self = shared_from_this(), left](const Result<Response>& reply, const auto& batch) {
+          if (self->status_.ok()) self->status_ = StatusOfReply(reply);
+          *left -= batch.size();
+          if (*left == 0) self->status_.ok() ? self->Next() : self->done_(self->status_);
         });
   }
 
-  static Status ResolveError(const kvrpcpb::KeyError& error) {
-    return Status(Code::kInternal, "resolving locks: " + DescribeError(error));
-  }
-  // Handles the response for a batch of `keys` keys. `left` counts the keys that still await a
-  // response.
-  void OnResolved(Status status, std::size_t keys, std::size_t* left) {
-    if (!status.ok() && status_.ok()) status_ = std::move(status);
-    *left -= keys;
-    if (*left > 0) return;
-    if (!status_.ok()) return done_(status_);
-    Next();
+  template <class Response>
+  static Status StatusOfReply(const Result<Response>& reply) {
+    if (!reply.ok() || ErrorIn(reply.value()) == nullptr) return reply.status();
+    return Status(Code::kInternal, "resolving locks: " + DescribeError(*ErrorIn(reply.value())));
   }
 
   void Next() {

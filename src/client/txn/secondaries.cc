@@ -27,12 +27,11 @@ class SecondariesCheck : public std::enable_shared_from_this<SecondariesCheck> {
   void Run(TxnCore& core, Timestamp start_ts, const std::set<std::string>& keys, Instant deadline) {
     pending_keys_ = keys.size();
     if (pending_keys_ == 0) return done_(found_);
-    core.SendBatches<kvrpcpb::CheckSecondaryLocksResponse, kvrpcpb::CheckSecondaryLocksRequest>(
+    kvrpcpb::CheckSecondaryLocksRequest request;
+    request.set_start_version(start_ts.value());
+    core.SendWithKeys<kvrpcpb::CheckSecondaryLocksResponse>(
         {.method = "KvCheckSecondaryLocks", .deadline = deadline}, {keys.begin(), keys.end()},
-        [start_ts](const Keys& batch, kvrpcpb::CheckSecondaryLocksRequest* request) {
-          request->set_start_version(start_ts.value());
-          *request->mutable_keys() = {batch.begin(), batch.end()};
-        },
+        request,
         [self = shared_from_this()](const Result<kvrpcpb::CheckSecondaryLocksResponse>& reply,
                                     const Keys& batch) {
           self->OnResponse(reply, batch.size());

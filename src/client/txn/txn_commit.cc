@@ -333,16 +333,14 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
     if (!await) Reply(commit_ts);
     if (keys.empty()) return;
     const auto left = std::make_shared<std::size_t>(keys.size());
-    core_->SendBatches<kvrpcpb::CommitResponse, kvrpcpb::CommitRequest>(
-        {.method = "KvCommit", .deadline = core_->NewDeadline()}, std::move(keys),
-        [self = shared_from_this(), commit_ts](const Keys& batch, kvrpcpb::CommitRequest* request) {
-          request->set_start_version(self->start_ts_.value());
-          request->set_commit_version(commit_ts.value());
-          request->set_commit_role(kvrpcpb::Secondary);
-          request->set_primary_key(self->primary_);
-          request->set_use_async_commit(self->is_async_);
-          *request->mutable_keys() = {batch.begin(), batch.end()};
-        },
+    kvrpcpb::CommitRequest request;
+    request.set_start_version(start_ts_.value());
+    request.set_commit_version(commit_ts.value());
+    request.set_commit_role(kvrpcpb::Secondary);
+    request.set_primary_key(primary_);
+    request.set_use_async_commit(is_async_);
+    core_->SendWithKeys<kvrpcpb::CommitResponse>(
+        {.method = "KvCommit", .deadline = core_->NewDeadline()}, std::move(keys), request,
         // Errors are ignored, because other clients resolve any remaining locks when they encounter
         // them.
         [self = shared_from_this(), commit_ts, left](const Result<kvrpcpb::CommitResponse>&,
@@ -374,12 +372,10 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
   void RollBack(TxnError error) {
     Reply(std::move(error));
     if (lock_keys_.empty()) return;
-    core_->SendBatches<kvrpcpb::BatchRollbackResponse, kvrpcpb::BatchRollbackRequest>(
-        {.method = "KvBatchRollback", .deadline = core_->NewDeadline()}, lock_keys_,
-        [self = shared_from_this()](const Keys& batch, kvrpcpb::BatchRollbackRequest* request) {
-          request->set_start_version(self->start_ts_.value());
-          *request->mutable_keys() = {batch.begin(), batch.end()};
-        },
+    kvrpcpb::BatchRollbackRequest request;
+    request.set_start_version(start_ts_.value());
+    core_->SendWithKeys<kvrpcpb::BatchRollbackResponse>(
+        {.method = "KvBatchRollback", .deadline = core_->NewDeadline()}, lock_keys_, request,
         [](const Result<kvrpcpb::BatchRollbackResponse>&, const Keys&) {});
   }
 

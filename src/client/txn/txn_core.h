@@ -59,7 +59,11 @@ class TxnCore : public RegionRequestSender {
   // `done(result)` runs on the executor.
   template <class Response, class Request, class Done>
   void CallPlacement(const std::string& method, const std::string& what, const Request& request,
-                     Instant deadline, Done done);
+                     Instant deadline, Done done) {
+    CallLeader<Response>(
+        "/pdpb.PD/" + method, what, request, deadline, [](const Response&) { return Status(); },
+        std::move(done));
+  }
 
   using PlacementClient::NewBackoff;
   // Runs `retry` after a jittered backoff, or runs `on_timeout` immediately if too little time
@@ -83,14 +87,36 @@ class TxnCore : public RegionRequestSender {
   // Sends `request` to the region of `key`. `fill(route, request)` completes it before each
   // attempt.
   template <class Response, class Request, class Fill, class Done>
-  void Send(const Call& call, const std::string& key, Request request, Fill fill, Done done);
+  void Send(const Call& call, const std::string& key, Request request, Fill fill, Done done) {
+    Run<Response>(MakeSpec(call, key), std::move(request), std::move(fill),
+                  [self = Self(), done = std::move(done)](Result<Response> reply,
+                                                          const Route& route) mutable {
+                    self->executor().Post([done = std::move(done), reply = std::move(reply),
+                                           route]() mutable { done(std::move(reply), route); });
+                  });
+  }
 
   // Groups the sorted `keys` into batches by region and sends them concurrently. A batch that
   // proves too large is split. `fill(keys, request)` builds the request for one batch, and must
   // overwrite what it set for an earlier attempt. `handler(result, keys)` receives each result with
   // its keys, and sees every key exactly once.
   template <class Response, class Request, class Fill, class Handler>
-  void SendBatches(const Call& call, std::vector<std::string> keys, Fill fill, Handler handler);
+  void SendBatches(const Call& call, std::vector<std::string> keys, Fill fill, Handler handler) {
+    for (std::vector<std::string>& group : GroupByRegion(call, std::move(keys))) {
+      SendBatch<Response, Request>(call, std::move(group), fill, handler);
+    }
+  }
+
+  // The same for requests that differ only in their field `keys`. `common` has the other fields.
+  template <class Response, class Request, class Handler>
+  void SendWithKeys(const Call& call, std::vector<std::string> keys, const Request& common,
+                    Handler handler) {
+    const auto fill = [common](const std::vector<std::string>& batch, Request* request) {
+      request->MergeFrom(common);
+      *request->mutable_keys() = {batch.begin(), batch.end()};
+    };
+    SendBatches<Response, Request>(call, std::move(keys), fill, std::move(handler));
+  }
 
   // Groups sorted keys by their cached region, in order and within the batch limits.
   std::vector<std::vector<std::string>> GroupByRegion(const Call& call,
@@ -108,34 +134,6 @@ class TxnCore : public RegionRequestSender {
   Random& random_;
   std::atomic<std::size_t> pair_bytes_ = std::size_t{64} << 10;
 };
-
-template <class Response, class Request, class Done>
-void TxnCore::CallPlacement(const std::string& method, const std::string& what,
-                            const Request& request, Instant deadline, Done done) {
-  CallLeader<Response>(
-      "/pdpb.PD/" + method, what, request, deadline, [](const Response&) { return Status(); },
-      std::move(done));
-}
-
-template <class Response, class Request, class Fill, class Done>
-void TxnCore::Send(const Call& call, const std::string& key, Request request, Fill fill,
-                   Done done) {
-  Run<Response>(
-      MakeSpec(call, key), std::move(request), std::move(fill),
-      [self = Self(), done = std::move(done)](Result<Response> reply, const Route& route) mutable {
-        self->executor().Post([done = std::move(done), reply = std::move(reply), route]() mutable {
-          done(std::move(reply), route);
-        });
-      });
-}
-
-template <class Response, class Request, class Fill, class Handler>
-void TxnCore::SendBatches(const Call& call, std::vector<std::string> keys, Fill fill,
-                          Handler handler) {
-  for (std::vector<std::string>& group : GroupByRegion(call, std::move(keys))) {
-    SendBatch<Response, Request>(call, std::move(group), fill, handler);
-  }
-}
 
 template <class Response, class Request, class Fill, class Handler>
 void TxnCore::SendBatch(Call call, std::vector<std::string> keys, Fill fill, Handler handler) {

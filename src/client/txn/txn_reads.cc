@@ -20,12 +20,12 @@ class Read {
  protected:
   using Fail = std::function<void(TxnError)>;
 
-  // Resolves `locks` and runs `again`, after a backoff if a live transaction still blocks the read.
-  void ResolveAndRetry(const std::vector<EncounteredLock>& locks,
-                       const std::function<void()>& again, const Fail& fail) {
+  // Resolves `locks_` and runs `again`, after a backoff if a live transaction still blocks the
+  // read.
+  void ResolveAndRetry(const std::function<void()>& again, const Fail& fail) {
     ResolveLocks(
-        core_, locks, read_ts_, deadline_,
-        [this, key = locks.front().key, again, fail](const Result<ResolveLocksResult>& result) {
+        core_, locks_, read_ts_, deadline_,
+        [this, key = locks_.front().key, again, fail](const Result<ResolveLocksResult>& result) {
           if (!result.ok()) return fail(ErrorOf(result.status()));
           bypassed_.insert(result.value().bypassed.begin(), result.value().bypassed.end());
           if (!result.value().is_blocked()) return again();
@@ -48,19 +48,24 @@ class Read {
     return {
         .method = std::move(method), .effect = RequestSpec::Effect::kNone, .deadline = deadline_};
   }
-  // Converts a key error other than `locked`.
-  static TxnError ReadError(const kvrpcpb::KeyError& error) {
-    if (!error.abort().empty()) return {.code = TxnCode::kRefused, .message = error.abort()};
-    if (!error.retryable().empty()) {
-      return {.code = TxnCode::kRolledBack, .message = error.retryable()};
+  void RecordError(const kvrpcpb::KeyError& error) {
+    if (error.has_locked()) {
+      locks_.push_back(ToEncounteredLock(error.locked()));
+    } else if (!error.abort().empty()) {
+      error_ = {.code = TxnCode::kRefused, .message = error.abort()};
+    } else if (!error.retryable().empty()) {
+      error_ = {.code = TxnCode::kRolledBack, .message = error.retryable()};
+    } else {
+      error_ = {.message = "unexpected error from a read: " + transport::MessageLine(error)};
     }
-    return {.code = TxnCode::kInternal,
-            .message = "unexpected error from a read: " + transport::MessageLine(error)};
   }
 
   const std::shared_ptr<TxnCore> core_;
   const Timestamp read_ts_;
   const Instant deadline_;
+  // These are what the current round of requests has encountered.
+  std::vector<EncounteredLock> locks_;
+  std::optional<TxnError> error_;
 
  private:
   std::set<Timestamp> bypassed_;  // The transactions whose locks this read may ignore.
@@ -120,13 +125,6 @@ class KeysRead final : public Read, public std::enable_shared_from_this<KeysRead
       }
     }
   }
-  void RecordError(const kvrpcpb::KeyError& error) {
-    if (error.has_locked()) {
-      locks_.push_back(ToEncounteredLock(error.locked()));
-    } else {
-      error_ = ReadError(error);
-    }
-  }
   // Decides the next step once all regions have responded.
   void OnAllResponses() {
     if (error_) return done_(*std::move(error_));
@@ -134,19 +132,16 @@ class KeysRead final : public Read, public std::enable_shared_from_this<KeysRead
     std::set<std::string> again = unread_;
     for (const EncounteredLock& lock : locks_) again.insert(lock.key);
     ResolveAndRetry(
-        locks_,
         [self = shared_from_this(), again] {
           self->Run({again.begin(), again.end()});
         },
-        [self = shared_from_this()](TxnError error) { self->done_(std::move(error)); });
+        done_);
   }
 
   const TxnDone<Found> done_;
   Found found_;
   std::size_t pending_keys_ = 0;
-  std::vector<EncounteredLock> locks_;
   std::set<std::string> unread_;  // The keys of requests that a lock failed as a whole.
-  std::optional<TxnError> error_;
 };
 
 // Reads one page of a scan from one region, and rereads the whole page if it has locks.
@@ -189,31 +184,19 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
 
  private:
   void OnResponse(kvrpcpb::ScanResponse response, const Route& route) {
-    std::vector<EncounteredLock> locks;
-    std::optional<TxnError> error;
-    const auto record_error = [&](const kvrpcpb::KeyError& key_error) {
-      if (key_error.has_locked()) {
-        locks.push_back(ToEncounteredLock(key_error.locked()));
-      } else {
-        error = ReadError(key_error);
-      }
-    };
-    if (response.has_error()) record_error(response.error());
+    locks_.clear();
+    error_.reset();
+    if (response.has_error()) RecordError(response.error());
     size_->OnPage(static_cast<std::size_t>(response.pairs_size()), response.ByteSizeLong());
     Page page;
     for (kvrpcpb::KvPair& pair : *response.mutable_pairs()) {
-      if (pair.has_error()) record_error(pair.error());
+      if (pair.has_error()) RecordError(pair.error());
       page.pairs.emplace_back(std::move(*pair.mutable_key()), std::move(*pair.mutable_value()));
     }
-    if (error) {
-      if (error->code == TxnCode::kRefused && size_->Limit()) return Run();
-      return done_(*std::move(error));
-    }
-    if (!locks.empty()) {
-      return ResolveAndRetry(
-          locks, [self = shared_from_this()] { self->Run(); },
-          [self = shared_from_this()](TxnError why) { self->done_(std::move(why)); });
-    }
+    if (error_ && error_->code == TxnCode::kRefused && size_->Limit()) return Run();
+    if (error_) return done_(*std::move(error_));
+    if (!locks_.empty())
+      return ResolveAndRetry([self = shared_from_this()] { self->Run(); }, done_);
     page.pairs.size() >= limit_ ? cursor_.SkipKey(page.pairs.back().first)
                                 : cursor_.SkipRegion(route);
     page.next = cursor_.next();
