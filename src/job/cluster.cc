@@ -125,11 +125,9 @@ Result<std::vector<KeyRange>> Cluster::DivideAtRegions(bool is_raw, const KeyRan
 Result<std::uint32_t> Cluster::FindKeyspace(const std::string& name) {
   keyspacepb::LoadKeyspaceRequest request;
   request.set_name(name);
-  const auto found = CallPlacementLeader<keyspacepb::LoadKeyspaceResponse>(
-      "/keyspacepb.Keyspace/LoadKeyspace", request);
-  if (found.ok()) return found.value().keyspace().id();
-  const bool has_name = found.status().message().find(name) != std::string_view::npos;
-  return has_name ? found.status() : found.status().WithContext("keyspace " + name);
+  RUTILE_ASSIGN_OR_RETURN(const auto found, CallPlacementLeader<keyspacepb::LoadKeyspaceResponse>(
+                                                "/keyspacepb.Keyspace/LoadKeyspace", request));
+  return found.keyspace().id();
 }
 
 Result<std::uint64_t> Cluster::GetTimestamp(Duration limit) {

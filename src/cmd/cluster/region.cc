@@ -61,12 +61,8 @@ Status Run(const RegionFlags& flags, const RegionAction& action) {
   }
   OrderedJson result = {{"region", flags.region}};
   RUTILE_RETURN_IF_ERROR(action(flags, admin, result));
-  if (flags.as_json) {
-    AddCurrentMembers(admin, result);
-    PrintJson(result);
-  } else {
-    PrintLine("done");
-  }
+  if (flags.as_json) AddCurrentMembers(admin, result);
+  flags.as_json ? PrintJson(result) : PrintLine("done");
   return {};
 }
 

@@ -39,19 +39,13 @@ struct NodeResponse {
   std::string error = {};    // The reason why the node did not respond.
 };
 
-std::vector<NodeResponse> ParseResponses(std::vector<MemberResponse> members) {
+std::vector<NodeResponse> ParseResponses(const std::vector<MemberResponse>& members) {
   const NodeVersions versions = FindNodeVersions(members);
   std::vector<NodeResponse> nodes;
-  for (MemberResponse& member : members) {
-    NodeResponse& node = nodes.emplace_back();
-    node.name = std::move(member.name);
-    node.address = std::move(member.address);
-    node.version = versions.at(member.store);
-    if (member.status.ok()) {
-      node.status = ParseJson<Json>(member.status.value());
-    } else {
-      node.error = member.status.status().message();
-    }
+  for (const MemberResponse& member : members) {
+    Json status = member.status.ok() ? ParseJson<Json>(member.status.value()) : Json();
+    nodes.push_back({member.name, member.address, versions.at(member.store), std::move(status),
+                     std::string(member.status.status().message())});
   }
   return nodes;
 }
@@ -383,7 +377,7 @@ Result<int> RunStatus(StatusFlags flags) {
   Result<ClusterHealth> cluster = FetchHealth(*session, scope);
   if (!cluster.ok()) return FailWithoutVerdict(cluster.status());
   const node::Health health = cluster.value().health;
-  std::vector<NodeResponse> nodes = ParseResponses(std::move(cluster).value().members);
+  std::vector<NodeResponse> nodes = ParseResponses(cluster.value().members);
   if (flags.region) RUTILE_RETURN_IF_ERROR(SelectRegion(*flags.region, &nodes));
   flags.as_json ? PrintStatusJson(flags, nodes, health)
                 : PrintStatusText(flags, std::move(nodes), health);

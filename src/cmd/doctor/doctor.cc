@@ -61,11 +61,10 @@ void PrintFindings(const doctor::Findings& findings) {
                         CountFindings(findings, doctor::Level::kFailure)));
 }
 
-int RunDoctor(const DoctorFlags& flags) {
-  Result<doctor::Findings> examined = flags.data.empty() ? doctor::ExamineCluster(flags.client)
-                                                         : doctor::ExamineMachine(flags.data);
-  if (!examined.ok()) return Fail(examined.status());
-  doctor::Findings& findings = examined.value();
+Result<int> RunDoctor(const DoctorFlags& flags) {
+  RUTILE_ASSIGN_OR_RETURN(doctor::Findings findings, flags.data.empty()
+                                                         ? doctor::ExamineCluster(flags.client)
+                                                         : doctor::ExamineMachine(flags.data));
   for (doctor::Finding& finding : doctor::ExamineCertificates(flags.client.tls)) {
     findings.push_back(std::move(finding));
   }
@@ -73,11 +72,7 @@ int RunDoctor(const DoctorFlags& flags) {
   std::ranges::stable_sort(findings, {}, [](const doctor::Finding& finding) {
     return std::tie(finding.level, finding.node);
   });
-  if (flags.as_json) {
-    PrintFindingsAsJson(findings);
-  } else {
-    PrintFindings(findings);
-  }
+  (flags.as_json ? PrintFindingsAsJson : PrintFindings)(findings);
   if (std::ranges::count(findings, doctor::kConnectionCheck, &doctor::Finding::check) > 0) {
     return kExitUnreachable;
   }
@@ -96,7 +91,7 @@ void AddDoctor(CLI::App& app, int* exit_code) {
                       "Check this machine and this data directory instead of a cluster");
   command->add_flag("--json", flags->as_json, "Print JSON");
   command->add_flag("--strict", flags->is_strict, "Exit with 4 on warnings, too");
-  command->callback([flags, exit_code] { *exit_code = RunDoctor(*flags); });
+  OnRunWithCode(*command, exit_code, [flags] { return RunDoctor(*flags); });
 }
 
 }  // namespace rutile::cmd

@@ -35,10 +35,10 @@ void Append(Findings more, Findings* findings) {
   for (Finding& finding : more) findings->push_back(std::move(finding));
 }
 
-std::string DiagnoseRequestFor(DiagnoseRequest::Scope scope) {
+DiagnoseRequest DiagnoseRequestFor(DiagnoseRequest::Scope scope) {
   DiagnoseRequest request;
   request.set_scope(scope);
-  return request.SerializeAsString();
+  return request;
 }
 
 Findings HealthFindings(const node::Health& health) {
@@ -72,14 +72,6 @@ std::string OwnVersion(const MemberResponse& member) {
   return placement::kOlderRutileVersion;
 }
 
-// Returns the facts in a node's response, or kUnimplemented if the node is too old to report any.
-Result<NodeFacts> ParseFacts(const Result<std::string>& bytes) {
-  RUTILE_RETURN_IF_ERROR(bytes.status());
-  DiagnoseResponse response;
-  if (response.ParseFromString(bytes.value()) && response.has_facts()) return response.facts();
-  return Status(Code::kUnimplemented, "it runs an older version");
-}
-
 Finding NotExamined(const std::string& name, const Status& why) {
   const bool is_old = why.code() == Code::kUnimplemented;
   const bool is_denied = client::IsDenial(why);
@@ -95,54 +87,52 @@ Finding NotExamined(const std::string& name, const Status& why) {
 
 // Reads a node's clock a few times, and keeps the reading with the shortest round trip. The
 // reference is this process's monotonic clock, which cannot jump between two nodes.
-std::optional<ClockReading> ReadClock(ClientSession& session, const MemberResponse& member,
-                                      Duration timeout) {
+std::optional<ClockReading> ReadClock(ClientSession& session, const MemberResponse& member) {
   constexpr int kReadings = 3;
-  const posix::PosixClock clock;
   std::optional<ClockReading> best;
   for (int i = 0; i < kReadings; ++i) {
-    const Instant sent = clock.Now();
-    const Result<std::string> bytes = session.Call(
-        member.address, kDiagnoseMethod, DiagnoseRequestFor(DiagnoseRequest::CLOCK), timeout);
-    const Duration one_way = (clock.Now() - sent) / 2;
-    DiagnoseResponse response;
-    if (!bytes.ok() || !response.ParseFromString(bytes.value())) break;
+    const Instant sent = session.Now();
+    const auto responses = session.CallNodes<DiagnoseResponse>(
+        {member.address}, kDiagnoseMethod, DiagnoseRequestFor(DiagnoseRequest::CLOCK),
+        session.timeout());
+    const Duration one_way = (session.Now() - sent) / 2;
+    if (!responses[0].ok()) break;
     if (best && best->uncertainty <= one_way) continue;
     best = {.node = member.name,
-            .offset = Milliseconds(response.wall_ms()) - (sent + one_way).time_since_epoch(),
+            .offset =
+                Milliseconds(responses[0].value().wall_ms()) - (sent + one_way).time_since_epoch(),
             .uncertainty = one_way};
   }
   return best;
 }
 
 // REQUIRES: all of `members` have responded with their status.
-Findings ExamineMembers(ClientSession& session, const std::vector<MemberResponse>& members,
-                        Duration timeout) {
+Findings ExamineMembers(ClientSession& session, const std::vector<MemberResponse>& members) {
   std::vector<std::string> addresses;
   std::map<std::string, std::string> versions;
   for (const MemberResponse& member : members) {
     addresses.push_back(member.address);
     versions[member.name] = OwnVersion(member);
   }
-  const std::vector<Result<std::string>> responses =
-      session.CallAll(addresses, kDiagnoseMethod, DiagnoseRequestFor(DiagnoseRequest::FACTS),
-                      timeout + kMeasuringTime);
+  const auto responses = session.CallNodes<DiagnoseResponse>(
+      addresses, kDiagnoseMethod, DiagnoseRequestFor(DiagnoseRequest::FACTS),
+      session.timeout() + kMeasuringTime);
   Findings findings = {CheckVersions(versions)};
   std::vector<ClockReading> clocks;
   for (std::size_t i = 0; i < members.size(); ++i) {
-    const Result<NodeFacts> facts = ParseFacts(responses[i]);
-    if (!facts.ok()) {
-      findings.push_back(NotExamined(members[i].name, facts.status()));
+    if (!responses[i].ok() || !responses[i].value().has_facts()) {
+      const Status old(Code::kUnimplemented, "it runs an older version");
+      findings.push_back(
+          NotExamined(members[i].name, responses[i].ok() ? old : responses[i].status()));
       continue;
     }
-    Append(CheckNode(members[i].name, facts.value(), WallSeconds()), &findings);
+    const NodeFacts& facts = responses[i].value().facts();
+    Append(CheckNode(members[i].name, facts, WallSeconds()), &findings);
     // Every node knows the backups of the whole cluster.
     if (std::ranges::count(findings, "backup", &Finding::check) == 0) {
-      Append(CheckBackups(facts.value(), WallSeconds()), &findings);
+      Append(CheckBackups(facts, WallSeconds()), &findings);
     }
-    if (auto reading = ReadClock(session, members[i], timeout)) {
-      clocks.push_back(*std::move(reading));
-    }
+    if (auto reading = ReadClock(session, members[i])) clocks.push_back(*std::move(reading));
   }
   Append(CheckClocks(std::move(clocks)), &findings);
   return findings;
@@ -192,9 +182,7 @@ Result<Findings> ExamineCluster(ClientFlags flags) {
   // Health has a finding for each node that did not respond.
   std::vector<MemberResponse>& members = cluster.value().members;
   std::erase_if(members, [](const MemberResponse& member) { return !member.status.ok(); });
-  if (!members.empty()) {
-    Append(ExamineMembers(*session, members, Milliseconds(flags.timeout_ms)), &findings);
-  }
+  if (!members.empty()) Append(ExamineMembers(*session, members), &findings);
   return findings;
 }
 

@@ -148,20 +148,6 @@ constexpr CatalogEntry kPlaceholders[] = {
     {"URL", "s3-endpoint"},
 };
 
-constexpr CatalogEntry kChoices[] = {
-    {"api-version", "v1 v2"},
-    {"format", "text hex escaped"},
-};
-
-std::vector<std::string> WordsOf(std::string_view list) {
-  std::vector<std::string> words;
-  while (!list.empty()) {
-    words.emplace_back(list.substr(0, list.find(' ')));
-    list.remove_prefix(std::min(words.back().size() + 1, list.size()));
-  }
-  return words;
-}
-
 // Returns the entry whose text lists `word`, or null.
 const CatalogEntry* FindListing(std::span<const CatalogEntry> table, std::string_view word) {
   const auto found = std::ranges::find_if(table, [word](const CatalogEntry& entry) {
@@ -216,8 +202,9 @@ std::string_view PlaceholderOfFlag(std::string_view name) {
 }
 
 std::vector<std::string> ChoicesOfFlag(std::string_view name) {
-  const auto* entry = std::ranges::find(kChoices, name, &CatalogEntry::key);
-  return WordsOf(entry == std::end(kChoices) ? "" : entry->text);
+  if (name == "api-version") return {"v1", "v2"};
+  if (name == "format") return {"text", "hex", "escaped"};
+  return {};
 }
 
 }  // namespace rutile::cmd

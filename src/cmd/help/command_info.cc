@@ -97,11 +97,11 @@ void DescribeFlags(const CLI::App& app, CommandInfo* command) {
                        DescribeFlag(*option));
   }
   std::ranges::stable_sort(flags, {}, [](const auto& one) { return one.first.rank; });
-  std::vector<FlagSection>& sections = command->flag_sections;
+  std::vector<FlagInfo>& all = command->flags;
   for (auto& [section, flag] : flags) {
-    auto found = std::ranges::find(sections, section.title, &FlagSection::title);
-    if (found == sections.end()) found = sections.insert(found, {.title = section.title});
-    found->flags.push_back(std::move(flag));
+    flag.section = section.title;
+    const auto last = std::ranges::find(all.rbegin(), all.rend(), flag.section, &FlagInfo::section);
+    all.insert(last == all.rend() ? all.end() : last.base(), std::move(flag));
   }
 }
 
@@ -150,10 +150,8 @@ const CommandInfo* CommandInfo::FindSubcommand(std::string_view name) const {
 }
 
 const FlagInfo* CommandInfo::FindFlag(std::string_view name) const {
-  for (const FlagSection& one : flag_sections) {
-    for (const FlagInfo& flag : one.flags) {
-      if (std::ranges::count(flag.names, name) > 0) return &flag;
-    }
+  for (const FlagInfo& flag : flags) {
+    if (std::ranges::count(flag.names, name) > 0) return &flag;
   }
   return nullptr;
 }
@@ -169,11 +167,9 @@ std::string CommandInfo::Usage() const {
 std::string CommandInfo::ExplainUnits() const {
   bool has_size = false;
   bool has_duration = false;
-  for (const FlagSection& one : flag_sections) {
-    for (const FlagInfo& flag : one.flags) {
-      has_size |= flag.value_name.starts_with("SIZE");
-      has_duration |= flag.value_name == "DURATION";
-    }
+  for (const FlagInfo& flag : flags) {
+    has_size |= flag.value_name.starts_with("SIZE");
+    has_duration |= flag.value_name == "DURATION";
   }
   if (!has_size && !has_duration) return "";
   return std::string(has_size ? "Write a SIZE like 512KiB or 1.5GiB. " : "") +

@@ -24,16 +24,12 @@ struct FlagInfo {
   std::string variable = {};  // The environment variable that gives its default, if any.
   bool is_required = false;
   bool is_repeated = false;
+  std::string section = "Arguments";  // The heading under which it is listed.
 
   bool takes_value() const { return !value_name.empty(); }
   bool takes_path() const;
   // Returns a string such as "--timeout-ms, --timeout DURATION".
   std::string Synopsis() const;
-};
-
-struct FlagSection {
-  std::string title = {};
-  std::vector<FlagInfo> flags = {};
 };
 
 struct CommandInfo {
@@ -43,7 +39,7 @@ struct CommandInfo {
   std::string section = {};  // The heading under which its parent lists it.
   std::vector<std::string> examples = {};
   std::vector<FlagInfo> arguments = {};
-  std::vector<FlagSection> flag_sections = {};
+  std::vector<FlagInfo> flags = {};           // Those of one section are adjacent.
   std::vector<CommandInfo> subcommands = {};  // Those of one section are adjacent.
 
   // These look up a name or an alias, and return null if there is none.

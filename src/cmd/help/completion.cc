@@ -80,10 +80,8 @@ std::string CompleteFlag(const CommandInfo& command, const std::string& typed) {
                          typed.substr(0, equals + 1));
   }
   std::string lines;
-  for (const FlagSection& section : command.flag_sections) {
-    for (const FlagInfo& flag : section.flags) {
-      for (const std::string& name : flag.names) lines += Candidate(typed, name, flag.description);
-    }
+  for (const FlagInfo& flag : command.flags) {
+    for (const std::string& name : flag.names) lines += Candidate(typed, name, flag.description);
   }
   return lines;
 }

@@ -27,11 +27,10 @@ void AppendWrapped(std::string head, const std::string& paragraph, std::string* 
   *text += line + "\n";
 }
 
-void AppendFlagHelp(const std::string& title, const std::vector<FlagInfo>& flags,
-                    std::string* text) {
-  if (flags.empty()) return;
-  *text += "\n" + title + ":\n";
+void AppendFlagHelp(const std::vector<FlagInfo>& flags, std::string* text) {
+  std::string section;
   for (const FlagInfo& flag : flags) {
+    if (std::exchange(section, flag.section) != flag.section) *text += "\n" + section + ":\n";
     *text += "  " + flag.Synopsis() + (flag.notes.empty() ? "" : "  (" + flag.notes + ")") + "\n";
     AppendWrapped("      ", flag.description, text);
   }
@@ -61,10 +60,8 @@ std::string RenderHelp(const CommandInfo& command) {
   if (!command.examples.empty()) {
     text += fmt::format("\nExamples:\n  {}\n", fmt::join(command.examples, "\n  "));
   }
-  AppendFlagHelp("Arguments", command.arguments, &text);
-  for (const FlagSection& section : command.flag_sections) {
-    AppendFlagHelp(section.title, section.flags, &text);
-  }
+  AppendFlagHelp(command.arguments, &text);
+  AppendFlagHelp(command.flags, &text);
   const std::string footer =
       command.subcommands.empty()
           ? command.ExplainUnits()

@@ -43,10 +43,8 @@ Status UnknownCommand(const CommandInfo& group, const std::string& word) {
 }
 
 void CollectFlagNames(const CommandInfo& command, std::vector<std::string>* names) {
-  for (const FlagSection& section : command.flag_sections) {
-    for (const FlagInfo& flag : section.flags) {
-      names->insert(names->end(), flag.names.begin(), flag.names.end());
-    }
+  for (const FlagInfo& flag : command.flags) {
+    names->insert(names->end(), flag.names.begin(), flag.names.end());
   }
   for (const CommandInfo& subcommand : command.subcommands) CollectFlagNames(subcommand, names);
 }
@@ -73,10 +71,8 @@ Status RejectEmptyVariables(const Invocation& invocation, const std::set<std::st
                  {"--s3-profile", "AWS_PROFILE"},
                  {"--s3-region", "AWS_REGION"}};
   }
-  for (const FlagSection& section : invocation.command->flag_sections) {
-    for (const FlagInfo& flag : section.flags)
-      variables.emplace_back(flag.names.front(), flag.variable);
-  }
+  for (const FlagInfo& flag : invocation.command->flags)
+    variables.emplace_back(flag.names.front(), flag.variable);
   for (const auto& [flag, variable] : variables) {
     const char* const value = std::getenv(variable.c_str());
     if (value == nullptr || *value != '\0' || given.contains(flag) || MayBeEmpty(flag)) continue;

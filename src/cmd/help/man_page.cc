@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <utility>
 
 #include "base/version.h"
 
@@ -32,9 +33,10 @@ std::string RoffHeading(std::string title) {
   return ".SH " + RoffLine(title);
 }
 
-std::string RoffFlags(const std::string& title, const std::vector<FlagInfo>& flags) {
-  std::string text = flags.empty() ? "" : RoffHeading(title);
+std::string RoffFlags(const std::vector<FlagInfo>& flags) {
+  std::string text, section;
   for (const FlagInfo& flag : flags) {
+    if (std::exchange(section, flag.section) != flag.section) text += RoffHeading(section);
     text += ".TP\n.B " + RoffLine(flag.Synopsis()) + RoffLine(flag.description);
     if (!flag.notes.empty()) text += RoffLine("(" + flag.notes + ")");
   }
@@ -65,8 +67,7 @@ std::string RenderManPage(const CommandInfo& command) {
     section = one.section;
     text += ".TP\n.BR " + ManPageName(one) + " (1)\n" + RoffLine(one.summary);
   }
-  text += RoffFlags("Arguments", command.arguments);
-  for (const FlagSection& one : command.flag_sections) text += RoffFlags(one.title, one.flags);
+  text += RoffFlags(command.arguments) + RoffFlags(command.flags);
   if (const std::string units = command.ExplainUnits(); !units.empty()) {
     text += ".SH UNITS\n" + RoffLine(units);
   }

@@ -72,22 +72,20 @@ nlohmann::json ToJson(const BenchFlags& flags, const bench::LoadReport& report) 
 void Print(const bench::LoadReport& report) {
   const bench::Histogram& latency = report.latency;
   const auto ms = [](Duration duration) { return Micros(duration) / 1e3; };
-  std::printf("%llu operations in %.1f s: %.0f a second\n",
-              static_cast<unsigned long long>(latency.count()), ToSeconds(report.elapsed),
-              report.PerSecond());
+  PrintLine(fmt::format("{} operations in {:.1f} s: {:.0f} a second", latency.count(),
+                        ToSeconds(report.elapsed), report.PerSecond()));
   std::printf("latency (ms)  p50 %.3f  p90 %.3f  p99 %.3f  p99.9 %.3f  max %.3f\n",
               ms(latency.Percentile(50)), ms(latency.Percentile(90)), ms(latency.Percentile(99)),
               ms(latency.Percentile(99.9)), ms(latency.max()));
-  std::printf("longest time without a success %.1f ms, requests sent again %llu\n",
-              ms(report.max_gap), static_cast<unsigned long long>(report.retries));
+  PrintLine(fmt::format("longest time without a success {:.1f} ms, requests sent again {}",
+                        ms(report.max_gap), report.retries));
   std::printf("load generator %.1f us of processor time an operation\n", report.ClientCpuMicros());
   if (report.not_found > 0) {
-    std::printf("%llu reads found nothing: --preload writes the keys first\n",
-                static_cast<unsigned long long>(report.not_found));
+    PrintLine(
+        fmt::format("{} reads found nothing: --preload writes the keys first", report.not_found));
   }
   if (report.errors > 0) {
-    std::printf("%llu errors, the first: %s\n", static_cast<unsigned long long>(report.errors),
-                report.first_error.c_str());
+    PrintLine(fmt::format("{} errors, the first: {}", report.errors, report.first_error));
   }
 }
 
@@ -188,11 +186,7 @@ Status RunBench(const BenchFlags& flags, int* exit_code) {
   const Result<bench::LoadReport> report = bench::RunLoad(load);
   if (terminal) std::fputs("\r\033[K", stderr);
   RUTILE_RETURN_IF_ERROR(report.status());
-  if (flags.json) {
-    std::printf("%s\n", DumpJson(ToJson(flags, report.value())).c_str());
-  } else {
-    Print(report.value());
-  }
+  flags.json ? PrintLine(DumpJson(ToJson(flags, report.value()))) : Print(report.value());
   if (report.value().errors > 0 || report.value().latency.count() == 0) *exit_code = kExitFailed;
   return {};
 }

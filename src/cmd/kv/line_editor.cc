@@ -1,5 +1,7 @@
 #include "cmd/kv/line_editor.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <histedit.h>
 #include <langinfo.h>
 #include <signal.h>
@@ -9,6 +11,8 @@
 #include <cstdio>
 #include <string_view>
 #include <utility>
+
+#include "cmd/commands.h"
 
 namespace rutile::cmd {
 namespace {
@@ -23,14 +27,6 @@ void UseUtf8Locale() {
     return;
   }
   std::setlocale(LC_CTYPE, "C.UTF-8");
-}
-
-std::vector<std::string> WordsWithPrefix(const std::string& word,
-                                         const std::vector<std::string>& words) {
-  std::vector<std::string> found;
-  std::copy_if(words.begin(), words.end(), std::back_inserter(found),
-               [&](const std::string& one) { return one.starts_with(word); });
-  return found;
 }
 
 }  // namespace
@@ -53,18 +49,19 @@ struct LineEditor::Impl {
     const std::string typed(line->buffer, line->cursor);
     // Only the command is completed, not keys or values.
     if (typed.find(' ') != std::string::npos) return CC_ERROR;
-    const std::vector<std::string>& words = FromEditor(editor)->words;
-    const std::string rest = Completion(typed, words);
-    if (!rest.empty()) {
-      ::el_insertstr(editor, rest.c_str());
+    std::vector<std::string> candidates = FromEditor(editor)->words;
+    std::erase_if(candidates, [&](const std::string& word) { return !word.starts_with(typed); });
+    if (candidates.empty()) return CC_ERROR;
+    // The word grows to the longest common prefix. If only one word matches, a space follows.
+    std::string common = candidates.front();
+    for (const auto& word : candidates)
+      common.erase(std::ranges::mismatch(common, word).in1, common.end());
+    if (candidates.size() == 1) common += ' ';
+    if (common != typed) {
+      ::el_insertstr(editor, common.substr(typed.size()).c_str());
       return CC_REFRESH;
     }
-    const std::vector<std::string> candidates = WordsWithPrefix(typed, words);
-    if (candidates.empty()) return CC_ERROR;
-    std::fputs("\n", stdout);
-    for (const std::string& word : candidates) std::printf("%s  ", word.c_str());
-    std::fputs("\n", stdout);
-    std::fflush(stdout);
+    PrintNow(fmt::format("\n{}  ", fmt::join(candidates, "  ")));
     return CC_REDISPLAY;
   }
 
@@ -73,8 +70,7 @@ struct LineEditor::Impl {
     const auto size = static_cast<int>(line->lastchar - line->buffer);
     ::el_cursor(editor, size);
     ::el_deletestr(editor, size);
-    std::fputs("^C\n", stdout);
-    std::fflush(stdout);
+    PrintNow("^C");
     return CC_REDISPLAY;
   }
 
@@ -124,8 +120,7 @@ std::optional<std::string> LineEditor::Read(const std::string& prompt) {
   int size = 0;
   const char* line = ::el_gets(impl_->editor, &size);
   if (line == nullptr || size <= 0) {
-    std::fputs("\n", stdout);
-    std::fflush(stdout);
+    PrintNow("");
     return std::nullopt;
   }
   std::string read(line);  // `size` counts characters, not bytes.
@@ -136,17 +131,6 @@ std::optional<std::string> LineEditor::Read(const std::string& prompt) {
 void LineEditor::AddToHistory(const std::string& line) {
   HistEvent event = {};
   ::history(impl_->history, &event, H_ENTER, line.c_str());
-}
-
-std::string Completion(const std::string& word, const std::vector<std::string>& words) {
-  const std::vector<std::string> candidates = WordsWithPrefix(word, words);
-  if (candidates.empty()) return "";
-  std::string common = candidates.front();
-  for (const std::string& one : candidates) {
-    const auto [end, unused] = std::mismatch(common.begin(), common.end(), one.begin(), one.end());
-    common.erase(end, common.end());
-  }
-  return common.substr(word.size()) + (candidates.size() == 1 ? " " : "");
 }
 
 }  // namespace rutile::cmd

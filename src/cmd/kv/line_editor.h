@@ -29,8 +29,4 @@ class LineEditor {
   const std::unique_ptr<Impl> impl_;
 };
 
-// Returns the text that tab completion appends to `word`: the rest of the longest common prefix of
-// all `words` that start with it. If only one word matches, a space follows.
-std::string Completion(const std::string& word, const std::vector<std::string>& words);
-
 }  // namespace rutile::cmd

@@ -215,9 +215,7 @@ void AddWatch(CLI::App& app, int* exit_code) {
                    "Memory for changes that wait, which limits the size of a transaction")
       ->check(CLI::Range(std::size_t{1} << 20, std::size_t{64} << 30))
       ->capture_default_str();
-  command->callback([flags, exit_code] {
-    if (const Status status = RunWatchCommand(*flags); !status.ok()) *exit_code = Fail(status);
-  });
+  OnRun(*command, exit_code, [flags] { return RunWatchCommand(*flags); });
 }
 
 }  // namespace rutile::cmd

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cerrno>
 #include <cstdint>
 #include <cstdio>
@@ -49,7 +50,18 @@ struct Node {
   pid_t pid = -1;  // -1 if the process is not running.
 
   std::string address() const { return fmt::format("127.0.0.1:{}", port); }
+  // Also reaps the process if it has exited.
+  bool IsRunning() {
+    if (pid > 0 && ::waitpid(pid, nullptr, WNOHANG) == pid) pid = -1;
+    return pid > 0;
+  }
 };
+
+// Waits briefly for one of `signals`, and returns whether it has arrived.
+bool PauseForSignal(const sigset_t& signals) {
+  const timespec pause{.tv_sec = 0, .tv_nsec = 50'000'000};
+  return ::sigtimedwait(&signals, nullptr, &pause) > 0;
+}
 
 constexpr const char* kPortsFile = "ports";
 
@@ -166,8 +178,7 @@ pid_t Spawn(const std::string& binary, const std::vector<std::string>& arguments
 // Returns an error with the last line of its log if a node has exited.
 Status CheckStillRunning(std::vector<Node>& nodes, const std::string& dir) {
   for (Node& node : nodes) {
-    if (node.pid > 0 && ::waitpid(node.pid, nullptr, WNOHANG) != node.pid) continue;
-    node.pid = -1;
+    if (node.IsRunning()) continue;
     std::ifstream log(dir + "/" + node.name + ".log");
     std::string last;
     for (std::string line; std::getline(log, line);) last = line;
@@ -178,13 +189,10 @@ Status CheckStillRunning(std::vector<Node>& nodes, const std::string& dir) {
 
 // Returns once all nodes accept connections, or as soon as one exits or a signal arrives.
 Status WaitListening(std::vector<Node>& nodes, const std::string& dir, const sigset_t& signals) {
-  const timespec pause{.tv_sec = 0, .tv_nsec = 50'000'000};
   for (const Node& node : nodes) {
     while (!transport::AcceptsConnections(node.address(), Seconds(1))) {
       RUTILE_RETURN_IF_ERROR(CheckStillRunning(nodes, dir));
-      if (::sigtimedwait(&signals, nullptr, &pause) > 0) {
-        return Status(Code::kUnavailable, "interrupted");
-      }
+      if (PauseForSignal(signals)) return Status(Code::kUnavailable, "interrupted");
     }
   }
   return CheckStillRunning(nodes, dir);
@@ -233,16 +241,11 @@ Status StartTidb(const std::string& binary, const std::vector<Node>& nodes, cons
   }
   RUTILE_ASSIGN_OR_RETURN(tidb.status_port, PickDistinctPort(&taken));
   const std::vector<std::string> arguments = tidb.CommandLine(EndpointsOf(nodes));
-  std::printf("starting TiDB; its log is %s\n", tidb.log_path().c_str());
-  std::fflush(stdout);
+  PrintNow("starting TiDB; its log is " + tidb.log_path());
   *process = {.name = "tidb", .port = tidb.port, .pid = Spawn(binary, arguments, tidb.log_path())};
-  const timespec pause{.tv_sec = 0, .tv_nsec = 100'000'000};
   while (!tidb.IsReady()) {
-    if (::sigtimedwait(&signals, nullptr, &pause) > 0) {
-      return Status(Code::kUnavailable, "interrupted");
-    }
-    if (process->pid > 0 && ::waitpid(process->pid, nullptr, WNOHANG) != process->pid) continue;
-    process->pid = -1;
+    if (PauseForSignal(signals)) return Status(Code::kUnavailable, "interrupted");
+    if (process->IsRunning()) continue;
     return Status(Code::kUnavailable, "TiDB has ended; see " + tidb.log_path() + " for the reason");
   }
   return {};
@@ -256,29 +259,15 @@ void StopAll(std::vector<Node>& nodes, int signal) {
 
 // Waits for the children to exit. If another signal arrives meanwhile, kills them.
 void WaitStopped(std::vector<Node>& nodes, const sigset_t& signals) {
-  bool killed = false;
-  while (true) {
-    bool running = false;
-    for (Node& node : nodes) {
-      if (node.pid > 0 && ::waitpid(node.pid, nullptr, WNOHANG) == node.pid) node.pid = -1;
-      running |= node.pid > 0;
-    }
-    if (!running) return;
-    const timespec pause{.tv_sec = 0, .tv_nsec = 50'000'000};
-    if (::sigtimedwait(&signals, nullptr, &pause) > 0 && !killed) {
-      killed = true;
-      StopAll(nodes, SIGKILL);
-    }
+  while (std::ranges::any_of(nodes, &Node::IsRunning)) {
+    if (PauseForSignal(signals)) StopAll(nodes, SIGKILL);
   }
 }
 
 void ReportExited(std::vector<Node>& nodes, const std::string& dir) {
   for (Node& node : nodes) {
-    if (node.pid <= 0 || ::waitpid(node.pid, nullptr, WNOHANG) != node.pid) continue;
-    node.pid = -1;
-    std::printf("node %s has ended; see %s/%s.log\n", node.name.c_str(), dir.c_str(),
-                node.name.c_str());
-    std::fflush(stdout);
+    if (node.pid <= 0 || node.IsRunning()) continue;
+    PrintNow(fmt::format("node {0} has ended; see {1}/{0}.log", node.name, dir));
   }
 }
 
@@ -337,10 +326,8 @@ sigset_t BlockPlaygroundSignals() {
   return signals;
 }
 
-int RunPlayground(const PlaygroundFlags& flags) {
-  const Result<bool> checked = CheckFlags(flags);
-  if (!checked.ok()) return Fail(checked.status());
-  const bool has_keyspaces = checked.value();
+Result<int> RunPlayground(const PlaygroundFlags& flags) {
+  RUTILE_ASSIGN_OR_RETURN(const bool has_keyspaces, CheckFlags(flags));
   const sigset_t signals = BlockPlaygroundSignals();
   std::string dir = flags.dir;
   const bool ephemeral = dir.empty();
@@ -348,16 +335,16 @@ int RunPlayground(const PlaygroundFlags& flags) {
   if (ephemeral) {
     char pattern[] = "/tmp/rutile-playground-XXXXXX";
     if (::mkdtemp(pattern) == nullptr) {
-      return Fail(Status(Code::kIoError, std::string(pattern) + ": " + std::strerror(errno)));
+      return Status(Code::kIoError, std::string(pattern) + ": " + std::strerror(errno));
     }
     dir = pattern;
   } else if (std::filesystem::create_directories(dir, error); error) {
-    return Fail(Status(Code::kFailedPrecondition, "--dir " + dir + ": " + error.message()));
+    return Status(Code::kFailedPrecondition, "--dir " + dir + ": " + error.message());
   }
   const Result<std::unique_ptr<DirectoryLock>> lock = LockPlayground(dir);
   Result<std::vector<Node>> chosen = lock.ok() ? ChoosePorts(flags, dir) : lock.status();
   if (!chosen.ok() && ephemeral) std::filesystem::remove_all(dir, error);
-  if (!chosen.ok()) return Fail(chosen.status());
+  if (!chosen.ok()) return chosen.status();
   std::vector<Node> nodes = std::move(chosen).value();
 
   for (Node& node : nodes) {
@@ -375,13 +362,11 @@ int RunPlayground(const PlaygroundFlags& flags) {
     PrintConnectionInfo(nodes, dir, ephemeral, has_keyspaces ? " --keyspace DEFAULT" : "",
                         tidb_process[0]);
     // If a child exits, the playground reports it and keeps the others running.
-    const timespec pause{.tv_sec = 0, .tv_nsec = 200'000'000};
-    while (::sigtimedwait(&signals, nullptr, &pause) < 0) {
+    while (!PauseForSignal(signals)) {
       ReportExited(nodes, dir);
       ReportExited(tidb_process, dir);
     }
-    std::printf("stopping\n");
-    std::fflush(stdout);
+    PrintNow("stopping");
   }
   for (std::vector<Node>* processes : {&tidb_process, &nodes}) {
     StopAll(*processes, SIGTERM);
@@ -389,8 +374,8 @@ int RunPlayground(const PlaygroundFlags& flags) {
   }
   if (!ready.ok()) {
     std::fprintf(stderr, "the logs are in %s\n", dir.c_str());
-    return Fail(
-        Status(Code::kUnavailable, "the cluster did not come up: " + std::string(ready.message())));
+    return Status(Code::kUnavailable,
+                  "the cluster did not come up: " + std::string(ready.message()));
   }
   if (ephemeral) std::filesystem::remove_all(dir, error);
   return kExitOk;
@@ -417,7 +402,7 @@ void AddPlayground(CLI::App& app, int* exit_code) {
       ->capture_default_str();
   command->add_option("--tidb", flags->tidb,
                       "Path of a tidb-server binary to start on top of the cluster");
-  command->callback([flags, exit_code] { *exit_code = RunPlayground(*flags); });
+  OnRunWithCode(*command, exit_code, [flags] { return RunPlayground(*flags); });
 }
 
 }  // namespace rutile::cmd

@@ -83,8 +83,7 @@ Status PreviewStart(FileSystem& files, const server::ServerOptions& options) {
   for (const std::optional<Problem>& problem :
        {server::FindLoopbackProblem(options),
         server::FindKeyFileExposure(options.name, options.encryption_key_file)}) {
-    if (!problem) continue;
-    std::fprintf(stderr, "warning: %s; %s\n", problem->what.c_str(), problem->action.c_str());
+    if (problem) PrintWarning(problem->what + "; " + problem->action);
   }
   return {};
 }
@@ -111,35 +110,29 @@ sigset_t BlockSignals() {
 }
 
 // Returns the callbacks through which the server controls this process.
-server::Server::Process MakeProcessHooks(StderrLog& log, const sigset_t& signals) {
-  return {.on_failure =
-              [&log](const Status& status) {
-                // Nothing may be written after a disk failure, so exit without running destructors.
-                // Recovery starts from what is on disk.
-                log.Write(LogLevel::kError, __FILE__, __LINE__,
-                          "the node stops: its disk has failed; no acknowledged write is lost, fix "
-                          "the cause and restart the node",
-                          {{"error", status.ToString()}});
-                log.Flush();
-                ::_exit(kExitDataFailed);
-              },
-          // A removed node shuts down as if an operator had stopped it.
-          .on_removed = [] { ::kill(::getpid(), SIGTERM); },
-          .on_stale_copy =
-              [&log](const Status& status) {
-                log.Write(LogLevel::kError, __FILE__, __LINE__,
-                          "the node stops: its data directory is a stale copy",
-                          {{"error", std::string(status.message())}});
-                log.Flush();
-                ::_exit(kExitFailed);
-              },
-          .pause =
-              [&signals](Duration time) {
-                const timespec wait{.tv_sec = ToMilliseconds(time) / 1000,
-                                    .tv_nsec = ToMilliseconds(time) % 1000 * 1'000'000};
-                return ::sigtimedwait(&signals, nullptr, &wait) < 0;
-              },
-          .recent_log = [&log] { return log.Recent(); }};
+server::Server::Process MakeProcessHooks(StderrLog& log) {
+  // Nothing may be written after a disk failure, so this exits without running destructors.
+  // Recovery starts from what is on disk.
+  const auto stop = [&log](int exit_code, const char* message, const std::string& error) {
+    log.Write(LogLevel::kError, __FILE__, __LINE__, message, {{"error", error}});
+    log.Flush();
+    ::_exit(exit_code);
+  };
+  server::Server::Process hooks;
+  hooks.on_failure = [stop](const Status& status) {
+    stop(kExitDataFailed,
+         "the node stops: its disk has failed; no acknowledged write is lost, fix the cause and "
+         "restart the node",
+         status.ToString());
+  };
+  // A removed node shuts down as if an operator had stopped it.
+  hooks.on_removed = [] { ::kill(::getpid(), SIGTERM); };
+  hooks.on_stale_copy = [stop](const Status& status) {
+    stop(kExitFailed, "the node stops: its data directory is a stale copy",
+         std::string(status.message()));
+  };
+  hooks.recent_log = [&log] { return log.Recent(); };
+  return hooks;
 }
 
 Status CheckExternalStorage(const server::ServerOptions& options) {
@@ -153,20 +146,6 @@ int PrintResult(const std::string& line) {
   PrintLine(line);
   const Status status = FlushOutput();
   return status.ok() ? kExitOk : Fail(status);
-}
-
-int RunRestoreIdentity(const server::ServerOptions& server) {
-  const Result<node::Identity> identity = server::RestoreIdentity(server);
-  if (!identity.ok()) return Fail(identity.status());
-  return PrintResult(server.data + "/IDENTITY is written: node " + identity.value().name +
-                     ", store " + ToString(identity.value().store) + "; the node can be started");
-}
-
-int RunAcceptStaleCopy(const server::ServerOptions& server) {
-  const Result<node::Identity> identity = server::AcceptStaleCopy(server);
-  if (!identity.ok()) return Fail(identity.status());
-  return PrintResult(server.data + " now counts as the latest directory of node " +
-                     identity.value().name + ", although it may lack acknowledged writes");
 }
 
 void PrintListening(const std::string& name, const std::string& address,
@@ -195,7 +174,7 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
   if (has_audit_file) audit_log.emplace(clock, audit_file.get());
   // The audit log ignores --log-level.
   Logger audit(audit_log ? *audit_log : log, LogLevel::kInfo);
-  server::Server::Process process = MakeProcessHooks(log, signals);
+  server::Server::Process process = MakeProcessHooks(log);
   process.commit = kCommit;
   process.audit = &audit;
   process.given = given;
@@ -208,8 +187,10 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
                    server::ConsoleUrl(options));
   };
   bool was_stopped = false;
-  process.pause = [&was_stopped, pause = process.pause](Duration time) {
-    was_stopped = !pause(time);
+  process.pause = [&](Duration time) {
+    const timespec wait{.tv_sec = ToMilliseconds(time) / 1000,
+                        .tv_nsec = ToMilliseconds(time) % 1000 * 1'000'000};
+    was_stopped = ::sigtimedwait(&signals, nullptr, &wait) >= 0;
     return !was_stopped;
   };
   Result<std::unique_ptr<server::Server>> server = server::Server::Start(options, logger, process);
@@ -247,47 +228,49 @@ server::GivenSettings::Values SettingsGivenTo(const CLI::App& command) {
 
 // Resolves the settings from the flags, the configuration file and the node's stored copy of the
 // cluster settings. Then runs the node, or the one-shot action that the flags select.
-int Serve(ServeCommand* serve, CLI::App& command) {
+Result<int> Serve(ServeCommand* serve, CLI::App& command) {
   SetSignalActions();
   server::GivenSettings given{.flags = SettingsGivenTo(command)};
   if (!serve->config.empty()) {
-    if (Status status = ApplyConfigFile(serve->config, command); !status.ok()) return Fail(status);
+    RUTILE_RETURN_IF_ERROR(ApplyConfigFile(serve->config, command));
     given.file = SettingsGivenTo(command);
   }
   // The node's own settings say where the cluster's settings are stored.
   config::Registry own;
   for (const auto& [name, value] : SettingsGivenTo(command)) {
-    if (Status status = own.Find(name)->Set(value); !status.ok()) return Fail(status);
+    RUTILE_RETURN_IF_ERROR(own.Find(name)->Set(value));
   }
   posix::PosixFileSystem files(own.options().data);
-  if (Status status = node::CheckIsSupported(files); !status.ok()) return Fail(status);
-  const Result<placement::Settings> stored = server::LoadClusterSettings(files);
-  if (!stored.ok()) return Fail(stored.status());
-  given.is_stored_access_control_stale =
-      server::LacksSecretForStoredAccessControl(given, stored.value()) &&
-      ClusterHasDisabledAccessControl(files, own.options().tls);
-  const Result<server::ResolvedSettings> resolved = server::Resolve(given, stored.value());
-  if (!resolved.ok()) return Fail(resolved.status());
-  server::ServerOptions options = resolved.value().server;
+  RUTILE_RETURN_IF_ERROR(node::CheckIsSupported(files));
+  RUTILE_ASSIGN_OR_RETURN(const placement::Settings stored, server::LoadClusterSettings(files));
+  given.is_stored_access_control_stale = server::LacksSecretForStoredAccessControl(given, stored) &&
+                                         ClusterHasDisabledAccessControl(files, own.options().tls);
+  RUTILE_ASSIGN_OR_RETURN(const server::ResolvedSettings resolved, server::Resolve(given, stored));
+  server::ServerOptions options = resolved.server;
   options.allow_unencrypted = serve->allow_unencrypted;
   if (const Status names = server::CheckNodeNames(options); !names.ok()) {
     // A node that an earlier release created with such a name must still start.
     const bool is_new = node::LoadIdentity(files).status().code() == Code::kNotFound;
-    if (is_new && !serve->restore_identity) return Fail(names);
-    std::fprintf(stderr, "warning: %s\n", std::string(names.message()).c_str());
+    if (is_new && !serve->restore_identity) return names;
+    PrintWarning(names.message());
     options.zone = Printable(options.zone);
   }
-  if (Status status = CheckExternalStorage(options); !status.ok()) return Fail(status);
-  if (Status status = CheckFiles(options, serve->check_config); !status.ok()) return Fail(status);
+  RUTILE_RETURN_IF_ERROR(CheckExternalStorage(options));
+  RUTILE_RETURN_IF_ERROR(CheckFiles(options, serve->check_config));
   if (serve->check_config) {
-    for (const std::string& warning : resolved.value().warnings) {
-      std::fprintf(stderr, "warning: %s\n", warning.c_str());
-    }
-    if (Status status = PreviewStart(files, options); !status.ok()) return Fail(status);
+    for (const std::string& warning : resolved.warnings) PrintWarning(warning);
+    RUTILE_RETURN_IF_ERROR(PreviewStart(files, options));
     return PrintResult("the configuration is good");
   }
-  if (serve->accept_stale_copy) return RunAcceptStaleCopy(options);
-  return serve->restore_identity ? RunRestoreIdentity(options) : RunNode(options, given);
+  if (serve->accept_stale_copy) {
+    RUTILE_ASSIGN_OR_RETURN(const node::Identity identity, server::AcceptStaleCopy(options));
+    return PrintResult(options.data + " now counts as the latest directory of node " +
+                       identity.name + ", although it may lack acknowledged writes");
+  }
+  if (!serve->restore_identity) return RunNode(options, given);
+  RUTILE_ASSIGN_OR_RETURN(const node::Identity identity, server::RestoreIdentity(options));
+  return PrintResult(options.data + "/IDENTITY is written: node " + identity.name + ", store " +
+                     ToString(identity.store) + "; the node can be started");
 }
 
 ServeCommand& AddServeCommand(CLI::App* command, int* exit_code) {
@@ -303,7 +286,7 @@ ServeCommand& AddServeCommand(CLI::App* command, int* exit_code) {
       ->add_flag("--allow-unencrypted", serve->allow_unencrypted,
                  "Allow a new node without --encryption-key-file to join an encrypted cluster")
       ->group(std::string(config::kSecuritySection));
-  command->callback([serve, command, exit_code] { *exit_code = Serve(serve.get(), *command); });
+  OnRunWithCode(*command, exit_code, [serve, command] { return Serve(serve.get(), *command); });
   return *serve;
 }
 

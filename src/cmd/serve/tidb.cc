@@ -93,11 +93,9 @@ void AddTidbSql(CLI::App& app, int* exit_code) {
       ->description("No longer needed: all collations are supported");
   command->add_flag("--served", *lists_signatures,
                     "List the function signatures that Rutile supports instead");
-  command->callback([lists_signatures, exit_code] {
-    const std::string text = *lists_signatures ? ListSignatures() : kRemoveBlacklistSql;
-    std::fputs(text.c_str(), stdout);
-    const Status written = FlushOutput();
-    *exit_code = written.ok() ? kExitOk : Fail(written);
+  OnRun(*command, exit_code, [lists_signatures] {
+    std::fputs(*lists_signatures ? ListSignatures().c_str() : kRemoveBlacklistSql, stdout);
+    return FlushOutput();
   });
 }
 

@@ -126,8 +126,7 @@ Result<int> RunOne(const SimFlags& flags, const sim::RunFile& run, sim::Simulati
     options.cluster.log_level = LogLevel::kInfo;
     options.cluster.log = [](const std::string& line) { std::printf("%s\n", line.c_str()); };
   }
-  std::printf("seed %llu: %s\n", static_cast<unsigned long long>(run.seed),
-              Describe(options).c_str());
+  PrintLine(fmt::format("seed {}: {}", run.seed, Describe(options)));
   std::ofstream trace;
   if (!flags.trace.empty()) {
     trace.open(flags.trace, std::ios::binary | std::ios::trunc);
@@ -183,7 +182,7 @@ Result<int> RunSeeds(const SimFlags& flags, const SimSettings& settings) {
   }
   if (const int code = PlayScenarios(flags.cover, {}); code != kExitOk) return code;
   if (batch.count > 0 || batch.time) {
-    std::printf("seeds from %llu on\n", static_cast<unsigned long long>(batch.first));
+    PrintLine(fmt::format("seeds from {} on", batch.first));
   }
   std::fflush(stdout);
   return RunSeedBatch(batch);
@@ -193,8 +192,7 @@ Result<int> RunSeeds(const SimFlags& flags, const SimSettings& settings) {
 Result<int> CheckTraceFile(const std::string& path) {
   RUTILE_ASSIGN_OR_RETURN(const std::string text, posix::ReadText(path));
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t events, sim::CheckTrace(text, path));
-  std::printf("%s: %llu events, a run of Raft\n", path.c_str(),
-              static_cast<unsigned long long>(events));
+  PrintLine(fmt::format("{}: {} events, a run of Raft", path, events));
   return kExitOk;
 }
 
@@ -299,10 +297,7 @@ void AddSim(CLI::App& app, int* exit_code) {
   scenario->excludes(seed)->excludes(script)->excludes(seeds);
   seed->excludes(script)->excludes(seeds);
   script->excludes(seeds);
-  command->callback([flags, exit_code] {
-    const Result<int> code = Dispatch(*flags);
-    *exit_code = code.ok() ? code.value() : Fail(code.status());
-  });
+  OnRunWithCode(*command, exit_code, [flags] { return Dispatch(*flags); });
 }
 
 }  // namespace rutile::cmd

@@ -118,12 +118,13 @@ void SimJobs::RunWorker(int from, int to) const {
   _exit(0);
 }
 
-void SimJobs::StopWorker(Worker& worker) {
-  if (worker.process < 0) return;
+int SimJobs::StopWorker(Worker& worker) {
+  if (worker.process < 0) return 0;
   close(worker.to);
   close(worker.from);
-  waitpid(worker.process, nullptr, 0);
-  worker = Worker();
+  int status = 0;
+  waitpid(std::exchange(worker, {}).process, &status, 0);
+  return status;
 }
 
 bool SimJobs::ReadReport(Worker& worker, SimReport* report) {
@@ -131,12 +132,7 @@ bool SimJobs::ReadReport(Worker& worker, SimReport* report) {
   const ssize_t count = read(worker.from, buffer, sizeof(buffer));
   if (count < 0 && errno == EINTR) return false;
   if (count <= 0) {
-    int status = 0;
-    close(worker.to);
-    close(worker.from);
-    waitpid(worker.process, &status, 0);
-    *report = {.seed = *worker.seed, .violations = {DescribeExit(status)}};
-    worker = Worker();
+    *report = {.seed = *worker.seed, .violations = {DescribeExit(StopWorker(worker))}};
     return true;
   }
   worker.received.append(buffer, static_cast<std::size_t>(count));
@@ -156,9 +152,7 @@ void SimJobs::RunAll(const NextSeed& next, const OnReport& on_report) {
       if (!worker.seed) {
         worker.seed = next();
         if (!worker.seed) continue;
-        if (worker.process < 0) {
-          StartWorker(worker);
-        }
+        if (worker.process < 0) StartWorker(worker);
         const std::uint64_t seed = *worker.seed;
         WriteAll(worker.to, std::string(reinterpret_cast<const char*>(&seed), sizeof(seed)));
       }

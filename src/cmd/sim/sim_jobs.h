@@ -53,7 +53,7 @@ class SimJobs {
   struct Worker;
 
   void StartWorker(Worker& worker);
-  void StopWorker(Worker& worker);
+  int StopWorker(Worker& worker);  // Returns its wait status.
   // Reads the available output of `worker`. Returns true and sets `*report` if a report is complete
   // or the process has died.
   bool ReadReport(Worker& worker, SimReport* report);

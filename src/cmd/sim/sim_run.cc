@@ -123,25 +123,21 @@ SimReport RunSeed(std::uint64_t seed, const SeedBatch& batch) {
 class ScopedAbortHandler {
  public:
   explicit ScopedAbortHandler(std::function<void()> handler) {
-    Handler() = std::move(handler);
+    handler_ = std::move(handler);
     previous_ = std::signal(SIGABRT, [](int) {
       std::signal(SIGABRT, SIG_DFL);  // An abort inside the handler ends the process.
-      Handler()();
+      handler_();
     });
   }
   ~ScopedAbortHandler() {
     std::signal(SIGABRT, previous_);
-    Handler() = nullptr;
+    handler_ = nullptr;
   }
   ScopedAbortHandler(const ScopedAbortHandler&) = delete;
   ScopedAbortHandler& operator=(const ScopedAbortHandler&) = delete;
 
  private:
-  static std::function<void()>& Handler() {
-    static std::function<void()> current;
-    return current;
-  }
-
+  static inline std::function<void()> handler_;
   void (*previous_)(int) = SIG_DFL;
 };
 
@@ -159,13 +155,11 @@ SimReport RunSimulation(const RunFile& run, const SimulationOptions& options,
                         const RunOutputs& outputs) {
   sim::Simulation simulation(run.seed, options);
   const sim::SimulationReporter* picture = nullptr;
+  std::unique_ptr<ScopedAbortHandler> on_abort;
   if (!outputs.html.empty()) {
     auto observer = std::make_unique<sim::SimulationReporter>(outputs.window);
     picture = observer.get();
     simulation.Observe(std::move(observer));
-  }
-  std::unique_ptr<ScopedAbortHandler> on_abort;
-  if (picture != nullptr) {
     on_abort = std::make_unique<ScopedAbortHandler>([&] {
       const std::string why = "the process aborted because a check failed; see its error output";
       const Status written =
@@ -266,16 +260,11 @@ int MinimizeRun(const RunFile& run, const std::string& out) {
   }
   PrintReport(whole, ReproCommand(run.seed, run.settings));
   std::printf("minimizing %zu faults\n", run.script.size());
-  const sim::MinimizeResult found =
-      sim::Minimize(run, {.fails =
-                              [&](const RunFile& candidate) {
-                                return FailureSignature(RunInSubprocess(candidate)) == kind;
-                              },
-                          .progress =
-                              [](const std::string& line) {
-                                std::printf("  %s\n", line.c_str());
-                                std::fflush(stdout);
-                              }});
+  const auto fails = [&](const RunFile& candidate) {
+    return FailureSignature(RunInSubprocess(candidate)) == kind;
+  };
+  const auto progress = [](const std::string& line) { PrintNow("  " + line); };
+  const sim::MinimizeResult found = sim::Minimize(run, {.fails = fails, .progress = progress});
   const std::string text = ToString(found.run);
   const Status written = WriteText(out, text);
   if (!written.ok()) return Fail(written);

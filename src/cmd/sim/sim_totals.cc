@@ -1,9 +1,12 @@
 #include "cmd/sim/sim_totals.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdio>
 
 #include "base/diagnostics/probe.h"
+#include "cmd/commands.h"
 #include "sim/faults/fault_script.h"
 
 namespace rutile::cmd {
@@ -31,14 +34,14 @@ std::size_t SimTotals::CountUnreachedProbes() const {
 
 void SimTotals::Print(Duration elapsed, std::size_t jobs) const {
   const double seconds = std::max(ToSeconds(elapsed), 1e-3);
-  std::printf(
-      "%llu seeds, %llu failed; %.2f simulated hours in %.1f s: %.0f simulated seconds a "
-      "second on %zu core%s, %.0f seeds a minute\n",
-      static_cast<unsigned long long>(seeds_), static_cast<unsigned long long>(failed_.size()),
-      ToSeconds(simulated_) / 3600, seconds, ToSeconds(simulated_) / seconds, jobs,
-      jobs == 1 ? "" : "s", static_cast<double>(seeds_) / seconds * 60);
+  PrintLine(fmt::format(
+      "{} seeds, {} failed; {:.2f} simulated hours in {:.1f} s: {:.0f} simulated seconds a "
+      "second on {} core{}, {:.0f} seeds a minute",
+      seeds_, failed_.size(), ToSeconds(simulated_) / 3600, seconds,
+      ToSeconds(simulated_) / seconds, jobs, jobs == 1 ? "" : "s",
+      static_cast<double>(seeds_) / seconds * 60));
   for (const auto& [name, count] : counts_) {
-    std::printf("  %-22s %12llu\n", name.c_str(), static_cast<unsigned long long>(count));
+    PrintLine(fmt::format("  {:22} {:12}", name, count));
   }
   std::uint64_t all = 0;
   for (const auto& [kind, count] : faults_) all += count;
@@ -59,8 +62,7 @@ void SimTotals::Print(Duration elapsed, std::size_t jobs) const {
     if (probe.second == 0) std::printf("  %-22s %s\n", "never reached", probe.first.c_str());
   }
   const auto longest = [](const char* what, const Longest& time) {
-    std::printf("  %-22s %10.2f s (seed %llu)\n", what, ToSeconds(time.time),
-                static_cast<unsigned long long>(time.seed));
+    PrintLine(fmt::format("  {:22} {:10.2f} s (seed {})", what, ToSeconds(time.time), time.seed));
   };
   std::printf("longest after the last fault until\n");
   longest("clients were served", service_);
@@ -70,7 +72,7 @@ void SimTotals::Print(Duration elapsed, std::size_t jobs) const {
 
 void SimTotals::PrintProbes() const {
   for (const auto& [name, hits] : probes_) {
-    std::printf("%12llu  %s\n", static_cast<unsigned long long>(hits), name.c_str());
+    PrintLine(fmt::format("{:12}  {}", hits, name));
   }
 }
 

@@ -21,7 +21,7 @@ namespace {
 
 using OrderedJson = nlohmann::ordered_json;
 
-using WalAction = int (*)(const WalFlags&);
+using WalAction = Result<int> (*)(const WalFlags&);
 
 // Adds a subcommand with the flags that all `rutile wal` commands share.
 CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string& description,
@@ -31,7 +31,7 @@ CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string
   command->add_option("--encryption-key-file", flags->encryption_key_file,
                       "Encryption key file that the node uses");
   command->add_flag("--json", flags->json, "Print JSON");
-  command->callback([flags, exit_code, action] { *exit_code = action(*flags); });
+  OnRunWithCode(*command, exit_code, [flags, action] { return action(*flags); });
   return command;
 }
 
@@ -174,20 +174,18 @@ Result<StoppedNode> StoppedNode::Open(const WalFlags& flags,
   }
 }
 
-int WalVerify(const WalFlags& flags) {
-  const Result<StoppedNode> node = StoppedNode::Open(flags);
-  if (!node.ok()) return Fail(node.status());
-  FileSystem& files = *node.value().files;
+Result<int> WalVerify(const WalFlags& flags) {
+  RUTILE_ASSIGN_OR_RETURN(const StoppedNode node, StoppedNode::Open(flags));
+  FileSystem& files = *node.files;
   VerifyTotals totals;
   if (const std::optional<std::string> problem = FindIdentityProblem(flags, files)) {
     PrintFinding(flags, *problem);
     ++totals.fatal;
   }
-  for (const std::string& directory : node.value().logs) {
-    if (const Status status = VerifyLog(flags, files, directory, &totals); !status.ok())
-      return Fail(status);
+  for (const std::string& directory : node.logs) {
+    RUTILE_RETURN_IF_ERROR(VerifyLog(flags, files, directory, &totals));
   }
-  (flags.json ? PrintVerifyTotalsJson : PrintVerifyTotals)(totals, node.value().logs.size());
+  (flags.json ? PrintVerifyTotalsJson : PrintVerifyTotals)(totals, node.logs.size());
   return totals.is_clean() ? kExitOk : kExitDataFailed;
 }
 

@@ -77,11 +77,7 @@ class RecordPrinter {
       if (!MatchesFilter(item)) continue;
       if (std::binary_search(batch.bad_blocks.begin(), batch.bad_blocks.end(), i)) bytes.reset();
       const Json json = Describe(segment, batch, item, bytes);
-      if (flags_.json) {
-        std::printf("%s\n", DumpJson(json).c_str());
-      } else {
-        PrintText(json);
-      }
+      flags_.json ? PrintLine(DumpJson(json)) : PrintText(json);
     }
   }
 
@@ -208,9 +204,8 @@ class RecordPrinter {
 
 }  // namespace
 
-int WalDump(const WalFlags& flags) {
-  const Result<StoppedNode> node = StoppedNode::Open(flags);
-  if (!node.ok()) return Fail(node.status());
+Result<int> WalDump(const WalFlags& flags) {
+  RUTILE_ASSIGN_OR_RETURN(const StoppedNode node, StoppedNode::Open(flags));
   const RecordPrinter dump(flags);
   bool damaged = false;
   const wal::LogVisitor visitor{
@@ -226,18 +221,15 @@ int WalDump(const WalFlags& flags) {
             return Status();
           }};
   bool has_segment = flags.segment.empty();
-  for (const std::string& directory : node.value().logs) {
-    const Result<wal::Recovered> log = wal::ReadLog(*node.value().files, directory, visitor);
-    if (!log.ok()) return Fail(log.status());
-    const auto& segments = log.value().segments;
-    has_segment |= std::any_of(segments.begin(), segments.end(), [&](const auto& segment) {
-      return dump.MatchesFilter(*segment.second);
-    });
+  for (const std::string& directory : node.logs) {
+    RUTILE_ASSIGN_OR_RETURN(const wal::Recovered log,
+                            wal::ReadLog(*node.files, directory, visitor));
+    for (const auto& [number, segment] : log.segments) has_segment |= dump.MatchesFilter(*segment);
   }
   if (!has_segment) {
-    return Fail(Status(
+    return Status(
         Code::kInvalidArgument,
-        "--segment " + flags.segment + ": no such segment; `rutile wal stats` lists the segments"));
+        "--segment " + flags.segment + ": no such segment; `rutile wal stats` lists the segments");
   }
   return damaged ? kExitDataFailed : kExitOk;
 }

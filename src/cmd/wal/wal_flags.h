@@ -46,10 +46,10 @@ struct StoppedNode {
 };
 
 // These run the subcommands and return the process exit code.
-int WalVerify(const WalFlags& flags);
-int WalDump(const WalFlags& flags);
-int WalStats(const WalFlags& flags);
-int WalExport(const WalFlags& flags);
-int WalImport(const WalFlags& flags);
+Result<int> WalVerify(const WalFlags& flags);
+Result<int> WalDump(const WalFlags& flags);
+Result<int> WalStats(const WalFlags& flags);
+Result<int> WalExport(const WalFlags& flags);
+Result<int> WalImport(const WalFlags& flags);
 
 }  // namespace rutile::cmd

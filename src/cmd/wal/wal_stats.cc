@@ -104,19 +104,18 @@ void Print(const Json& usage) {
 
 }  // namespace
 
-int WalStats(const WalFlags& flags) {
-  const Result<StoppedNode> node = StoppedNode::Open(flags);
-  if (!node.ok()) return Fail(node.status());
+Result<int> WalStats(const WalFlags& flags) {
+  RUTILE_ASSIGN_OR_RETURN(const StoppedNode node, StoppedNode::Open(flags));
   bool damaged = false;
   std::vector<wal::LogUsage> streams;
-  for (const std::string& directory : node.value().logs) {
+  for (const std::string& directory : node.logs) {
     Result<wal::LogUsage> usage =
-        wal::MeasureLog(*node.value().files, directory, [&](const wal::Finding& finding) {
+        wal::MeasureLog(*node.files, directory, [&](const wal::Finding& finding) {
           std::fprintf(stderr, "%s\n", ToString(finding).c_str());
           damaged |= finding.IsDamage();
           return Status();
         });
-    if (!usage.ok()) return Fail(usage.status());
+    if (!usage.ok()) return usage.status();
     streams.push_back(std::move(usage).value());
   }
   flags.json ? PrintJson(UsageJson(streams)) : Print(UsageJson(streams));

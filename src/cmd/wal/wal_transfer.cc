@@ -39,42 +39,6 @@ Result<wal::RegionCopy> CopyRegionFromNode(const StoppedNode& node, RegionId reg
   return found;
 }
 
-Status Export(const WalFlags& flags, wal::RegionCopy* copy) {
-  const std::size_t slash = flags.out.rfind('/');
-  const std::string name = slash == std::string::npos ? flags.out : flags.out.substr(slash + 1);
-  posix::PosixFileSystem target(slash == std::string::npos ? "." : flags.out.substr(0, slash + 1));
-  if (name.empty() || target.Exists(name)) {
-    return Status(Code::kInvalidArgument,
-                  "--out " + flags.out + ": the file already exists; choose a new file name");
-  }
-  RUTILE_ASSIGN_OR_RETURN(const StoppedNode node, StoppedNode::Open(flags));
-  RUTILE_ASSIGN_OR_RETURN(*copy, CopyRegionFromNode(node, RegionId(flags.region)));
-  return WriteFileAtomically(target, ".", name, wal::EncodeRegionCopy(*copy));
-}
-
-Status Import(const WalFlags& flags, wal::RegionCopy* copy) {
-  if (!flags.accept_data_loss && !flags.is_dry_run) {
-    return Status(Code::kInvalidArgument,
-                  "nothing was changed; to proceed despite the warning, pass --i-accept-data-loss");
-  }
-  RUTILE_ASSIGN_OR_RETURN(const std::string bytes, posix::ReadFile(flags.in));
-  Result<wal::RegionCopy> read = wal::DecodeRegionCopy(bytes);
-  if (!read.ok()) return Status(read.status()).WithContext("--in " + flags.in);
-  *copy = std::move(read).value();
-  if (flags.region != 0 && copy->region.value() != flags.region) {
-    return Status(Code::kInvalidArgument,
-                  fmt::format("--in {}: the file contains region {}, not region {}", flags.in,
-                              ToString(copy->region), flags.region));
-  }
-  RUTILE_ASSIGN_OR_RETURN(const StoppedNode node,
-                          StoppedNode::Open(flags, posix::PosixFileSystem::Access::kReadWrite));
-  // Import into the stream where a node with the same number of streams expects the region.
-  wal::Options options;
-  options.directory = node.logs[wal::StreamIndexOf(copy->region, node.logs.size())];
-  if (flags.is_dry_run) return wal::CheckImport(*node.files, options, *copy, flags.replace);
-  return wal::ImportRegion(*node.files, options, *copy, flags.replace);
-}
-
 void PrintDone(const WalFlags& flags, const char* what, const wal::RegionCopy& copy,
                const std::string& file) {
   if (flags.json) {
@@ -93,17 +57,45 @@ void PrintDone(const WalFlags& flags, const char* what, const wal::RegionCopy& c
 
 }  // namespace
 
-int WalExport(const WalFlags& flags) {
-  wal::RegionCopy copy;
-  if (const Status status = Export(flags, &copy); !status.ok()) return Fail(status);
+Result<int> WalExport(const WalFlags& flags) {
+  const std::size_t slash = flags.out.rfind('/');
+  const std::string name = slash == std::string::npos ? flags.out : flags.out.substr(slash + 1);
+  posix::PosixFileSystem target(slash == std::string::npos ? "." : flags.out.substr(0, slash + 1));
+  if (name.empty() || target.Exists(name)) {
+    return Status(Code::kInvalidArgument,
+                  "--out " + flags.out + ": the file already exists; choose a new file name");
+  }
+  RUTILE_ASSIGN_OR_RETURN(const StoppedNode node, StoppedNode::Open(flags));
+  RUTILE_ASSIGN_OR_RETURN(const wal::RegionCopy copy,
+                          CopyRegionFromNode(node, RegionId(flags.region)));
+  RUTILE_RETURN_IF_ERROR(WriteFileAtomically(target, ".", name, wal::EncodeRegionCopy(copy)));
   PrintDone(flags, "exported", copy, flags.out);
   return kExitOk;
 }
 
-int WalImport(const WalFlags& flags) {
+Result<int> WalImport(const WalFlags& flags) {
   std::fputs(kWarning, stderr);
-  wal::RegionCopy copy;
-  if (const Status status = Import(flags, &copy); !status.ok()) return Fail(status);
+  if (!flags.accept_data_loss && !flags.is_dry_run) {
+    return Status(Code::kInvalidArgument,
+                  "nothing was changed; to proceed despite the warning, pass --i-accept-data-loss");
+  }
+  RUTILE_ASSIGN_OR_RETURN(const std::string bytes, posix::ReadFile(flags.in));
+  const Result<wal::RegionCopy> read = wal::DecodeRegionCopy(bytes);
+  if (!read.ok()) return Status(read.status()).WithContext("--in " + flags.in);
+  const wal::RegionCopy& copy = read.value();
+  if (flags.region != 0 && copy.region.value() != flags.region) {
+    return Status(Code::kInvalidArgument,
+                  fmt::format("--in {}: the file contains region {}, not region {}", flags.in,
+                              ToString(copy.region), flags.region));
+  }
+  RUTILE_ASSIGN_OR_RETURN(const StoppedNode node,
+                          StoppedNode::Open(flags, posix::PosixFileSystem::Access::kReadWrite));
+  // Import into the stream where a node with the same number of streams expects the region.
+  wal::Options options;
+  options.directory = node.logs[wal::StreamIndexOf(copy.region, node.logs.size())];
+  RUTILE_RETURN_IF_ERROR(flags.is_dry_run
+                             ? wal::CheckImport(*node.files, options, copy, flags.replace)
+                             : wal::ImportRegion(*node.files, options, copy, flags.replace));
   PrintDone(flags, flags.is_dry_run ? "dry run: would import" : "imported", copy, flags.in);
   return kExitOk;
 }
