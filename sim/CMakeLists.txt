@@ -137,7 +137,7 @@ rutile_test(sim
   DEPS base client codec engine mvcc sim)
 
 rutile_test(jobs
-  SOURCES jobs/jobs_test.cc jobs/testing/job_world.cc jobs/testing/sim_process.cc
+  SOURCES jobs/bulk_jobs_test.cc jobs/jobs_test.cc jobs/testing/job_world.cc jobs/testing/sim_process.cc
   DEPS api_admin sim transfer)
 
 rutile_test(majority_loss

@@ -18,6 +18,7 @@ set(extended_cases
     test_incidents
     test_ingestion.Restores.test_a_restore_outlives_a_killed_node_and_every_replica_has_its_keys
     test_job_contract.Faults
+    test_job_contract.OtherCommands.test_none_succeeds_on_a_rebuilt_cluster_or_changes_it
   test_join.Join.test_a_node_on_its_own_becomes_a_cluster
     test_join.Join.test_a_rolling_restart_shows_clients_no_error
     test_kept.Kept.test_by_a_node_whose_disk_is_filled_while_it_starts

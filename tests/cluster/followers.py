@@ -23,10 +23,11 @@ GROUP_BALANCE = 300
 class Background:
     """A command that runs until it is stopped or the test ends. Its output goes to files, so it never blocks."""
 
-    def __init__(self, test: unittest.TestCase, *arguments: str, prefix: tuple[str, ...] = ()) -> None:
+    def __init__(self, test: unittest.TestCase, *arguments: str, prefix: tuple[str, ...] = (),
+                 stdin: int = subprocess.DEVNULL, stdout: int | None = None) -> None:
         self._stdout, self._stderr = (test.enterContext(tempfile.TemporaryFile()) for _ in range(2))
-        self.process = subprocess.Popen([*prefix, *harness.command(*arguments)], stdin=subprocess.DEVNULL,
-                                        stdout=self._stdout, stderr=self._stderr)
+        self.process = subprocess.Popen([*prefix, *harness.command(*arguments)], stdin=stdin,
+                                        stdout=stdout or self._stdout, stderr=self._stderr)
         test.addCleanup(self.stop, signal.SIGKILL)
 
     @staticmethod

@@ -3,12 +3,15 @@
 Each case starts all of the jobs at once, on their own keys of the same two clusters.
 """
 import contextlib
+import fcntl
 import json
 import os
 import pathlib
+import select
 import signal
 import subprocess
 
+import harness
 import wire
 from certificates import TlsTest
 from features import without
@@ -22,6 +25,23 @@ AS_INIT = ('unshare', '-rpf', '--kill-child')
 
 def under(prefix, pairs):
     return {prefix.encode() + key: value for key, value in pairs.items()}
+
+
+def pid_of(running, prefix):
+    pid = running.process.pid
+    return int(wait_until('process 1', pathlib.Path(f'/proc/{pid}/task/{pid}/children').read_text)) if prefix else pid
+
+
+def has_opened(pid, name):
+    with contextlib.suppress(FileNotFoundError):
+        return any(name in os.readlink(link) for link in pathlib.Path(f'/proc/{pid}/fd').iterdir())
+
+
+def pipe(test):
+    """Returns both ends of a pipe that holds only one page."""
+    ends = [test.enterContext(open(end, mode, buffering=0)) for end, mode in zip(os.pipe(), ('rb', 'wb'))]
+    fcntl.fcntl(ends[0], fcntl.F_SETPIPE_SZ, 4096)
+    return ends
 
 
 class Job:
@@ -45,10 +65,14 @@ class Job:
         """A job with an end is slowed down to take about `seconds`."""
         rate = ('--rate-mib', f'{0.06 / seconds:.4f}') if seconds and not self.is_endless else ()
         self.running = Background(self.test, *self.arguments(), *rate, prefix=prefix)
-        self.pid = self.running.process.pid
-        if prefix:
-            children = pathlib.Path(f'/proc/{self.pid}/task/{self.pid}/children')
-            self.pid = int(wait_until('process 1', children.read_text))
+        self.pid = pid_of(self.running, prefix)
+
+    def release(self):
+        """Lets a job continue that is held up by a pipe instead of a rate."""
+
+    def finish(self):
+        self.release()
+        return self.running.finish()
 
     def has_ended(self):
         return self.running.process.poll() is not None
@@ -68,7 +92,7 @@ class Job:
             wait_until(self.name, lambda: self.has_ended() or self.is_right())
             if not self.has_ended():
                 return True
-        result = self.running.finish()
+        result = self.finish()
         self.test.assertTrue(self.is_right() if result.returncode == 0 else 'error: ' in result.stderr, result)
         return result.returncode == 0
 
@@ -146,6 +170,47 @@ class Watch(Job):
         return sum(self.name in line for line in self.running.lines()) == len(self.pairs)
 
 
+class Scan(Job):
+    keys = 'raw'
+
+    def start(self, seconds=None, prefix=()):
+        self.output, end = pipe(self.test)
+        with end:
+            self.running = Background(self.test, 'scan', '--prefix', self.name, '--endpoint', self.test.source,
+                                      prefix=prefix, stdout=end.fileno())
+        self.pid = pid_of(self.running, prefix)
+
+    def has_begun(self):
+        return select.select([self.output], [], [], 0)[0]
+
+    def release(self):
+        self.printed = self.output.read()
+
+    def is_right(self):
+        return self.printed == b''.join(b'%s\t%s\n' % pair for pair in self.pairs.items())
+
+
+class BatchPut(Job):
+    """It is connected and waits for its input. test_accidents.py interrupts one between two batches."""
+
+    keys = 'raw'
+    sides = ('destination',)
+
+    def start(self, seconds=None, prefix=()):
+        end, self.input = pipe(self.test)
+        with end:
+            self.running = Background(self.test, 'batch-put', '--state', self.path, '--endpoint',
+                                      self.test.destination, prefix=prefix, stdin=end.fileno())
+        self.pid = pid_of(self.running, prefix)
+        self.input.write(b''.join(b'%s\t%s\n' % pair for pair in self.pairs.items()))
+
+    def has_begun(self):
+        return True  # It has read more than the pipe holds.
+
+    def release(self):
+        self.input.close()
+
+
 class ContractTest(CopyTest):
     def setUp(self):
         super().setUp()
@@ -158,6 +223,7 @@ class ContractTest(CopyTest):
         self.source, self.destination = (node.await_listening().address for node in self.nodes.values())
         await_ingestion(self.nodes.values())
         self.jobs = [kind(self) for kind in (Restore, LogBackup, Backup, Copy, Follow, FollowRaw, Watch)]
+        self.jobs += [Scan(self), BatchPut(self)]
 
     def start_jobs(self, seconds, prefix=()):
         for job in self.jobs:
@@ -188,15 +254,15 @@ class Signals(ContractTest):
                 cuts_over = isinstance(job, Follow) and number in (signal.SIGINT, signal.SIGTERM)
                 os.kill(job.pid, signal.SIGUSR1 if cuts_over else number)
             for job in self.jobs:
-                result = job.running.finish()
+                result = job.finish()
                 if not job.is_endless:
                     self.assertEqual(result.returncode, 128 + number if prefix else -number, result)
-                if number != signal.SIGKILL and not isinstance(job, Watch):
+                if number != signal.SIGKILL and not isinstance(job, (Watch, BatchPut)):
                     self.assertIn('to resume', result.stderr)
         self.start_jobs(None, prefix)
         self.assert_all_succeed()
         for job in self.jobs:
-            if not isinstance(job, (LogBackup, Watch)):
+            if not isinstance(job, (LogBackup, Watch, Scan, BatchPut)):
                 self.assertIn('resuming', job.running.errors())
             if job.is_endless:
                 os.kill(job.pid, signal.SIGTERM)
@@ -222,7 +288,7 @@ class Faults(ContractTest, TlsTest):
             for job in self.jobs if side == 'destination' else ():
                 job.write({b'new': b'v'})
         for job in self.jobs:
-            result = job.running.finish()
+            result = job.finish()
             self.assertNotEqual(result.returncode, 0, result)
             self.assertIn('another cluster', result.stderr, job.name)
         for keys in ('raw', 'txn'):
@@ -246,12 +312,19 @@ class Faults(ContractTest, TlsTest):
         install('first')
         self.prepare('--tls-ca', ca, '--tls-cert', certificate, '--tls-key', key)
         self.start_jobs(5)
+        self.write(self.source, {b'doomed': b'v'})
         with self.suspended():
+            self.nodes['source'].process.send_signal(signal.SIGSTOP)
+            deletion = Background(self, 'delete-range', 'd', 'e', '--timeout', '1m', '--endpoint', self.source)
+            wait_until('a connection', lambda: has_opened(deletion.process.pid, 'socket'))
+            run('get', 'k', '--timeout', '300ms', at=self.source)  # Meanwhile the deletion loads its files.
             install('second')
             for node in self.nodes.values():
                 node.kill()
                 node.start().await_listening()
         self.assert_all_succeed()
+        self.assert_ok(deletion.finish())
+        self.assertNotIn(b'doomed', self.read(self.source))
 
     def test_a_lost_gc_barrier_never_gives_a_wrong_result(self):
         def has_passed():
@@ -260,6 +333,7 @@ class Faults(ContractTest, TlsTest):
                 wire.call(self.source, '/pdpb.PD/UpdateServiceGCSafePoint', wire.message((2, barrier[1][0])))
             return int(json.loads(run('gc', '--life', '1s', '--json', at=self.source).stdout)['safe_point']) > written
         self.prepare()
+        self.jobs = [job for job in self.jobs if not isinstance(job, (Scan, BatchPut))]  # These have no timestamp.
         self.start_jobs(6)
         with self.suspended():
             running = [job for job in self.jobs if not job.has_ended() and 'source' in job.sides]
@@ -277,13 +351,15 @@ class Faults(ContractTest, TlsTest):
             self.skipTest('cannot mount a small file system')
         self.addCleanup(subprocess.run, ['umount', '--lazy', self.volume])
         self.prepare()
-        self.jobs = [job for job in self.jobs if not isinstance(job, (Restore, Watch))]  # These keep no files.
+        self.jobs = [job for job in self.jobs if not isinstance(job, (Restore, Watch, Scan))]  # These keep no files.
         self.start_jobs(60)
         ballast = os.path.join(self.volume, 'ballast')
 
         def all_have_noticed():
             with contextlib.suppress(OSError), open(ballast, 'ab', buffering=0) as file:
                 file.write(bytes(8 << 20))
+            for job in self.jobs:
+                job.release()
             return all('No space left' in job.running.errors() for job in self.jobs)
         wait_until('all jobs to notice', all_have_noticed)
         finite = [job for job in self.jobs if not job.is_endless]
@@ -292,6 +368,90 @@ class Faults(ContractTest, TlsTest):
         for job in finite:
             job.start()
         self.assert_all_succeed()
+
+
+class OtherCommands(harness.ClusterTest):
+    """Commands that have no rate. Some wait by themselves, and the others for a cluster that does not serve."""
+
+    BRIEF = ('delete-range a z', 'delete-range a z --dry-run', 'gc --life 1s', 'node drain n1', 'region split 2 --at m')
+
+    def start(self, line, at, prefix=(), **streams):
+        running = Background(self, *line.split(), '--timeout', '1m', '--endpoint', at, prefix=prefix, **streams)
+        running.pid = pid_of(running, prefix)
+        wait_until(line + ' to connect', lambda: has_opened(running.pid, 'socket') or running.process.poll())
+        self.assertIsNone(running.process.poll(), line + ': ' + running.errors())
+        return running
+
+    def start_waiting(self, at, prefix=()):
+        end, self.script = pipe(self)
+        self.script.write(b'begin\nput k v\n')
+        lines = ['txn', 'events --follow', 'node replace n1 n9']
+        if 'keyspaces' not in harness.enabled.names:  # The load generator writes keys of API V1.
+            lines.append('bench --rate 50 --warmup 0 --duration 10m --progress --overwrite')
+        return [self.start(line, at, prefix, stdin=end.fileno()) for line in lines]
+
+    def await_output(self, commands):
+        wait_until('output', lambda: all(one.lines() or one.errors() for one in commands))
+
+    def check_signals(self, prefix):
+        node = self.serving()
+        waiting = {number: self.start_waiting(node.address, prefix)
+                   for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)}
+        for number, commands in waiting.items():
+            self.await_output(commands)
+            for one in commands:
+                os.kill(one.pid, number)
+                # A benchmark reports what it has measured.
+                code = 0 if 'bench' in one.process.args else 128 + number if prefix else -number
+                self.assertEqual(one.finish().returncode, code, one.finish())
+        for number in waiting:
+            node.process.send_signal(signal.SIGSTOP)
+            commands = []
+            for line in (*self.BRIEF, 'node remove n1', 'debug-bundle --out ' + self.path('bundle')):
+                commands.append(self.start(line, node.address, prefix))
+                os.kill(commands[-1].pid, number)
+            node.process.send_signal(signal.SIGCONT)
+            for one in commands:
+                self.assertEqual(one.finish().returncode, 128 + number if prefix else -number, one.finish())
+
+    def test_each_signal_ends_them(self):
+        self.check_signals(())
+
+    def test_the_same_holds_for_process_1(self):
+        if subprocess.run([*AS_INIT, 'true'], capture_output=True).returncode:
+            self.skipTest('unshare cannot create a PID namespace')
+        self.check_signals(AS_INIT)
+
+    def test_none_succeeds_on_a_rebuilt_cluster_or_changes_it(self):
+        first, *others = self.serving_cluster()
+        at = first.address
+        waiting = self.start_waiting(at)
+        # This removal waits, because the node that should take the replicas is dead.
+        self.serving('fourth', '--join', at, name='n4').await_serving().kill()
+        waiting.append(self.start('node remove n2', at))
+        commands = [self.start('debug-bundle --profile 30s --out ' + self.path('bundle'), at), *waiting]
+        self.await_output(waiting)
+        for node in others:
+            node.kill()
+        wait_until('no leader', lambda: '"role": "leader"' not in run('status', '--json', at=at).stdout)
+        commands += [self.start(line, at) for line in self.BRIEF]
+        # By the time that a later command gives up, they have learned the cluster's id.
+        self.assert_error(run('put', 'k', 'v', '--timeout', '1s', at=at), 3)
+        for one in commands:
+            one.process.send_signal(signal.SIGSTOP)
+        first.kill()
+        self.serving('rebuilt', port=first.port)
+        self.assert_ok(run('put', 'kept', 'v', at=at))
+        regions = wire.boundaries(at)
+        self.script.write(b'commit\n')
+        self.script.close()
+        for one in commands:
+            one.process.send_signal(signal.SIGCONT)
+        for one in commands:
+            result = one.stop() if 'bench' in one.process.args else one.finish()
+            self.assertNotEqual(result.returncode, 0, result)
+            self.assertRegex(result.stdout + result.stderr, 'another cluster|this is cluster', result.args)
+        self.assertEqual((run('scan', at=at).stdout, wire.boundaries(at)), ('kept\tv\n', regions))
 
 
 class Replacement(ContractTest):
