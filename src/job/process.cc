@@ -19,7 +19,7 @@ Status Process::Sleep(Duration time) {
 
 Process::Thread Process::Every(Duration interval, std::function<void()> task) {
   const std::shared_ptr<Event> ended = NewEvent();
-  Thread thread = StartThread(/*is_worker=*/false, [=] {
+  Thread thread = StartThread(/*is_worker=*/false, [ended, interval, task = std::move(task)] {
     while (!ended->Wait(interval)) task();
   });
   return {ended.get(), [ended, thread](void*) mutable {

@@ -10,8 +10,10 @@ namespace {
 
 constexpr unsigned kStopGraceSeconds = 8;  // Docker kills a container after ten.
 
+// NOLINTBEGIN(cppcoreguidelines-avoid-non-const-global-variables): signal handlers need them.
 std::atomic<int> first_signal = 0;
 std::atomic<Stop> termination_request = Stop::kInterrupt;
+// NOLINTEND(cppcoreguidelines-avoid-non-const-global-variables)
 
 void HandleSignal(int signal, void (*handler)(int)) {
   struct sigaction action = {};

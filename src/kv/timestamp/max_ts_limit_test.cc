@@ -179,9 +179,10 @@ class ClientTimestamps : public testing::LockClients {
  protected:
   // Returns the error of a call, or "ok".
   template <class T, class Component, class... Params, class... Args>
-  // NOLINTNEXTLINE(performance-unnecessary-value-param): only some calls take ownership.
-  std::string ErrorOf(void (Component::*call)(const store::RequestHeader&, Params...),
-                      Args... args) {
+  std::string ErrorOf(
+      void (Component::*call)(const store::RequestHeader&, Params...),
+      // NOLINTNEXTLINE(performance-unnecessary-value-param): only some calls take ownership.
+      Args... args) {
     std::optional<std::string> error;
     (kv().*call)(Header(), std::move(args)..., TxnDone<T>([&error](const TxnReply<T>& reply) {
                    error = "ok";

@@ -1,8 +1,6 @@
 #include "schedule/plan/temporary_limits.h"
 
 #include <cstddef>
-#include <utility>
-#include <vector>
 
 #include "codec/fields.h"
 
@@ -32,12 +30,10 @@ std::string EncodeTemporaryLimits(const TemporaryLimits& limits) {
 TemporaryLimits ReadTemporaryLimits(const placement::EtcdStore& etcd, std::uint64_t now_ms) {
   const placement::EtcdKeyValuePtr stored = etcd.Find(TemporaryLimits::kKey);
   if (stored == nullptr || stored->value.size() > kMaxTemporaryLimitsBytes) return {};
-  std::vector<std::pair<std::string, TemporaryLimits::Limit>> listed;
-  if (!codec::DecodeTagged(stored->value, kTemporaryLimitsFormat, listed)) return {};
   TemporaryLimits limits;
-  for (const auto& [name, limit] : listed) {
-    if (limit.expires_at_ms > now_ms) limits.by_name[name] = limit;
-  }
+  if (!codec::DecodeTagged(stored->value, kTemporaryLimitsFormat, limits.by_name)) return {};
+  std::erase_if(limits.by_name,
+                [&](const auto& one) { return one.second.expires_at_ms <= now_ms; });
   return limits;
 }
 
