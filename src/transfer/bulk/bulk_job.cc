@@ -75,8 +75,11 @@ Status BulkJob::DeleteRange(const KeyRange& range) {
   const KeyRange encoded{keys.EncodeKey(range.lower), keys.EncodeEndKey(range.upper)};
   RUTILE_ASSIGN_OR_RETURN(const auto parts, cluster_.DivideAtRegions(/*is_raw=*/true, encoded));
   for (const KeyRange& part : parts) {
+    // A boundary that is shorter than the keyspace prefix can lie just before the keyspace's end.
+    if (!keys.IsInKeyspace(part.lower)) break;
     const std::string start = keys.DecodeKey(part.lower);
-    const std::string end = part.upper == encoded.upper ? range.upper : keys.DecodeKey(part.upper);
+    const std::string end =
+        keys.IsInKeyspace(part.upper) ? keys.DecodeKey(part.upper) : range.upper;
     Status status = ReportProgress();
     if (status.ok()) status = cluster_.CallRaw(&RawClient::DeleteRange, start, end);
     if (status.ok()) continue;
