@@ -6,6 +6,7 @@
 #include <array>
 #include <map>
 
+#include "base/printable.h"
 #include "codec/crc64.h"
 #include "codec/integers.h"
 #include "crypto/digest.h"
