@@ -345,7 +345,7 @@ void RawKv::BatchGet(const store::RequestHeader& header, std::vector<std::string
 
 template <class T>
 void RawKv::Propose(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
-                    RawDone<T> done, std::shared_ptr<const KeyRange> fence) {
+                    RawDone<T> done, std::shared_ptr<const std::vector<KeyRange>> fence) {
   store::Command command{.now_seconds = NowSeconds(), .mutations = std::move(mutations)};
   store::WriteDone reply = [done = std::move(done)](store::WriteOutcome outcome) mutable {
     if (auto* error = std::get_if<store::RegionError>(&outcome)) return done(std::move(*error));
@@ -371,16 +371,19 @@ bool RawKv::keeps_history() const {
          timestamped_writes_->is_supported();
 }
 
-std::shared_ptr<const KeyRange> RawKv::TryFence(KeyRange range, store::RequestHeader* header) {
-  // The range may begin between a key's records and its value.
-  if (std::string_view suffix = range.lower; codec::DecodeMemcomparable(&suffix)) {
-    range.lower.resize(range.lower.size() - suffix.size());
+std::shared_ptr<const std::vector<KeyRange>> RawKv::TryFence(std::vector<KeyRange> ranges,
+                                                             store::RequestHeader* header) {
+  for (KeyRange& range : ranges) {
+    // The range may begin between a key's records and its value.
+    if (std::string_view suffix = range.lower; codec::DecodeMemcomparable(&suffix)) {
+      range.lower.resize(range.lower.size() - suffix.size());
+    }
   }
   const std::optional<store::LeaseState> state = store_.GetLeaseState(header->region);
   if (!state) return nullptr;
   if (header->term.IsZero()) header->term = state->term;
   if (!header->epoch) header->epoch = state->region->epoch;
-  return transactions_->TryFence(std::move(range));
+  return transactions_->TryFence(std::move(ranges));
 }
 
 template <class T>
@@ -394,8 +397,11 @@ void RawKv::Write(const store::RequestHeader& header, std::vector<store::Mutatio
     return Propose(header, std::move(mutations), std::move(done));
   }
   store::RequestHeader pinned = header;
-  const auto [first, last] = std::ranges::minmax(suspects);
-  const auto fence = TryFence({first, last}, &pinned);
+  std::ranges::sort(suspects);
+  std::vector<KeyRange> ranges;
+  ranges.reserve(suspects.size());
+  for (const std::string& key : suspects) ranges.push_back({key, key + '\0'});
+  const auto fence = TryFence(std::move(ranges), &pinned);
   auto propose = [this, pinned, fence, mutations = std::move(mutations),
                   done = std::move(done)](RawReply<Done> checked) mutable {
     if (auto error = ErrorOf<T>(std::move(checked))) return done(*std::move(error));
@@ -468,14 +474,14 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
   void Start() {
     if (raw_.keeps_history()) return ReadBatch();
     if (raw_.IsEncoded() || raw_.transactions_ == nullptr) return DeleteAtOnce();
-    fence_ = raw_.TryFence(rest_, &header_);
+    fence_ = raw_.TryFence({rest_}, &header_);
     if (!fence_ || !raw_.timestamped_writes_->TryFenceImports(header_.region, fence_)) {
       return OnChecked(true);
     }
     raw_.Read<bool>(
         header_,
         [self = shared_from_this()](const RawReply<bool>& reply) { self->OnChecked(reply); },
-        [this](const store::ReadView& view) { return HasTxnRecords(view, *fence_); });
+        [this](const store::ReadView& view) { return HasTxnRecords(view, fence_->front()); });
   }
 
  private:
@@ -579,7 +585,7 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
   store::RequestHeader header_;
   KeyRange rest_;
   RawDone<Done> done_;
-  std::shared_ptr<const KeyRange> fence_;  // See TxnScheduler::TryFence().
+  std::shared_ptr<const std::vector<KeyRange>> fence_;  // See TxnScheduler::TryFence().
   std::size_t max_keys_ = kMaxKeys;
   bool has_deleted_ = false;
 };

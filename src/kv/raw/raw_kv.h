@@ -168,10 +168,11 @@ class RawKv {
   // Returns keys in the form in which they are stored. An empty (unbounded) boundary stays empty.
   std::string EncodeForStorage(std::string key) const;
   std::vector<RawRange> EncodeForStorage(std::vector<RawRange> ranges) const;
-  // Keeps transactions from writing values into `range` between a check and a proposal. The result
-  // stops those on this store, and the term and the epoch that it sets in `header` those on others.
-  // Returns null if one is in progress.
-  std::shared_ptr<const KeyRange> TryFence(KeyRange range, store::RequestHeader* header);
+  // Keeps transactions from writing values into the sorted `ranges` between a check and a proposal.
+  // The result stops those on this store, and the term and the epoch that it sets in `header` those
+  // on others. Returns null if one is in progress.
+  std::shared_ptr<const std::vector<KeyRange>> TryFence(std::vector<KeyRange> ranges,
+                                                        store::RequestHeader* header);
   // Proposes mutations of single keys, unless one of them would replace a transactional value.
   template <class T>
   void Write(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
@@ -179,7 +180,7 @@ class RawKv {
   // Keeps `fence` until the store has queued the command.
   template <class T>
   void Propose(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
-               RawDone<T> done, std::shared_ptr<const KeyRange> fence = nullptr);
+               RawDone<T> done, std::shared_ptr<const std::vector<KeyRange>> fence = nullptr);
   // Runs `read(view)` and passes its reply to `done`. A `read` that may take long returns an
   // optional reply. If that is nullopt, its time slice is over and it runs again.
   template <class T, class F>

@@ -38,9 +38,11 @@ store::Mutation ToMutation(const engine::WriteBatch::Change& change) {
   RUTILE_UNREACHABLE();
 }
 
-bool HasKeyIn(const std::vector<std::string>& keys, const KeyRange& encoded) {
+bool HasKeyIn(const std::vector<std::string>& keys, const std::vector<KeyRange>& ranges) {
   return std::ranges::any_of(keys, [&](const std::string& key) {
-    return encoded.Contains(codec::EncodeMemcomparable(key));
+    const std::string encoded = codec::EncodeMemcomparable(key);
+    const auto after = std::ranges::upper_bound(ranges, encoded, {}, &KeyRange::lower);
+    return after != ranges.begin() && std::prev(after)->Contains(encoded);
   });
 }
 
@@ -80,13 +82,13 @@ void TxnScheduler::Run(const store::RequestHeader& header, std::vector<std::stri
   }
 }
 
-std::shared_ptr<const KeyRange> TxnScheduler::TryFence(KeyRange range) {
+std::shared_ptr<const std::vector<KeyRange>> TxnScheduler::TryFence(std::vector<KeyRange> ranges) {
   MutexLock lock(mutex_);
   for (const auto& [id, command] : commands_) {
-    if (HasKeyIn(command.keys, range)) return nullptr;
+    if (HasKeyIn(command.keys, ranges)) return nullptr;
   }
   std::erase_if(fences_, [](const auto& one) { return one.expired(); });
-  auto fence = std::make_shared<const KeyRange>(std::move(range));
+  auto fence = std::make_shared<const std::vector<KeyRange>>(std::move(ranges));
   fences_.push_back(fence);
   return fence;
 }
@@ -99,8 +101,8 @@ Result<TxnScheduler::Admitted> TxnScheduler::Admit(Command& command) {
                   fmt::format("too many transactional commands are in progress: {}",
                               CommandLimitFor(command.header)));
   }
-  for (const std::weak_ptr<const KeyRange>& fence : fences_) {
-    if (const auto range = fence.lock(); range && HasKeyIn(command.keys, *range)) {
+  for (const std::weak_ptr<const std::vector<KeyRange>>& fence : fences_) {
+    if (const auto ranges = fence.lock(); ranges && HasKeyIn(command.keys, *ranges)) {
       return Status(Code::kUnavailable, "the raw keys in this range are being written or deleted");
     }
   }

@@ -81,9 +81,9 @@ class TxnScheduler {
   void Run(const store::RequestHeader& header, std::vector<std::string> keys, Action action,
            Done done, Task finished = {}, mvcc::Timestamp flashback = {});
 
-  // Rejects commands on keys in `range`, which is encoded like region boundaries, with ServerIsBusy
-  // for as long as the result exists. Returns null if such a command is in progress.
-  std::shared_ptr<const KeyRange> TryFence(KeyRange range);
+  // Rejects commands on keys in `ranges`, which are sorted and encoded like region boundaries, with
+  // ServerIsBusy for as long as the result exists. Returns null if such a command is in progress.
+  std::shared_ptr<const std::vector<KeyRange>> TryFence(std::vector<KeyRange> ranges);
 
   // Returns the in-memory pessimistic locks, which are valid for one term of a local leader. An
   // action's reader includes those of its keys.
@@ -159,7 +159,7 @@ class TxnScheduler {
   // The callbacks of commands whose store has lost leadership. The store's write admission bounds
   // their number.
   std::map<txn::CommandId, Done> undetermined_ GUARDED_BY(mutex_);
-  std::vector<std::weak_ptr<const KeyRange>> fences_ GUARDED_BY(mutex_);
+  std::vector<std::weak_ptr<const std::vector<KeyRange>>> fences_ GUARDED_BY(mutex_);
   std::uint64_t last_id_ GUARDED_BY(mutex_) = 0;
 };
 
