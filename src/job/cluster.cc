@@ -23,7 +23,7 @@ Cluster::Cluster(Process& process, std::shared_ptr<client::WatchEnvironment> env
   const std::shared_ptr<void> guard(nullptr, [closed = closed_](void*) { closed->Set(); });
   env_->on_closed = [guard] {};
   client::TxnClientOptions options = env_->cluster;
-  options.attempt_timeout = options.timeout / 2;
+  options.attempt_timeout = std::max(options.attempt_timeout, options.timeout / 2);
   options.batch_keys = SIZE_MAX;  // A job sizes its own batches.
   options.batch_bytes = std::size_t{4} << 20;
   options.await_all_keys = true;

@@ -4,6 +4,8 @@
 
 #include <atomic>
 #include <csignal>
+#include <string_view>
+#include <tuple>
 
 namespace rutile::job {
 namespace {
@@ -30,6 +32,16 @@ void ExitBySignal(int signal) {
   ::_exit(128 + signal);  // Process 1 survives its own signals.
 }
 
+void OnGraceEnded(int /*signal*/) {
+  constexpr std::string_view kLine =
+      "error: interrupted while waiting; part of the work may be done. Run it again to resume\n";
+  // The second alarm ends the process if stderr blocks.
+  HandleSignal(SIGALRM, [](int) { ExitIfInterrupted(); });
+  ::alarm(1);
+  std::ignore = ::write(STDERR_FILENO, kLine.data(), kLine.size());
+  ExitIfInterrupted();
+}
+
 void OnStopSignal(int signal) {
   if (first_signal.exchange(signal) != 0) ExitBySignal(signal);
   if (RequestedStop() == Stop::kInterrupt) ::alarm(kStopGraceSeconds);
@@ -44,7 +56,7 @@ void ExitOnSignals() {
 
 void CatchSignals(Stop request) {
   termination_request = request;
-  HandleSignal(SIGALRM, [](int) { ExitIfInterrupted(); });
+  HandleSignal(SIGALRM, OnGraceEnded);
   for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGUSR1}) HandleSignal(signal, OnStopSignal);
 }
 
