@@ -58,7 +58,12 @@ class Copies(FollowTest):
         self.assert_error(run('backup', 'restore', self.path('backups'), '--prefix', 'x', *forced, at=b), 1, 'no match')
         self.write(a, {b'k': b'chained'})
         wait_until('the end of the chain', lambda: self.read(c) == {b'k': b'chained'})
-        self.assertIn('taking the range over', self.assert_ok(run(*self.between(b, a, *forced))).stderr)
+        reversal = Background(self, *self.between(b, a, *forced))
+        wait_until('the takeover', lambda: 'taking the range over' in reversal.errors())
+        reversal.process.send_signal(signal.SIGSTOP)
+        self.write(b, {b'k': b'late'})  # The first copy may still write, too.
+        self.assert_ok(reversal.stop(signal.SIGCONT))
+        self.assertEqual(self.read(a), {b'k': b'late'})
         self.assert_error(first.finish(), 1, 'has taken over')
         self.assert_error(run(*self.between(a, b, '--follow')), 1, 'since this copy last ran', '--overwrite')
 

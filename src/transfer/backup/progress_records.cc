@@ -1,5 +1,6 @@
 #include "transfer/backup/progress_records.h"
 
+#include <algorithm>
 #include <string_view>
 
 #include "client/txn_error.h"
@@ -34,6 +35,12 @@ Status RecordBackup(job::Cluster& cluster, const std::string& location, std::uin
 Result<bool> RecordLogCheckpoint(job::Cluster& cluster, const std::string& location,
                                  std::uint64_t timestamp) {
   return PutRecord(cluster, codec::kLogCheckpointPrefix, location, timestamp);
+}
+
+Result<bool> HasLogCheckpoint(job::Cluster& cluster, const std::string& location) {
+  const std::string key = std::string(codec::kLogCheckpointPrefix) + location;
+  RUTILE_ASSIGN_OR_RETURN(const auto records, cluster.ListMetadata(key));
+  return std::ranges::count(records, key, &job::Cluster::Metadata::key) > 0;
 }
 
 Result<bool> RemoveLogCheckpoint(job::Cluster& cluster, const std::string& location) {

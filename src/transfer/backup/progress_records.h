@@ -17,6 +17,7 @@ Status RecordBackup(job::Cluster& cluster, const std::string& location, std::uin
 Result<bool> RecordLogCheckpoint(job::Cluster& cluster, const std::string& location,
                                  std::uint64_t timestamp);
 
+Result<bool> HasLogCheckpoint(job::Cluster& cluster, const std::string& location);
 // Removes the checkpoint of a log backup that has ended, so that it no longer counts as lagging.
 // Returns whether there was one.
 Result<bool> RemoveLogCheckpoint(job::Cluster& cluster, const std::string& location);

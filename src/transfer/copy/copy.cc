@@ -139,6 +139,12 @@ class Run {
     if (options_.only_verifies) return {};
     RUTILE_RETURN_IF_ERROR(CheckDestination(earlier));
     RUTILE_RETURN_IF_ERROR(session_.CheckSourceIsIntact(options_));
+    if (!session_.reverses || !safe_point_ || file_ == nullptr) return Save();
+    // The opposite copy writes to the source until the claim, so the snapshot must follow that.
+    RUTILE_RETURN_IF_ERROR(session_.Claim(options_));
+    safe_point_->Release();
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, source_->cluster().GetTimestamp());
+    RUTILE_RETURN_IF_ERROR(HoldSnapshot(now));
     return Save();
   }
 

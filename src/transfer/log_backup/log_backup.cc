@@ -110,8 +110,9 @@ Result<std::uint64_t> LogBackup::SetFirstBarrier(const std::vector<std::uint64_t
 Status LogBackup::End(bool is_dry_run) {
   RUTILE_ASSIGN_OR_RETURN(const auto services, ListGcBarriers(cluster_));
   const std::string& location = repository_.storage().location();
-  RUTILE_ASSIGN_OR_RETURN(const bool had_checkpoint,
-                          is_dry_run ? false : RemoveLogCheckpoint(cluster_, location));
+  RUTILE_ASSIGN_OR_RETURN(const bool had_checkpoint, is_dry_run
+                                                         ? HasLogCheckpoint(cluster_, location)
+                                                         : RemoveLogCheckpoint(cluster_, location));
   // The barrier of a log backup that stopped long ago has expired by itself.
   if (had_checkpoint || services.contains(BarrierService())) {
     return is_dry_run ? Status() : barrier_.Remove(cluster_.timeout());

@@ -50,10 +50,11 @@ Result<std::optional<BackupManifest>> LogBackupLoop::Attempt() {
   waiting_for_ = "the cluster";
   RUTILE_RETURN_IF_ERROR(cluster_.GetTimestamp(Seconds(10)).status());  // Reports an outage early.
   RUTILE_RETURN_IF_ERROR(log_backup_.RenewBarrier());
+  RUTILE_RETURN_IF_ERROR(CheckIsWanted());
   waiting_for_ = "its next segment in " + repository_.storage().location();
   if (log_backup_.checkpoint() == 0) {
     RUTILE_RETURN_IF_ERROR(log_backup_.Begin());
-    RUTILE_RETURN_IF_ERROR(RecordCheckpoint());
+    RecordCheckpoint();
   }
   RUTILE_RETURN_IF_ERROR(CheckLocationIsPresent());
   const bool must_seal = !last_segment_ || cluster_.Now() >= next_segment_at_;
@@ -62,7 +63,7 @@ Result<std::optional<BackupManifest>> LogBackupLoop::Attempt() {
     last_segment_ = Segment{.since = segment->since(), .until = segment->timestamp()};
     next_segment_at_ = cluster_.Now() + options_.interval;
   }
-  RUTILE_RETURN_IF_ERROR(RecordCheckpoint());
+  RecordCheckpoint();
   return segment;
 }
 
@@ -82,15 +83,22 @@ Status LogBackupLoop::CheckLocationIsPresent() {
                 "lost, run `rutile backup create` for this location");
 }
 
-Status LogBackupLoop::RecordCheckpoint() {
+void LogBackupLoop::RecordCheckpoint() {
   const Result<bool> had_record =
       RecordLogCheckpoint(cluster_, repository_.storage().location(), log_backup_.checkpoint());
   if (!had_record.ok()) {
     options_.on_note("warning: the cluster's metrics will not show this checkpoint: " +
                      std::string(had_record.status().message()));
-    return {};
+  } else if (std::exchange(has_recorded_, true) && !had_record.value()) {
+    is_ended_ = true;
   }
-  if (!std::exchange(has_recorded_, true) || had_record.value()) return {};
+}
+
+Status LogBackupLoop::CheckIsWanted() {
+  if (!has_recorded_) return {};
+  RUTILE_ASSIGN_OR_RETURN(const bool has_record,
+                          HasLogCheckpoint(cluster_, repository_.storage().location()));
+  if (has_record && !is_ended_) return {};
   RUTILE_RETURN_IF_ERROR(log_backup_.End(/*is_dry_run=*/false));
   return Status(Code::kOutOfRange, "`rutile backup archive --end` has ended this log backup at " +
                                        FormatTimestamp(log_backup_.checkpoint()));

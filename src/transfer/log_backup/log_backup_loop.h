@@ -52,7 +52,8 @@ class LogBackupLoop {
   void AwaitNextCheckpoint() const;
   Status CheckLocationIsPresent();
   // Fails if another process has ended the log backup.
-  Status RecordCheckpoint();
+  Status CheckIsWanted();
+  void RecordCheckpoint();
   bool ShouldRetry(const Status& error) const;
   void ReportWait(const Status& error, Duration pause) const;
 
@@ -62,6 +63,7 @@ class LogBackupLoop {
   const Options options_;
   Instant next_segment_at_ = {};
   bool has_recorded_ = false;
+  bool is_ended_ = false;  // The checkpoint that this process recorded has been removed.
   std::optional<Segment> last_segment_;  // The last segment that this process wrote.
   // The resource that the current step of Attempt() needs, for the warning if it fails.
   std::string waiting_for_;

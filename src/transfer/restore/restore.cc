@@ -330,8 +330,9 @@ Result<RestoreResult> Restore(const std::shared_ptr<job::Cluster>& cluster, Repo
   // A kind of key without rows must neither be claimed nor make the restore create keyspaces.
   const RowSource probe(repository, plan, plan.selected);
   RestoreSelection selection = options.selection;
-  selection.has_raw = probe.MayHaveRows(/*is_raw=*/true);
-  selection.has_transactional = probe.MayHaveRows(/*is_raw=*/false);
+  RUTILE_ASSIGN_OR_RETURN(selection.has_raw, probe.MayHaveRows(/*is_raw=*/true, options.work));
+  RUTILE_ASSIGN_OR_RETURN(selection.has_transactional,
+                          probe.MayHaveRows(/*is_raw=*/false, options.work));
   if (!selection.has_raw && !selection.has_transactional) return NoMatchingKey(repository, plan);
   RestoreTarget target(cluster, options.work);
   std::uint32_t unused_id = 0xff'f000;  // A dry run creates no keyspace.

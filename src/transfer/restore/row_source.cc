@@ -1,6 +1,7 @@
 #include "transfer/restore/row_source.h"
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include "base/mutex.h"
@@ -88,13 +89,18 @@ Result<std::vector<pairs::Pair>> RowSource::ReadVersions(const Part& part, Rows*
   return versions;
 }
 
-bool RowSource::MayHaveRows(bool is_raw) const {
-  return std::ranges::any_of(parts_, [&](const Part& part) {
-    if (part.is_raw != is_raw) return false;
+Result<bool> RowSource::MayHaveRows(bool is_raw, const job::WorkOptions& work) const {
+  std::atomic<bool> is_found = false;
+  job::WorkRunner runner(work, parts_.size(), "looking for keys");
+  RUTILE_RETURN_IF_ERROR(runner.Run(parts_.size(), [&](std::size_t i) {
+    if (is_found || parts_[i].is_raw != is_raw) return runner.ReportProgress(1, 0);
     Rows holder;
-    const auto versions = ReadVersions(part, &holder);
-    return !versions.ok() || !versions.value().empty();
-  });
+    const auto versions = ReadVersions(parts_[i], &holder);
+    if (!versions.ok() && versions.status().code() != Code::kCorruption) return versions.status();
+    if (!versions.ok() || !versions.value().empty()) is_found = true;
+    return runner.ReportProgress(1, 0);
+  }));
+  return is_found.load();
 }
 
 Status RowSource::IndexLog(const job::WorkOptions& work) {

@@ -44,8 +44,8 @@ class RowSource {
 
   // The same arguments give the same parts. Those of transactional keys come first.
   const std::vector<Part>& parts() const { return parts_; }
-  // Reads parts until one has a row or an error. It does not need the index.
-  bool MayHaveRows(bool is_raw) const;
+  // Reads parts until one has a row or is damaged. It does not need the index.
+  Result<bool> MayHaveRows(bool is_raw, const job::WorkOptions& work) const;
   Status IndexLog(const job::WorkOptions& work);
   Result<Rows> Load(std::size_t part) const;
 
