@@ -19,7 +19,7 @@ set(extended_cases
     test_ingestion.Restores.test_a_restore_outlives_a_killed_node_and_every_replica_has_its_keys
     test_job_contract.Faults
     test_job_contract.OtherCommands.test_none_succeeds_on_a_rebuilt_cluster_or_changes_it
-  test_join.Join.test_a_node_on_its_own_becomes_a_cluster
+    test_join.Join.test_a_node_on_its_own_becomes_a_cluster
     test_join.Join.test_a_rolling_restart_shows_clients_no_error
     test_kept.Kept.test_by_a_node_whose_disk_is_filled_while_it_starts
     test_pods.Pods.test_lost_volumes_cost_no_data
@@ -32,7 +32,7 @@ set(extended_cases
     test_upgrade
     test_watch.Transactions.test_sums_hold_through_splits_merges_leader_transfers_and_kills)
 set(soak_cases
-  test_job_contract.Replacement
+    test_job_contract.Replacement
     test_kept.Kept.test_on_a_disk_that_it_fills_by_itself
     test_request_limits.LargestRequests.test_every_method_answers_its_largest_requests
     test_scenarios.Scenarios.test_all_files_play)
@@ -50,7 +50,8 @@ set(separate_classes test_backup.Bucket test_copy_command.Clusters test_copy_com
     test_copy_follow.Raw)
 # These files take longest, so they start first.
 set(long_files backup backup_safety change_feed combined console copy_command copy_follow encryption health
-    identity incidents join log_backup pd_ctl pitr pods regions replace statistics upgrade watch)
+    identity incidents job_contract job_safety join log_backup pd_ctl pitr pods regions replace statistics
+    upgrade watch)
 # These files open fixtures that record their ports, so two runs of one must not overlap.
 set(files_with_fixed_ports earlier request_limits)
 
