@@ -108,6 +108,14 @@ class Accidents(ClusterTest):
             self.assertEqual(self.ok(*batch_put, stdin='a 1\nb 2\n'), '2 pairs written\n')
             self.assertEqual(self.ok('scan'), expected)
 
+    def test_batch_put_does_not_skip_keys_that_are_gone(self):
+        batch_put = ('batch-put', '--state', self.path('state'))
+        self.assert_error(run(*batch_put, at=self.at, stdin=f'a 1\nb {"v" * (7 << 20)}\n'), 2, 'first 1 pairs')
+        self.ok('delete', 'a')
+        self.assert_error(run(*batch_put, at=self.at, stdin='a 1\nb 2\n'), 1, 'are gone')
+        self.ok(*batch_put, stdin='a 1\nb 2\n')
+        self.assertEqual(self.ok('scan'), 'a\t1\nb\t2\n')
+
     def start(self, *arguments):
         return self.enterContext(subprocess.Popen(command(*arguments, '--endpoint', self.at), bufsize=0,
                                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE,

@@ -204,6 +204,7 @@ Status DoBatchPut(const KeyFlags& flags, TextFormat format, ClientSession& sessi
   });
   RUTILE_ASSIGN_OR_RETURN(const auto reader, OpenPairs(flags.path, layout));
   bulk::LoadOptions options{flags.state_path, flags.client.keyspace, flags.is_dry_run};
+  options.on_note = [&](const std::string& note) { line.PrintNote(note); };
   options.on_validated = [&](std::span<const PairWithTtl> first) {
     constexpr std::size_t kMaxExamined = 10'000;  // These are examined for a wrong --format.
     const auto doubt = DescribeDoubt(layout, first.first(std::min(first.size(), kMaxExamined)));

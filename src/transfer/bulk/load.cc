@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <optional>
+#include <set>
 #include <sstream>
 #include <utility>
 
@@ -15,8 +16,8 @@ namespace {
 using cmd::PairReader;
 using cmd::PairWithTtl;
 
-// A dry run reads the existing values, whose sizes it does not know.
-constexpr std::size_t kDryRunBatchPairs = 256;
+// A dry run and a resumed one read existing values, whose sizes they do not know.
+constexpr std::size_t kReadBatchPairs = 256;
 // Each pair counts this many bytes in addition to its key and value.
 constexpr std::size_t kPairOverheadBytes = 64;
 
@@ -75,10 +76,33 @@ class PairWriter {
       checksum_ = codec::Crc64(value, codec::Crc64(head, checksum_));
     }
     if (accepted() == written_ && checksum_ != saved_checksum_) return RejectCheckpoint();
-    if (accepted() <= written_) return {};
+    if (accepted() <= written_) return Skip(std::move(entry));
     bytes_ += size;
     pairs_.push_back(std::move(entry));
-    return options_.is_dry_run && pairs_.size() == kDryRunBatchPairs ? Flush() : Status();
+    return options_.is_dry_run && pairs_.size() == kReadBatchPairs ? Flush() : Status();
+  }
+
+  // Checks that a pair of an earlier run is still there, unless it may have expired.
+  Status Skip(PairWithTtl entry) {
+    if (entry.ttl_seconds == 0) skipped_.insert(std::move(entry.pair.first));
+    if (accepted() < written_ && skipped_.size() < kReadBatchPairs) return {};
+    RUTILE_RETURN_IF_ERROR(job_.ReportProgress());
+    const std::vector<std::string> keys(skipped_.begin(), skipped_.end());
+    skipped_.clear();
+    RUTILE_ASSIGN_OR_RETURN(const auto found,
+                            job_.cluster().CallRaw(&client::RawClient::BatchGet, keys));
+    missing_ += keys.size() - found.size();
+    if (accepted() < written_) return {};
+    if (missing_ == 0) {
+      options_.on_note(fmt::format("resuming after the {} pairs of an earlier run", written_));
+      return {};
+    }
+    written_ = 0;
+    RUTILE_RETURN_IF_ERROR(SaveCheckpoint(0));
+    return Status(Code::kFailedPrecondition,
+                  fmt::format("{} keys of the interrupted run are gone, so {} has been reset; "
+                              "nothing was written. Run the command again to write all pairs",
+                              missing_, options_.state_path));
   }
 
   Status Flush() {
@@ -116,6 +140,8 @@ class PairWriter {
   const LoadOptions& options_;
   std::optional<job::StateFile> state_;
   Entries pairs_;
+  std::set<std::string> skipped_;  // These have yet to be looked up.
+  std::uint64_t missing_ = 0;
   std::size_t bytes_ = 0;
   std::uint64_t written_ = 0;  // This includes the pairs of earlier runs.
   std::uint64_t existing_ = 0;

@@ -18,6 +18,7 @@ struct LoadOptions {
   std::size_t max_buffered_bytes = std::size_t{64} << 20;
   // Receives the first pairs, after the validation and before the first write.
   std::function<void(const Entries&)> on_validated = [](const Entries&) {};
+  job::OnNote on_note = job::IgnoreNote;
 };
 
 // Writes the pairs of `reader`. If a key occurs twice, the later pair wins. Malformed input writes
