@@ -99,6 +99,8 @@ Status LogBackupLoop::CheckIsWanted() {
   RUTILE_ASSIGN_OR_RETURN(const bool has_record,
                           HasLogCheckpoint(cluster_, repository_.storage().location()));
   if (has_record && !is_ended_) return {};
+  // The error below names the time that it has reached, also if this last segment fails.
+  if (CheckLocationIsPresent().ok()) static_cast<void>(log_backup_.Advance(/*must_seal=*/true));
   RUTILE_RETURN_IF_ERROR(log_backup_.End(/*is_dry_run=*/false));
   return Status(Code::kOutOfRange, "`rutile backup archive --end` has ended this log backup at " +
                                        FormatTimestamp(log_backup_.checkpoint()));
