@@ -89,6 +89,7 @@ Status Ownership::Inspect(bool takes_over) {
       const bool follows =
           other.follows() && one.is_unfinished() && other.name() != initial_.name();
       if (follows && !takes_over) return OwnedBy(other);
+      if (takes_over && (follows || may_run)) on_note_("--take-over applies to " + Describe(other));
       if (may_run) undecided = &one;
     }
     preempts_ = takes_over && undecided != nullptr;
@@ -151,8 +152,7 @@ Status Ownership::Claim(std::uint64_t source_cluster) {
   }
   is_claimed_ = true;
   // Check() reports a failure that lasts.
-  renewer_ = cluster_.process().Every(kRenewalInterval,
-                                      [this] { static_cast<void>(Renew(kBriefTimeout)); });
+  renewer_ = cluster_.process().Every(kRenewalInterval, [this] { Flush(); });
   return preempts_ ? cluster_.process().Sleep(kLease) : Status();
 }
 
@@ -184,8 +184,8 @@ Status Ownership::Renew(Duration limit) {
                     "another copy or restore has taken over the destination's range");
   }
   MutexLock lock(mutex_);
-  last_renewal_ = status;
-  if (!is_conclusive) return status;
+  // A denial may pass while a token is rotated, so it counts only once the lease has expired.
+  if (!is_conclusive && (!client::IsDenial(status) || began < valid_until_)) return status;
   valid_until_ = began + kLease;
   return lost_ = status;
 }
@@ -194,7 +194,6 @@ Status Ownership::Check() {
   return Retry(cluster_.process(), cluster_.timeout(), [this] {
     MutexLock lock(mutex_);
     if (!lost_.ok() || cluster_.Now() < valid_until_) return lost_;
-    if (client::IsDenial(last_renewal_)) return last_renewal_;
     return Status(Code::kUnavailable,
                   "the destination's placement does not respond; see `rutile status`");
   });

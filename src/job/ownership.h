@@ -21,7 +21,7 @@ namespace rutile::job {
 // owner while it is not running. If the cluster has no such records, or not for this user, the job
 // only gets a warning.
 //
-// Check(), is_claimed(), lost() and Update() are thread-safe.
+// Check(), is_claimed(), lost(), Update() and Flush() are thread-safe.
 class Ownership {
  public:
   Ownership(Cluster& cluster, JobRecord record, OnNote on_note);
@@ -51,10 +51,13 @@ class Ownership {
   bool is_claimed() const { return is_claimed_; }
   // Waits until the lease is valid. Call it before each write.
   Status Check();
-  // Returns an error if another job has taken over or the cluster has been replaced.
+  // Returns an error if another job has taken over, the cluster has been replaced, or the user has
+  // lost the right to the record.
   Status lost() const;
   // Changes the record, which the next renewal saves.
   void Update(const std::function<void(JobRecord&)>& change);
+  // Saves the record now. If that fails, the next renewal does. REQUIRES: is_claimed().
+  void Flush() { static_cast<void>(Renew(kBriefTimeout)); }
   void Finish() { End(JobRecord::FINISHED); }
 
  private:
@@ -74,7 +77,6 @@ class Ownership {
   JobRecord record_ GUARDED_BY(mutex_);
   Instant valid_until_ GUARDED_BY(mutex_) = Instant::max();
   Status lost_ GUARDED_BY(mutex_);
-  Status last_renewal_ GUARDED_BY(mutex_);
   Process::Thread renewer_;
 };
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/printable.h"
 #include "codec/crc64.h"
 
 namespace rutile::job {
@@ -23,9 +24,11 @@ StateFile::StateFile(Process& process, const std::string& path)
 Status StateFile::Lock() {
   Result<std::unique_ptr<DirectoryLock>> lock = files_->Lock(name_ + ".lock");
   if (lock.status().code() == Code::kAlreadyExists) {
-    const std::string_view holder = lock.status().message();  // Its advice is meant for a node.
-    return Status(Code::kAlreadyExists, fmt::format("another command is using {}: {}", path_,
-                                                    holder.substr(0, holder.rfind(';'))));
+    const Result<std::string> pid = files_->ReadAll(name_ + ".lock");
+    return Status(
+        Code::kAlreadyExists,
+        fmt::format("another command is using {}; stop process {}, or choose another --state",
+                    path_, pid.ok() ? Printable(pid.value()) : "(unknown)"));
   }
   if (!lock.ok()) {
     return Status(Code::kInvalidArgument,

@@ -3,6 +3,7 @@ import pathlib
 
 from certificates import TlsTest
 from features import without
+from followers import Background
 from harness import endpoints, free_port, page, run, wait_until
 
 DENIED = 'access denied'
@@ -62,6 +63,15 @@ class Access(TlsTest):
         self.assertIn('role clerk: write, prefix shop/', self.administer('access', 'show').stdout)
         self.administer('access', 'remove-user', 'reader')
         self.assert_denied('get', 'pay/1', *reader)
+
+    @without('keyspaces', 'tls')
+    def test_an_idle_follower_fails_when_it_loses_its_rights(self):
+        source, self.at = self.serving('source').address, self.serving('data', *self.guarded).address
+        copy = Background(self, 'copy', '--from', source, '--to', self.at, '--keys', 'txn', '--follow', '--json',
+                          '--state', self.path('state'), '--to-token-file', self.user('copier', 'write')[1])
+        copy.await_line('following')
+        self.administer('access', 'unassign', 'copier', 'copier')
+        self.assert_error(copy.finish(), 1, DENIED)
 
     @without('keyspaces')
     def test_rights_to_a_keyspace(self):

@@ -3,9 +3,11 @@ import json
 import os
 import signal
 
+import wire
 from followers import Background, commit
 from harness import run, wait_until
 from test_backup import BackupTest
+from test_copy_command import rows
 from test_copy_follow import FollowTest
 
 
@@ -75,6 +77,26 @@ class Copies(FollowTest):
         self.write(self.destination, {b'k': b'new'})
         self.assert_error(self.copy('--follow'), 1, 'since this copy last ran', '--overwrite')
         self.assertEqual(self.read(self.destination), {b'k': b'new'})
+
+    def test_a_copy_that_was_ended_during_a_cutover_does_not_resume(self):
+        self.start_pair()
+        copy = self.follow()
+        self.nodes[0].kill()
+        copy.process.send_signal(signal.SIGTERM)
+        records = wire.message((2, b'/rutile/jobs/'), (3, b'/rutile/jobs0'))
+        wait_until('the record',
+                   lambda: b'\x07cutover' in wire.call(self.destination, '/meta_storagepb.MetaStorage/Get', records))
+        copy.stop(signal.SIGTERM)
+        self.nodes[0].start().await_listening()
+        self.assert_error(self.copy('--follow'), 1, 'stopped for a cutover', '--overwrite')
+
+    def test_an_incomplete_copy_is_not_reversed(self):
+        self.start_pair()
+        self.write(self.source, rows(3000))
+        self.suspended_copy().kill()
+        back = self.between(self.destination, self.source, '--overwrite', '--take-over')
+        self.assert_error(run(*back), 1, 'has not finished', '--allow-incomplete')
+        self.assert_ok(run(*back, '--allow-incomplete'))
 
     def test_a_cutover_finds_another_writer_even_if_the_checksum_is_the_same(self):
         self.start_pair('--raw-history', 'true')

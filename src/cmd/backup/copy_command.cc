@@ -261,11 +261,15 @@ void AddCopy(CLI::App& app, int* exit_code) {
                     "Replace or delete keys in the destination that this copy did not write");
   command->add_flag("--allow-empty", options.allows_empty,
                     "Let a source without keys delete all keys in the destination's range");
+  command->add_flag("--allow-incomplete", options.allows_incomplete,
+                    "Let an unfinished copy of the destination be the source, which deletes the "
+                    "keys that it lacks");
   command->add_flag("--take-over", options.takes_over,
                     "End another copy or restore that owns the destination's range");
   command->add_flag("--dry-run", options.is_dry_run, "Only count what the copy would change");
   command->add_flag("--verify", options.only_verifies, "Only compare the two sides; write nothing")
-      ->excludes("--overwrite", "--state", "--allow-empty", "--take-over", "--dry-run");
+      ->excludes("--overwrite", "--state", "--allow-empty", "--allow-incomplete", "--take-over",
+                 "--dry-run");
   command->add_option("--jobs", options.work.threads, "Number of concurrent jobs")
       ->check(CLI::Range(1, 256))
       ->capture_default_str();

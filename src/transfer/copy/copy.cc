@@ -257,6 +257,7 @@ class Run {
   // The first call claims the destination, because a state lets a later run skip the checks.
   Status Save() {
     if (file_ == nullptr) return {};
+    session_.SetPhase(kIncompletePhase);
     RUTILE_RETURN_IF_ERROR(session_.Claim(options_));
     return plan_ != nullptr ? plan_->save(state_) : file_->Save(EncodeState(state_));
   }

@@ -26,9 +26,10 @@ struct Options {
   bool preserves_ttls = true;
   // Allows deleting and replacing keys in the destination that this copy did not write.
   bool overwrites = false;
-  bool allows_empty = false;  // Allows a source without keys to empty the destination.
-  bool takes_over = false;    // Allows replacing another job; see Session::Open().
-  bool is_dry_run = false;    // Makes all checks and counts the differences, but writes nothing.
+  bool allows_empty = false;       // Allows a source without keys to empty the destination.
+  bool allows_incomplete = false;  // Allows reversing a copy that has not finished.
+  bool takes_over = false;         // Allows replacing another job; see Session::Open().
+  bool is_dry_run = false;  // Makes all checks and counts the differences, but writes nothing.
   // Only compares the two sides. It writes neither to the destination nor to a state file.
   bool only_verifies = false;
   // If this is empty, the file is in the working directory and named after the sides and the range.

@@ -45,6 +45,32 @@ JobRecord RecordOf(const Session& session, const ClusterSide& side, const Option
   return record;
 }
 
+Result<std::vector<job::Ownership::Stored>> WritersOfSource(const Session& session,
+                                                            const Options& options,
+                                                            Duration timeout) {
+  const ClusterSide& source = *session.source;
+  return job::Ownership(source.cluster(), RecordOf(session, source, options), job::IgnoreNote)
+      .List(timeout);
+}
+
+// Fails if the source is itself an incomplete copy of the destination.
+Status CheckSourceIsComplete(const Session& session, const Options& options) {
+  RUTILE_ASSIGN_OR_RETURN(const auto writers, WritersOfSource(session, options, Duration::max()));
+  for (const job::Ownership::Stored& writer : writers) {
+    const JobRecord& record = writer.record;
+    if (!writer.is_unfinished() || record.checkpoint() != kIncompletePhase ||
+        record.sources().empty() || record.sources(0).name() != session.destination->Name()) {
+      continue;
+    }
+    return Status(Code::kFailedPrecondition,
+                  fmt::format("the source may have only a part of the destination's keys, because "
+                              "{} has not finished; nothing was written. Finish that copy, or pass "
+                              "--allow-incomplete to delete the rest",
+                              Printable(record.description())));
+  }
+  return {};
+}
+
 // Returns whether another job has used the destination since `state` was saved. That includes the
 // same copy with another state file.
 bool IsOutdated(const State& state, const job::Ownership& ownership) {
@@ -65,7 +91,15 @@ Status LoadEarlierRun(const Options& options, Session* session) {
                               session->state_path, session->earlier->identity, session->identity));
   }
   RUTILE_RETURN_IF_ERROR(session->ownership->Inspect(options.takes_over));
-  if (!session->earlier || !IsOutdated(*session->earlier, *session->ownership)) return {};
+  if (!session->earlier) return {};
+  State& earlier = *session->earlier;
+  if (!IsOutdated(earlier, *session->ownership)) {
+    const JobRecord* const last = session->ownership->earlier();
+    if (earlier.follow && last != nullptr && last->checkpoint() == kCuttingOverPhase) {
+      earlier.follow->is_stopped = true;
+    }
+    return {};
+  }
   session->earlier.reset();
   if (options.overwrites) return {};
   return Status(Code::kFailedPrecondition,
@@ -127,8 +161,7 @@ Status Session::TraceSources(const Options& options, Duration timeout) const {
     *added.mutable_range() = backup::RangeOf(options.is_raw, keys);
   };
   add(source->Name(), options.range);
-  job::Ownership owners(source->cluster(), RecordOf(*this, *source, options), job::IgnoreNote);
-  RUTILE_ASSIGN_OR_RETURN(const auto writers, owners.List(timeout));
+  RUTILE_ASSIGN_OR_RETURN(const auto writers, WritersOfSource(*this, options, timeout));
   for (const job::Ownership::Stored& writer : writers) {
     if (!writer.record.follows() || !writer.is_unfinished()) continue;
     for (const JobRecord::Source& origin : writer.record.sources()) {
@@ -158,6 +191,9 @@ Status Session::CheckSourceIsIntact(const Options& options) const {
         "destination's, such as " +
             client::DisplayKey(*at_risk) +
             "; nothing was written. Check --from and --to, or pass --allow-empty to delete them");
+  }
+  if (any && !options.allows_incomplete) {
+    RUTILE_RETURN_IF_ERROR(CheckSourceIsComplete(*this, options));
   }
   if (!any || options.takes_over) return {};
   for (const auto& [metadata, last] : ownership->found()) {

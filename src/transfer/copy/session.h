@@ -13,6 +13,11 @@
 
 namespace rutile::copy {
 
+// These are the values of a copy's JobRecord::checkpoint.
+inline constexpr char kIncompletePhase[] = "incomplete";
+inline constexpr char kFollowingPhase[] = "following";
+inline constexpr char kCuttingOverPhase[] = "cutover";
+
 // What a copy holds for as long as its process runs: the connections to both sides, the lock on its
 // state file, and the ownership of the destination's range. Not thread-safe.
 struct Session {
@@ -23,8 +28,11 @@ struct Session {
   // Makes this copy the owner of the destination, and ends the jobs that it takes over. So it must
   // follow all checks. Later calls only report a lost ownership.
   Status Claim(const Options& options) const;
-  // Fails if the source seems to have lost the keys that the destination still has.
+  // Fails if the source seems to have lost, or never got, the keys that the destination has.
   Status CheckSourceIsIntact(const Options& options) const;
+  void SetPhase(const char* phase) const {
+    ownership->Update([phase](JobRecord& record) { record.set_checkpoint(phase); });
+  }
   // Records whose changes reach the source through other copies. Fails if the destination's do,
   // because they would circle. It may run on another thread.
   Status TraceSources(const Options& options, Duration timeout) const;

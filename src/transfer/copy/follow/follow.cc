@@ -34,7 +34,8 @@ Result<std::optional<client::WatchBatch>> ReadFeed(job::BlockingWatch& watch) {
 // Runs a copy that follows, as a series of attempts. Each one starts from the last state, as a new
 // process would, so an outage and a kill are recovered from in the same way.
 //
-// Run() uses the calling thread. Other threads report the status and look for cycles.
+// Run() uses the calling thread. Other threads report the status, record the phase and look for
+// cycles.
 class Follower final : private Replicator::Host {
  public:
   Follower(const Options& options, const FollowOptions& follow, const Session& session)
@@ -44,8 +45,11 @@ class Follower final : private Replicator::Host {
     if (!options_.is_raw) static_cast<TxnSide&>(*session_.destination).WriteAsReplica();
     const auto reporter = process_.Every(kStatusInterval, [this] { ReportStatus(); });
     const auto tracer = process_.Every(2 * kStatusInterval, [this] { PollSource(); });
+    auto recorder = process_.Every(kWriteInterval, [this] { RecordPhase(); });
     Status status = Attempt();
     while (!status.ok() && PrepareRetry(&status)) status = Attempt();
+    recorder = nullptr;
+    RecordPhase();
     if (!state_ || !state_->follow || status.code() == Code::kOutOfRange) barrier_.Release();
     if (!process_.CheckStop().ok()) {
       return Status(Code::kFailedPrecondition,
@@ -123,6 +127,20 @@ class Follower final : private Replicator::Host {
     }
   }
 
+  // A cutover is recorded at once, because the process may be ended while it waits for a lost
+  // source. The next run must not write over what applications have written since.
+  void RecordPhase() {
+    const char* phase =
+        process_.stop() == job::Stop::kCutOver ? kCuttingOverPhase : kFollowingPhase;
+    {
+      MutexLock lock(mutex_);
+      if (!published_ || !session_.ownership->is_claimed()) return;
+      if (!published_->segments.empty()) phase = kIncompletePhase;
+    }
+    session_.SetPhase(phase);
+    if (std::exchange(recorded_phase_, phase) != phase) session_.ownership->Flush();
+  }
+
   bool WasStopped() const { return state_ && state_->follow && state_->follow->is_stopped; }
 
   Status Attempt() {
@@ -136,6 +154,7 @@ class Follower final : private Replicator::Host {
     // The barrier must not pass the checkpoint in the file.
     if (state_ != session_.earlier) RUTILE_RETURN_IF_ERROR(Save(*state_));
     RUTILE_RETURN_IF_ERROR(barrier_.Hold(checkpoint));
+    if (!state_->segments.empty()) session_.SetPhase(kIncompletePhase);
     RUTILE_RETURN_IF_ERROR(session_.Claim(options_));
     options_.work.on_note(fmt::format("resuming the copy that {} records, at timestamp {}",
                                       session_.state_path, checkpoint));
@@ -393,6 +412,7 @@ class Follower final : private Replicator::Host {
   // The current state. Its checkpoint may be ahead of the one in the file.
   std::optional<State> state_;
   Instant saved_at_ = {};
+  std::string_view recorded_phase_;
   bool must_compare_ = false;  // The feed cannot continue from the checkpoint.
   std::optional<Instant> stop_deadline_;
   std::optional<std::string> differing_key_;
