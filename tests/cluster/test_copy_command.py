@@ -328,4 +328,4 @@ class Clusters(CopyTest):
             self.source = v2
             self.copied('--from-keyspace', 'shop', '--to-keyspace', 'DEFAULT')
             self.assertEqual(self.read(v2, '--keyspace', 'DEFAULT'), self.read(v1))
-            self.assert_error(self.copy('--from-keyspace', 'shop', '--to-keyspace', 'absent'), 1, 'keyspace absent')
+            self.assert_error(self.copy('--from-keyspace', 'shop', '--to-keyspace', 'absent'), 1, 'not exist: absent')
