@@ -69,7 +69,8 @@ class Views(ClusterTest):
                 ('backups', 'tbody tr', self.path('backups')),
                 ('settings?show=changed', 'tbody tr', 'slow-request-ms', 'flag'),
                 ('operations', '.view', '0 replica moves'),
-                ('nodes', 'tbody tr', 'n3', 'serving', 'MiB', 'free'),
+                ('nodes', 'tbody tr', 'n3', 'MiB', 'free'),
+                ('nodes', 'tbody tr', 'serving'),  # The leader of the hot key may show that warning instead.
                 ('heatmap', 'heat-map', f'{MARKUP}hot'),
                 ('charts', 'line-chart', 'Write latency, p99', 'ms', 'n3'),
                 ('overview', '.tiles', '3 of 3')):
