@@ -1,5 +1,7 @@
 #include "cmd/kv/watch_printer.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstddef>
 #include <nlohmann/json.hpp>
@@ -44,12 +46,12 @@ std::string FormatChangeLine(const client::Change& change, TextFormat format, bo
   line += '\t' + FormatWatchColumn(format, change.key);
   if (IsRangeChange(change)) {
     line += '\t' + FormatWatchColumn(format, change.end_key);
-    if (change.last_ts != 0) line += "\tlast=" + std::to_string(change.last_ts);
+    if (change.last_ts != 0) line += fmt::format("\tlast={}", change.last_ts);
     return line;
   }
   if (change.kind == ChangeKind::kPut) line += '\t' + FormatWatchColumn(format, change.value);
   if (change.old_value) line += "\told=" + FormatWatchColumn(format, *change.old_value);
-  if (change.expires_at != 0) line += "\texpires=" + std::to_string(change.expires_at);
+  if (change.expires_at != 0) line += fmt::format("\texpires={}", change.expires_at);
   return line;
 }
 
@@ -129,7 +131,7 @@ void WatchPrinter::Print(Changes changes, std::uint64_t timestamp, bool is_initi
     print_(FormatChangeLine(one, options_.format, is_initial));
   }
   if (timestamp != 0) {
-    print_((changes.empty() ? "resolved\t" : "commit\t") + std::to_string(timestamp));
+    print_(fmt::format("{}\t{}", changes.empty() ? "resolved" : "commit", timestamp));
   } else if (changes.empty()) {
     print_("live");
   }

@@ -237,8 +237,8 @@ Result<std::optional<RawValue>> Find(const store::ReadView& view, std::string_vi
 Status RawKv::CheckKey(std::string_view key) const {
   if (key.size() > limits_.max_key_bytes) {
     return Status(Code::kInvalidArgument,
-                  "the key has " + std::to_string(key.size()) + " bytes, the limit is " +
-                      std::to_string(limits_.max_key_bytes) + " (option max-key-bytes)");
+                  fmt::format("the key has {} bytes, the limit is {} (option max-key-bytes)",
+                              key.size(), limits_.max_key_bytes));
   }
   return {};
 }
@@ -250,8 +250,8 @@ Status RawKv::CheckValue(std::string_view key, std::string_view value) const {
   }
   if (value.size() > limits_.max_value_bytes) {
     return Status(Code::kInvalidArgument,
-                  "the value has " + std::to_string(value.size()) + " bytes, the limit is " +
-                      std::to_string(limits_.max_value_bytes) + " (option max-value-bytes)");
+                  fmt::format("the value has {} bytes, the limit is {} (option max-value-bytes)",
+                              value.size(), limits_.max_value_bytes));
   }
   return {};
 }
@@ -613,8 +613,8 @@ void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> range
     return Reject(
         header,
         Status(Code::kInvalidArgument,
-               "the scan requests " + std::to_string(options.limit) + " pairs, the limit is " +
-                   std::to_string(limits_.max_scan_limit) + " (option max-scan-limit)"),
+               fmt::format("the scan requests {} pairs, the limit is {} (option max-scan-limit)",
+                           options.limit, limits_.max_scan_limit)),
         std::move(finish));
   }
   // A reversed range yields no pairs instead of an error, because clients do not check scan

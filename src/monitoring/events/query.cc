@@ -1,6 +1,8 @@
 #include "monitoring/events/query.h"
 
 #include <fmt/core.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -72,11 +74,7 @@ std::string EventJson(const ClusterEvent& event) {
 }
 
 std::string JoinRegions(const ClusterEvent& event) {
-  std::string text;
-  for (const std::uint64_t region : event.regions()) {
-    text.append(text.empty() ? "" : ",").append(std::to_string(region));
-  }
-  return text;
+  return fmt::format("{}", fmt::join(event.regions(), ","));
 }
 
 std::string EventLine(const ClusterEvent& event) {

@@ -128,7 +128,7 @@ std::string FormatCsvHeader(const PairLayout& layout) {
 std::string FormatPairCsv(const PairLayout& layout, const PairWithTtl& entry) {
   std::string record = QuoteCsv(FormatBytes(layout.format, entry.pair.first));
   if (layout.has_values) record += "," + QuoteCsv(FormatBytes(layout.format, entry.pair.second));
-  if (layout.has_ttl) record += "," + std::to_string(entry.ttl_seconds);
+  if (layout.has_ttl) record += fmt::format(",{}", entry.ttl_seconds);
   return record;
 }
 

@@ -132,7 +132,7 @@ Result<std::optional<PairWithTtl>> PairLines::ReadPair() {
 std::string FormatPairLine(const PairLayout& layout, const PairWithTtl& entry) {
   std::string line = FormatBytes(layout.format, entry.pair.first);
   if (layout.has_values) line += "\t" + FormatBytes(layout.format, entry.pair.second);
-  if (layout.has_ttl) line += "\t" + std::to_string(entry.ttl_seconds);
+  if (layout.has_ttl) line += fmt::format("\t{}", entry.ttl_seconds);
   return line;
 }
 

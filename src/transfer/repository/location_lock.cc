@@ -198,9 +198,9 @@ Status LocationLock::Renew() {
   if (!lost_.ok()) return lost_;
   const Instant began = clock_.Now();
   const job::ProcessId& process = options_.process;
-  const std::string path = kDirectory + ("/" + CommandOf(purpose_)) + "_" + process.host + "_" +
-                           process.machine + "_" + process.pid + "_" + process.start_time + "_" +
-                           nonce_ + "_" + std::to_string(++renewals_);
+  const std::string path =
+      fmt::format("{}/{}_{}_{}_{}_{}_{}_{}", kDirectory, CommandOf(purpose_), process.host,
+                  process.machine, process.pid, process.start_time, nonce_, ++renewals_);
   written_.insert(path);
   const Status put = storage_.Put(path, "");
   const bool is_full = put.code() == Code::kResourceExhausted && purpose_ == Purpose::kPrune;

@@ -92,9 +92,10 @@ class Restorer {
     if (done_.unmapped > 0) {
       return Status(
           Code::kFailedPrecondition,
-          std::to_string(done_.unmapped) +
-              " keys were left out: they are in keyspaces that were never created, and this "
-              "cluster uses those ids for other keyspaces; restore into a new cluster");
+          fmt::format(
+              "{} keys were left out: they are in keyspaces that were never created, and this "
+              "cluster uses those ids for other keyspaces; restore into a new cluster",
+              done_.unmapped));
     }
     if (all.pairs == 0 && done_.expired == 0) return NoMatchingKey(repository_, plan_);
     return RestoreResult{.backup = plan_.backup.timestamp(),

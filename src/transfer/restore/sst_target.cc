@@ -1,5 +1,7 @@
 #include "transfer/restore/sst_target.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -97,7 +99,7 @@ Status SstTarget::StageAndIngest(const client::Route& route, bool is_raw,
     if (has_history) RUTILE_RETURN_IF_ERROR(CheckNoBackupRuns());
   }
   IngestStagedRequest ingest;
-  ingest.set_id("restore-" + std::to_string(next_id_++));
+  ingest.set_id(fmt::format("restore-{}", next_id_++));
   StageRequest stage;
   stage.set_id(ingest.id());
   stage.set_is_raw(is_raw);

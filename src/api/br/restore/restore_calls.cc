@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include <memory>
 #include <string>
 #include <utility>
@@ -25,9 +27,10 @@ void RegisterRestoreCalls(const Deps& deps, rpc::Methods* methods) {
         DownloadQueue::Job job{.expected_bytes = request.sst().length(),
                                .run = [download] { return download->Run(); }};
         if (queue->TryAdd(job)) return;
-        download->Fail(Status(Code::kResourceExhausted,
-                              std::to_string(DownloadQueue::kMaxWaiting) +
-                                  " downloads are already waiting; send fewer concurrently"));
+        download->Fail(
+            Status(Code::kResourceExhausted,
+                   fmt::format("{} downloads are already waiting; send fewer concurrently",
+                               DownloadQueue::kMaxWaiting)));
       });
   methods->Handle<SetDownloadSpeedLimitRequest, SetDownloadSpeedLimitResponse>(
       "/import_sstpb.ImportSST/SetDownloadSpeedLimit",
