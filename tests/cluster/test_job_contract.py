@@ -10,6 +10,7 @@ import pathlib
 import select
 import signal
 import subprocess
+import time
 
 import harness
 import wire
@@ -465,3 +466,25 @@ class Replacement(ContractTest):
             setattr(self, side, new.address)
         wait_until('the old nodes to leave', lambda: not any(node.running() for node in self.nodes.values()))
         self.assert_all_succeed()
+
+    def test_a_range_deletion_does_too(self):
+        old = self.serving('old', '--replicas', '1')
+        new = self.serving('new', '--join', old.address, name='n2')
+        pairs = {b'k%02d' % i: b'v' for i in range(16)}
+        wire.split_at(old.address, [key.decode() for key in pairs])
+
+        def suspend_midway():
+            """The command has no rate, so it runs in short slices. It starts over if it gets too far."""
+            self.write(old.address, pairs)
+            running = Background(self, 'delete-range', 'k', 'l', '--timeout', '2m', '--endpoint', old.address)
+            while running.process.poll() is None:
+                time.sleep(0.002)
+                running.process.send_signal(signal.SIGSTOP)
+                if 1 < len(self.read(old.address)) < len(pairs):
+                    return running
+                running.process.send_signal(signal.SIGCONT)
+        deletion = wait_until('a partial deletion', suspend_midway)
+        self.assert_ok(run('node', 'remove', 'n1', '--wait-seconds', '0', at=new.address))
+        wait_until('the old node to leave', lambda: not old.running())
+        self.assert_ok(deletion.stop(signal.SIGCONT))
+        self.assertEqual(self.read(new.address), {})
