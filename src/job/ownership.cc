@@ -184,6 +184,7 @@ Status Ownership::Renew(Duration limit) {
                     "another copy or restore has taken over the destination's range");
   }
   MutexLock lock(mutex_);
+  if (!lost_.ok()) return lost_;  // A concurrent renewal has found the loss.
   // A denial may pass while a token is rotated, so it counts only once the lease has expired.
   if (!is_conclusive && (!client::IsDenial(status) || began < valid_until_)) return status;
   valid_until_ = began + kLease;
