@@ -1,6 +1,7 @@
 """Copies, restores and prunes destroy nothing by accident, and verify their success."""
 import json
 import os
+import pathlib
 import signal
 
 import wire
@@ -89,6 +90,40 @@ class Copies(FollowTest):
         copy.stop(signal.SIGTERM)
         self.nodes[0].start().await_listening()
         self.assert_error(self.copy('--follow'), 1, 'stopped for a cutover', '--overwrite')
+
+    def test_a_resumed_copy_keeps_what_others_have_written(self):
+        self.start_pair()
+        for self.keys, how in (('txn', signal.SIGKILL), ('raw', signal.SIGTERM)):
+            self.write(self.source, rows(3000))
+            process = self.suspended_copy()
+            process.send_signal(how)
+            self.finish(process)
+            for others in ({b'z': b'other'}, {b'z': None, b'row02999': b'other'}):
+                self.write(self.destination, others)
+                for flags in ((), ('--follow',))[:len(others)]:
+                    self.assert_error(self.copy(*flags), 1, 'something else has written', '--overwrite')
+                self.assertIn(b'other', self.read(self.destination).values())
+            self.copied('--overwrite')
+            self.assertEqual(self.read(self.destination), rows(3000))
+
+    def test_a_source_that_returns_after_a_failover_overwrites_nothing(self):
+        self.start_pair()
+        copies = {}
+        for self.keys in ('raw', 'txn'):
+            self.write(self.source, {b'k': b'old'})
+            copies[self.keys] = self.follow('--timeout', '3s', '--overwrite')
+        self.nodes[0].kill()
+        for self.keys in copies:
+            state = pathlib.Path(self.path(self.keys + '.state'))
+            wait_until('the checksum', lambda: '\ndestination ' in state.read_text())
+            self.write(self.destination, {b'k': b'new'})
+        self.nodes[0].start().await_listening()
+        for self.keys, copy in copies.items():
+            for result in (copy.finish(), self.copy('--follow')):
+                self.assert_error(result, 1, 'something else has written', '--overwrite')
+            self.assertEqual(self.read(self.destination), {b'k': b'new'})
+            self.cut_over(self.follow('--overwrite'))
+            self.assertEqual(self.read(self.destination), {b'k': b'old'})
 
     def test_an_incomplete_copy_is_not_reversed(self):
         self.start_pair()

@@ -89,6 +89,12 @@ Result<Page> ClusterSide::Read(const KeyRange& range, client::PageSize* size) {
   }
 }
 
+Status ClusterSide::Write(Changes changes) {
+  Status status = Apply(changes);
+  if (!status.ok()) settled_at_ = cluster_->Now() + cluster_->timeout();
+  return status;
+}
+
 Result<std::optional<std::string>> ClusterSide::FirstKey(const KeyRange& range) {
   for (std::optional<std::string> next = range.lower; next;) {
     RUTILE_ASSIGN_OR_RETURN(Page page, Scan({*next, range.upper}, 1, /*keys_only=*/true));

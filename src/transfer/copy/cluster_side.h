@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -35,6 +36,9 @@ class ClusterSide : public Side {
 
   Result<Page> Read(const KeyRange& range, client::PageSize* size) override;
   Result<std::optional<std::string>> FirstKey(const KeyRange& range) override;
+  Status Write(Changes changes) final;
+  // Returns false if a write has failed recently, because it may still be applied.
+  bool IsSettled() const { return cluster_->Now() >= settled_at_.load(); }
   // Returns those of the sorted `keys` that exist, with their values. REQUIRES: there is no
   // keyspace.
   using Values = std::map<std::string, std::string>;
@@ -74,6 +78,7 @@ class ClusterSide : public Side {
 
   ClusterSide(Connection connection, codec::KeyMode mode);
 
+  virtual Status Apply(const Changes& changes) = 0;
   // These two work on the first region of `range`, and store the part that they covered in `part`.
   virtual Result<KvPairs> ScanRegion(const KeyRange& range, std::uint32_t limit, bool keys_only,
                                      RegionPart* part) = 0;
@@ -100,6 +105,7 @@ class ClusterSide : public Side {
   const bool is_raw_;
   const client::KeyCodec key_codec_;
   std::function<Status()> write_guard_;
+  std::atomic<Instant> settled_at_ = Instant();
 };
 
 template <class Response, class Request, class SetBounds>

@@ -83,6 +83,7 @@ Result<Step> Comparison::Advance() {
       ++destination_.taken;
       if (IsIgnored(*found)) continue;
       changed.OnChanged(found->key);
+      if (!step.first_overwritten) step.first_overwritten = found->key;
       step.changes.deletes.push_back(std::move(found->key));
       continue;
     }
@@ -101,6 +102,7 @@ Result<Step> Comparison::Advance() {
       continue;
     }
     changed.OnChanged(wanted->key);
+    if (found != nullptr && !step.first_overwritten) step.first_overwritten = found->key;
     step.changes.puts.push_back(std::move(*wanted));
   }
   step.changed_ranges = changed.Take();

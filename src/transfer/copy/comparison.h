@@ -22,6 +22,8 @@ struct Step {
   Changes changes = {};
   // Ranges that cover all changes, in order. Nearby changes share a range.
   std::vector<KeyRange> changed_ranges = {};
+  // The first key of the destination that the changes replace or delete.
+  std::optional<std::string> first_overwritten = {};
   std::uint64_t source_pairs = 0;
   std::uint64_t source_bytes = 0;
   std::uint64_t min_ttl_seconds = kNoTtl;  // The shortest TTL among the source's keys.

@@ -48,8 +48,10 @@ class Run {
     Status status = report_.is_resumed ? Status() : Begin(earlier);
     const bool is_resumable = status.ok() && file_ != nullptr;
     if (status.ok()) status = RunPasses();
+    if (is_resumable && status.code() == Code::kAlreadyExists) return status;
     if (!status.ok() && is_resumable && session_.ownership->lost().ok() &&
         !client::IsOtherCluster(status)) {
+      if (session_.RecordDestination(options_, &state_)) static_cast<void>(Save());
       return Status(status.code(), std::string(status.message()) +
                                        "; run the same command again to resume the copy");
     }
@@ -64,7 +66,7 @@ class Run {
     state_.follow = FollowState{.position = {.checkpoint = plan.timestamp}};
     if (!options_.is_raw) static_cast<TxnSide&>(*source_).ReadAt(plan.timestamp);
     if (plan.resumes) {
-      state_.segments = earlier->segments;
+      Continue(*earlier);
     } else {
       RUTILE_RETURN_IF_ERROR(DivideRange());
       if (!plan.owns_destination) RUTILE_RETURN_IF_ERROR(CheckDestination(earlier));
@@ -76,6 +78,7 @@ class Run {
     // Raw keys differ wherever they have been written since, until the feed has been replayed.
     if (!options_.is_raw) RUTILE_RETURN_IF_ERROR(passes.Verify(work_));
     state_.segments.clear();
+    state_.destination.reset();
     const Totals totals = passes.totals();
     if (totals.mismatches.empty()) {
       work_.on_note(fmt::format("copied the range: read {} pairs, wrote {}, deleted {} keys",
@@ -107,6 +110,11 @@ class Run {
     return {};
   }
 
+  void Continue(const State& earlier) {
+    state_.segments = earlier.segments;
+    if (earlier.OnlyAdds(options_.is_raw) && !options_.overwrites) state_.destination = Checksum();
+  }
+
   // Takes over an unfinished run if possible, and returns whether it did.
   Result<bool> Resume(const std::optional<State>& earlier) {
     if (!earlier || earlier->segments.empty()) return false;
@@ -122,10 +130,9 @@ class Run {
       }
       RUTILE_RETURN_IF_ERROR(held);
     }
-    state_.segments = earlier->segments;
-    work_.on_note(
-        "resuming the copy that " + report_.state_path +
-        " records; it replaces anything that others have written to the destination since");
+    RUTILE_RETURN_IF_ERROR(session_.CheckDestinationIsUnchanged(options_, *earlier));
+    Continue(*earlier);
+    work_.on_note("resuming the copy that " + report_.state_path + " records");
     RUTILE_RETURN_IF_ERROR(Save());
     return true;
   }
@@ -161,10 +168,8 @@ class Run {
 
   Status CheckDestination(const std::optional<State>& earlier) {
     if (options_.overwrites) return {};
-    return earlier ? CheckDestinationIsUnchanged(*earlier) : CheckDestinationIsEmpty();
-  }
-
-  Status CheckDestinationIsEmpty() {
+    if (earlier) return session_.CheckDestinationIsUnchanged(options_, *earlier);
+    if (!options_.is_raw) state_.destination = Checksum();
     const Result<std::optional<std::string>> key = destination_->FirstKey(options_.range);
     RUTILE_RETURN_IF_ERROR(key.status().WithContext("reading the destination"));
     if (!key.value()) return {};
@@ -174,32 +179,6 @@ class Run {
                     "{} from an earlier run; nothing was written. Pass that run's --state, or "
                     "--overwrite to replace these keys and delete those that the source lacks",
                     client::DisplayKey(*key.value()), report_.state_path));
-  }
-
-  // Keeps a repeated command from destroying what applications have written since the switch.
-  Status CheckDestinationIsUnchanged(const State& earlier) {
-    const auto warn = [this] {
-      work_.on_note(
-          "warning: without checksums, this run cannot tell whether others have written to the "
-          "destination");
-      return Status();
-    };
-    if (!earlier.destination) return warn();
-    RUTILE_ASSIGN_OR_RETURN(const auto ranges, destination_->DivideAtRegions(options_.range));
-    RUTILE_ASSIGN_OR_RETURN(const auto now, destination_->ComputeChecksum(ranges, work_));
-    if (!now) return warn();
-    const Checksum& then = *earlier.destination;
-    if (now == then) return {};
-    if (earlier.first_expiry != 0 && earlier.first_expiry <= UnixNow() && now->pairs < then.pairs) {
-      work_.on_note(
-          "warning: keys may have expired, so this run cannot tell whether others have written to "
-          "the destination");
-      return {};
-    }
-    return Status(
-        Code::kFailedPrecondition,
-        "something else has written to the destination's range since the last run began, because "
-        "its checksum has changed; nothing was written. Pass --overwrite to discard those writes");
   }
 
   Status RunPasses() {
@@ -246,6 +225,7 @@ class Run {
           state_.timestamp, safe_point_->service(),
           ToMilliseconds(options_.safe_point_ttl) / 1000));
     }
+    if (state_.OnlyAdds(options_.is_raw)) passes.AllowOnlyNewKeys();
     const auto save = [&] {
       state_.segments = passes.segments();
       return Save();
@@ -257,7 +237,7 @@ class Run {
   // The first call claims the destination, because a state lets a later run skip the checks.
   Status Save() {
     if (file_ == nullptr) return {};
-    session_.SetPhase(kIncompletePhase);
+    if (!session_.ownership->is_claimed()) session_.SetPhase(kIncompletePhase);
     RUTILE_RETURN_IF_ERROR(session_.Claim(options_));
     return plan_ != nullptr ? plan_->save(state_) : file_->Save(EncodeState(state_));
   }

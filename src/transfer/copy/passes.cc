@@ -75,6 +75,13 @@ Status Passes::TransferSegment(std::size_t index, job::WorkRunner& runner) {
                         Comparison::Expiring::kReport, clock_);
   while (comparison.next()) {
     RUTILE_ASSIGN_OR_RETURN(Step step, comparison.Advance());
+    if (only_adds_ && step.first_overwritten) {
+      return Status(
+          Code::kAlreadyExists,
+          "something else has written the destination's key " +
+              client::DisplayKey(*step.first_overwritten) +
+              " since the copy began, and it was kept. Pass --overwrite to discard such writes");
+    }
     const std::size_t puts = step.changes.puts.size();
     const std::size_t deletes = step.changes.deletes.size();
     std::uint64_t written_bytes = 0;

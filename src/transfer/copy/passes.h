@@ -58,6 +58,8 @@ class Passes {
 
   Passes(ClusterSide& source, ClusterSide& destination, std::vector<Segment> segments);
 
+  // Makes Transfer() fail instead of replacing or deleting a key.
+  void AllowOnlyNewKeys() { only_adds_ = true; }
   // Writes the differences in the parts of the segments that remain to be copied.
   // A dry run only counts them.
   Status Transfer(const job::WorkOptions& work, const std::function<Status()>& checkpoint,
@@ -80,6 +82,7 @@ class Passes {
   ClusterSide& destination_;
   const Clock& clock_ = source_.cluster();
   bool is_dry_run_ = false;
+  bool only_adds_ = false;
   bool has_transferred_ = false;
   std::uint64_t max_compared_bytes_ = 0;
   // For each segment, the ranges that Verify() must compare. Only the segment's job uses them.

@@ -229,7 +229,7 @@ Result<ClusterSide::Values> RawSide::Get(std::vector<std::string> keys) {
   return values;
 }
 
-Status RawSide::Write(Changes changes) {
+Status RawSide::Apply(const Changes& changes) {
   for (const Pair& pair : changes.puts) {
     if (pair.ttl.seconds == 0 || format_.has_ttls) continue;
     return Status(

@@ -23,7 +23,7 @@ class RawSide final : public ClusterSide {
 
   Result<Page> Read(const KeyRange& range, client::PageSize* size) override;
   Result<Values> Get(std::vector<std::string> keys) override;
-  Status Write(Changes changes) override;
+  Status Apply(const Changes& changes) override;
   std::string ChecksumPrefix() const override { return key_codec().EncodeKey(""); }
 
  private:

@@ -180,6 +180,45 @@ Status Session::TraceSources(const Options& options, Duration timeout) const {
   return {};
 }
 
+bool Session::RecordDestination(const Options& options, State* state) const {
+  if (state->destination || !destination->IsSettled() || !ownership->is_claimed() ||
+      !ownership->lost().ok() || !destination->cluster().GetTimestamp(job::kBriefTimeout).ok()) {
+    return false;
+  }
+  options.work.on_note("recording the destination's checksum, to notice other writers later");
+  if (options.is_raw) state->first_expiry = options.work.process->WallMillis() / 1000;
+  const auto checksum = destination->ComputeChecksum(options.range);
+  if (checksum.ok()) state->destination = checksum.value();
+  return state->destination.has_value();
+}
+
+Status Session::CheckDestinationIsUnchanged(const Options& options, const State& state) const {
+  if (options.overwrites || state.OnlyAdds(options.is_raw)) return {};
+  const auto warn = [&] {
+    options.work.on_note(
+        "warning: without checksums, this run cannot tell whether others have written to the "
+        "destination");
+    return Status();
+  };
+  if (!state.destination) return warn();
+  RUTILE_ASSIGN_OR_RETURN(const auto ranges, destination->DivideAtRegions(options.range));
+  RUTILE_ASSIGN_OR_RETURN(const auto now, destination->ComputeChecksum(ranges, options.work));
+  if (!now) return warn();
+  const Checksum& then = *state.destination;
+  if (now == then) return {};
+  const std::uint64_t unix_now = options.work.process->WallMillis() / 1000;
+  if (state.first_expiry != 0 && state.first_expiry <= unix_now && now->pairs < then.pairs) {
+    options.work.on_note(
+        "warning: keys may have expired, so this run cannot tell whether others have written to "
+        "the destination");
+    return {};
+  }
+  return Status(
+      Code::kFailedPrecondition,
+      "something else has written to the destination's range since the last run began, because "
+      "its checksum has changed; nothing was written. Pass --overwrite to discard those writes");
+}
+
 Status Session::CheckSourceIsIntact(const Options& options) const {
   RUTILE_ASSIGN_OR_RETURN(const auto at_risk, destination->FirstKey(options.range));
   if (!at_risk) return {};

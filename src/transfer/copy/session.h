@@ -30,6 +30,11 @@ struct Session {
   Status Claim(const Options& options) const;
   // Fails if the source seems to have lost, or never got, the keys that the destination has.
   Status CheckSourceIsIntact(const Options& options) const;
+  // Adds the destination's checksum to the state of a copy that has stopped writing, so that it can
+  // notice other writers when it resumes. Returns whether it did.
+  bool RecordDestination(const Options& options, State* state) const;
+  // Fails if the destination no longer has the checksum in `state`, and the copy may not overwrite.
+  Status CheckDestinationIsUnchanged(const Options& options, const State& state) const;
   void SetPhase(const char* phase) const {
     ownership->Update([phase](JobRecord& record) { record.set_checkpoint(phase); });
   }

@@ -55,11 +55,17 @@ struct State {
   // followed from there.
   std::uint64_t timestamp = 0;
   std::vector<Segment> segments = {};  // It is empty once the run has finished.
-  // The destination's checksum at the end of a finished run, if its stores could compute it.
+  // The destination's checksum when the copy last stopped writing, if it is known. See also
+  // OnlyAdds().
   std::optional<Checksum> destination = {};
   // From this Unix time on, keys may have expired, which changes that checksum. Zero means never.
   std::uint64_t first_expiry = 0;
   std::optional<FollowState> follow = {};
+
+  // Returns whether this is an unfinished copy of a snapshot into a range that was empty.
+  bool OnlyAdds(bool is_raw) const {
+    return !is_raw && !segments.empty() && destination == Checksum();
+  }
 
   friend bool operator==(const State&, const State&) = default;
 };

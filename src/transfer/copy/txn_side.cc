@@ -113,7 +113,7 @@ Result<ClusterSide::Values> TxnSide::Get(std::vector<std::string> keys) {
 }
 
 // The changes are blind writes, so even a commit with an unknown outcome can be repeated.
-Status TxnSide::Write(Changes changes) {
+Status TxnSide::Apply(const Changes& changes) {
   return job::Retry(cluster().process(), cluster().timeout(), [&] {
     RUTILE_RETURN_IF_ERROR(CheckMayWrite());
     client::CommitArgs args{.began = cluster().Now(),

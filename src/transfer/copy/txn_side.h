@@ -25,7 +25,7 @@ class TxnSide final : public ClusterSide {
   void WriteAsReplica() { is_replica_ = true; }
 
   Result<Values> Get(std::vector<std::string> keys) override;
-  Status Write(Changes changes) override;
+  Status Apply(const Changes& changes) override;
   // The coprocessor can leave out the keyspace prefix.
   std::string ChecksumPrefix() const override { return {}; }
 

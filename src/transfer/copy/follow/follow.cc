@@ -52,6 +52,8 @@ class Follower final : private Replicator::Host {
     RecordPhase();
     if (!state_ || !state_->follow || status.code() == Code::kOutOfRange) barrier_.Release();
     if (!process_.CheckStop().ok()) {
+      // From a checkpoint, the next run writes only the keys that the source has changed.
+      if (state_ && (state_->timestamp == 0 || !state_->segments.empty())) RecordDestination();
       return Status(Code::kFailedPrecondition,
                     "paused; run the same command again to resume the copy");
     }
@@ -103,7 +105,27 @@ class Follower final : private Replicator::Host {
     // Before the first state, an error is more likely a mistake in the command than an outage.
     if (!state_ || !state_->follow) return false;
     options_.work.on_note("warning: " + message + "; retrying");
+    // Applications may fail over to the destination while the source is down.
+    if (!IsStopping() && !source_.GetTimestamp(job::kBriefTimeout).ok()) RecordDestination();
     return process_.Sleep(backoff_.Next()).ok();
+  }
+
+  void RecordDestination() {
+    if (state_->follow && session_.RecordDestination(options_, &*state_))
+      static_cast<void>(Save(*state_));
+  }
+
+  // Fails if others have written since RecordDestination(). Otherwise it drops that record.
+  Status CheckDestination() {
+    if (!state_->destination || state_->OnlyAdds(options_.is_raw) || WasStopped()) return {};
+    RUTILE_RETURN_IF_ERROR(GetSourceTimestamp().status());
+    // The --overwrite with which this process began does not cover a failover since then.
+    Options options = options_;
+    options.overwrites &= !session_.ownership->is_claimed();
+    RUTILE_RETURN_IF_ERROR(session_.CheckDestinationIsUnchanged(options, *state_));
+    must_compare_ |= options.overwrites;
+    state_->destination.reset();
+    return {};
   }
 
   // Returns an error if the copy must not go on.
@@ -135,7 +157,9 @@ class Follower final : private Replicator::Host {
     {
       MutexLock lock(mutex_);
       if (!published_ || !session_.ownership->is_claimed()) return;
-      if (!published_->segments.empty()) phase = kIncompletePhase;
+      // The destination does not become incomplete when the keys are compared again.
+      was_complete_ |= published_->segments.empty();
+      if (!was_complete_) phase = kIncompletePhase;
     }
     session_.SetPhase(phase);
     if (std::exchange(recorded_phase_, phase) != phase) session_.ownership->Flush();
@@ -145,6 +169,7 @@ class Follower final : private Replicator::Host {
 
   Status Attempt() {
     const bool is_finished_copy = state_ && !state_->follow && state_->segments.empty();
+    if (state_ && !is_finished_copy) RUTILE_RETURN_IF_ERROR(CheckDestination());
     if (!state_ || state_->timestamp == 0 || is_finished_copy || must_compare_ || WasStopped()) {
       return Start();
     }
@@ -413,6 +438,7 @@ class Follower final : private Replicator::Host {
   std::optional<State> state_;
   Instant saved_at_ = {};
   std::string_view recorded_phase_;
+  bool was_complete_ = state_ && state_->follow && state_->segments.empty();
   bool must_compare_ = false;  // The feed cannot continue from the checkpoint.
   std::optional<Instant> stop_deadline_;
   std::optional<std::string> differing_key_;
