@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "env/env.h"
 #include "placement/cluster/cluster_version.h"
+#include "placement/cluster/labels.h"
 #include "placement/cluster/membership.h"
 #include "placement/cluster/store_heartbeat.h"
 #include "placement/group/raft_group.h"
@@ -34,6 +35,7 @@ struct StoreStatus {
   // How far its wall clock is ahead of the others, if that is beyond the tolerance.
   std::optional<Duration> clock_skew = {};
   StoreHeartbeat heartbeat = {};  // Its last store heartbeat.
+  Labels labels = {};
 
   // Returns the release of Rutile that the store ran when it last reported, or kOlderRutileVersion.
   // The result is empty if the store has not announced its process since this node started.
