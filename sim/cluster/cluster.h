@@ -18,6 +18,7 @@
 #include "env/sim/world.h"
 #include "node/bootstrap/cluster_spec.h"
 #include "node/node.h"
+#include "placement/cluster/labels.h"
 #include "sim/cluster/control_guard.h"
 
 namespace rutile::rpc {
@@ -69,6 +70,8 @@ class Cluster {
     std::string name = "sim";                          // The cluster id is derived from it.
     // If set, this adds further calls to each node that starts.
     std::function<void(node::Node&, rpc::Methods*)> register_calls = {};
+    // The labels that each node starts with. Nodes beyond the end of the list have none.
+    std::vector<placement::Labels> labels = {};
   };
 
   Cluster(World& world, Options options);
@@ -137,6 +140,10 @@ class Cluster {
   // Map between nodes and their client addresses. NodeAt() requires a known address.
   const std::string& address(std::size_t node) const { return nodes_[node].address; }
   std::size_t NodeAt(std::string_view address) const;
+  // Returns the labels that the node is started with.
+  placement::Labels labels(std::size_t node) const {
+    return node < options_.labels.size() ? options_.labels[node] : placement::Labels();
+  }
   Machine& machine(std::size_t node) { return *processes_[node].machine; }
   SimNetwork& network() { return network_; }
 

@@ -13,15 +13,35 @@ class Machine::ProcessTransport final : public Transport {
   explicit ProcessTransport(std::unique_ptr<Transport> inner) : inner_(std::move(inner)) {}
 
   void Start(Receiver receiver) override {
-    if (inner_ != nullptr) inner_->Start(std::move(receiver));
+    if (inner_ == nullptr) return;
+    receiver_ = std::move(receiver);
+    inner_->Start([this](StoreId from, std::string_view message) {
+      if (!is_paused_) return receiver_(from, message);
+      unread_.emplace_back(from, message);
+    });
   }
   void Send(StoreId to, std::string message) override {
     if (inner_ != nullptr) inner_->Send(to, std::move(message));
   }
-  void Close() { inner_ = nullptr; }
+  void SendBulk(StoreId to, std::string message) override {
+    if (inner_ != nullptr) inner_->SendBulk(to, std::move(message));
+  }
+  void Close() {
+    inner_ = nullptr;
+    receiver_ = nullptr;
+    unread_.clear();
+  }
+  void Pause() { is_paused_ = true; }
+  void Resume() {
+    is_paused_ = false;
+    for (const auto& [from, message] : std::exchange(unread_, {})) receiver_(from, message);
+  }
 
  private:
   std::unique_ptr<Transport> inner_;
+  Receiver receiver_;
+  bool is_paused_ = false;
+  std::vector<std::pair<StoreId, std::string>> unread_;  // What has arrived during the pause.
 };
 
 Machine::Machine(World& world, SimNetwork& network, StoreId store, const Options& options)
@@ -81,10 +101,12 @@ SimExecutor& Machine::NewExecutor(std::string name) {
 
 void Machine::Pause() {
   for (const auto& executor : executors_) executor->Pause();
+  if (is_running_) transport_->Pause();
 }
 
 void Machine::Resume() {
   for (const auto& executor : executors_) executor->Resume();
+  if (is_running_) transport_->Resume();
 }
 
 }  // namespace rutile::sim

@@ -57,7 +57,7 @@ class Machine {
   SimExecutor& NewExecutor(std::string name);
   // Returns the process's executors in creation order.
   const std::vector<std::unique_ptr<SimExecutor>>& executors() const { return executors_; }
-  // Pauses all executors, as SIGSTOP or an overloaded machine would.
+  // Pauses all executors and the receipt of messages, as SIGSTOP or an overloaded machine would.
   void Pause();
   void Resume();
 

@@ -20,7 +20,10 @@ class SimNetwork::SimTransport final : public Transport {
     receiver_ = std::move(receiver);
   }
   void Send(StoreId to, std::string message) override {
-    network_.Send(store_, to, std::move(message));
+    network_.Send({store_, to}, std::move(message), /*is_bulk=*/false);
+  }
+  void SendBulk(StoreId to, std::string message) override {
+    network_.Send({store_, to}, std::move(message), /*is_bulk=*/true);
   }
 
   // Returns false before Start(), when the process is not listening yet.
@@ -50,22 +53,55 @@ const LinkOptions& SimNetwork::OptionsOf(const Path& path) const {
   return found != options_.end() ? found->second : defaults_;
 }
 
-void SimNetwork::Send(StoreId from, StoreId to, std::string message) {
+bool SimNetwork::Happens(std::uint32_t per_million) {
+  return per_million > 0 && random_.Below(1'000'000) < per_million;
+}
+
+void SimNetwork::Send(const Path& path, std::string message, bool is_bulk) {
   ++counts_.sent;
-  const Path path(from, to);
   const LinkOptions& options = OptionsOf(path);
   Link& link = links_[path];
-  const auto happens = [&](std::uint32_t per_million) {
-    return per_million > 0 && random_.Below(1'000'000) < per_million;
-  };
-  if (link.is_cut || happens(options.loss_per_million) ||
+  if (link.is_cut || Happens(options.loss_per_million) ||
       link.queued_bytes + message.size() > options.max_queued_bytes) {
     ++counts_.lost;
     return;
   }
+  if (options.bytes_per_second == 0 && !link.is_sending) return Propagate(path, std::move(message));
+  link.queued_bytes += message.size();
+  link.unsent[is_bulk ? 1 : 0].push_back(
+      {.message = std::move(message), .queued_at = world_.Now()});
+  if (!link.is_sending) SendPacket(path, 0);
+}
+
+void SimNetwork::SendPacket(const Path& path, std::size_t turn) {
+  constexpr std::size_t kPacketBytes = 4096;
+  Link& link = links_[path];
+  if (link.unsent[turn].empty()) turn = 1 - turn;
+  link.is_sending = !link.unsent[turn].empty();
+  if (!link.is_sending) return;
+  UnsentMessage& next = link.unsent[turn].front();
+  const std::size_t bytes = std::min(kPacketBytes, next.message.size() - next.sent_bytes);
+  next.sent_bytes += bytes;
+  Duration span = std::max(Duration(0), next.queued_at - world_.Now());
+  if (const std::uint64_t rate = OptionsOf(path).bytes_per_second; rate > 0) {
+    span += Seconds(static_cast<std::int64_t>(bytes)) / static_cast<std::int64_t>(rate);
+  }
+  world_.After(span, [this, path, turn, &link, cuts = link.cuts] {
+    std::list<UnsentMessage>& queue = link.unsent[turn];
+    if (link.cuts == cuts && queue.front().sent_bytes == queue.front().message.size()) {
+      link.queued_bytes -= queue.front().message.size();
+      Propagate(path, std::move(queue.front().message));
+      queue.pop_front();
+    }
+    SendPacket(path, 1 - turn);
+  });
+}
+
+void SimNetwork::Propagate(const Path& path, std::string message) {
+  const LinkOptions& options = OptionsOf(path);
   const auto shared = std::make_shared<const std::string>(std::move(message));
   ScheduleDelivery(path, shared);
-  if (happens(options.duplicate_per_million)) ScheduleDelivery(path, shared);
+  if (Happens(options.duplicate_per_million)) ScheduleDelivery(path, shared);
   if (options.echo > Duration(0)) {
     world_.After(options.echo, [this, path, shared] {
       if (!links_[path].is_cut) ScheduleDelivery(path, shared);
@@ -80,7 +116,7 @@ void SimNetwork::ScheduleDelivery(const Path& path,
   const auto width = static_cast<std::uint64_t>((options.max_delay - options.min_delay).count());
   Duration arrival = world_.Now() + options.min_delay +
                      Duration(static_cast<Duration::rep>(random_.Below(width + 1)));
-  if (options.tail_per_million > 0 && random_.Below(1'000'000) < options.tail_per_million) {
+  if (Happens(options.tail_per_million)) {
     arrival += Duration(static_cast<Duration::rep>(
         random_.Below(static_cast<std::uint64_t>(options.max_tail.count()) + 1)));
   }
@@ -136,6 +172,11 @@ void SimNetwork::Cut(StoreId from, StoreId to) {
   Link& link = links_[Path(from, to)];
   link.is_cut = true;
   ++link.cuts;
+  for (std::list<UnsentMessage>& queue : link.unsent) {
+    for (const UnsentMessage& unsent : queue) link.queued_bytes -= unsent.message.size();
+    counts_.lost += queue.size();
+    queue.clear();
+  }
 }
 
 void SimNetwork::Heal(StoreId from, StoreId to) { links_[Path(from, to)].is_cut = false; }

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <map>
 #include <memory>
 #include <set>
@@ -32,6 +34,9 @@ struct LinkOptions {
   std::size_t max_queued_bytes = std::size_t{64} << 20;  // Messages beyond this are dropped.
   // If positive, every message is delivered a second time this much later, in the same order.
   Duration echo = {};
+  // The bandwidth, or zero if it is unlimited. Ordinary and bulk messages wait in separate queues,
+  // which share it equally, as two TCP connections would.
+  std::uint64_t bytes_per_second = 0;
 };
 
 // The simulated network between the stores of a world. Links are one-way, so a partition can be
@@ -80,6 +85,12 @@ class SimNetwork {
     std::shared_ptr<const std::string> message;
     std::uint64_t cuts = 0;  // The link's cut count when the message was sent.
   };
+  // A message that waits for the bandwidth of its link.
+  struct UnsentMessage {
+    std::string message = {};
+    Duration queued_at = {};  // It is in the future if the sending event has consumed time.
+    std::size_t sent_bytes = 0;
+  };
   struct Link {
     std::size_t queued_bytes = 0;
     Duration last_arrival = {};
@@ -87,9 +98,15 @@ class SimNetwork {
     bool is_cut = false;
     bool is_held = false;
     std::vector<InFlightMessage> waiting = {};  // The messages that arrived during Hold().
+    std::array<std::list<UnsentMessage>, 2> unsent = {};  // Ordinary messages, then bulk messages.
+    bool is_sending = false;  // A packet of an unsent message occupies the link.
   };
 
-  void Send(StoreId from, StoreId to, std::string message);
+  void Send(const Path& path, std::string message, bool is_bulk);
+  // Sends the next packet of the link's queue `turn`, or else of its other queue.
+  void SendPacket(const Path& path, std::size_t turn);
+  void Propagate(const Path& path, std::string message);
+  bool Happens(std::uint32_t per_million);
   void ScheduleDelivery(const Path& path, const std::shared_ptr<const std::string>& message);
   void Arrive(const Path& path, const InFlightMessage& arriving);
   const LinkOptions& OptionsOf(const Path& path) const;

@@ -262,6 +262,38 @@ TEST_F(NetworkTest, LinksDifferAndAreBounded) {
   EXPECT_EQ(received_[1].size(), 2u);
 }
 
+TEST_F(NetworkTest, BulkMessagesShareTheBandwidthWithOthers) {
+  network_.SetAllLinks({.bytes_per_second = 100'000});
+  const std::unique_ptr<Transport> sender = network_.NewTransport(StoreId(9));
+  sender->SendBulk(StoreId(2), std::string(300'000, 'b'));
+  sender->Send(StoreId(2), std::string(100'000, 'a'));
+  for (const std::size_t arrived : {0u, 1u}) {
+    world_.RunFor(Milliseconds(1800));
+    EXPECT_EQ(received_[1].size(), arrived);
+    world_.RunFor(Milliseconds(300));
+    EXPECT_EQ(received_[1].size(), arrived + 1);
+  }
+  // The backlog is gone as soon as the link is fast again.
+  Send(1, 2, std::string(1'000'000, 'c'));
+  network_.SetAllLinks({});
+  world_.RunFor(Milliseconds(50));
+  EXPECT_EQ(received_[1].size(), 3u);
+}
+
+TEST_F(NetworkTest, APausedMachineReceivesWhenItResumes) {
+  Machine machine(world_, network_, StoreId(4), {});
+  machine.Boot();
+  std::string received;
+  machine.transport().Start([&](StoreId, std::string_view message) { received += message; });
+  machine.Pause();
+  Send(1, 4, "a");
+  Send(1, 4, "b");
+  world_.RunFor(Seconds(1));
+  EXPECT_EQ(received, "");
+  machine.Resume();
+  EXPECT_EQ(received, "ab");
+}
+
 TEST_F(NetworkTest, MessagesOutliveTheirSenderAndFindTheNextReceiver) {
   Send(1, 2, "last words");
   transports_[0] = nullptr;
