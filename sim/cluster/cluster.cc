@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "engine/memory/memory_engine.h"
 #include "node/bootstrap/identity.h"
+#include "node/peer_router.h"
 #include "recovery/service.h"
 #include "rpc/dispatch/methods.h"
 #include "sim/cluster/observed_engine.h"
@@ -174,6 +175,15 @@ store::Store::Executors Cluster::NewExecutors(std::size_t node) {
   return executors;
 }
 
+node::PeerRouter& Cluster::NewRouter(std::size_t index, Executor& executor) {
+  Process& process = processes_[index];
+  process.router = std::make_shared<node::PeerRouter>(
+      node::PeerRouter::Options{.self = store(index), .process = process.machine->boots()},
+      process.machine->transport(), executor);
+  process.router->SetMembers(SpecFor(index).members);
+  return *process.router;
+}
+
 Status Cluster::Open(std::size_t index) {
   Process& process = processes_[index];
   Machine& machine = *process.machine;
@@ -182,6 +192,7 @@ Status Cluster::Open(std::size_t index) {
   RUTILE_ASSIGN_OR_RETURN(node::Identity identity, IdentityOf(index, files));
   process.requests = &machine.NewExecutor("requests");
   const store::Store::Executors executors = NewExecutors(index);
+  node::PeerRouter& router = NewRouter(index, *executors.regions.front());
   std::vector<Executor*> imports;
   if (options_.has_import_executors) {
     imports = {&machine.NewExecutor("import"), &machine.NewExecutor("import-1")};
@@ -203,12 +214,13 @@ Status Cluster::Open(std::size_t index) {
           {.clock = machine.clock(),
            .random = machine.random(),
            .files = files,
-           .transport = machine.transport(),
+           .transport = options_.has_detours ? router : machine.transport(),
            .executors = executors,
            .requests = *process.requests,
            .logger = *process.logger,
            .open_engine = [this, index] { return OpenEngine(index); },
            .on_failure = [this, index](const Status& failure) { OnFailure(index, failure); },
+           .on_nodes = [&router](const auto& members) { router.SetMembers(members); },
            .on_removed = [this, index] { OnRemoved(index); },
            .raft_observer_for = [this, index](RegionId region, PeerId peer) -> raft::Observer* {
              return core_observer_ ? core_observer_(index, region, peer) : nullptr;
@@ -216,6 +228,7 @@ Status Cluster::Open(std::size_t index) {
            .probe_files = options_.probes_disks ? &files : nullptr,
            .imports = imports,
            .feeds = options_.has_feed_executor ? &machine.NewExecutor("feeds") : nullptr}));
+  node->problems().AddSource([&router] { return router.Problems(); });
   process.recovered = std::move(node);
   // Recovery consumed simulated time, and the node runs only after that time has passed. An earlier
   // task would find replicas that were created in its future.
@@ -265,6 +278,7 @@ void Cluster::ClearProcess(std::size_t node) {
   process.services = nullptr;
   process.node = nullptr;
   process.recovered = nullptr;
+  process.router = nullptr;
   process.lock = nullptr;
   process.requests = nullptr;
   process.may_fail = false;

@@ -21,6 +21,10 @@
 #include "placement/cluster/labels.h"
 #include "sim/cluster/control_guard.h"
 
+namespace rutile::node {
+class PeerRouter;
+}
+
 namespace rutile::rpc {
 class Methods;
 }
@@ -72,6 +76,9 @@ class Cluster {
     std::function<void(node::Node&, rpc::Methods*)> register_calls = {};
     // The labels that each node starts with. Nodes beyond the end of the list have none.
     std::vector<placement::Labels> labels = {};
+    // Whether nodes route around broken links, as in production. Without that, a cut link stays cut
+    // for Raft, as it does when no third node can help.
+    bool has_detours = true;
   };
 
   Cluster(World& world, Options options);
@@ -169,6 +176,7 @@ class Cluster {
     // The following fields belong to the running process.
     std::unique_ptr<ControlGuard> control = {};
     std::unique_ptr<DirectoryLock> lock = {};
+    std::shared_ptr<node::PeerRouter> router = {};
     std::unique_ptr<node::Node> recovered = {};  // Recovered, but not started yet.
     std::unique_ptr<node::Node> node = {};
     // This is a shared_ptr only because Services is an incomplete type outside cluster.cc.
@@ -194,6 +202,7 @@ class Cluster {
   std::size_t LogStreamCount(std::size_t node);
   void Recover(std::size_t node);
   store::StoreExecutors NewExecutors(std::size_t node);
+  node::PeerRouter& NewRouter(std::size_t node, Executor& executor);
   Status Open(std::size_t node);
   Result<std::unique_ptr<engine::KvEngine>> OpenEngine(std::size_t node);
   // Called when the node's disk has failed or the node cannot start.

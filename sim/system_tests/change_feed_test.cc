@@ -127,7 +127,9 @@ class WatchedCluster {
   }
   // Writes a key that reaches the watched follower only in a snapshot.
   void PutBySnapshot(const std::string& key, const std::string& value) {
-    cluster_.network().Cut(cluster_.store(leader_), cluster_.store(watched_node_));
+    for (std::size_t from = 0; from < cluster_.size(); ++from) {
+      cluster_.network().Cut(cluster_.store(from), cluster_.store(watched_node_));
+    }
     Put(key, value);
     EXPECT_TRUE(cluster_.node(leader_)->Flush().ok());
     RunFor(Seconds(3));

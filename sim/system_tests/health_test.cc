@@ -121,9 +121,11 @@ TEST_F(ReportedHealth, APartitionedNodeIsNeitherHealthyNorReady) {
 TEST_F(ReportedHealth, EveryNodeReportsALinkThatIsCutInOneDirection) {
   cluster_.network().Cut(StoreId(2), StoreId(3));
   world_.RunFor(Seconds(12));
-  EXPECT_THAT(ProblemsOn(0), HasSubstr("node n3 receives nothing from n2"));
-  EXPECT_THAT(ProblemsOn(1), HasSubstr("no current health report of node n3"));
-  EXPECT_THAT(ProblemsOn(2), HasSubstr("node n2 is disconnected"));
+  for (std::size_t node = 0; node < 3; ++node) {
+    EXPECT_THAT(ProblemsOn(node), HasSubstr("node n3 receives nothing from n2 directly, so n1"));
+  }
+  cluster_.network().HealAll();
+  EXPECT_TRUE(AwaitHealthy(Seconds(5))) << ReportedProblems();
 }
 
 TEST_F(ReportedHealth, AReportedProblemReachesAllNodes) {

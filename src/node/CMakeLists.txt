@@ -20,6 +20,7 @@ rutile_library(node
     health/health_report.cc
     health/region_survey.cc
     node.cc
+    peer_router.cc
     status_json.cc
   DEPS base codec codec_crc env raft wal engine store kv feed placement schedule
   LIBS nlohmann_json::nlohmann_json)

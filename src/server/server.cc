@@ -267,6 +267,7 @@ void Server::Impl::CreatePeerNetwork() {
                         .clock = clock_,
                         .logger = logger_});
   peers_->SetAddresses(membership_->initial_cluster().members);
+  peers_->router().SetMembers(membership_->initial_cluster().members);
 }
 
 Status Server::Impl::OpenNode(const Process& process, std::size_t max_engine_files) {
@@ -377,6 +378,7 @@ void Server::Impl::AnnounceProcess(const Process& process) {
 // Starts the checks for unreachable addresses, encryption key problems, deleted files and peers
 // that have moved.
 void Server::Impl::StartChecks() {
+  node_->problems().AddSource([this] { return peers_->router().Problems(); });
   if (const std::optional<Problem> problem =
           FindLoopbackProblem(options_, membership_->initial_cluster().members)) {
     RUTILE_LOG(logger_, kWarn, problem->what, {"action", problem->action});
@@ -432,6 +434,9 @@ ClusterFinder Server::Impl::NewFinder(const Process& process) {
 }
 
 client::Connect Server::Impl::ClientConnect() {
+  if (peers_ != nullptr) {
+    return peers_->RoutedChannels(threads_.client_loop(), security_->channel_options());
+  }
   return [this](const std::string& address) {
     return transport::NewH2Channel(address, threads_.client_loop(), security_->channel_options());
   };
@@ -463,6 +468,7 @@ void Server::Impl::Watch() {
 void Server::Impl::OnMembersChanged(const std::vector<placement::Member>& members) {
   if (membership_->is_removed()) return;
   peers_->SetAddresses(members);
+  peers_->router().SetMembers(members);
   peers_->SetAddresses(recovery::FencedNodes(*node_));
   membership_->Update(members);
 }

@@ -16,6 +16,7 @@ constexpr Duration kPollInterval = Milliseconds(5);
 
 ClusterLevel::ClusterLevel() {
   options_.wal.segment_bytes = 1 << 16;
+  options_.has_detours = false;  // A scenario decides exactly which nodes hear each other.
   options_.log_level = LogLevel::kInfo;
   options_.log = [this](const std::string& line) { transcript_ += line + "\n"; };
   AddClusterVerbs();

@@ -7,9 +7,11 @@
 
 #include "base/diagnostics/log.h"
 #include "base/time.h"
+#include "client/channel.h"
 #include "env/env.h"
 #include "env/posix/event_loop.h"
 #include "node/bootstrap/identity.h"
+#include "node/peer_router.h"
 #include "placement/placement.h"
 #include "rpc/dispatch/methods.h"
 #include "rpc/peer/peer_transport.h"
@@ -23,7 +25,8 @@ namespace rutile::server {
 //
 // It connects the peer transport to two checks on what arrives. The identity guard rejects streams
 // from other clusters and from stale copies of a store. The lease guard suspends lease reads while
-// a peer has a shorter election timeout than this node.
+// a peer has a shorter election timeout than this node. The router between them takes messages
+// around a broken link, and applies both checks to their origin.
 //
 // Thread-safe. It must outlive the node.
 class PeerNetwork {
@@ -32,7 +35,7 @@ class PeerNetwork {
     node::Identity identity = {};
     Duration election_timeout = {};
     transport::ChannelOptions channel = {};
-    std::uint64_t seed = 0;  // Seeds the jitter of reconnects.
+    std::uint64_t seed = 0;  // Seeds the jitter of reconnects, and identifies the process.
   };
   // All of these outlive the network.
   struct Deps {
@@ -52,11 +55,17 @@ class PeerNetwork {
   void Register(rpc::Methods* methods) { transport_->Register(*methods); }
   // Adds or changes the addresses of `members`. Those of other stores are kept.
   void SetAddresses(const std::vector<placement::Member>& members);
+  node::PeerRouter& router() { return *router_; }
+  // Returns a factory of channels for calls to other nodes. While the link to a node is broken,
+  // calls to it go through the router's proxy. No call may start after the network is destroyed.
+  client::Connect RoutedChannels(posix::EventLoop& loop, transport::ChannelOptions options) const;
   // Returns a line for each peer whose election timeout suspends lease reads.
   std::vector<std::string> Warnings() const { return lease_guard_->Warnings(); }
 
  private:
-  std::unique_ptr<store::LeaseGuard> lease_guard_;  // It outlives the transport, which calls it.
+  // These two outlive the transport, which calls them.
+  std::unique_ptr<store::LeaseGuard> lease_guard_;
+  std::unique_ptr<node::PeerRouter> router_;
   std::unique_ptr<rpc::PeerTransport> transport_;
 };
 
