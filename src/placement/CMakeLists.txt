@@ -29,6 +29,12 @@ rutile_library(placement
     keyspace/keyspace_gc.cc
     placement.cc
     reset_timestamp.cc
+    rules/policy.cc
+    rules/policy_map.cc
+    rules/rule.cc
+    rules/rule_change.cc
+    rules/rule_compiler.cc
+    rules/rule_set.cc
     settings.cc
     state.cc
     state_machine.cc

@@ -28,12 +28,14 @@ enum class CommandKind : std::uint8_t {
   kSetReplicas = 15,
   kPutSetting = 16,
   kRaiseGuardedVersion = 17,
+  kChangeRules = 18,
   kEtcd = 32,
 };
 
 CommandKind KindOfCommand(const Command& command) {
-  static_assert(std::variant_size_v<Command> == 17, "a new command needs a kind here");
+  static_assert(std::variant_size_v<Command> == 18, "a new command needs a kind here");
   if (std::holds_alternative<EtcdCommand>(command)) return CommandKind::kEtcd;
+  if (std::holds_alternative<ChangeRules>(command)) return CommandKind::kChangeRules;
   // Binaries below kVersionGuard accept any version, but they stop at an unknown kind.
   const auto* raise = std::get_if<RaiseClusterVersion>(&command);
   if (raise != nullptr && raise->version >= cluster_version::kVersionGuard) {
@@ -60,6 +62,9 @@ void Fields(auto& io, codec::Is<AddStore> auto& c) { io(c.store); }
 void Fields(auto& io, codec::Is<SetStoreState> auto& c) { io(c.store, codec::Fixed(c.state)); }
 void Fields(auto& io, codec::Is<SetReplicas> auto& c) { io(c.count); }
 void Fields(auto& io, codec::Is<PutSetting> auto& c) { io(c.revision, c.name, c.value); }
+void Fields(auto& io, codec::Is<ChangeRules> auto& c) {
+  io(c.revision, c.patch, c.replicas, c.put);
+}
 
 // The keyspace commands have the layout of a Keyspace.
 void Fields(auto& io, codec::Is<CreateKeyspace> auto& c) {
@@ -107,6 +112,7 @@ Result<Command> DecodeCommand(std::string_view bytes) {
     case CommandKind::kSetStoreState: command = reader.Read<SetStoreState>(); break;
     case CommandKind::kSetReplicas: command = reader.Read<SetReplicas>(); break;
     case CommandKind::kPutSetting: command = reader.Read<PutSetting>(); break;
+    case CommandKind::kChangeRules: command = reader.Read<ChangeRules>(); break;
     case CommandKind::kEtcd: {
       RUTILE_ASSIGN_OR_RETURN(command, DecodeEtcdCommand(reader.rest()));
       return command;
@@ -133,6 +139,7 @@ std::uint64_t ClusterVersionFor(std::string_view bytes) {
     case CommandKind::kSetStoreState:
     case CommandKind::kSetReplicas: return cluster_version::kMoves;
     case CommandKind::kPutSetting: return cluster_version::kSettings;
+    case CommandKind::kChangeRules: return cluster_version::kPlacementRules;
     case CommandKind::kEtcd: return cluster_version::kSplits;
     default: return cluster_version::kFirst;
   }

@@ -115,12 +115,20 @@ struct PutSetting {
   std::optional<std::string> value = {};  // If it is absent, the setting is deleted.
 };
 
+// Changes the placement rules if they are still at `revision`, and if `put` matches too. The result
+// is "1" on a match, otherwise "0". PrepareRuleChange() makes this command.
+struct ChangeRules {
+  std::uint64_t revision = 0;
+  std::string patch = {};      // It is encoded with EncodeRulePatch().
+  std::uint64_t replicas = 0;  // Unless it is zero, it becomes the replication factor.
+  std::optional<CompareAndPutValue> put = {};
+};
 // EtcdCommand is a request of the etcd API. Its result is encoded with EncodeEtcdOutcome().
 // The order of the alternatives is part of the encoding.
 using Command = std::variant<PutStore, AllocateIds, RaiseTimestampBound, RaiseGcSafePoint,
                              SetServiceSafePoint, PutValue, CompareAndPutValue, CreateKeyspace,
                              SetKeyspaceState, RaiseClusterVersion, BeginMove, EndMove, AddStore,
-                             SetStoreState, SetReplicas, PutSetting, EtcdCommand>;
+                             SetStoreState, SetReplicas, PutSetting, EtcdCommand, ChangeRules>;
 
 std::string EncodeCommand(const Command& command);
 Result<Command> DecodeCommand(std::string_view bytes);

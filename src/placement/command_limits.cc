@@ -9,6 +9,7 @@
 
 #include "placement/etcd/apply.h"
 #include "placement/etcd/budget.h"
+#include "placement/rules/rule_change.h"
 
 namespace rutile::placement {
 namespace {
@@ -122,6 +123,16 @@ struct ProposalChecker {
     const std::size_t bytes = BytesOfMap(values) - replaced + put.name.size() + put.value->size();
     if (bytes <= command_limits::kMaxSettingsBytes) return {};
     return StateIsFull("the settings", command_limits::kMaxSettingsBytes, "unset some of them");
+  }
+
+  // PrepareRuleChange() has checked the resulting rules, which would take too long here.
+  Status operator()(const ChangeRules& change) const {
+    const Result<RulePatch> patch = DecodeRulePatch(change.patch);
+    if (!patch.ok()) return Status(Code::kInvalidArgument, patch.status().message());
+    return CheckRulePatch(patch.value());
+  }
+  Status operator()(const SetReplicas& set) const {
+    return CheckReplicationFactor(state, set.count);
   }
 
   Status operator()(const PutStore& put) const { return CheckStore(put.store); }

@@ -17,6 +17,8 @@
 
 namespace rutile::placement {
 
+class RuleSet;
+
 // The registration record of a node, like PD's metapb::Store.
 struct StoreInfo {
   StoreId id = {};
@@ -67,6 +69,7 @@ struct State {
   std::map<StoreId, StoreState> store_states = {};  // Stores in kServing have no entry.
   std::uint64_t replicas = 0;  // The replication factor, or zero if it has not been set yet.
   std::shared_ptr<const Settings> settings = std::make_shared<const Settings>();
+  std::shared_ptr<const RuleSet> rules = {};  // It may be null, so read it with RuleSet::Of().
 
   StoreState StateOf(StoreId store) const {
     const auto found = store_states.find(store);

@@ -7,6 +7,7 @@
 #include "codec/fields.h"
 #include "codec/keys.h"
 #include "placement/etcd/apply.h"
+#include "placement/rules/rule_set.h"
 #include "placement/state_fields.h"
 
 namespace rutile::placement {
@@ -150,6 +151,16 @@ struct Applier {
     changes.Put(ColumnFamily::kMeta, codec::PlacementKey(kSettingsKey), EncodeSettings(next));
     state.settings = std::make_shared<const Settings>(std::move(next));
   }
+  void operator()(const ChangeRules& c) {
+    const Result<RulePatch> patch = DecodeRulePatch(c.patch);
+    result = patch.ok() && c.revision == RuleSet::Of(state).revision() ? "1" : "0";
+    if (result == "1" && c.put) (*this)(*c.put);
+    if (result == "0") return;
+    auto next = std::make_shared<RuleSet>(RuleSet::Of(state));
+    next->Apply(patch.value(), &changes);
+    state.rules = std::move(next);
+    if (c.replicas != 0) (*this)(SetReplicas{c.replicas});
+  }
   void PersistKeyspaceOutcome(const KeyspaceOutcome& outcome) {
     if (outcome.kind == KeyspaceOutcome::Kind::kDone) {
       PutRecord(kKeyspacePrefix, std::to_string(outcome.keyspace.id), outcome.keyspace);
@@ -168,6 +179,11 @@ std::uint64_t ParseIdSuffix(std::string_view name, std::string_view prefix) {
 // Loads one record into `state`. Returns false if its name is unknown or its value is malformed.
 bool LoadRecord(std::string_view name, std::string_view value, State* state) {
   if (const std::optional<bool> loaded = state->etcd.Load(name, value)) return *loaded;
+  if (name.starts_with(RuleSet::kRecordPrefix)) {
+    const auto rules = std::make_shared<RuleSet>(state->rules ? *state->rules : RuleSet());
+    state->rules = rules;
+    return rules->Load(name, value);
+  }
   if (name == kSettingsKey) {
     const Result<Settings> settings = DecodeSettings(value);
     if (settings.ok()) state->settings = std::make_shared<const Settings>(settings.value());

@@ -23,6 +23,8 @@ inline constexpr std::uint64_t kIngestion = 6;
 inline constexpr std::uint64_t kChangeFeeds = 6;
 // Records the cluster version in forms that binaries of lower versions refuse to read.
 inline constexpr std::uint64_t kVersionGuard = 7;
+// The same version adds placement rules and label rules.
+inline constexpr std::uint64_t kPlacementRules = 7;
 inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version

@@ -60,6 +60,11 @@ class PersistentSet {
   void VisitFrom(const Key& key, Visit&& visit) const {
     VisitFrom(root_.get(), key, visit);
   }
+  // Calls `visit` with each value, in order.
+  template <class Visit>
+  void VisitAll(const Visit& visit) const {
+    VisitAll(root_.get(), visit);
+  }
 
  private:
   struct Node;
@@ -140,6 +145,14 @@ class PersistentSet {
     if (Order::Key(*node->element) < key) return VisitFrom(node->right.get(), key, visit);
     return VisitFrom(node->left.get(), key, visit) && visit(node->element) &&
            VisitFrom(node->right.get(), key, visit);
+  }
+
+  template <class Visit>
+  static void VisitAll(const Node* node, const Visit& visit) {
+    for (; node != nullptr; node = node->right.get()) {
+      VisitAll(node->left.get(), visit);
+      visit(*node->element);
+    }
   }
 
   Link root_ = nullptr;

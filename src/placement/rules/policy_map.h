@@ -16,9 +16,10 @@ struct State;
 // are split at the start of each range, and never merged across it.
 struct PolicyMap {
   struct Range {
-    std::string start_key = {};  // It is encoded like a region boundary.
-    std::uint32_t policy = 0;    // The index in `policies`.
-    bool denies_merge = false;   // The range has the attribute merge_option=deny.
+    std::string start_key = {};      // It is encoded like a region boundary.
+    std::uint32_t policy = 0;        // The index in `policies`.
+    bool denies_merge = false;       // The range has the attribute merge_option=deny.
+    bool denies_scheduling = false;  // It has schedule=deny, which is a pause that never expires.
   };
 
   // These are distinct, and their label keys are in lowercase. The first one has only the default
