@@ -45,9 +45,9 @@ double MibNeededByNewStores(const ClusterView& view) {
     for (const auto store : region.replicas()) mib[store] += region.size_mib;
     zone_mib += region.size_mib;
   }
-  std::map<std::uint16_t, double> capacity;
+  std::map<placement::Labels, double> capacity;
   for (const ClusterView::Store& store : view.stores) {
-    capacity[store.zone] += static_cast<double>(store.capacity_mib);
+    capacity[store.labels] += static_cast<double>(store.capacity_mib);
   }
   double needed_mib = 0;
   for (std::size_t i = 0; i < mib.size(); ++i) {
@@ -55,7 +55,7 @@ double MibNeededByNewStores(const ClusterView& view) {
     // Only new stores count. The other stores were already too close to their share to justify a
     // move.
     if (mib[i] == 0)
-      needed_mib += zone_mib * static_cast<double>(store.capacity_mib) / capacity[store.zone];
+      needed_mib += zone_mib * static_cast<double>(store.capacity_mib) / capacity[store.labels];
   }
   return needed_mib;
 }
@@ -103,7 +103,7 @@ double PassMs(const ClusterView& view) {
     const auto begin = std::chrono::steady_clock::now();
     Planner planner(view, {});
     planner.Repair();
-    planner.BalanceZones();
+    planner.Spread();
     planner.BalanceReplicas();
     planner.BalanceLeaders();
     times.push_back(

@@ -154,6 +154,8 @@ class ClusterJsonBuilder {
       why = "the disk of " + NameOf(op.from) + " has been blocked for too long";
     } else if (op.kind == Operator::Kind::kRemove) {
       why = "the region has too many replicas";
+    } else if (op.kind == Operator::Kind::kDemote) {
+      why = "a placement rule asks for a learner";
     }
     const auto name = [&](ClusterView::StoreIndex store) {
       return store == ClusterView::kNoStore ? Json(nullptr) : Json(NameOf(store));

@@ -7,18 +7,24 @@ rutile_library(schedule
     balance/operator_events.cc
     balance/operator_step.cc
     balance/peer_disks.cc
+    balance/rule_status.cc
     balance/stuck_operations.cc
     load/hot_ranges.cc
     load/key_counter.cc
     load/load_monitor.cc
     load/traffic_history.cc
     plan/affinity_groups.cc
+    plan/bound_policy.cc
+    plan/cluster_view.cc
+    plan/fitter.cc
     plan/leader_handover.cc
     plan/placement_group.cc
     plan/planner.cc
     plan/planner_ranges.cc
+    plan/rule_checker.cc
     plan/scheduling_rules.cc
     plan/temporary_limits.cc
+    region/boundary_splitter.cc
     region/merge_message.cc
     region/region_merger.cc
     region/region_splitter.cc
@@ -41,6 +47,7 @@ rutile_test(schedule
     plan/placement_group_test.cc
     plan/planner_ranges_test.cc
     plan/planner_test.cc
+    plan/rule_checker_test.cc
     plan/scheduling_rules_test.cc
     plan/temporary_limits_test.cc
     region/merge_message_test.cc

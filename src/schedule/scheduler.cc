@@ -62,6 +62,7 @@ Scheduler::Scheduler(const RegionSplitter::Options& split, const Balancer::Optio
 
 void Scheduler::Start() {
   splitter_.Start();
+  boundary_splitter_.Start();
   balancer_.Start();
   load_.Start();
   deps_.control.Post([this] { RefreshPeerDisks(); });

@@ -18,6 +18,7 @@
 #include "schedule/balance/peer_disks.h"
 #include "schedule/load/key_counter.h"
 #include "schedule/load/load_monitor.h"
+#include "schedule/region/boundary_splitter.h"
 #include "schedule/region/region_merger.h"
 #include "schedule/region/region_splitter.h"
 #include "store/liveness/transfer_reason.h"
@@ -91,6 +92,10 @@ class Scheduler {
   // A copy of the balancer's option that any thread may read.
   Live<Duration> max_down_time_;
   RegionSplitter splitter_;
+  BoundarySplitter boundary_splitter_{{.store = deps_.store,
+                                       .placement = deps_.placement,
+                                       .splitter = splitter_,
+                                       .executor = deps_.background}};
   const std::shared_ptr<RegionMerger> merger_;  // The store holds a weak pointer to it.
   Balancer balancer_;
   LoadMonitor load_;

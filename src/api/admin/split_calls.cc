@@ -213,9 +213,9 @@ void DescribeOperator(const placement::Placement& placement, RegionId region,
   if (move == state->moves.end()) return;
   response->set_status(pdpb::RUNNING);
   response->set_kind("region");
-  if (move->second.kind == placement::OperatorKind::kAdd) {
+  if (move->second.from.IsZero()) {
     response->set_desc("add-peer");
-  } else if (move->second.kind == placement::OperatorKind::kRemove) {
+  } else if (move->second.to.IsZero()) {
     response->set_desc("remove-peer");
   } else {
     // Clients wait for an operator that is named "scatter-region".

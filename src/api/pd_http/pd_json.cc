@@ -17,6 +17,7 @@
 #include "base/json.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/metapb.pb.h"
+#include "schedule/plan/planner.h"
 
 namespace rutile::rpc {
 namespace {

@@ -11,11 +11,13 @@
 #include <vector>
 
 #include "base/diagnostics/probe.h"
+#include "placement/rules/policy_map.h"
 #include "schedule/balance/move_step.h"
 #include "schedule/balance/operator_events.h"
 #include "schedule/balance/stuck_operations.h"
 #include "schedule/plan/affinity_groups.h"
 #include "schedule/plan/placement_group.h"
+#include "schedule/plan/planner.h"
 #include "schedule/plan/scheduling_rules.h"
 #include "schedule/plan/temporary_limits.h"
 #include "store/repair/unsafe_recovery.h"
@@ -56,8 +58,12 @@ std::vector<ReasonedOperator> PlanOperators(const ClusterInfo& cluster,
   for (const std::uint32_t region : FindPausedRegions(rules, cluster.regions))
     planner.Pause(region);
   const std::set<std::string> boundaries = IsolationBoundaries(rules.isolations);
-  for (std::uint32_t i = 0; !boundaries.empty() && i < cluster.regions.size(); ++i) {
-    if (boundaries.contains(cluster.regions[i].region.end_key)) planner.KeepEndKey(i);
+  for (std::uint32_t i = 0; i < cluster.regions.size(); ++i) {
+    const std::string& end = cluster.regions[i].region.end_key;
+    if (boundaries.contains(end) || cluster.rules->Find(end).start_key == end)
+      planner.KeepEndKey(i);
+    if (cluster.rules->Find(cluster.regions[i].region.start_key).denies_scheduling)
+      planner.Pause(i);
   }
   std::vector<ReasonedOperator> ops;
   for (const Operator& op : planner.Repair()) ops.emplace_back(op, ExplainRepair(op, cluster.view));
@@ -66,7 +72,7 @@ std::vector<ReasonedOperator> PlanOperators(const ClusterInfo& cluster,
   };
   const bool moves_replicas = !temporary.PausesReplicaBalance();
   const bool moves_leaders = !temporary.PausesLeaderBalance();
-  if (moves_replicas) add(planner.BalanceZones(), "zone balance");
+  if (moves_replicas) add(planner.Spread(), "zone balance");
   if (moves_replicas && moves_leaders) add(planner.Colocate(), "affinity group");
   add(planner.Merge(static_cast<std::uint32_t>(max_merged_bytes >> 20)), "merge");
   add(planner.Scatter(), "scatter");
@@ -109,9 +115,22 @@ void Balancer::StartEvictingLeaders() {
   deps_.executor.Post([this] { EvictLeaders(store::TransferReason::kShutdown); });
 }
 
+ClusterInfo Balancer::BuildWithoutRegions() const {
+  return BuildClusterInfo(deps_.placement,
+                          KnowsAllStores() ? options_.max_down_time : Duration::max(),
+                          tenure_.length(), {});
+}
+
 void Balancer::EvictLeaders(store::TransferReason reason) {
+  const ClusterInfo cluster = BuildWithoutRegions();
+  const Fitter fitter(cluster.view);
+  const auto rank = [&](const store::Region& region, StoreId store) {
+    const ClusterView::StoreIndex index = cluster.store_indexes.at(store);
+    if (region.id == store::kPlacementRegion) return cluster.stores[index].clock_skew ? 0 : 1;
+    return fitter.LeaderRank(cluster.ViewOf({.region = region}), index);
+  };
   for (const Handover& one : handover_.Next(deps_.placement.self(), deps_.store.ListLeaseStates(),
-                                            deps_.placement.Stores(), deps_.clock.Now())) {
+                                            cluster.stores, deps_.clock.Now(), rank)) {
     deps_.transfer_leadership(one.region, one.to, reason);
   }
 }
@@ -161,6 +180,9 @@ bool Balancer::IsPlanDue(const placement::State& state, Instant now) {
       }));
   needs_plan_ =
       needs_plan_ || state.moves.size() < last_move_count_ || changing > last_changing_count_;
+  const auto rules = PoliciesOf(state, deps_.placement.replicas());
+  const auto before = std::exchange(last_rules_, rules);
+  needs_plan_ = needs_plan_ || (before != nullptr && before->policies != rules->policies);
   last_move_count_ = state.moves.size();
   last_changing_count_ = changing;
   // Only a plan clears a reported problem, which should happen soon after its cause is resolved.
@@ -199,21 +221,22 @@ void Balancer::Execute(const placement::Command& command) {
 
 void Balancer::DispatchOperators(const placement::State& state) {
   UsableStores nodes;
-  std::size_t staying = 0;
   fencing_stores_.clear();
   for (const placement::StoreStatus& store : deps_.placement.Stores()) {
     if (store.heartbeat.accepts_fenced_steps) fencing_stores_.insert(store.info.id);
     const bool stays = !IsDown(store) && store.state != placement::StoreState::kDecommissioning;
-    if (stays && !HasFailedDisk(store, options_.max_down_time)) ++staying;
     if (!IsDown(store)) nodes.up.insert(store.info.id);
     if (store.heartbeat.disk != store::DiskCondition::kHealthy) continue;
     if (IsServing(store.state) && HeartbeatAgeOf(store) <= kDisconnectedAfter)
       nodes.live.insert(store.info.id);
     if (stays) nodes.expected.insert(store.info.id);
   }
-  nodes.wanted_voters = Planner::WantedVoters(state.replicas, staying);
+  if (state.moves.empty()) return;
+  const ClusterInfo cluster = BuildWithoutRegions();
+  const Fitter fitter(cluster.view);
   for (const auto& [region, move] : state.moves) {
     const std::optional<Route> route = deps_.placement.regions().FindRoute(region);
+    if (route) nodes.wanted_voters = fitter.DemandOf(cluster.ViewOf(*route).policy).wanted_voters;
     // A region without a route was merged into another one.
     bool is_done = !route && tenure_.length() > kLeaderWarmup;
     if (const auto op = route ? NextStep(*route, move, nodes, &is_done) : std::nullopt) {
@@ -253,10 +276,15 @@ void Balancer::CheckPlacementGroup() {
                               : is_down                  ? State::kDown
                               : age > kDisconnectedAfter ? State::kDisconnected
                                                          : State::kUp,
-                     .zone = store.heartbeat.zone,
-                     .has_unhealthy_disk = store.heartbeat.disk != store::DiskCondition::kHealthy});
+                     .labels = store.labels,
+                     .has_unhealthy_disk = store.heartbeat.disk != store::DiskCondition::kHealthy,
+                     .avoids_leading = store.clock_skew || !IsServing(store.state),
+                     .has_missed_heartbeats =
+                         store.heartbeat_age.value_or(Duration::max()) > kStaleRouteMargin});
   }
-  std::optional<GroupStep> step = NextGroupStep(*replica->region, replica->self, nodes);
+  const auto rules = PoliciesOf(*deps_.placement.View(), deps_.placement.replicas());
+  std::optional<GroupStep> step = NextGroupStep(*replica->region, replica->self, nodes,
+                                                rules->policies.front().front().location_labels);
   if (!step) return;
   if (step->leader != PeerId()) {
     return deps_.transfer_leadership(store::kPlacementRegion, step->leader,
@@ -323,7 +351,7 @@ void Balancer::FinishDecommissions(const ClusterInfo& cluster) {
   }
 }
 
-void Balancer::FinishPreparing(const ClusterInfo& cluster) {
+void Balancer::FinishPreparing(const ClusterInfo& cluster, bool is_settled) {
   // With few regions, none may be worth moving, so a new store would never reach its share.
   constexpr std::size_t kFewRegions = 100;
   constexpr double kPreparedFraction = 0.9;
@@ -332,6 +360,7 @@ void Balancer::FinishPreparing(const ClusterInfo& cluster) {
   for (std::size_t i = 0; i < cluster.stores.size(); ++i) {
     const double share = static_cast<double>(all) / static_cast<double>(cluster.stores.size());
     const bool is_filled = cluster.regions.size() < kFewRegions ||
+                           (is_settled && cluster.view.stores[i].IsLive()) ||
                            static_cast<double>(cluster.totals[i].mib) >= kPreparedFraction * share;
     if (cluster.stores[i].state != placement::StoreState::kPreparing || !is_filled) continue;
     Execute(placement::SetStoreState{.store = cluster.stores[i].info.id});
@@ -348,8 +377,9 @@ void Balancer::MarkCandidates(ClusterInfo* cluster) const {
   for (std::size_t i = 0; i < cluster->regions.size(); ++i) {
     const RegionId id = cluster->regions[i].region.id;
     ClusterView::Region& region = cluster->view.regions[i];
-    region.may_merge =
-        merges && now - cluster->regions[i].split_at >= options_.merge_after && !hot.contains(id);
+    region.may_merge = merges && now - cluster->regions[i].split_at >= options_.merge_after &&
+                       !hot.contains(id) &&
+                       !cluster->rules->Find(cluster->regions[i].region.start_key).denies_merge;
     if (to_scatter.contains(id))
       region.scatter = static_cast<std::uint16_t>(1 + id.value() % UINT16_MAX);
   }
@@ -369,6 +399,22 @@ void Balancer::BeginMove(const Operator& op, std::string_view reason, const Clus
                                 [this](const Result<std::string>&) {
                                   deps_.executor.Post([this] { --pending_proposals_; });
                                 });
+}
+
+void Balancer::RecordLearnerRules(ClusterInfo* cluster) {
+  ClusterView& view = cluster->view;
+  const bool has_rules = std::ranges::any_of(view.policies, [](const placement::Policy& policy) {
+    return std::ranges::count(policy, placement::ReplicaRule::Role::kLearner,
+                              &placement::ReplicaRule::role) > 0;
+  });
+  if (has_rules == view.rules_own_learners) return;
+  view.rules_own_learners = true;
+  if (has_rules) return Execute(placement::PutValue{.key = kRulesOwnLearnersKey, .value = "1"});
+  const auto has_only_voters = [](const auto& region) { return region.count == region.voters; };
+  if (cluster->has_all_keys && cluster->in_progress.empty() &&
+      std::ranges::all_of(view.regions, has_only_voters)) {
+    Execute(placement::PutValue{.key = kRulesOwnLearnersKey});
+  }
 }
 
 void Balancer::RemoveOrphanedLearners(ClusterInfo* cluster) {
@@ -402,13 +448,14 @@ void Balancer::Plan(const placement::State& state) {
   cluster.move_ages = history_.Ages(deps_.clock.Now());
   const bool has_operations = !cluster.in_progress.empty() || !state.store_states.empty();
   ReportStuck(has_operations ? StuckOperations(cluster).Problems() : std::vector<Problem>());
-  RemoveOrphanedLearners(&cluster);
+  RecordLearnerRules(&cluster);
+  if (!cluster.view.rules_own_learners) RemoveOrphanedLearners(&cluster);
   MarkCandidates(&cluster);
   FinishDecommissions(cluster);
-  FinishPreparing(cluster);
   cluster.view.affinities = FindAffinitySpans(ReadAffinityGroups(state.etcd), cluster.regions);
   const std::vector<ReasonedOperator> ops =
       PlanOperators(cluster, state.etcd, deps_.clock.WallMillis(), MaxMergedBytes());
+  FinishPreparing(cluster, ops.empty() && cluster.in_progress.empty());
   // Plans follow each other quickly only while merges succeed, because each failed merge blocks
   // clients for a while.
   is_merging_ = cluster.regions.size() < std::exchange(last_region_count_, cluster.regions.size());

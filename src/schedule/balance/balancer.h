@@ -95,6 +95,9 @@ class Balancer {
   bool IsDown(const placement::StoreStatus& store) const;
   // Proposes a command that has no effect unless this node still leads in the term of its tenure.
   void Execute(const placement::Command& command);
+  // Keeps kRulesOwnLearnersKey up to date.
+  void RecordLearnerRules(ClusterInfo* cluster);
+  ClusterInfo BuildWithoutRegions() const;
   void RemoveOrphanedLearners(ClusterInfo* cluster);
   // Replaces the problems that the last call has reported.
   void ReportStuck(std::vector<Problem> problems);
@@ -115,8 +118,9 @@ class Balancer {
   // have reported again since the store first seemed empty. A reachable store with a working disk
   // must also report that it has no replicas.
   bool IsKnownToBeEmpty(const placement::StoreStatus& store, const ClusterInfo& cluster);
-  // Changes each preparing store that has received its share of the data to kServing.
-  void FinishPreparing(const ClusterInfo& cluster);
+  // Changes each preparing store that has received its share of the data to kServing. If
+  // nothing is left to move, a smaller share is all that the rules allow.
+  void FinishPreparing(const ClusterInfo& cluster, bool is_settled);
 
   Options options_;
   Deps deps_;
@@ -127,6 +131,7 @@ class Balancer {
   std::size_t stuck_count_ = 0;       // The number of problems that are currently reported.
   std::set<StoreId> fencing_stores_;  // See StoreHeartbeat::accepts_fenced_steps.
   Instant last_plan_at_ = {};
+  std::shared_ptr<const placement::PolicyMap> last_rules_;  // The rules at the last IsPlanDue().
   std::size_t last_move_count_ = 0;      // The moves in progress at the last IsPlanDue().
   std::size_t last_changing_count_ = 0;  // The preparing and decommissioning stores at that time.
   std::size_t pending_proposals_ = 0;    // The BeginMove commands that are in flight.

@@ -8,6 +8,8 @@
 #include <set>
 #include <string>
 
+#include "placement/rules/policy_map.h"
+
 namespace rutile::schedule {
 namespace {
 
@@ -23,11 +25,8 @@ ClusterView::Store::State StateOf(const placement::StoreStatus& store, bool is_d
 }
 
 void AddStores(Duration max_down_time, Duration unreported_age, ClusterInfo* cluster) {
-  std::map<std::string, std::uint16_t> zones;
   for (const placement::StoreStatus& status : cluster->stores) {
     const Duration age = status.heartbeat_age.value_or(unreported_age);
-    const auto zone =
-        zones.try_emplace(status.heartbeat.zone, static_cast<std::uint16_t>(zones.size()));
     cluster->store_indexes[status.info.id] =
         static_cast<ClusterView::StoreIndex>(cluster->view.stores.size());
     const bool has_unhealthy_disk = status.heartbeat.disk != store::DiskCondition::kHealthy;
@@ -36,14 +35,13 @@ void AddStores(Duration max_down_time, Duration unreported_age, ClusterInfo* clu
                                     .is_slow = status.heartbeat.is_slow,
                                     .was_slow = status.heartbeat.was_slow,
                                     .has_unhealthy_disk = has_unhealthy_disk,
-                                    .zone = zone.first->second,
+                                    .labels = status.labels,
                                     .capacity_mib = status.heartbeat.free_mib,
                                     .free_mib = status.heartbeat.free_mib});
     ClusterView::Store& added = cluster->view.stores.back();
     if (added.state != ClusterView::Store::State::kDown && HasFailedDisk(status, max_down_time)) {
       added.state = ClusterView::Store::State::kDecommissioning;
     }
-    if (status.heartbeat.zone.empty() && age <= max_down_time) cluster->view.has_zones = false;
   }
 }
 
@@ -54,44 +52,13 @@ std::uint16_t ToCpuMillis(std::uint32_t requests_per_second) {
       std::min<std::uint32_t>(requests_per_second / kRequestsPerCpuMilli, UINT16_MAX));
 }
 
-ClusterView::Region ToViewRegion(const Route& route, std::uint32_t size_mib, std::uint32_t requests,
-                                 ClusterInfo* cluster) {
-  ClusterView::Region region{.size_mib = size_mib, .load = ToCpuMillis(requests)};
-  region.is_changing = route.region.joint || route.region.pending_merge || !route.leader ||
-                       route.region.FindPeer(route.leader->id) == nullptr;
-  std::vector<store::Peer> peers = route.region.peers;
-  // Voters come first. Learners on stores that are up come last, because they matter least if the
-  // array has no space for all peers.
-  std::ranges::stable_sort(peers, {}, [&](const store::Peer& peer) {
-    if (peer.role == store::PeerRole::kVoter) return 0;
-    const auto index = cluster->store_indexes.find(peer.store);
-    const bool stays = index != cluster->store_indexes.end() &&
-                       cluster->view.stores[index->second].state == ClusterView::Store::State::kUp;
-    return stays ? 2 : 1;
-  });
-  for (const store::Peer& peer : peers) {
-    const bool votes = peer.role == store::PeerRole::kVoter;
-    const auto index = cluster->store_indexes.find(peer.store);
-    const bool is_full = region.count == region.stores.size();
-    if (index == cluster->store_indexes.end() || (is_full && votes)) {
-      region.is_changing = true;  // The view cannot represent this region, so the planner skips it.
-      break;
-    }
-    if (is_full) break;
-    if (route.leader && peer.id == route.leader->id) region.leader = region.count;
-    region.stores[region.count++] = index->second;
-    if (votes) ++region.voters;
-    cluster->view.stores[index->second].capacity_mib += region.size_mib;
-  }
-  return region;
-}
-
 void SumStoreTotals(const placement::Placement& placement, ClusterInfo* cluster) {
   cluster->totals.resize(cluster->stores.size());
   for (std::size_t i = 0; i < cluster->regions.size(); ++i) {
     const ClusterView::Region& region = cluster->view.regions[i];
     const std::uint64_t bytes = placement.regions().BytesOf(cluster->regions[i].region.id);
     for (const ClusterView::StoreIndex store : region.replicas()) {
+      cluster->view.stores[store].capacity_mib += region.size_mib;
       ++cluster->totals[store].regions;
       cluster->totals[store].bytes += bytes;
       cluster->totals[store].mib += region.size_mib;
@@ -105,6 +72,39 @@ void SumStoreTotals(const placement::Placement& placement, ClusterInfo* cluster)
 
 }  // namespace
 
+ClusterView::Region ClusterInfo::ViewOf(const Route& route) const {
+  const placement::PolicyMap::Range* const range = &rules->Find(route.region.start_key);
+  ClusterView::Region region{
+      .spans_rules = range != &rules->ranges.back() && route.region.Contains(range[1].start_key),
+      .policy = range->policy};
+  region.is_changing = route.region.joint || route.region.pending_merge || !route.leader ||
+                       route.region.FindPeer(route.leader->id) == nullptr;
+  std::vector<store::Peer> peers = route.region.peers;
+  // Voters come first. Learners on stores that are up come last, because they matter least if the
+  // array has no space for all peers.
+  std::ranges::stable_sort(peers, {}, [&](const store::Peer& peer) {
+    if (peer.role == store::PeerRole::kVoter) return 0;
+    const auto index = store_indexes.find(peer.store);
+    const bool stays = index != store_indexes.end() &&
+                       view.stores[index->second].state == ClusterView::Store::State::kUp;
+    return stays ? 2 : 1;
+  });
+  for (const store::Peer& peer : peers) {
+    const bool votes = peer.role == store::PeerRole::kVoter;
+    const auto index = store_indexes.find(peer.store);
+    const bool is_full = region.count == region.stores.size();
+    if (index == store_indexes.end() || (is_full && votes)) {
+      region.is_changing = true;  // The view cannot represent this region, so the planner skips it.
+      break;
+    }
+    if (is_full) break;
+    if (route.leader && peer.id == route.leader->id) region.leader = region.count;
+    region.stores[region.count++] = index->second;
+    if (votes) ++region.voters;
+  }
+  return region;
+}
+
 bool HasFailedDisk(const placement::StoreStatus& store, Duration max_down_time) {
   return IsBlocked(store.heartbeat.disk) &&
          store.heartbeat.disk_blocked_seconds >
@@ -113,10 +113,19 @@ bool HasFailedDisk(const placement::StoreStatus& store, Duration max_down_time) 
 
 ClusterInfo BuildClusterInfo(const placement::Placement& placement, Duration max_down_time,
                              Duration unreported_age) {
+  return BuildClusterInfo(placement, max_down_time, unreported_age,
+                          placement.regions().ScanRoutes("", "", 0));
+}
+
+ClusterInfo BuildClusterInfo(const placement::Placement& placement, Duration max_down_time,
+                             Duration unreported_age, std::vector<Route> regions) {
   const std::shared_ptr<const placement::State> state = placement.View();
   ClusterInfo cluster{.view = {.voters = placement.replicas()},
                       .stores = placement.Stores(/*with_tombstones=*/true),
-                      .regions = placement.regions().ScanRoutes("", "", 0)};
+                      .regions = std::move(regions),
+                      .rules = PoliciesOf(*state, placement.replicas())};
+  cluster.view.policies = cluster.rules->policies;
+  cluster.view.rules_own_learners = state->etcd.Find(kRulesOwnLearnersKey) != nullptr;
   // A tombstone store stays in the view while regions still have peers on it, as after a forced
   // removal.
   std::set<StoreId> used;
@@ -143,9 +152,9 @@ ClusterInfo BuildClusterInfo(const placement::Placement& placement, Duration max
            .from = index(move->second.from),
            .to = index(move->second.to)});
     }
-    const std::uint32_t size_mib = placement.regions().SizeOf(route.region.id);
-    cluster.view.regions.push_back(
-        ToViewRegion(route, size_mib, placement.regions().LoadOf(route.region.id), &cluster));
+    ClusterView::Region& region = cluster.view.regions.emplace_back(cluster.ViewOf(route));
+    region.size_mib = placement.regions().SizeOf(route.region.id);
+    region.load = ToCpuMillis(placement.regions().LoadOf(route.region.id));
   }
   cluster.has_all_keys = end == "" && !cluster.regions.empty();
   SumStoreTotals(placement, &cluster);

@@ -2,18 +2,27 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/time.h"
 #include "placement/placement.h"
-#include "schedule/plan/planner.h"
+#include "schedule/plan/cluster_view.h"
+
+namespace rutile::placement {
+struct PolicyMap;
+}
 
 namespace rutile::schedule {
 
 // A store without heartbeats for this long is disconnected. It is neither the source nor the target
 // of rebalancing.
 inline constexpr Duration kDisconnectedAfter = Seconds(20);
+
+// This etcd key exists from the first rule for learners until the last learner is gone; see
+// ClusterView::rules_own_learners.
+inline constexpr char kRulesOwnLearnersKey[] = "/rutile/rules_own_learners";
 
 // A ClusterView for the planner, together with the stores and routes that its indexes refer to.
 struct ClusterInfo {
@@ -33,6 +42,10 @@ struct ClusterInfo {
   std::map<StoreId, ClusterView::StoreIndex> store_indexes = {};
   bool has_all_keys = false;                    // The regions cover all keys without a gap.
   std::map<RegionId, Duration> move_ages = {};  // The caller fills this from its MoveHistory.
+  std::shared_ptr<const placement::PolicyMap> rules = {};
+
+  // Returns the record that `view` would have for this region, without its size and load.
+  ClusterView::Region ViewOf(const placement::Route& route) const;
 };
 
 // Returns whether the store's disk has been blocked for so long that its replicas are replaced like
@@ -44,5 +57,8 @@ bool HasFailedDisk(const placement::StoreStatus& store, Duration max_down_time);
 // `unreported_age`.
 ClusterInfo BuildClusterInfo(const placement::Placement& placement, Duration max_down_time,
                              Duration unreported_age);
+// The same, but with only the given regions.
+ClusterInfo BuildClusterInfo(const placement::Placement& placement, Duration max_down_time,
+                             Duration unreported_age, std::vector<placement::Route> regions);
 
 }  // namespace rutile::schedule

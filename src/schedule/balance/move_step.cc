@@ -43,11 +43,15 @@ std::optional<OperatorStep> NextStep(const Route& route, const Move& move,
   if (region.joint || leader == nullptr) return std::nullopt;
   const store::Peer* from = move.from == StoreId() ? nullptr : region.PeerOn(move.from);
   const store::Peer* to = move.to == StoreId() ? nullptr : region.PeerOn(move.to);
-  const bool is_learner = to != nullptr && to->role != store::PeerRole::kVoter;
+  // This is true if the target has yet to be promoted.
+  const bool is_learner = to != nullptr && to->role != store::PeerRole::kVoter &&
+                          move.kind != placement::OperatorKind::kAddLearner;
+  const bool demotes = move.kind == placement::OperatorKind::kDemote;
+  if (demotes && from != nullptr && from->role != store::PeerRole::kVoter) from = nullptr;
   // The target store is unusable, so the move is canceled and its learner removed. A later plan
   // picks another target.
   if (move.to != StoreId() && !nodes.expected.contains(move.to) && (to == nullptr || is_learner)) {
-    *is_done = to == nullptr;
+    *is_done = to == nullptr || demotes;
     if (*is_done) return std::nullopt;
     op.changes = {{StepKind::kRemove, {.id = to->id}}};
     return op;
@@ -74,7 +78,8 @@ std::optional<OperatorStep> NextStep(const Route& route, const Move& move,
     }  // Otherwise the learner is promoted first, and a later step transfers leadership to it.
     return op;
   }
-  if (from != nullptr) op.changes.push_back({StepKind::kRemove, {.id = from->id}});
+  if (from != nullptr)
+    op.changes.push_back({demotes ? StepKind::kDemote : StepKind::kRemove, {.id = from->id}});
   *is_done = op.changes.empty();
   if (*is_done) return std::nullopt;
   return op;

@@ -16,7 +16,7 @@ struct UsableStores {
   std::set<StoreId> live = {};      // The stores that serve, are connected and have a healthy disk.
   std::set<StoreId> expected = {};  // The stores that may keep a new replica, even if disconnected.
   std::set<StoreId> up = {};        // The stores that have not been declared down.
-  std::size_t wanted_voters = 0;    // See Planner::WantedVoters().
+  std::size_t wanted_voters = 0;    // See Demand::wanted_voters.
 };
 
 // Returns the next step of `move`. Returns nullopt if the region has no leader or is in a joint

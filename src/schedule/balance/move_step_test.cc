@@ -56,6 +56,17 @@ TEST_F(MoveStepTest, AReplicaIsRemovedInTheStepThatPromotesItsSuccessor) {
   EXPECT_EQ(Next(ReplaceBy4(1), {1, 2, 3}, {4}), "transfer to 3");
 }
 
+TEST_F(MoveStepTest, AMoveCanEndWithALearner) {
+  placement::Move move = ReplaceBy4(3);
+  move.kind = placement::OperatorKind::kDemote;
+  EXPECT_EQ(Next(move, {1, 2, 3}, {4}), "promote 4, demote 3");
+  EXPECT_EQ(Next(move, {1, 2, 4}, {3}), "done");
+  move.kind = placement::OperatorKind::kAddLearner;
+  EXPECT_EQ(Next(move, {1, 2}, {3}), "learner 4 on store 4");
+  EXPECT_EQ(Next(move, {1, 2}, {3, 4}), "remove 3");
+  EXPECT_EQ(Next(move, {1, 2}, {4}), "done");
+}
+
 TEST_F(MoveStepTest, AMoveOnlyAddsIfTheRegionHasLostAVoterMeanwhile) {
   for (const std::uint64_t from : {1u, 2u}) {
     EXPECT_EQ(Next(ReplaceBy4(from), {1, 2}, {3, 4}), "promote 4");

@@ -11,7 +11,8 @@ std::string_view ExplainRepair(const Operator& op, const ClusterView& view) {
   if (op.from == ClusterView::kNoStore) return "under-replicated";
   const ClusterView::Store& from = view.stores[op.from];
   if (from.state == ClusterView::Store::State::kDecommissioning) return "decommission";
-  return from.state == ClusterView::Store::State::kDown ? "node is down" : "over-replicated";
+  if (from.state == ClusterView::Store::State::kDown) return "node is down";
+  return op.kind == Operator::Kind::kRemove ? "over-replicated" : "placement rule";
 }
 
 store::TransferReason ExplainTransfer(const placement::Placement& placement, RegionId region) {
@@ -36,8 +37,11 @@ void ReportEndedMoves(const placement::State& before, const placement::State& no
   for (const auto& [region, move] : before.moves) {
     if (now.moves.contains(region)) continue;
     const std::optional<placement::Route> route = regions.FindRoute(region);
-    const bool is_complete = route && route->region.PeerOn(move.from) == nullptr &&
-                             (move.to.IsZero() || route->region.PeerOn(move.to) != nullptr);
+    const store::Peer* const from = route ? route->region.PeerOn(move.from) : nullptr;
+    const bool has_left = from == nullptr || (move.kind == Operator::Kind::kDemote &&
+                                              from->role == store::PeerRole::kLearner);
+    const bool is_complete =
+        route && has_left && (move.to.IsZero() || route->region.PeerOn(move.to) != nullptr);
     ReportMove("replica move ended", is_complete ? "completed" : "canceled", region, move, logger);
   }
 }

@@ -93,7 +93,9 @@ std::string StuckOperations::WhyNoTarget(std::uint32_t region) const {
       obstacles += ", ...";
       break;
     }
-    AppendClause(ObstacleAt(store, Role::kReplica), &obstacles);
+    const std::string obstacle = ObstacleAt(store, Role::kReplica);
+    AppendClause(obstacle.empty() ? "its placement rules exclude " + NameOf(store) : obstacle,
+                 &obstacles);
   }
   return "no other node can take it: " + (count == 0 ? "each has a replica already" : obstacles);
 }

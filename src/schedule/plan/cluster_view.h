@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -7,6 +8,7 @@
 #include <vector>
 
 #include "placement/cluster/move.h"
+#include "placement/rules/policy.h"
 
 namespace rutile::schedule {
 
@@ -31,10 +33,13 @@ struct ClusterView {
     // True if the disk is stalled or its free space is below the reserve. The store must not lead,
     // receive a replica or merge.
     bool has_unhealthy_disk = false;
-    std::uint16_t zone = 0;
+    placement::Labels labels = {};
     std::uint64_t capacity_mib = 0;
     std::uint64_t free_mib = 0;
 
+    // Returns whether the store keeps its replicas.
+    bool Stays() const { return state == State::kUp || state == State::kDraining; }
+    bool IsLive() const { return state != State::kDown && !is_disconnected; }
     // Returns whether the store is too full to receive more replicas.
     bool IsFull() const {
       constexpr double kFullShare = 0.85;
@@ -43,7 +48,8 @@ struct ClusterView {
   };
 
   struct Region {
-    static constexpr std::size_t kMaxReplicas = placement::kMaxReplicas;
+    // A replica is added before the one that it replaces is removed.
+    static constexpr std::size_t kMaxReplicas = placement::kMaxRuleReplicas + 1;
 
     std::uint32_t size_mib = 0;
     std::uint16_t load = 0;   // The leader's CPU time, in milliseconds per second.
@@ -57,9 +63,15 @@ struct ClusterView {
     std::array<StoreIndex, kMaxReplicas> stores = {};
     bool may_merge = false;     // True if the region was neither split nor hot recently.
     std::uint16_t scatter = 0;  // If it is not zero, the region is scattered with this seed.
+    // True if the region has yet to be split at the boundary of a rule. It is only repaired.
+    bool spans_rules = false;
+    std::uint32_t policy = 0;  // The index of its start key's policy in `policies`.
 
     std::span<const StoreIndex> replicas() const { return std::span(stores).first(count); }
+    std::span<const StoreIndex> voter_stores() const { return replicas().first(voters); }
+    std::span<const StoreIndex> learner_stores() const { return replicas().subspan(voters); }
     StoreIndex leader_store() const { return stores[leader]; }
+    bool IsOn(StoreIndex store) const { return std::ranges::count(replicas(), store) > 0; }
   };
 
   // The regions with the indexes [begin, end).
@@ -73,9 +85,11 @@ struct ClusterView {
   std::vector<Store> stores = {};
   std::vector<Region> regions = {};  // The regions, in key order.
   std::size_t voters = 3;            // The replication factor.
-  // True if all stores have a zone label. Otherwise zones are not balanced, because the first store
-  // with a label would get a replica of every region.
-  bool has_zones = true;
+  // See placement::PolicyMap.
+  std::vector<placement::Policy> policies = {
+      {{.count = voters, .location_labels = {placement::kZoneLabel}}}};
+  // True if learners that no rule asks for are removed. Otherwise they are an administrator's.
+  bool rules_own_learners = false;
   // The regions of each affinity group. The spans are sorted, disjoint and not empty.
   std::vector<Span> affinities = {};
 };
@@ -93,5 +107,8 @@ struct Operator {
 
   friend bool operator==(const Operator&, const Operator&) = default;
 };
+
+// Returns `region` as it is once `op` has finished. A replica that does not fit is left out.
+ClusterView::Region After(ClusterView::Region region, const Operator& op);
 
 }  // namespace rutile::schedule

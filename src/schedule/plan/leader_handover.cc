@@ -1,6 +1,7 @@
 #include "schedule/plan/leader_handover.h"
 
 #include <cstddef>
+#include <tuple>
 #include <utility>
 
 namespace rutile::schedule {
@@ -19,7 +20,7 @@ constexpr std::size_t kMaxHandovers = 128;
 std::vector<Handover> LeaderHandover::Next(StoreId self,
                                            const std::vector<store::LeaseState>& replicas,
                                            const std::vector<placement::StoreStatus>& stores,
-                                           Instant now) {
+                                           Instant now, const LeaderRank& leader_rank) {
   std::map<StoreId, std::size_t> assigned;  // The number of transfers to each eligible store.
   store::DiskCondition own_disk = store::DiskCondition::kHealthy;
   for (const placement::StoreStatus& store : stores) {
@@ -35,11 +36,14 @@ std::vector<Handover> LeaderHandover::Next(StoreId self,
   }
   std::erase_if(started_at_,
                 [now](const auto& entry) { return now - entry.second > kHandoverTimeout; });
-  const auto rank = [&](StoreId store) { return std::pair(disks[store], assigned[store]); };
   std::vector<Handover> handovers;
   for (const store::LeaseState& replica : replicas) {
     if (!replica.is_leader || started_at_.contains(replica.region->id)) continue;
     if (handovers.size() == kMaxHandovers) break;
+    const auto rank = [&](StoreId store) {
+      return std::tuple(disks[store], leader_rank ? -leader_rank(*replica.region, store) : 0,
+                        assigned[store]);
+    };
     const store::Peer* best = nullptr;
     for (const store::Peer& peer : replica.region->peers) {
       if (peer.role != store::PeerRole::kVoter || !assigned.contains(peer.store)) continue;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "placement/cluster/labels.h"
 #include "store/admin/member_change.h"
 #include "store/region/region.h"
 
@@ -21,8 +22,10 @@ struct GroupNode {
   };
   StoreId store = {};
   State state = State::kUp;
-  std::string zone = {};
+  placement::Labels labels = {};
   bool has_unhealthy_disk = false;  // Others are preferred as voters and as the leader.
+  bool avoids_leading = false;      // Its clock is wrong, or it is draining.
+  bool has_missed_heartbeats = false;
 };
 
 // The next change to the group. A peer that is to be added has no id yet.
@@ -36,12 +39,15 @@ struct GroupStep {
 // Returns the next change to placement's Raft group, or nullopt if none is needed or possible.
 //
 // Every node has a replica of the group, so that it can serve PD requests. Three replicas are
-// voters, or five if there are at least seven nodes or five zones. Surplus voters, such as those
-// that the cluster was bootstrapped with, are not demoted. A voter that is down stays until another
-// node can replace it, because removing it would not improve fault tolerance.
+// voters, or five if there are at least seven nodes or five failure domains. They have the best Fit
+// under `location_labels`. The group shrinks only if it then survives the loss of a wider domain.
+// Otherwise it keeps surplus voters, such as those that the cluster was bootstrapped with, and a
+// voter that is down stays until another node replaces it.
 //
 // `nodes` are all nodes but tombstones, and `leader` is the group's current leader.
 std::optional<GroupStep> NextGroupStep(const store::Region& group, PeerId leader,
-                                       const std::vector<GroupNode>& nodes);
+                                       const std::vector<GroupNode>& nodes,
+                                       const std::vector<std::string>& location_labels = {
+                                           placement::kZoneLabel});
 
 }  // namespace rutile::schedule

@@ -4,6 +4,9 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <map>
+
+#include "base/random.h"
 
 namespace rutile::schedule {
 namespace {
@@ -22,7 +25,8 @@ class PlacementGroup : public ::testing::Test {
     leader_ = group_.peers.front().id;
   }
   void Join(std::size_t store, std::string zone = {}) {
-    nodes_.push_back({.store = StoreId(store), .zone = std::move(zone)});
+    nodes_.push_back({.store = StoreId(store)});
+    if (!zone.empty()) nodes_.back().labels["zone"] = std::move(zone);
   }
   GroupNode& Node(std::size_t store) {
     return *std::ranges::find(nodes_, StoreId(store), &GroupNode::store);
@@ -102,12 +106,45 @@ TEST_F(PlacementGroup, GrowsWithTheClusterAndIsNeverEven) {
 
 TEST_F(PlacementGroup, FiveZonesHaveAVoterEach) {
   Bootstrap(3);
-  for (std::size_t i = 1; i <= 3; ++i) Node(i).zone = std::to_string(i);
+  for (std::size_t i = 1; i <= 3; ++i) Node(i).labels["zone"] = std::to_string(i);
   Join(4, "3");
   Join(5, "4");
   Join(6, "5");
   Settle();
   EXPECT_EQ(Voters(), Stores({1, 2, 3, 5, 6}));
+}
+
+TEST_F(PlacementGroup, SurvivesAZoneWheneverThereAreThree) {
+  for (std::uint64_t seed = 0; seed < 300; ++seed) {
+    SCOPED_TRACE(seed);
+    SeededRandom random(seed);
+    nodes_.clear();
+    group_.peers.clear();
+    Bootstrap(1 + random.Below(7));
+    for (std::uint64_t more = random.Below(6); more > 0; --more) Join(nodes_.size() + 1);
+    for (int relabeling = 0; relabeling < 2; ++relabeling) {
+      std::map<std::string, std::size_t> voters;
+      for (GroupNode& node : nodes_)
+        voters[node.labels["zone"] = std::string(1, "aaabbcd"[random.Below(7)])] = 0;
+      Settle();
+      if (voters.size() < 3) continue;
+      for (const std::uint64_t store : Voters())
+        EXPECT_LT(2 * ++voters[Node(store).labels["zone"]], Voters().size());
+    }
+  }
+}
+
+TEST_F(PlacementGroup, ReturnsToAZoneAfterItsOutage) {
+  Bootstrap(3);
+  for (std::size_t i = 1; i <= 3; ++i) Node(i).labels["zone"] = std::to_string(i);
+  Join(4, "1");
+  Settle();
+  Node(3).state = State::kDown;
+  Settle();
+  EXPECT_EQ(Voters(), Stores({1, 2, 4}));
+  Node(3).state = State::kUp;
+  Settle();
+  EXPECT_EQ(Voters(), Stores({1, 2, 3}));
 }
 
 TEST_F(PlacementGroup, DownVoterStaysUntilItCanBeReplaced) {

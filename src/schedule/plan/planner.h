@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "schedule/plan/cluster_view.h"
+#include "schedule/plan/fitter.h"
+#include "schedule/plan/rule_checker.h"
 
 namespace rutile::schedule {
 
@@ -43,9 +45,8 @@ class Planner {
   Planner(const ClusterView& view, const std::vector<Operator>& in_progress)
       : Planner(view, in_progress, Limits()) {}
 
-  // Returns how many voters a region should have if `stores` stores can keep replicas. That is the
-  // replication factor, or else the largest odd number that fits.
-  static std::size_t WantedVoters(std::size_t replicas, std::size_t stores);
+  Planner(const Planner&) = delete;
+  Planner& operator=(const Planner&) = delete;
 
   // Exempts a region from merging and from all balancing. It is still repaired, moved off stores
   // that are drained or decommissioned, and scattered on request.
@@ -56,15 +57,15 @@ class Planner {
   // Each of the following methods returns new operators, and takes those of earlier calls into
   // account.
   //
-  // Replaces the replicas on down and decommissioning stores, and brings each region to the
-  // replication factor. The regions that can tolerate the fewest further failures come first, and
+  // Replaces the replicas on down and decommissioning stores, and makes each region follow
+  // its rules. The regions that can tolerate the fewest further failures come first, and
   // among them the smallest. Regions without a quorum are skipped.
   std::vector<Operator> Repair();
-  // Moves replicas that share a zone to a zone that has no replica of their region. No other move
-  // takes a region out of a zone while a store there can keep it, so this terminates too.
-  std::vector<Operator> BalanceZones();
+  // Moves voters to better failure domains. No other move lowers a region's Fit, so this
+  // terminates.
+  std::vector<Operator> Spread();
   // Moves the voters and then the leader of each region in an affinity group to the stores of the
-  // group's anchor. No move goes to an unhealthy store or takes a region out of a zone.
+  // group's anchor. No move goes to an unhealthy store or lowers a region's Fit.
   std::vector<Operator> Colocate();
   // Merges adjacent regions if one is small and together they have at most `max_mib`. If they are
   // on different stores, it first moves the replicas of the smaller one. No merge crosses the
@@ -76,7 +77,7 @@ class Planner {
   // Moves replicas from fuller stores to emptier ones, relative to their capacity.
   std::vector<Operator> BalanceReplicas();
   // Evens out the stores' leaders, weighted by load, and evicts the leaders of stores that must not
-  // lead.
+  // lead. The roles in placement rules come before the balance.
   std::vector<Operator> BalanceLeaders();
 
   // The reason why a replica that should move has not moved yet.
@@ -88,6 +89,9 @@ class Planner {
     kNoTarget,  // No store can take the replica.
   };
   Delay DelayOf(std::uint32_t region) const;
+  // Returns whether some store can help the region to follow its rules better, now or after others.
+  bool CanImprove(std::uint32_t region) const;
+  const Fitter& fitter() const { return fitter_; }
 
   // These return the potentials that BalanceReplicas() and BalanceLeaders() lower.
   double ReplicaPotential() const;
@@ -107,17 +111,6 @@ class Planner {
     double level() const { return mib / weight; }
   };
 
-  // The stores of one zone that can take replicas.
-  struct Zone {
-    std::vector<StoreIndex> stores = {};
-    std::vector<StoreIndex> open = {};  // Those below Limits::mib, emptiest first.
-  };
-  struct Target {
-    std::size_t zones = 0;  // The region's zone count after the move; zero if no store qualifies.
-    // It is kNoStore if all candidates are at their limit.
-    StoreIndex store = ClusterView::kNoStore;
-  };
-
   // A region in an affinity group.
   struct AffinityMember {
     std::uint32_t anchor = 0;
@@ -131,19 +124,12 @@ class Planner {
   double LeaderWeightOf(std::uint32_t region) const;
   // Returns the anchor of the region's affinity group, or nullopt if it is in none.
   std::optional<std::uint32_t> AnchorOf(std::uint32_t region) const;
-  bool IsLive(StoreIndex store) const;
+  bool IsLive(StoreIndex store) const { return view_.stores[store].IsLive(); }
   bool CanTakeReplica(StoreIndex store) const;  // Ignores Limits::mib.
   bool CanLead(StoreIndex store) const;
   std::size_t LiveVoters(const ClusterView::Region& region) const;
-  // Returns the number of zones of the region's voters after removing `without` and adding `with`.
-  // Either may be kNoStore.
-  std::size_t CountZones(const ClusterView::Region& region, StoreIndex without,
-                         StoreIndex with) const;
-  // Returns whether moving a replica would leave the region in fewer zones.
-  bool LosesZone(const ClusterView::Region& region, StoreIndex from, StoreIndex to) const;
-  // Returns the best store for an additional replica, or for the one on `from`. A region waits for
-  // quota in the right zone, because a replica in a wrong one would have to be copied again.
-  Target TargetFor(const ClusterView::Region& region, StoreIndex from) const;
+  // Returns the voter that should lead instead of the current leader, or kNoStore.
+  StoreIndex FindNextLeader(const ClusterView::Region& region, bool is_evicted) const;
   // Returns a store that is so much emptier than `from` that the move lowers the potential, or
   // kNoStore.
   StoreIndex FindEmptierStore(const ClusterView::Region& region, StoreIndex from,
@@ -151,7 +137,8 @@ class Planner {
   // Returns, for each store, a move of the largest region that it could give to an emptier store.
   // The fullest store comes first, and the targets are not set yet.
   std::vector<Operator> PickSourceRegions(double threshold) const;
-  // Returns whether the region has no operator and no learner, and all its stores are healthy.
+  // Returns whether the region has no operator and only the learners of its rules, and all its
+  // stores are healthy.
   bool IsIdle(std::uint32_t region) const;
   // Returns a move that brings one replica of `region` to a store of `neighbor`, if one is possible
   // now.
@@ -161,9 +148,9 @@ class Planner {
   std::optional<Operator> TransferToward(std::uint32_t region, std::uint32_t neighbor) const;
   void ScanAffinities();
   void ScanRegions();
-  void SortZones();
-  // Returns whether the region needs a repair. If so, it sets the kind and the source of `*op`.
-  bool NeedsRepair(const ClusterView::Region& region, Operator* op) const;
+  void SortTargets();
+  // Appends the chosen operator to `ops`, or returns false if it has to wait.
+  bool Start(const RuleChecker::Choice& choice, std::vector<Operator>* ops);
   // Updates the stores' loads as if `op` had finished.
   void RecordInfluence(const Operator& op);
   double MeanLevel() const;
@@ -171,22 +158,25 @@ class Planner {
 
   const ClusterView& view_;
   const Limits limits_;
+  const Fitter fitter_{view_};
   std::vector<StoreLoad> loads_;
-  // The replication factor. If there are too few stores for it, this is the largest odd number that
-  // fits, because an even number of voters tolerates no more failures.
-  std::size_t wanted_voters_ = 0;
   std::vector<char> has_operator_;  // These three are indexed by region.
   std::vector<char> is_pinned_;     // Balancing would undo a merge, scatter or affinity move.
   std::vector<char> is_paused_;     // See Pause().
   std::set<std::uint32_t> kept_end_keys_;                     // See KeepEndKey().
   std::map<std::uint32_t, AffinityMember> affinity_members_;  // The key is the region.
-  // The regions that may need a repair, and those that may have two replicas in one zone.
+  // The regions that may need a repair, and those that may be spread better.
   std::vector<std::uint32_t> repair_candidates_;
-  std::vector<std::uint32_t> zone_candidates_;
-  std::vector<StoreIndex> targets_;  // The stores that can take replicas.
-  std::vector<Zone> zones_;          // The zone with the emptiest open store is first.
-  double mean_size_ = 0;             // The mean size of a replica, in MiB.
+  std::vector<std::uint32_t> spread_candidates_;
+  std::vector<StoreIndex> targets_;   // The stores that can take replicas.
+  std::vector<TargetClass> classes_;  // The class with the emptiest open store is first.
+  double mean_size_ = 0;              // The mean size of a replica, in MiB.
   std::size_t without_quorum_ = 0;
+  std::size_t removals_ = 0;  // The number of operators that have no target.
+  const RuleChecker::Deps checker_{
+      .view = view_, .fitter = fitter_, .targets = classes_, .level_of = [this](StoreIndex store) {
+        return loads_[store].level();
+      }};
 };
 
 }  // namespace rutile::schedule

@@ -17,24 +17,21 @@ constexpr std::size_t kMaxScattered = 1024;
 // Limits the operators of one Colocate() call.
 constexpr std::size_t kMaxColocated = 256;
 
-bool IsOn(const ClusterView::Region& region, ClusterView::StoreIndex store) {
-  return std::ranges::find(region.replicas(), store) != region.replicas().end();
-}
-
 }  // namespace
 
 bool Planner::IsIdle(std::uint32_t index) const {
   const ClusterView::Region& region = view_.regions[index];
-  return has_operator_[index] == 0 && !region.is_changing && region.count == region.voters &&
+  return has_operator_[index] == 0 && !region.is_changing && !region.spans_rules &&
+         region.count == region.voters + fitter_.Score(region).learners &&
          std::ranges::all_of(region.replicas(),
                              [this](StoreIndex store) { return CanLead(store); });
 }
 
 std::optional<Operator> Planner::MoveToward(std::uint32_t index, std::uint32_t neighbor) const {
   const ClusterView::Region &region = view_.regions[index], &other = view_.regions[neighbor];
-  for (const StoreIndex from : region.replicas()) {
-    for (const StoreIndex to : other.replicas()) {
-      if (IsOn(other, from) || IsOn(region, to) || LosesZone(region, from, to)) continue;
+  for (const StoreIndex from : region.voter_stores()) {
+    for (const StoreIndex to : other.voter_stores()) {
+      if (other.IsOn(from) || region.IsOn(to) || !fitter_.AllowsMove(region, from, to)) continue;
       if (!CanTakeReplica(to) || loads_[to].mib_in >= limits_.mib) continue;
       return Operator{.kind = Operator::Kind::kReplace, .region = index, .from = from, .to = to};
     }
@@ -45,8 +42,9 @@ std::optional<Operator> Planner::MoveToward(std::uint32_t index, std::uint32_t n
 std::optional<Operator> Planner::TransferToward(std::uint32_t index, std::uint32_t neighbor) const {
   const ClusterView::Region& region = view_.regions[index];
   const StoreIndex from = region.leader_store(), to = view_.regions[neighbor].leader_store();
-  const bool votes = std::ranges::count(region.replicas().first(region.voters), to) > 0;
+  const bool votes = std::ranges::count(region.voter_stores(), to) > 0;
   if (from == to || !votes || !IsLive(from) || !CanLead(to)) return std::nullopt;
+  if (fitter_.LeaderRank(region, to) < fitter_.LeaderRank(region, from)) return std::nullopt;
   return Operator{.kind = Operator::Kind::kLead, .region = index, .from = from, .to = to};
 }
 
@@ -96,6 +94,7 @@ std::vector<Operator> Planner::Merge(std::uint32_t max_mib) {
     const ClusterView::Region &source = view_.regions[left], &target = view_.regions[right];
     if (!source.may_merge || !target.may_merge || source.size_mib + target.size_mib > max_mib)
       continue;
+    if (source.count > source.voters || target.count > target.voters) continue;
     if (is_paused_[left] != 0 || is_paused_[right] != 0) continue;
     if (AnchorOf(left) != AnchorOf(right) || kept_end_keys_.contains(left)) continue;
     if (std::min(source.size_mib, target.size_mib) > max_mib / kSmallDivisor) continue;
@@ -130,10 +129,10 @@ std::vector<Operator> Planner::Scatter() {
     };
     Operator best{.kind = Operator::Kind::kReplace, .region = index};
     std::uint64_t gain = 0;
-    for (const StoreIndex from : region.replicas()) {
+    for (const StoreIndex from : region.voter_stores()) {
       for (const StoreIndex to : targets_) {
         if (rank(to) <= rank(from) || rank(to) - rank(from) <= gain) continue;
-        if (IsOn(region, to) || LosesZone(region, from, to)) continue;
+        if (region.IsOn(to) || !fitter_.AllowsMove(region, from, to)) continue;
         gain = rank(to) - rank(from);
         best.from = from;
         best.to = to;

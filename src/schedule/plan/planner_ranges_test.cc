@@ -94,14 +94,13 @@ TEST_F(PlannedMerges, TheLimitBoundsThemAndZeroStopsThem) {
 TEST_F(PlannedMerges, PausedRegionsAreNotBalancedButStillRepairedAndDrained) {
   // All replicas are on three of the six stores, and two of those share a zone.
   SetRegionSizes(std::vector<std::uint32_t>(100, 256));
-  view_.stores[1].zone = view_.stores[0].zone;
+  view_.stores[1].labels = view_.stores[0].labels;
   const auto plan = [this](bool is_paused, std::vector<Operator> (Planner::*step)()) {
     Planner planner(view_, {});
     for (std::uint32_t i = 0; is_paused && i < view_.regions.size(); ++i) planner.Pause(i);
     return (planner.*step)().size();
   };
-  for (const auto step :
-       {&Planner::BalanceZones, &Planner::BalanceReplicas, &Planner::BalanceLeaders}) {
+  for (const auto step : {&Planner::Spread, &Planner::BalanceReplicas, &Planner::BalanceLeaders}) {
     EXPECT_GT(plan(false, step), 0U);
     EXPECT_EQ(plan(true, step), 0U);
   }

@@ -81,18 +81,15 @@ TEST_P(PlannerTest, RepairWaitsForQuotaInTheRightZone) {
   const std::vector<Operator> ops = Planner(world_.view, {}).Repair();
   ASSERT_FALSE(ops.empty());
   for (const Operator& op : ops) {
-    EXPECT_EQ(world_.view.stores[op.to].zone, world_.view.stores[7].zone);
+    EXPECT_EQ(world_.view.stores[op.to].labels, world_.view.stores[7].labels);
   }
 }
 
 TEST_P(PlannerTest, ReplicasThatShareAZoneMoveApart) {
   for (std::size_t i = 0; i < kStores; ++i) {
-    world_.view.stores[i].zone = static_cast<std::uint16_t>(i / (kStores / 3));
+    world_.view.stores[i].labels["zone"] = std::to_string(i / (kStores / 3));
   }
   ASSERT_GT(world_.CountZoneViolations(), kRegions / 2);
-  world_.view.has_zones = false;
-  EXPECT_THAT(Planner(world_.view, {}).BalanceZones(), IsEmpty());
-  world_.view.has_zones = true;
   Settle();
   EXPECT_EQ(world_.CountZoneViolations(), 0u);
 }

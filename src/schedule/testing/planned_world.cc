@@ -24,7 +24,7 @@ PlannedWorld::PlannedWorld(std::uint64_t seed, std::size_t stores, std::size_t r
     : random_(seed) {
   view.stores.resize(stores);
   for (std::size_t i = 0; i < stores; ++i) {
-    view.stores[i].zone = static_cast<std::uint16_t>(i % 3);
+    view.stores[i].labels["zone"] = std::to_string(i % 3);
     view.stores[i].capacity_mib = view.stores[i].free_mib = kCapacity;
   }
   view.regions.resize(regions);
@@ -58,42 +58,18 @@ std::size_t PlannedWorld::CountUnderReplicated() const {
 std::size_t PlannedWorld::CountZoneViolations() const {
   return static_cast<std::size_t>(
       std::ranges::count_if(view.regions, [this](const ClusterView::Region& region) {
-        std::set<std::uint16_t> zones;
-        for (const StoreIndex store : region.replicas()) zones.insert(view.stores[store].zone);
+        std::set<placement::Labels> zones;
+        for (const StoreIndex store : region.replicas()) zones.insert(view.stores[store].labels);
         return zones.size() < region.count;
       }));
 }
 
 void PlannedWorld::Execute(const Operator& op) {
   ClusterView::Region& region = view.regions[op.region];
-  const auto at = [&region](StoreIndex store) {
-    return std::find(region.stores.begin(), region.stores.begin() + region.count, store);
-  };
-  if (op.kind == Kind::kLead) {
-    region.leader = static_cast<std::uint8_t>(at(op.to) - region.stores.begin());
-    return;
-  }
-  if (op.kind == Kind::kAdd) {
-    region.stores[region.count++] = op.to;
-    ++region.voters;
-    return;
-  }
-  const auto from = at(op.from);
-  if (from == region.stores.begin() + region.count)
+  if (op.from != ClusterView::kNoStore && !region.IsOn(op.from))
     return AddProblem("the operator's source store has no replica");
-  const StoreIndex old_leader = region.leader_store();
-  if (op.kind == Kind::kReplace) {
-    *from = op.to;
-    moved_mib += region.size_mib;
-  } else {
-    std::copy(from + 1, region.stores.begin() + region.count, from);
-    --region.count;
-    --region.voters;
-  }
-  // If the leader's replica was removed, the first replica takes over.
-  const auto leader = at(old_leader);
-  const bool is_gone = leader == region.stores.begin() + region.count;
-  region.leader = is_gone ? 0 : static_cast<std::uint8_t>(leader - region.stores.begin());
+  if (op.kind == Kind::kReplace) moved_mib += region.size_mib;
+  region = After(region, op);
 }
 
 void PlannedWorld::Start(const std::vector<Operator>& ops) {
@@ -120,7 +96,7 @@ void PlannedWorld::Step() {
   std::erase_if(running_, [](const Running& one) { return one.left == 0; });
   Planner planner(view, in_progress);
   Start(planner.Repair());
-  Start(planner.BalanceZones());
+  Start(planner.Spread());
   Start(planner.Colocate());
   const double replicas = planner.ReplicaPotential();
   const std::vector<Operator> moves = planner.BalanceReplicas();
@@ -160,19 +136,19 @@ double PlannedWorld::ReplicaImbalance() const {
   for (const ClusterView::Region& region : view.regions) {
     for (const StoreIndex store : region.replicas()) mib[store] += region.size_mib;
   }
-  std::map<std::uint16_t, double> capacity, all;  // Both are keyed by zone.
+  std::map<placement::Labels, double> capacity, all;  // Both are keyed by zone.
   for (std::size_t i = 0; i < mib.size(); ++i) {
     const ClusterView::Store& store = view.stores[i];
     if (store.state != ClusterView::Store::State::kUp) continue;
-    capacity[store.zone] += static_cast<double>(store.capacity_mib);
-    all[store.zone] += mib[i];
+    capacity[store.labels] += static_cast<double>(store.capacity_mib);
+    all[store.labels] += mib[i];
   }
   double max_deviation = 0;
   for (std::size_t i = 0; i < mib.size(); ++i) {
     const ClusterView::Store& store = view.stores[i];
     if (store.state != ClusterView::Store::State::kUp) continue;
     const double share =
-        all[store.zone] * static_cast<double>(store.capacity_mib) / capacity[store.zone];
+        all[store.labels] * static_cast<double>(store.capacity_mib) / capacity[store.labels];
     max_deviation = std::max(max_deviation, std::abs(mib[i] - share) / share);
   }
   return max_deviation;
