@@ -68,9 +68,13 @@ std::vector<Setting> ClusterSettings(ServerOptions& o) {
       {.name = "join", .field = &o.join, .visibility = kNodeSpecific, .placeholder = "ADDRESS",
        .help = "Join an existing cluster through the node at this host:port. The cluster assigns "
                "a name unless --name is given, and rebalances data onto this node"},
-      {.name = "zone", .field = &o.zone, .placeholder = "NAME",
-       .help = "Failure domain of this node, such as a rack or an availability zone. A region's "
-               "replicas are placed in different zones where possible"},
+      {.name = "zone", .variable = "RUTILE_ZONE", .field = &o.zone, .placeholder = "NAME",
+       .help = "Failure domain of this node; short for --label zone=NAME. A region's replicas are "
+               "spread evenly over the zones"},
+      {.name = "label", .alias = "labels", .variable = "RUTILE_LABELS", .field = &o.label_list,
+       .visibility = kNodeSpecific, .placeholder = "KEY=VALUE,...", .is_map = true,
+       .help = "Labels of this node, by which placement rules select and separate nodes. The flag "
+               "may be repeated"},
       {.name = "cluster-token", .field = &o.cluster_token, .visibility = kSecret,
        .help = "Token that distinguishes clusters with the same --cluster list"},
       // The cluster id is derived from the value, so it must not be lowered.

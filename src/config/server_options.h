@@ -31,6 +31,8 @@ struct ServerOptions {
   std::string cluster_token = {};
   std::string join = {};  // The host:port of any member of the cluster to join.
   std::string zone = {};
+  std::string label_list = {};
+  placement::Labels labels = {};  // They are derived from `zone` and `label_list`.
   // The key encoding. It is fixed when the cluster is created.
   codec::ApiVersion api = codec::ApiVersion::kV1;
   bool is_api_given = false;  // --api-version was set explicitly.

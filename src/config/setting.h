@@ -41,13 +41,16 @@ struct Setting {
 
   std::string_view name = {};  // A suffix -bytes, -ms or -seconds gives the unit.
   std::string_view alias = {};
-  Field field = {};  // Holds the default until Set() is called.
+  std::string_view variable = {};  // The environment variable that stands in for the flag.
+  Field field = {};                // Holds the default until Set() is called.
   Scope scope = Scope::kNode;
   Visibility visibility = Visibility::kPublic;
   std::optional<SettingRange> range = {};  // Every number and duration has one.
   // The cluster version that `rutile config set` needs for any value but the default.
   std::uint64_t cluster_version = placement::cluster_version::kSettings;
   std::string_view placeholder = {};  // Stands for a string in the help.
+  // The value is KEY=VALUE,... The flag may be repeated, and the file may give a table.
+  bool is_map = false;
   std::string_view tikv_name = {};
   std::string_view pd_name = {};
   bool is_number_in_tikv = false;  // TiKV shows this size without a unit.

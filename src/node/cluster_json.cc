@@ -115,7 +115,8 @@ class ClusterJsonBuilder {
                  {"rutile_version", store.RutileVersion()},
                  {"commit", store.heartbeat.process_info.commit},
                  {"started_ms", store.heartbeat.process_info.started_ms},
-                 {"zone", store.heartbeat.zone},
+                 {"zone", placement::LabelValue(store.labels, placement::kZoneLabel)},
+                 {"labels", store.labels},
                  {"state", Name(store.state)},
                  {"health", view.state == State::kDown ? "dead"
                             : is_disconnected          ? "silent"

@@ -201,7 +201,7 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
                                                    .replicas = own.cluster.replicas,
                                                    .on_nodes = std::move(environment.on_nodes),
                                                    .on_removed = std::move(environment.on_removed)},
-                                    .heartbeats = {.zone = own.zone,
+                                    .heartbeats = {.labels = own.labels,
                                                    .is_encrypted = own.is_encrypted,
                                                    .cluster_version = own.cluster_version}},
       *node->store_, *node->placement_state_, node->cluster_clock_,

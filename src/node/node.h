@@ -69,7 +69,7 @@ class Node {
     schedule::Balancer::Options balance = {};
     // The highest cluster version that this node agrees to; see placement::Heartbeats::Options.
     std::uint64_t cluster_version = placement::cluster_version::kNewest;
-    std::string zone = {};
+    placement::Labels labels = {};
     bool is_encrypted = false;
     wal::Options wal = {};
     std::size_t feed_memory_bytes = std::size_t{256} << 20;  // See feed::Options.

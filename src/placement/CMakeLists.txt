@@ -3,6 +3,7 @@ rutile_library(placement
     change_setting.cc
     cluster/command_events.cc
     cluster/heartbeats.cc
+    cluster/labels.cc
     cluster/membership.cc
     cluster/region_directory.cc
     cluster/region_heartbeats.cc
@@ -50,6 +51,7 @@ rutile_library(placement
 rutile_test(placement
   SOURCES
     cluster/heartbeats_test.cc
+    cluster/labels_test.cc
     cluster/membership_test.cc
     cluster/region_directory_test.cc
     cluster/region_heartbeats_test.cc

@@ -29,13 +29,15 @@ enum class CommandKind : std::uint8_t {
   kPutSetting = 16,
   kRaiseGuardedVersion = 17,
   kChangeRules = 18,
+  kSetStoreLabels = 20,
   kEtcd = 32,
 };
 
 CommandKind KindOfCommand(const Command& command) {
-  static_assert(std::variant_size_v<Command> == 18, "a new command needs a kind here");
+  static_assert(std::variant_size_v<Command> == 19, "a new command needs a kind here");
   if (std::holds_alternative<EtcdCommand>(command)) return CommandKind::kEtcd;
   if (std::holds_alternative<ChangeRules>(command)) return CommandKind::kChangeRules;
+  if (std::holds_alternative<SetStoreLabels>(command)) return CommandKind::kSetStoreLabels;
   // Binaries below kVersionGuard accept any version, but they stop at an unknown kind.
   const auto* raise = std::get_if<RaiseClusterVersion>(&command);
   if (raise != nullptr && raise->version >= cluster_version::kVersionGuard) {
@@ -60,6 +62,9 @@ void Fields(auto& io, codec::Is<BeginMove> auto& c) { io(c.region, c.move); }
 void Fields(auto& io, codec::Is<EndMove> auto& c) { io(c.region); }
 void Fields(auto& io, codec::Is<AddStore> auto& c) { io(c.store); }
 void Fields(auto& io, codec::Is<SetStoreState> auto& c) { io(c.store, codec::Fixed(c.state)); }
+void Fields(auto& io, codec::Is<SetStoreLabels> auto& c) {
+  io(c.store, c.configured, c.removes_all, c.changes);
+}
 void Fields(auto& io, codec::Is<SetReplicas> auto& c) { io(c.count); }
 void Fields(auto& io, codec::Is<PutSetting> auto& c) { io(c.revision, c.name, c.value); }
 void Fields(auto& io, codec::Is<ChangeRules> auto& c) {
@@ -75,6 +80,14 @@ void Fields(auto& io, codec::Is<CreateKeyspace> auto& c) {
 void Fields(auto& io, codec::Is<SetKeyspaceState> auto& c) {
   Keyspace unused;
   io(c.id, unused.name, codec::Fixed(c.state), unused.created_at, c.now_seconds, unused.config);
+}
+
+StoreLabels SetStoreLabels::AppliedTo(const State& state) const {
+  StoreLabels labels = state.LabelsOf(store);
+  if (configured) labels.Configure(*configured);
+  if (removes_all) labels.effective.clear();
+  labels.Change(changes);
+  return labels;
 }
 
 std::string EncodeCommand(const Command& command) {
@@ -110,6 +123,7 @@ Result<Command> DecodeCommand(std::string_view bytes) {
     case CommandKind::kEndMove: command = reader.Read<EndMove>(); break;
     case CommandKind::kAddStore: command = reader.Read<AddStore>(); break;
     case CommandKind::kSetStoreState: command = reader.Read<SetStoreState>(); break;
+    case CommandKind::kSetStoreLabels: command = reader.Read<SetStoreLabels>(); break;
     case CommandKind::kSetReplicas: command = reader.Read<SetReplicas>(); break;
     case CommandKind::kPutSetting: command = reader.Read<PutSetting>(); break;
     case CommandKind::kChangeRules: command = reader.Read<ChangeRules>(); break;
@@ -138,6 +152,7 @@ std::uint64_t ClusterVersionFor(std::string_view bytes) {
     case CommandKind::kAddStore:
     case CommandKind::kSetStoreState:
     case CommandKind::kSetReplicas: return cluster_version::kMoves;
+    case CommandKind::kSetStoreLabels: return cluster_version::kStoreLabels;
     case CommandKind::kPutSetting: return cluster_version::kSettings;
     case CommandKind::kChangeRules: return cluster_version::kPlacementRules;
     case CommandKind::kEtcd: return cluster_version::kSplits;

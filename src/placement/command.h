@@ -102,6 +102,16 @@ struct SetStoreState {
   StoreState state = StoreState::kServing;
 };
 
+// Changes the labels of a store, in the order of the fields. It has no effect on a tombstone store.
+struct SetStoreLabels {
+  StoreId store = {};
+  std::optional<Labels> configured = {};  // See StoreLabels::Configure().
+  bool removes_all = false;
+  Labels changes = {};  // See StoreLabels::Change().
+
+  StoreLabels AppliedTo(const State& state) const;
+};
+
 // Sets the replication factor.
 struct SetReplicas {
   std::uint64_t count = 0;
@@ -125,10 +135,11 @@ struct ChangeRules {
 };
 // EtcdCommand is a request of the etcd API. Its result is encoded with EncodeEtcdOutcome().
 // The order of the alternatives is part of the encoding.
-using Command = std::variant<PutStore, AllocateIds, RaiseTimestampBound, RaiseGcSafePoint,
-                             SetServiceSafePoint, PutValue, CompareAndPutValue, CreateKeyspace,
-                             SetKeyspaceState, RaiseClusterVersion, BeginMove, EndMove, AddStore,
-                             SetStoreState, SetReplicas, PutSetting, EtcdCommand, ChangeRules>;
+using Command =
+    std::variant<PutStore, AllocateIds, RaiseTimestampBound, RaiseGcSafePoint, SetServiceSafePoint,
+                 PutValue, CompareAndPutValue, CreateKeyspace, SetKeyspaceState,
+                 RaiseClusterVersion, BeginMove, EndMove, AddStore, SetStoreState, SetReplicas,
+                 PutSetting, EtcdCommand, ChangeRules, SetStoreLabels>;
 
 std::string EncodeCommand(const Command& command);
 Result<Command> DecodeCommand(std::string_view bytes);

@@ -135,6 +135,13 @@ struct ProposalChecker {
     return CheckReplicationFactor(state, set.count);
   }
 
+  Status operator()(const SetStoreLabels& set) const {
+    const std::size_t limit = std::max(kMaxLabels, state.LabelsOf(set.store).effective.size());
+    if (set.changes.empty() || set.AppliedTo(state).effective.size() <= limit) return {};
+    return Status(Code::kInvalidArgument,
+                  fmt::format("a node has at most {} labels; remove some first", kMaxLabels));
+  }
+
   Status operator()(const PutStore& put) const { return CheckStore(put.store); }
   Status operator()(const AddStore& add) const { return CheckStore(add.store); }
 

@@ -10,6 +10,7 @@
 #include "base/status.h"
 #include "codec/integers.h"
 #include "placement/cluster/cluster_version.h"
+#include "placement/cluster/labels.h"
 #include "placement/cluster/move.h"
 #include "placement/etcd/etcd_store.h"
 #include "placement/keyspace/keyspace.h"
@@ -67,6 +68,7 @@ struct State {
   std::uint64_t cluster_version = cluster_version::kFirst;
   std::map<RegionId, Move> moves = {};              // The replica moves in progress.
   std::map<StoreId, StoreState> store_states = {};  // Stores in kServing have no entry.
+  std::map<StoreId, StoreLabels> store_labels = {};
   std::uint64_t replicas = 0;  // The replication factor, or zero if it has not been set yet.
   std::shared_ptr<const Settings> settings = std::make_shared<const Settings>();
   std::shared_ptr<const RuleSet> rules = {};  // It may be null, so read it with RuleSet::Of().
@@ -74,6 +76,11 @@ struct State {
   StoreState StateOf(StoreId store) const {
     const auto found = store_states.find(store);
     return found == store_states.end() ? StoreState::kServing : found->second;
+  }
+
+  StoreLabels LabelsOf(StoreId store) const {
+    const auto found = store_labels.find(store);
+    return found == store_labels.end() ? StoreLabels() : found->second;
   }
 
   // Lower ids are reserved for the stores, groups and peers that a new cluster is bootstrapped

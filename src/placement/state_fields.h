@@ -9,6 +9,9 @@ namespace rutile::placement {
 void Fields(auto& io, codec::Is<StoreInfo> auto& store) {
   io(store.id, store.name, store.address, store.version);
 }
+void Fields(auto& io, codec::Is<StoreLabels> auto& labels) {
+  io(labels.configured, labels.effective);
+}
 void Fields(auto& io, codec::Is<ServiceSafePoint> auto& point) {
   io(point.safe_point, point.expires_at);
 }

@@ -26,6 +26,7 @@ constexpr std::string_view kReplicasKey = "replicas";
 constexpr std::string_view kSettingsKey = "settings";
 constexpr std::string_view kStorePrefix = "store/";
 constexpr std::string_view kStoreStatePrefix = "store-state/";
+constexpr std::string_view kStoreLabelsPrefix = "store-labels/";
 constexpr std::string_view kServicePrefix = "service/";
 constexpr std::string_view kKeyspacePrefix = "keyspace/";
 constexpr std::string_view kMovePrefix = "move/";
@@ -137,6 +138,11 @@ struct Applier {
     state.store_states[c.store] = c.state;
     changes.Put(ColumnFamily::kMeta, key, codec::EncodeFields(c.state));
   }
+  void operator()(const SetStoreLabels& c) {
+    if (state.StateOf(c.store) == StoreState::kTombstone) return;
+    const StoreLabels& labels = state.store_labels[c.store] = c.AppliedTo(state);
+    PutRecord(kStoreLabelsPrefix, ToString(c.store), labels);
+  }
   void operator()(const SetReplicas& c) {
     state.replicas = c.count;
     PutNumber(kReplicasKey, c.count);
@@ -202,6 +208,8 @@ bool LoadRecord(std::string_view name, std::string_view value, State* state) {
     state->replicas = reader.Varint();
   } else if (name.starts_with(kStoreStatePrefix)) {
     reader(state->store_states[StoreId(ParseIdSuffix(name, kStoreStatePrefix))]);
+  } else if (name.starts_with(kStoreLabelsPrefix)) {
+    reader(state->store_labels[StoreId(ParseIdSuffix(name, kStoreLabelsPrefix))]);
   } else if (name.starts_with(kStorePrefix)) {
     StoreInfo store = reader.Read<StoreInfo>();
     state->stores[store.id] = std::move(store);

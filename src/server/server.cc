@@ -64,7 +64,7 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options) {
           .split = {.region_bytes = options.region_bytes},
           .balance = {.max_down_time = options.replace_after, .merge_after = options.merge_after},
           .cluster_version = options.cluster_version,
-          .zone = options.zone,
+          .labels = options.labels,
           .is_encrypted = !options.encryption_key_file.empty(),
           .wal = options.log,
           .feed_memory_bytes = options.feed_memory_bytes};

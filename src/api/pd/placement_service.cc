@@ -52,10 +52,10 @@ void FillStore(const placement::StoreStatus& status, std::uint64_t now_ms, metap
   out->set_start_timestamp(static_cast<std::int64_t>(process.started_ms / 1000));
   // A disconnected store is still reported as up. Clients detect unreachable stores themselves.
   ToProto(status.state, out);
-  if (!status.heartbeat.zone.empty()) {
-    metapb::StoreLabel* zone = out->add_labels();
-    zone->set_key("zone");
-    zone->set_value(status.heartbeat.zone);
+  for (const auto& [key, value] : status.labels) {
+    metapb::StoreLabel* label = out->add_labels();
+    label->set_key(key);
+    label->set_value(value);
   }
   if (status.heartbeat_age) {
     const auto now = std::chrono::milliseconds(now_ms);

@@ -61,8 +61,7 @@ Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& sto
   ToProto(store.state, &meta);
   const placement::ProcessInfo& process = store.heartbeat.process_info;
   Json labels = Json::array();
-  if (!store.heartbeat.zone.empty())
-    labels.push_back({{"key", "zone"}, {"value", store.heartbeat.zone}});
+  for (const auto& [key, value] : store.labels) labels.push_back({{"key", key}, {"value", value}});
   Json json = {{"id", store.info.id.value()},
                {"address", store.info.address},
                {"state", static_cast<int>(meta.state())},
@@ -170,11 +169,10 @@ std::string PdStore(const schedule::ClusterInfo& cluster_info, const StoreStatus
 }
 
 std::string PdLabels(const std::vector<StoreStatus>& stores) {
-  std::set<std::string> zones;
-  for (const StoreStatus& store : stores) zones.insert(store.heartbeat.zone);
-  zones.erase("");
+  std::set<std::pair<std::string, std::string>> labels;
+  for (const StoreStatus& store : stores) labels.insert(store.labels.begin(), store.labels.end());
   Json json = Json::array();
-  for (const std::string& zone : zones) json.push_back({{"key", "zone"}, {"value", zone}});
+  for (const auto& [key, value] : labels) json.push_back({{"key", key}, {"value", value}});
   return DumpJson(json);
 }
 

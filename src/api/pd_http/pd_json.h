@@ -29,7 +29,7 @@ std::string PdStores(const schedule::ClusterInfo& cluster_info,
 std::string PdStore(const schedule::ClusterInfo& cluster_info, const placement::StoreStatus& store,
                     std::uint64_t now_ms);
 
-// Lists the distinct labels of `stores`. The only key is "zone".
+// Lists the distinct labels of `stores`.
 std::string PdLabels(const std::vector<placement::StoreStatus>& stores);
 
 inline constexpr std::string_view kEvictLeaderScheduler = "evict-leader-scheduler";

@@ -1,8 +1,11 @@
 // PD's routes for members, stores, their labels and the evict-leader scheduler.
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <set>
 #include <string>
@@ -17,6 +20,7 @@
 #include "api/pd_http/pd_routes.h"
 #include "api/pd_http/region_operators.h"
 #include "api/pd_http/route_advice.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "proto/metapb.pb.h"
 
@@ -143,25 +147,86 @@ HttpResponse ListStoresByLabel(node::Node& node, const HttpRequest& request) {
   const std::string name = AsciiLower(request.Param("name").value_or(""));
   const std::string value = AsciiLower(request.Param("value").value_or(""));
   if ((name + value).find_first_of(R"(^$*+?|()[]{}\)") != std::string::npos) {
-    return HttpMessage(400,
-                       "labels are matched as text, not as regular expressions; `rutile node list` "
-                       "shows all zones");
+    return HttpMessage(
+        400,
+        "labels are matched as text, not as regular expressions; `rutile node label` "
+        "shows all labels");
   }
   return ListStoresIf(node, [&](const StoreStatus& store) {
-    const std::string zone = AsciiLower(store.heartbeat.zone);
-    return !zone.empty() && std::string_view("zone").find(name) != std::string::npos &&
-           zone.find(value) != std::string::npos;
+    return std::ranges::any_of(store.labels, [&](const auto& label) {
+      return label.first.find(name) != std::string::npos &&
+             AsciiLower(label.second).find(value) != std::string::npos;
+    });
   });
+}
+
+// Returns the store that the path names, with all earlier changes of its labels.
+Result<StoreStatus> FindStoreToLabel(placement::Placement& placement, const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const StoreId id, ParseStoreId(request.captures[0]));
+  RUTILE_RETURN_IF_ERROR(AwaitClusterVersion(placement, placement::cluster_version::kStoreLabels));
+  RUTILE_RETURN_IF_ERROR(AwaitCurrentState(placement).status());
+  for (StoreStatus& store : placement.Stores()) {
+    if (store.info.id == id) return std::move(store);
+  }
+  return Status(Code::kNotFound, fmt::format("store {} not found", id.value()));
+}
+
+Result<HttpResponse> Relabel(placement::Placement& placement, const StoreStatus& store,
+                             placement::SetStoreLabels change, std::string_view success) {
+  change.store = store.info.id;
+  // If the configuration of a node that has just started were stored later, it would win.
+  change.configured = store.ConfiguredLabels();
+  RUTILE_RETURN_IF_ERROR(AwaitCommand(placement, change).status());
+  // The caller may read the labels from this node next. The change is made even if the wait fails.
+  static_cast<void>(AwaitCurrentState(placement));
+  return HttpMessage(200, success);
+}
+
+Result<HttpResponse> PostStoreLabels(placement::Placement& placement, const HttpRequest& request) {
+  const auto body = ParseJson<nlohmann::json>(request.body);
+  if (!body.is_object() ||
+      !std::all_of(body.begin(), body.end(), std::mem_fn(&nlohmann::json::is_string))) {
+    return HttpMessage(400, R"(the body must be an object of strings, such as {"rack": "r1"})");
+  }
+  placement::SetStoreLabels change{.removes_all = request.Param("force").has_value()};
+  for (const auto& [key, value] : body.items()) {
+    RUTILE_RETURN_IF_ERROR(placement::AddLabel(key, value.get<std::string>(), &change.changes));
+  }
+  RUTILE_ASSIGN_OR_RETURN(const StoreStatus store, FindStoreToLabel(placement, request));
+  return Relabel(placement, store, std::move(change), "The store's label is updated.");
+}
+
+Result<HttpResponse> DeleteStoreLabel(placement::Placement& placement, const HttpRequest& request) {
+  const auto body = ParseJson<nlohmann::json>(request.body);
+  if (!body.is_string())
+    return HttpMessage(400, "the body must be the label's key as a JSON string");
+  const std::string key = AsciiLower(body.get<std::string>());
+  placement::SetStoreLabels change;
+  RUTILE_RETURN_IF_ERROR(placement::AddLabel(key, "", &change.changes));
+  RUTILE_ASSIGN_OR_RETURN(const StoreStatus store, FindStoreToLabel(placement, request));
+  if (!store.labels.contains(key)) {
+    return HttpMessage(400, fmt::format("the label key {} does not exist", key));
+  }
+  return Relabel(placement, store, std::move(change),
+                 fmt::format("The label {} is deleted for store {}.", key, store.info.id.value()));
+}
+
+void AddStoreLabelRoutes(PdApi& api, node::Node& node) {
+  placement::Placement& placement = node.placement();
+  api.Get("labels/stores", std::bind_front(ListStoresByLabel, std::ref(node)));
+  api.Get("labels", [&placement](const HttpRequest&) {
+    return HttpResponse{.body = PdLabels(placement.Stores())};
+  });
+  api.OperatorChange("POST", "store/{}/label",
+                     std::bind_front(PostStoreLabels, std::ref(placement)));
+  api.OperatorChange("DELETE", "store/{}/label",
+                     std::bind_front(DeleteStoreLabel, std::ref(placement)));
 }
 
 void AddStoreRoutes(PdApi& api, node::Node& node) {
   placement::Placement& placement = node.placement();
   api.Get("stores", [&node](const HttpRequest& request) { return ListStores(node, request); });
   api.Get("stores/check", std::bind_front(ListStoresByStateName, std::ref(node)));
-  api.Get("labels/stores", std::bind_front(ListStoresByLabel, std::ref(node)));
-  api.Get("labels", [&placement](const HttpRequest&) {
-    return HttpResponse{.body = PdLabels(placement.Stores())};
-  });
   api.Get("store/{}", [&node](const HttpRequest& request) -> Result<HttpResponse> {
     RUTILE_ASSIGN_OR_RETURN(const StoreId id, ParseStoreId(request.captures[0]));
     for (const StoreStatus& store : node.placement().Stores(/*with_tombstones=*/true)) {
@@ -246,6 +311,7 @@ void AddSchedulerRoutes(PdApi& api, placement::Placement& placement) {
 void AddPdNodeRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   AddMemberRoutes(api, stores);
   AddStoreRoutes(api, stores->node());
+  AddStoreLabelRoutes(api, stores->node());
   AddSchedulerRoutes(api, stores->node().placement());
 }
 

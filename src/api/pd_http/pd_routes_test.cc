@@ -292,7 +292,7 @@ TEST_F(PdRoutesTest, AZoneThatIsNotUtf8CanBeShown) {
   const placement::StoreInfo other{.id = StoreId(2), .name = "n2", .address = "127.0.0.1:20161"};
   ASSERT_TRUE(AwaitCommand(node_.placement(), placement::PutStore{other}).ok());
   node_.placement().heartbeats().OnReport(
-      Encode(placement::StoreHeartbeat{.store = other.id, .zone = "z\xFCrich"}));
+      Encode(placement::StoreHeartbeat{.store = other.id, .labels = {{"zone", "z\xFCrich"}}}));
   const Json store = Get("api/v1/store/2");
   EXPECT_THAT(store["store"]["labels"][0]["value"].get<std::string>(), EndsWith("rich"));
   EXPECT_THAT(node_.node().DescribeCluster(), HasSubstr("rich"));

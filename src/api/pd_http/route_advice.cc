@@ -39,8 +39,6 @@ constexpr RouteAdvice kRouteAdvice[] = {
     {"pd/api/v1/scheduler", "", kSchedulerAdvice},
     {"pd/api/v1/service-middleware/", "",
      "there is no equivalent, because requests have no rate limits"},
-    {"pd/api/v1/store/", "/label",
-     "a node's only label is its zone; restart it with `rutile serve --zone ZONE`"},
     {"pd/api/v1/store/", "/weight",
      "there is no equivalent, because stores are weighted by the size of their disks"},
     {"pd/api/v1/store", "/limit",

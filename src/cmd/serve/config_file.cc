@@ -26,6 +26,21 @@ std::optional<std::string> AsString(const toml::node& node) {
   return std::nullopt;
 }
 
+// Also accepts a table, or an array of "KEY=VALUE".
+std::optional<std::string> AsPairs(const toml::node& node) {
+  std::string pairs;
+  if (const toml::table* table = node.as_table()) {
+    for (const auto& [key, value] : *table) {
+      pairs += fmt::format(",{}={}", key.str(), AsString(value).value_or(""));
+    }
+  } else if (const toml::array* array = node.as_array()) {
+    for (const toml::node& pair : *array) pairs += "," + AsString(pair).value_or("=");
+  } else {
+    return AsString(node);
+  }
+  return pairs.erase(0, 1);
+}
+
 // Returns whether the line with this number, counted from 1, gives a key a value that TOML accepts
 // only in quotes.
 bool LacksQuotes(const std::string& contents, std::size_t number) {
@@ -74,7 +89,8 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
                                   "'; the keys are the long options of 'rutile serve --help'");
       continue;
     }
-    const std::optional<std::string> text = AsString(node);
+    const config::Setting* setting = registry.Find(option->get_single_name());
+    const auto text = setting != nullptr && setting->is_map ? AsPairs(node) : AsString(node);
     if (!text) {
       add_error(node.source(), "'" + name + "' must be a string, an integer or a boolean");
       continue;
@@ -99,7 +115,6 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
       add_error(node.source(), MessageOf(error));
       continue;
     }
-    const config::Setting* setting = registry.Find(option->get_single_name());
     const Status valid = setting != nullptr ? setting->Set(option->results().back()) : Status();
     if (!valid.ok()) add_error(node.source(), std::string(valid.message()));
   }

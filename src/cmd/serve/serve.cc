@@ -1,3 +1,4 @@
+#include <fmt/ranges.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -221,7 +222,9 @@ server::GivenSettings::Values SettingsGivenTo(const CLI::App& command) {
   for (const config::Setting& setting : registry.settings()) {
     const std::string name(setting.name);
     const CLI::Option* option = command.get_option("--" + name);
-    if (option->count() > 0) values[name] = option->results().back();
+    if (option->count() == 0) continue;
+    values[name] = setting.is_map ? fmt::format("{}", fmt::join(option->results(), ","))
+                                  : option->results().back();
   }
   return values;
 }
@@ -253,7 +256,6 @@ Result<int> Serve(ServeCommand* serve, CLI::App& command) {
     const bool is_new = node::LoadIdentity(files).status().code() == Code::kNotFound;
     if (is_new && !serve->restore_identity) return names;
     PrintWarning(names.message());
-    options.zone = Printable(options.zone);
   }
   RUTILE_RETURN_IF_ERROR(CheckExternalStorage(options));
   RUTILE_RETURN_IF_ERROR(CheckFiles(options, serve->check_config));

@@ -13,7 +13,9 @@ void AddSettingFlag(CLI::App& command, const config::Setting& setting) {
                             ->description(setting.Describe())
                             ->group(std::string(setting.section))
                             ->option_text(std::string(setting.placeholder))
+                            ->envname(std::string(setting.variable))
                             ->default_str(setting.Get());
+  if (setting.is_map) option->take_all();
   // The help and the conversion of units recognize a flag's type by CLI11's name for it.
   if (setting.is_boolean()) {
     option->type_name("BOOLEAN")->default_str(setting.Get() == "true" ? "1" : "0");

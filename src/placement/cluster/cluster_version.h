@@ -25,6 +25,8 @@ inline constexpr std::uint64_t kChangeFeeds = 6;
 inline constexpr std::uint64_t kVersionGuard = 7;
 // The same version adds placement rules and label rules.
 inline constexpr std::uint64_t kPlacementRules = 7;
+// The same version stores the labels of stores.
+inline constexpr std::uint64_t kStoreLabels = 7;
 inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version

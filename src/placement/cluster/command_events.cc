@@ -39,6 +39,13 @@ void ReportCommand(const Command& command, const State& before, Logger& logger) 
     if (from == set->state || from == StoreState::kTombstone) return;
     const StateChangeText text = DescribeStateChange(from, set->state);
     RUTILE_EVENT(logger, kInfo, kNode, text.message, text.reason, {"store", ToString(set->store)});
+  } else if (const auto* relabel = std::get_if<SetStoreLabels>(&command)) {
+    const Labels labels = relabel->AppliedTo(before).effective;
+    if (labels == before.LabelsOf(relabel->store).effective) return;
+    const bool is_requested = relabel->removes_all || !relabel->changes.empty();
+    RUTILE_EVENT(logger, kInfo, kNode, "node labels changed",
+                 is_requested ? "requested" : "configured", {"store", ToString(relabel->store)},
+                 {"labels", FormatLabels(labels)});
   } else if (const auto* replicas = std::get_if<SetReplicas>(&command)) {
     if (before.replicas == 0 || before.replicas == replicas->count) return;
     RUTILE_EVENT(logger, kInfo, kSetting, "replication factor changed", "requested",
@@ -55,6 +62,7 @@ void ReportCommand(const Command& command, const State& before, Logger& logger) 
 bool IsReportedCommand(const Command& command) {
   return std::holds_alternative<AddStore>(command) ||
          std::holds_alternative<SetStoreState>(command) ||
+         std::holds_alternative<SetStoreLabels>(command) ||
          std::holds_alternative<SetReplicas>(command) ||
          std::holds_alternative<RaiseClusterVersion>(command);
 }

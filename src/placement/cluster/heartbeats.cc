@@ -97,7 +97,7 @@ StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
                            .cluster_version = options_.cluster_version,
                            .process = process_,
                            .reports_health = true,
-                           .zone = options_.zone,
+                           .labels = options_.labels,
                            .replicas = deps_.store.CountReplicas(),
                            .is_encrypted = options_.is_encrypted,
                            .accepts_fenced_steps = true};
@@ -183,6 +183,7 @@ void Heartbeats::HandleStoreHeartbeat(const StoreHeartbeat& heartbeat) {
   const bool is_own = heartbeat.store == self().id;
   deps_.clock_sync.OnHeartbeat(heartbeat, is_own, now);
   const bool has_missed_reports = deps_.stores.OnStoreHeartbeat(heartbeat, now);
+  RegisterLabels(heartbeat);
   if (has_missed_reports && !is_own) {
     deps_.executor.Post([this, store = heartbeat.store] { SendFullReport(store); });
   }
@@ -213,14 +214,31 @@ void Heartbeats::RegisterStore(const StoreInfo& info) {
   const std::shared_ptr<const State> state = deps_.group.View();
   const auto known = state->stores.find(info.id);
   if (known != state->stores.end() && known->second == info) return;
+  Register(info.id, PutStore{info});
+}
+
+void Heartbeats::RegisterLabels(const StoreHeartbeat& heartbeat) {
+  const std::shared_ptr<const State> state = deps_.group.View();
+  const StoreId id = heartbeat.store;
+  if (state->cluster_version < cluster_version::kStoreLabels || !state->stores.contains(id) ||
+      state->StateOf(id) == StoreState::kTombstone ||
+      state->LabelsOf(id).configured == heartbeat.labels || !deps_.group.IsLeader()) {
+    return;
+  }
+  deps_.executor.Post([this, id, labels = heartbeat.labels] {
+    Register(id, SetStoreLabels{.store = id, .configured = labels});
+  });
+}
+
+void Heartbeats::Register(StoreId store, const Command& command) {
   {
     MutexLock lock(mutex_);
-    if (!registering_.insert(info.id).second) return;
+    if (!registering_.insert(store).second) return;
   }
-  deps_.proposer.Execute(PutStore{info}, [this, id = info.id](const Result<std::string>&) {
+  deps_.proposer.Execute(command, [this, store](const Result<std::string>&) {
     // If the command has failed, the store's next report tries again.
     MutexLock lock(mutex_);
-    registering_.erase(id);
+    registering_.erase(store);
   });
 }
 

@@ -54,7 +54,7 @@ class Heartbeats {
 
   // The constant fields of the store heartbeat; see StoreHeartbeat.
   struct Options {
-    std::string zone = {};
+    Labels labels = {};
     bool is_encrypted = false;
     std::uint64_t cluster_version = cluster_version::kNewest;
   };
@@ -117,6 +117,10 @@ class Heartbeats {
   void HandleRegionReport(std::string_view payload);
   // On the leader, proposes the store's record unless the replicated state already has it.
   void RegisterStore(const StoreInfo& info);
+  // Does the same for the labels that the store was started with.
+  void RegisterLabels(const StoreHeartbeat& heartbeat);
+  // Proposes `command` unless another registration of the store is in flight.
+  void Register(StoreId store, const Command& command);
 
   const StoreInfo& self() const { return deps_.membership.self(); }
 
@@ -135,7 +139,7 @@ class Heartbeats {
   ProcessInfo process_info_ GUARDED_BY(mutex_);
   NodeLoad load_ GUARDED_BY(mutex_);
   bool is_stopping_ GUARDED_BY(mutex_) = false;
-  // The stores for which a PutStore command is in flight.
+  // The stores for which a registration is in flight.
   std::set<StoreId> registering_ GUARDED_BY(mutex_);
 };
 

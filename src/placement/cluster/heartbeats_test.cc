@@ -40,7 +40,7 @@ class HeartbeatsTest : public PlacementFixture {
   RecordingStore store_;
   RegionDirectory regions_;
   Heartbeats heartbeats_{
-      {.zone = "z"},
+      {.labels = {{"zone", "z"}}},
       {store_, group_, proposer_, membership_, stores_, regions_, clock_sync_, clock_, executor_}};
 };
 
@@ -53,7 +53,7 @@ TEST_F(HeartbeatsTest, NodeReceivesItsOwnHeartbeats) {
   heartbeats_.Broadcast();
   EXPECT_EQ(regions_.FindRoute("key")->leader->id, PeerId(21));
   const StoreHeartbeat own = stores_.Stores(/*with_tombstones=*/false).at(0).heartbeat;
-  EXPECT_EQ(own.zone, "z");
+  EXPECT_EQ(own.labels.at("zone"), "z");
   EXPECT_EQ(own.free_mib, 42U);
   EXPECT_EQ(own.leader_time, (StoreHeartbeat::LeaderTime{Term(1), clock_.WallMillis()}));
 }
@@ -81,6 +81,21 @@ TEST_F(HeartbeatsTest, LeaderRegistersAStoreOnce) {
   EXPECT_EQ(group_.View()->stores.at(StoreId(1)), InfoOf(1));
   heartbeats_.Broadcast();
   EXPECT_TRUE(group_.proposals().empty());
+}
+
+TEST_F(HeartbeatsTest, LeaderStoresLabelsOnceTheClusterVersionAllowsIt) {
+  group_.Apply(PutStore{InfoOf(1)});
+  const auto count_proposals = [this] {
+    heartbeats_.Broadcast();
+    executor_.RunAll();
+    return group_.proposals().size();
+  };
+  EXPECT_EQ(count_proposals(), 0U);
+  group_.Apply(RaiseClusterVersion{cluster_version::kStoreLabels});
+  EXPECT_EQ(count_proposals(), 1U);
+  group_.CommitAll();
+  EXPECT_EQ(FormatLabels(group_.View()->LabelsOf(StoreId(1)).effective), "zone=z");
+  EXPECT_EQ(count_proposals(), 0U);
 }
 
 TEST_F(HeartbeatsTest, ReportOfATombstoneIsAnsweredWithARemovalNotice) {

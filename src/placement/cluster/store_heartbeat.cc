@@ -35,6 +35,7 @@ enum HeartbeatField : std::uint64_t {
   kDiskMib = 34,
   kRutileVersion = 35,
   kWasSlow = 36,
+  kLabel = 37,
 };
 
 // A condition that only a later release knows counts as the worst.
@@ -49,6 +50,12 @@ void PutField(HeartbeatField field, std::string_view value, std::string* out) {
   codec::PutBytes(out, value);
 }
 
+// Nodes of earlier releases do not check their zones, so the text is escaped.
+void ReceiveLabel(std::string_view key, std::string_view value, Labels* labels) {
+  if (key.empty() || value.empty() || labels->size() == kMaxLabels) return;
+  (*labels)[Printable(key)] = Printable(value);
+}
+
 }  // namespace
 
 std::string Encode(const StoreHeartbeat& heartbeat) {
@@ -61,7 +68,11 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
   PutField(kProcess, codec::EncodeFields(heartbeat.process), &out);
   if (heartbeat.reports_health) PutField(kReportsHealth, codec::EncodeFields(1), &out);
   PutField(kFreeMib, codec::EncodeFields(heartbeat.free_mib), &out);
-  if (!heartbeat.zone.empty()) PutField(kZone, heartbeat.zone, &out);
+  for (const auto& [key, value] : heartbeat.labels) {
+    // Earlier releases know only the zone.
+    key == kZoneLabel ? PutField(kZone, value, &out)
+                      : PutField(kLabel, codec::EncodeFields(key) + value, &out);
+  }
   if (heartbeat.is_encrypted) PutField(kIsEncrypted, codec::EncodeFields(1), &out);
   if (heartbeat.is_stopping) PutField(kIsStopping, codec::EncodeFields(1), &out);
   if (heartbeat.is_slow) PutField(kIsSlow, codec::EncodeFields(1), &out);
@@ -111,8 +122,12 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kProcess: heartbeat.process = number.Varint(); break;
       case kReportsHealth: heartbeat.reports_health = number.Varint() != 0; break;
       case kFreeMib: heartbeat.free_mib = number.Varint(); break;
-      // Nodes of earlier releases do not check their zones.
-      case kZone: heartbeat.zone = Printable(value); break;
+      case kZone: ReceiveLabel(kZoneLabel, value, &heartbeat.labels); break;
+      case kLabel: {
+        const std::string_view key = number.Bytes();
+        ReceiveLabel(key, number.rest(), &heartbeat.labels);
+        break;
+      }
       case kRequests: heartbeat.load.requests_per_second = number.Varint(); break;
       case kWriteP99: heartbeat.load.write_p99_us = number.Varint(); break;
       case kReadP99: heartbeat.load.read_p99_us = number.Varint(); break;

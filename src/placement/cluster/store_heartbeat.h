@@ -7,6 +7,7 @@
 
 #include "base/ids.h"
 #include "placement/cluster/cluster_version.h"
+#include "placement/cluster/labels.h"
 #include "store/disk/disk_condition.h"
 
 namespace rutile::placement {
@@ -63,7 +64,7 @@ struct StoreHeartbeat {
   std::uint64_t process = 0;
   bool reports_health = false;  // Earlier releases send no health reports.
   std::uint64_t free_mib = 0;   // The free space on its disk.
-  std::string zone = {};        // It is empty if the node has no zone label.
+  Labels labels = {};           // The configured ones. StoreStatus has those in effect.
   NodeLoad load = {};
   bool is_slow = false;      // Writes wait unusually long for its Raft log.
   bool was_slow = false;     // Its Raft log was slow recently; see store::SlowLogProbation.

@@ -8,8 +8,8 @@ namespace rutile::placement {
 namespace {
 
 TEST(StoreHeartbeat, AZoneThatIsNotPrintableIsEscaped) {
-  const StoreHeartbeat heartbeat{.store = StoreId(7), .zone = "z\xFCrich"};
-  EXPECT_EQ(DecodeStoreHeartbeat(Encode(heartbeat)).value().zone, "z\\xfcrich");
+  const StoreHeartbeat heartbeat{.store = StoreId(7), .labels = {{"zone", "z\xFCrich"}}};
+  EXPECT_EQ(DecodeStoreHeartbeat(Encode(heartbeat)).value().labels.at("zone"), "z\\xfcrich");
 }
 
 TEST(StoreHeartbeat, RoundTrips) {
@@ -20,7 +20,7 @@ TEST(StoreHeartbeat, RoundTrips) {
       .cluster_version = 2,
       .process = 5,
       .free_mib = 6,
-      .zone = "west",
+      .labels = {{"rack", "r1"}, {"zone", "west"}},
       .load = {.requests_per_second = 100'000, .write_p99_us = 900, .read_p99_us = 80},
       .is_slow = true,
       .was_slow = true,

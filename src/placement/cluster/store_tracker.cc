@@ -16,6 +16,11 @@ constexpr Duration kMaxHeartbeatLag = Seconds(5);
 
 }  // namespace
 
+std::optional<Labels> StoreStatus::ConfiguredLabels() const {
+  if (heartbeat.store.IsZero() || heartbeat_age > kMaxHeartbeatGap) return std::nullopt;
+  return heartbeat.labels;
+}
+
 std::string StoreStatus::RutileVersion() const {
   const ProcessInfo& process = heartbeat.process_info;
   if (!process.version.empty()) return process.version;
@@ -63,6 +68,12 @@ std::vector<StoreStatus> StoreTracker::Stores(bool with_tombstones) const {
     if (const auto last = heartbeats_.find(id); last != heartbeats_.end()) {
       status.heartbeat = last->second.heartbeat;
     }
+    // The record may be newer than an old heartbeat, and older than a recent one.
+    StoreLabels labels = state->LabelsOf(id);
+    if (!state->store_labels.contains(id) || status.ConfiguredLabels()) {
+      labels.Configure(status.heartbeat.labels);
+    }
+    status.labels = std::move(labels.effective);
     all.push_back(std::move(status));
   }
   return all;

@@ -35,8 +35,10 @@ struct StoreStatus {
   // How far its wall clock is ahead of the others, if that is beyond the tolerance.
   std::optional<Duration> clock_skew = {};
   StoreHeartbeat heartbeat = {};  // Its last store heartbeat.
-  Labels labels = {};
+  Labels labels = {};             // Its labels in effect; see StoreLabels.
 
+  // Returns the labels that the store was started with, if its last heartbeat is recent.
+  std::optional<Labels> ConfiguredLabels() const;
   // Returns the release of Rutile that the store ran when it last reported, or kOlderRutileVersion.
   // The result is empty if the store has not announced its process since this node started.
   std::string RutileVersion() const;

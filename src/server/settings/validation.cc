@@ -122,10 +122,27 @@ Status CheckHasSecret(const ServerOptions& server) {
                             server.access_control == rpc::AccessControl::kOn ? "on" : "audit"));
 }
 
+Status CompleteLabels(ServerOptions& server) {
+  Result<placement::Labels> labels = placement::ParseLabels(server.label_list);
+  if (!labels.ok()) return labels.status().WithContext("--label");
+  server.labels = std::move(labels).value();
+  if (server.zone.empty()) return {};
+  // An existing node may have a zone that CheckNodeNames() rejects.
+  const std::string zone = Printable(server.zone);
+  if (server.labels.try_emplace(placement::kZoneLabel, zone).first->second != zone) {
+    return Status(Code::kInvalidArgument, "--zone and --label name different zones; give only one");
+  }
+  if (server.labels.size() <= placement::kMaxLabels) return {};
+  return Status(Code::kInvalidArgument,
+                fmt::format("--label: a node has at most {} labels, including its zone",
+                            placement::kMaxLabels));
+}
+
 }  // namespace
 
 Status CompleteServerOptions(const std::set<std::string>& chosen, ServerOptions& server) {
   RUTILE_RETURN_IF_ERROR(CheckHasSecret(server));
+  RUTILE_RETURN_IF_ERROR(CompleteLabels(server));
   SetRaftTimeouts(server.election_timeout, &server.replica);
   if (!chosen.contains("log-memory-bytes")) {
     server.replica.log_memory_bytes =
