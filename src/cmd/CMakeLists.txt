@@ -49,6 +49,7 @@ rutile_library(cmd SOURCES
   main.cc
   options.cc
   output.cc
+  pd_http.cc
   serve/config_file.cc
   serve/free_port.cc
   serve/playground.cc

@@ -82,6 +82,8 @@ class ClientSession final : public job::Cluster {
   // but the last get at most `patience`. `if_too_old` describes a node that lacks the method.
   Result<std::string> CallAny(const std::string& method, const transport::Message& request,
                               const char* if_too_old, Duration patience = Duration::max());
+  // Returns the address of the node that has answered the last CallAny().
+  const std::string& last_address() const { return addresses_.front(); }
   // Lets CallAny() use `address` in addition to the endpoints.
   void AddNodeAddress(const std::string& address);
 

@@ -187,10 +187,16 @@ Result<HttpResponse> SendHttp(const HttpRequest& request) {
   set(CURLOPT_HTTPHEADER, headers.get());
   if (const std::string ca = CaFileFor(request); !ca.empty()) set(CURLOPT_CAINFO, ca.c_str());
   set(CURLOPT_CA_CACHE_TIMEOUT, 0L);  // Each new connection reads the file, which may be rotated.
-  if (request.is_metadata) {
-    set(CURLOPT_PROXY, "");
-    set(CURLOPT_TIMEOUT, kMetadataSeconds);
+  if (!request.cert_file.empty()) {
+    set(CURLOPT_SSLCERT, request.cert_file.c_str());
+    set(CURLOPT_SSLKEY, request.key_file.c_str());
   }
+  if (const long ms = request.is_metadata ? kMetadataSeconds * 1000 : request.direct_timeout_ms) {
+    set(CURLOPT_PROXY, "");
+    set(CURLOPT_TIMEOUT_MS, ms);
+  }
+  // A node must be trusted by the given authorities alone.
+  if (request.direct_timeout_ms != 0) set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
   set(CURLOPT_LOW_SPEED_LIMIT, 1L);

@@ -48,6 +48,11 @@ struct HttpRequest {
   std::size_t max_response_bytes = std::size_t{1} << 20;
   // If it is not null, the transfer fails within about a second after this becomes false.
   const std::atomic<bool>* is_wanted = nullptr;
+  // If it is not zero, the request bypasses any proxy and must end within this time.
+  long direct_timeout_ms = 0;
+  // The PEM files of a client certificate and its key. They may be empty.
+  std::string cert_file = {};
+  std::string key_file = {};
 };
 
 struct HttpResponse {

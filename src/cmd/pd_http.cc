@@ -1,0 +1,47 @@
+#include "cmd/pd_http.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "base/json.h"
+#include "external_storage/s3/http.h"
+#include "proto/pdpb.pb.h"
+
+namespace rutile::cmd {
+
+Result<nlohmann::json> CallPdHttp(ClientSession& session, const std::string& method,
+                                  const std::string& target, const nlohmann::json& body) {
+  // This skips nodes that are down, frozen or of another cluster, and explains TLS errors.
+  RUTILE_RETURN_IF_ERROR(
+      session.CallAny("/pdpb.PD/GetMembers", pdpb::GetMembersRequest(), "is not a node", Seconds(1))
+          .status());
+  const ClientFlags& flags = session.flags();
+  const std::string& address = session.last_address();
+  const std::string text = DumpJson(body);
+  external::s3::HttpRequest request{.method = method,
+                                    .body = text,
+                                    .ca_file = flags.tls.ca,
+                                    .max_response_bytes = std::size_t{256} << 20,
+                                    .direct_timeout_ms = flags.timeout_ms,
+                                    .cert_file = flags.tls.cert,
+                                    .key_file = flags.tls.key};
+  const std::string url = fmt::format("{}://{}{}{}", flags.tls.empty() ? "http" : "https", address,
+                                      target.starts_with('/') ? "" : "/pd/api/v1/", target);
+  RUTILE_ASSIGN_OR_RETURN(request.url, external::s3::Url::Parse(url));
+  if (!flags.token.empty()) request.headers["authorization"] = "Bearer " + flags.token;
+  const Result<external::s3::HttpResponse> response = SendHttp(request);
+  if (!response.ok()) return response.status().WithContext(method + " " + url);
+  const long status = response.value().status;
+  auto json = ParseJson<nlohmann::json>(response.value().body);
+  if (status == 200 && !json.is_discarded()) return Result<nlohmann::json>(std::move(json));
+  const std::string reason =
+      json.is_string()
+          ? json.get<std::string>()
+          : fmt::format("{} {}: unexpected response with status {}", method, url, status);
+  if (status == 404) return Status(Code::kNotFound, reason);
+  if (status == 504) return Status(Code::kDeadlineExceeded, reason);
+  return Status(status < 500 ? Code::kFailedPrecondition : Code::kUnavailable, reason);
+}
+
+}  // namespace rutile::cmd

@@ -1,0 +1,18 @@
+#pragma once
+
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "base/status.h"
+#include "cmd/client_session.h"
+
+namespace rutile::cmd {
+
+// Sends one request to the HTTP API of a node that responds, with the session's credentials, and
+// returns the JSON of its response. `target` is percent-encoded, and relative to /pd/api/v1/ unless
+// it begins with a slash. Only a POST has a body. A rejection becomes an error with the node's
+// reason: kNotFound for 404, and kFailedPrecondition for the other client errors.
+Result<nlohmann::json> CallPdHttp(ClientSession& session, const std::string& method,
+                                  const std::string& target, const nlohmann::json& body = {});
+
+}  // namespace rutile::cmd
