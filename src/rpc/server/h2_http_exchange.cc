@@ -30,10 +30,14 @@ H2HttpExchange::H2HttpExchange(ServerConnection& connection, transport::H2Stream
 void H2HttpExchange::AppendBody(std::string_view bytes) {
   if (is_rejected_) return;
   ServerShared& shared = connection_.shared();
-  if (request_.body.size() + bytes.size() > shared.options.http->limits().max_body_bytes) {
-    return Reject(413);
+  const HttpServer& http = *shared.options.http;
+  if (const std::size_t size = request_.body.size() + bytes.size();
+      size > http.limits().max_body_bytes) {
+    if (const auto rejection = http.AdmitLargeBody(&request_, size))
+      return Reject(rejection->status);
+  } else if (!charge_.TryGrow(shared.deferred_requests, bytes.size())) {
+    return Reject(503);
   }
-  if (!charge_.TryGrow(shared.deferred_requests, bytes.size())) return Reject(503);
   request_.body.append(bytes);
 }
 
@@ -59,6 +63,7 @@ void H2HttpExchange::Finish() {
 void H2HttpExchange::Reject(int status) {
   is_rejected_ = true;
   std::string().swap(request_.body);
+  request_.large_body_slot.reset();
   charge_.Reset();
   stream_.RejectWithHttpStatus(status);
 }

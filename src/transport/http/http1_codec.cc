@@ -38,6 +38,11 @@ class Http1Parser::Impl final : public beast::http::basic_parser</*isRequest=*/t
     return is_done() ? Progress::kComplete : Progress::kNeedMore;
   }
 
+  void AllowLargeBody(AdmitLargeBody admit) {
+    admit_ = std::move(admit);
+    body_limit(std::uint64_t{UINT64_MAX});
+  }
+  bool has_large_body() const { return request_.large_body_slot != nullptr; }
   bool TakeExpectation() { return std::exchange(expects_continue_, false); }
   HttpRequest TakeRequest() { return std::move(request_); }
   const HttpResponse& rejection() const { return *rejection_; }
@@ -70,6 +75,11 @@ class Http1Parser::Impl final : public beast::http::basic_parser</*isRequest=*/t
         413, fmt::format("the request's {} exceeds the limit of {} bytes", part, limit));
   }
 
+  void CheckBodySize(std::uint64_t bytes) {
+    if (admit_ && !rejection_ && bytes > limits_.max_body_bytes)
+      rejection_ = admit_(&request_, bytes);
+  }
+
   void on_request_impl(beast::http::verb /*verb*/, Text method, Text target, int version,
                        Error& /*error*/) override {
     request_.method.assign(method.data(), method.size());
@@ -94,10 +104,12 @@ class Http1Parser::Impl final : public beast::http::basic_parser</*isRequest=*/t
       rejection_ = HttpMessage(417, "the only supported expectation is 100-continue");
     }
     expects_continue_ = !expectation.empty() && !is_http10_;
+    CheckBodySize(content_length().value_or(0));
   }
 
   std::size_t on_body_impl(Text body, Error& /*error*/) override {
     request_.body.append(body.data(), body.size());
+    CheckBodySize(request_.body.size());
     return body.size();
   }
   std::size_t on_chunk_body_impl(std::uint64_t /*remaining*/, Text body, Error& error) override {
@@ -111,6 +123,7 @@ class Http1Parser::Impl final : public beast::http::basic_parser</*isRequest=*/t
   void on_finish_impl(Error&) override {}
 
   const HttpLimits limits_;
+  AdmitLargeBody admit_;
   // Bytes that Beast has not consumed yet. Between calls, fewer than max_header_bytes.
   std::string buffer_;
   std::size_t header_bytes_ = 0;
@@ -124,6 +137,8 @@ Http1Parser::Http1Parser(const HttpLimits& limits) : impl_(std::make_unique<Impl
 Http1Parser::~Http1Parser() = default;
 
 Http1Parser::Progress Http1Parser::Feed(std::string_view bytes) { return impl_->Feed(bytes); }
+void Http1Parser::AllowLargeBody(AdmitLargeBody admit) { impl_->AllowLargeBody(std::move(admit)); }
+bool Http1Parser::has_large_body() const { return impl_->has_large_body(); }
 bool Http1Parser::TakeExpectation() { return impl_->TakeExpectation(); }
 HttpRequest Http1Parser::TakeRequest() { return impl_->TakeRequest(); }
 const HttpResponse& Http1Parser::rejection() const { return impl_->rejection(); }

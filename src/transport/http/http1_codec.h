@@ -1,7 +1,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -23,12 +25,17 @@ class Http1Parser {
   Http1Parser(const Http1Parser&) = delete;
   Http1Parser& operator=(const Http1Parser&) = delete;
 
+  // Lets `admit` decide about a body above max_body_bytes, like HttpServer::AdmitLargeBody().
+  using AdmitLargeBody = std::function<std::optional<HttpResponse>(HttpRequest*, std::uint64_t)>;
+  void AllowLargeBody(AdmitLargeBody admit);
+  bool has_large_body() const;
+
   // Consumes `bytes`. Whatever follows the end of the request is ignored.
   // REQUIRES: every earlier call returned kNeedMore.
   Progress Feed(std::string_view bytes);
   // Returns true once if the client waits for "100 Continue" before it sends the body.
   bool TakeExpectation();
-  // REQUIRES: Feed returned kComplete.
+  // The request is incomplete unless Feed has returned kComplete.
   HttpRequest TakeRequest();
   // Returns the response that rejects the request. REQUIRES: Feed returned kFailed.
   const HttpResponse& rejection() const;

@@ -34,6 +34,7 @@ Http1Connection::~Http1Connection() {
 
 void Http1Connection::Start(Callbacks callbacks) {
   callbacks_ = std::move(callbacks);
+  parser_.AllowLargeBody(callbacks_.admit_large_body);
   watch_ = loop_.Watch(socket_.fd, this);
   EnterStateWithTimeout(State::kReading, limits_.request_timeout);
   Parse(std::exchange(socket_.received, {}));
@@ -43,6 +44,7 @@ void Http1Connection::Start(Callbacks callbacks) {
 
 void Http1Connection::Respond(const HttpResponse& response, QuotaCharge charge) {
   if (state_ > State::kHandling) return;
+  if (state_ == State::kReading) parser_.TakeRequest();  // This frees a rejected body.
   charge_ = std::move(charge);
   state_ = State::kWriting;
   Queue(EncodeHttp1Head(response));
@@ -172,6 +174,9 @@ void Http1Connection::EnterStateWithTimeout(State state, Duration timeout) {
     const auto self = weak.lock();
     if (self == nullptr || self->state_ != state) return;
     if (state != State::kReading) return self->Close();
+    if (self->parser_.has_large_body() && !std::exchange(self->has_extra_time_, true)) {
+      return self->EnterStateWithTimeout(state, self->limits_.response_timeout);
+    }
     self->Respond(HttpMessage(408, "the request did not arrive in time"));
   });
 }

@@ -29,6 +29,7 @@ class Http1Connection final : public posix::EventLoop::Watcher,
     // Receives the request. Respond must follow, unless the server stops.
     std::function<void(HttpRequest)> on_request = {};
     std::function<void()> on_closed = {};
+    Http1Parser::AdmitLargeBody admit_large_body = {};
   };
 
   // `reservation` is released with the connection, and may be null.
@@ -69,7 +70,8 @@ class Http1Connection final : public posix::EventLoop::Watcher,
   // The state only moves forward.
   State state_ = State::kReading;
   Http1Parser parser_;
-  bool is_head_ = false;  // The request's method is HEAD.
+  bool is_head_ = false;         // The request's method is HEAD.
+  bool has_extra_time_ = false;  // The timeout was extended for a large body.
   bool input_ended_ = false;
   // The number of bytes of socket_.unsent that have been written.
   std::size_t written_ = 0;

@@ -13,6 +13,10 @@ struct HttpLimits {
   std::size_t max_header_bytes = std::size_t{16} << 10;
   // The size of the body, both as it is sent and after decompression.
   std::size_t max_body_bytes = std::size_t{1} << 20;
+  // The size of an uncompressed body on a route that takes large ones, and the number of requests
+  // that may exceed max_body_bytes at the same time.
+  std::size_t max_large_body_bytes = std::size_t{32} << 20;
+  std::size_t max_large_bodies = 2;
   // The number of HTTP/1 connections. A further one evicts the oldest that is not waiting for its
   // handler.
   std::size_t max_connections = 128;
@@ -21,7 +25,8 @@ struct HttpLimits {
   std::size_t max_pending_requests = 56;
   // The total size of the large HTTP/1 responses that their clients have not read yet.
   std::size_t max_unsent_bytes = std::size_t{256} << 20;
-  // The time in which a client must send its whole request, and read the whole response.
+  // The time in which a client must send its whole request, and read the whole response. A large
+  // body gets both times.
   Duration request_timeout = Seconds(5);
   Duration response_timeout = Seconds(60);
 };

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -40,6 +41,8 @@ struct HttpRequest {
   // The router fills these: the decoded query, and what the route's placeholders matched.
   std::multimap<std::string, std::string, std::less<>> query = {};
   std::vector<std::string> captures = {};
+  // It is set if HttpServer::AdmitLargeBody() has admitted the request.
+  std::shared_ptr<void> large_body_slot = {};
 };
 
 inline constexpr char kJsonContent[] = "application/json; charset=UTF-8";

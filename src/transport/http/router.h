@@ -27,6 +27,7 @@ struct HttpRoute {
   std::string pattern = {};
   RouteCost cost = RouteCost::kCompute;
   HttpHandler handler = {};
+  bool takes_large_body = false;  // See HttpLimits::max_large_body_bytes.
 };
 
 // Finds the route for a request. A GET route also serves HEAD.

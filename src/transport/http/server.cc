@@ -1,5 +1,7 @@
 #include "transport/http/server.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <future>
 #include <string>
@@ -50,6 +52,7 @@ HttpServer::HttpServer(HttpService service, const HttpLimits& limits)
     : service_(std::move(service)),
       limits_(limits),
       unsent_(limits.max_unsent_bytes),
+      large_bodies_(std::make_shared<MemoryQuota>(limits.max_large_bodies)),
       compute_pool_("http-compute", kComputeThreads, limits.max_pending_requests),
       blocking_pool_("http-blocking", kBlockingThreads, limits.max_pending_requests) {}
 
@@ -86,7 +89,8 @@ void HttpServer::Admit(const std::shared_ptr<Http1Connection>& connection) {
   };
   connection->Start(
       {.on_request = [this, reply](HttpRequest request) { Handle(std::move(request), reply); },
-       .on_closed = [this, id] { connections_.erase(id); }});
+       .on_closed = [this, id] { connections_.erase(id); },
+       .admit_large_body = std::bind_front(&HttpServer::AdmitLargeBody, this)});
 }
 
 bool HttpServer::EvictOldest() {
@@ -114,6 +118,25 @@ void HttpServer::Handle(HttpRequest request, const Reply& reply) {
   if (response) reply(WithCommonHeaders(*std::move(response)));
 }
 
+std::optional<HttpResponse> HttpServer::AdmitLargeBody(HttpRequest* request,
+                                                       std::uint64_t bytes) const {
+  if (request->large_body_slot != nullptr && bytes <= limits_.max_large_body_bytes) return {};
+  HttpRequest head{.method = request->method, .target = request->target};
+  const Result<const HttpRoute*> route = service_.router.Match(&head);
+  const bool may_be_large =
+      route.ok() && route.value() != nullptr && route.value()->takes_large_body;
+  const std::size_t limit = may_be_large ? limits_.max_large_body_bytes : limits_.max_body_bytes;
+  if (bytes > limit) {
+    return HttpMessage(413, fmt::format("the request's body exceeds the limit of {} bytes", limit));
+  }
+  if (!large_bodies_->TryAcquire(1)) {
+    return HttpMessage(503, "too many large requests are in progress; try again later");
+  }
+  request->large_body_slot.reset(large_bodies_.get(),
+                                 [slots = large_bodies_](void*) { slots->Release(1); });
+  return {};
+}
+
 std::optional<HttpResponse> HttpServer::Dispatch(HttpRequest request, const Reply& reply) {
   if (service_.authenticate) {
     if (auto rejection = service_.authenticate(request)) return rejection;
@@ -129,7 +152,9 @@ std::optional<HttpResponse> HttpServer::Dispatch(HttpRequest request, const Repl
   WorkerPool& pool = route->cost == RouteCost::kCompute ? compute_pool_ : blocking_pool_;
   const bool accepted =
       pool.TrySubmit([this, route, request = std::move(request), reply]() mutable {
-        reply(WithCommonHeaders(CatchAs500([&] { return Run(route->handler, &request); })));
+        HttpResponse response = CatchAs500([&] { return Run(route->handler, &request); });
+        request.large_body_slot.reset();  // The client's next request may need it.
+        reply(WithCommonHeaders(std::move(response)));
       });
   if (accepted) return std::nullopt;
   return HttpMessage(503, "too many HTTP requests are waiting; try again later");

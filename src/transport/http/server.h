@@ -52,6 +52,9 @@ class HttpServer {
   void Adopt(transport::AcceptedSocket socket, std::shared_ptr<void> reservation = nullptr);
   // Answers a complete request. HTTP/2 streams enter here.
   void Handle(HttpRequest request, const Reply& reply);
+  // Lets the body of `request` grow to `bytes`, which is above max_body_bytes, or returns the
+  // response that rejects it. The request needs only its method and target.
+  std::optional<HttpResponse> AdmitLargeBody(HttpRequest* request, std::uint64_t bytes) const;
   // Waits for the handlers that are running, and closes all connections. Idempotent.
   void Stop();
 
@@ -68,6 +71,8 @@ class HttpServer {
   const HttpService service_;
   const HttpLimits limits_;
   MemoryQuota unsent_;
+  // It counts requests, which share it because an HTTP/2 stream can outlive the server.
+  const std::shared_ptr<MemoryQuota> large_bodies_;
   // Only the loop uses these two. Ids increase, so the oldest connection comes first.
   std::map<std::uint64_t, std::shared_ptr<Http1Connection>> connections_;
   std::uint64_t next_id_ = 0;

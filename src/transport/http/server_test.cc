@@ -54,6 +54,8 @@ class HttpServerTest : public ::testing::Test {
     };
     add("GET", "/health", RouteCost::kInstant, echo);
     add("POST", "/echo", RouteCost::kCompute, echo);
+    service.router.Add(
+        {.method = "POST", .pattern = "/bulk", .handler = echo, .takes_large_body = true});
     add("GET", "/large", RouteCost::kCompute,
         [](const HttpRequest&) { return HttpResponse{.body = std::string(kLargeBytes, 'x')}; });
     add("GET", "/throw/instant", RouteCost::kInstant, fail);
@@ -139,6 +141,26 @@ TEST_F(HttpServerTest, ContinueIsSentOnlyForABodyWithinTheLimit) {
   EXPECT_EQ(client.ReadSome(), "HTTP/1.1 100 Continue\r\n\r\n");
   EXPECT_EQ(client.Exchange("ok").body, "ok");
   EXPECT_EQ(Connect().Exchange(head + "3\r\n\r\n").status, 413);
+}
+
+TEST_F(HttpServerTest, LargeBodiesNeedTheirRouteAndAFreeSlot) {
+  Start({.max_body_bytes = 2, .max_large_body_bytes = 4, .max_large_bodies = 1});
+  const auto post = [this](const std::string& body) {
+    return Connect().Exchange(TestHttpClient::Request("POST", "/bulk", body)).status;
+  };
+  EXPECT_EQ(Echo("abc").status, 413);
+  EXPECT_EQ(post("abcde"), 413);
+  const std::string head = "POST /bulk HTTP/1.1\r\n";
+  EXPECT_EQ(
+      Connect().Exchange(head + "Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n").status,
+      413);
+  const TestHttpClient slow = Connect();
+  slow.Send(head + "Expect: 100-continue\r\nContent-Length: 4\r\n\r\n");
+  EXPECT_THAT(slow.ReadSome(), HasSubstr("100 Continue"));
+  EXPECT_EQ(post("abc"), 503);
+  EXPECT_EQ(post("ab"), 200);
+  EXPECT_EQ(slow.Exchange("abcd").body, "abcd");
+  EXPECT_EQ(post("abc"), 200);
 }
 
 TEST_F(HttpServerTest, AnIncompleteRequestTimesOut) {
