@@ -13,7 +13,9 @@ namespace {
 using Outcome = LeaderResponse::Outcome;
 
 constexpr std::uint8_t kRelayFormat = 1;
-enum class RelayMessage : std::uint8_t { kRequest = 1, kResponse = 2 };
+// On a slow link, an inquiry could overtake a larger command.
+constexpr std::size_t kMaxInquiredBytes = std::size_t{8} << 10;
+enum class RelayMessage : std::uint8_t { kRequest = 1, kResponse = 2, kInquiry = 3 };
 
 // `code` is the kind of a request or the outcome of a response.
 std::string EncodeRelayed(RelayMessage kind, std::uint64_t id, std::uint8_t code,
@@ -63,9 +65,34 @@ void LeaderRelay::Send(StoreId leader, const std::shared_ptr<Call>& call) {
   const Duration left = std::max(call->deadline - deps_.clock.Now(), Duration());
   deps_.executor.PostAfter(call->request.is_idempotent() ? std::min(left, kResponseTimeout) : left,
                            [this, id] { OnTimeout(id, "the placement leader did not respond"); });
+  if (!call->request.is_idempotent() && call->request.payload.size() <= kMaxInquiredBytes) {
+    deps_.executor.PostAfter(kInquiryDelay, [this, id] { Inquire(id); });
+  }
   deps_.send(leader,
              EncodeRelayed(RelayMessage::kRequest, id,
                            static_cast<std::uint8_t>(call->request.kind), call->request.payload));
+}
+
+// The command itself cannot be sent again, because a leader that has restarted would repeat it.
+void LeaderRelay::Inquire(std::uint64_t id) {
+  StoreId leader;
+  {
+    MutexLock lock(mutex_);
+    const auto found = in_flight_.find(id);
+    if (found == in_flight_.end()) return;
+    leader = found->second.to;
+  }
+  deps_.send(leader, EncodeRelayed(RelayMessage::kInquiry, id, 0, {}));
+}
+
+void LeaderRelay::OnInquiry(StoreId from, std::uint64_t id) {
+  {
+    MutexLock lock(mutex_);
+    if (executing_.contains({from, id})) return;
+  }
+  deps_.send(
+      from, EncodeRelayed(RelayMessage::kResponse, id, static_cast<std::uint8_t>(Outcome::kUnknown),
+                          "the command or its response was lost between two nodes"));
 }
 
 void LeaderRelay::Finish(const std::shared_ptr<Call>& call, LeaderResponse response) {
@@ -121,6 +148,7 @@ void LeaderRelay::OnResponse(std::uint64_t id, LeaderResponse response) {
 bool LeaderRelay::IsDuplicate(StoreId from, std::uint64_t id) {
   MutexLock lock(mutex_);
   if (!seen_.emplace(from, id).second) return true;
+  executing_.emplace(from, id);
   seen_in_order_.emplace_back(from, id);
   if (seen_in_order_.size() > kMaxSeenCommands) {
     seen_.erase(seen_in_order_.front());
@@ -139,6 +167,8 @@ void LeaderRelay::OnRequest(StoreId from, std::uint64_t id, const LeaderRequest&
     }
     deps_.send(from, EncodeRelayed(RelayMessage::kResponse, id,
                                    static_cast<std::uint8_t>(response.outcome), response.body));
+    MutexLock lock(mutex_);
+    executing_.erase({from, id});
   });
 }
 
@@ -154,6 +184,7 @@ void LeaderRelay::OnDatagram(StoreId from, std::string_view payload) {
     case RelayMessage::kRequest:
       return OnRequest(
           from, id, {.kind = static_cast<LeaderRequest::Kind>(code), .payload = std::move(body)});
+    case RelayMessage::kInquiry: return OnInquiry(from, id);
     case RelayMessage::kResponse:
       return OnResponse(id, {.outcome = static_cast<Outcome>(code), .body = std::move(body)});
   }

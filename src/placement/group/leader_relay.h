@@ -105,6 +105,9 @@ class LeaderRelay {
   static constexpr Duration kTimeout = Seconds(5);
   // How long to wait for the response to an idempotent request, or for one from a former leader.
   static constexpr Duration kResponseTimeout = Seconds(1);
+  // After this time, the sender of a command asks whether the leader is still executing it. A link
+  // that has lost the command or its response has a detour by then.
+  static constexpr Duration kInquiryDelay = Seconds(2);
   static constexpr Duration kRetryBackoff = Milliseconds(50);
   // Limits a command or response that is sent to another node. The transport's limit is only
   // slightly higher, and exceeding it would lose all other messages on the same connection.
@@ -130,6 +133,8 @@ class LeaderRelay {
   // Records a command and returns whether it was received before. The network can duplicate
   // messages.
   bool IsDuplicate(StoreId from, std::uint64_t id);
+  void Inquire(std::uint64_t id);
+  void OnInquiry(StoreId from, std::uint64_t id);
   void OnResponse(std::uint64_t id, LeaderResponse response);
   void OnTimeout(std::uint64_t id, const char* reason);
 
@@ -144,6 +149,7 @@ class LeaderRelay {
   using CommandId = std::pair<StoreId, std::uint64_t>;
   std::set<CommandId> seen_ GUARDED_BY(mutex_);
   std::deque<CommandId> seen_in_order_ GUARDED_BY(mutex_);
+  std::set<CommandId> executing_ GUARDED_BY(mutex_);  // Those that have no response yet.
 };
 
 }  // namespace rutile::placement

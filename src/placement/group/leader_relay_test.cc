@@ -47,6 +47,10 @@ class LeaderRelayTest : public ::testing::Test {
         .leader = [this] { return known_leader_; },
         .serve =
             [this, self](const LeaderRequest& request, LeaderRelay::Done done) {
+              if (request.payload == "slow") {
+                finish_slow_ = std::move(done);
+                return;
+              }
               if (self != actual_leader_)
                 return done({.outcome = Outcome::kRetryable, .body = "not leader"});
               done({.outcome = Outcome::kDone, .body = request.payload + " by " + ToString(self)});
@@ -82,6 +86,7 @@ class LeaderRelayTest : public ::testing::Test {
   std::optional<StoreId> known_leader_ = StoreId(2);
   StoreId actual_leader_ = StoreId(2);
   std::array<std::unique_ptr<LeaderRelay>, 2> relays_;
+  LeaderRelay::Done finish_slow_;
   std::vector<Datagram> sent_;
   std::vector<std::string> results_;
 };
@@ -123,9 +128,22 @@ TEST_F(LeaderRelayTest, ACommandIsSentOnce) {
   Forward();
   sent_.clear();
   world_.RunFor(Seconds(10));
-  EXPECT_THAT(sent_, IsEmpty());
+  ASSERT_EQ(sent_.size(), 1u);
+  EXPECT_EQ(sent_[0].payload, std::string("\x01\x03\x64\0\0", 5));  // This is only an inquiry.
   ASSERT_EQ(results_.size(), 1u);
   EXPECT_THAT(results_.front(), ::testing::StartsWith("unknown: "));
+}
+
+TEST_F(LeaderRelayTest, AnInquiryEndsTheWaitForALostCommandButNotForASlowOne) {
+  Forward();
+  sent_.clear();
+  Forward(LeaderRequest::Kind::kExecute, "slow");
+  Deliver();
+  world_.RunFor(LeaderRelay::kInquiryDelay + Milliseconds(100));
+  Deliver();
+  finish_slow_({.outcome = Outcome::kDone, .body = "done"});
+  Deliver();
+  EXPECT_THAT(results_, ElementsAre(::testing::StartsWith("unknown: the command or"), "done"));
 }
 
 TEST_F(LeaderRelayTest, StopsWaitingForAFormerLeader) {
