@@ -65,8 +65,12 @@ std::uint64_t ClusterIdIn(const Result<std::string>& response) {
                                                                     : 0;
 }
 
-// Returns the id of the endpoints' cluster, or zero if none of them has told it.
-Result<std::uint64_t> ProbeEndpoints(ClientFlags flags, const std::string& flag) {
+struct ProbedEndpoints {
+  std::uint64_t cluster = 0;  // It is zero if no endpoint has told it.
+  std::vector<std::string> responsive_first = {};
+};
+
+Result<ProbedEndpoints> ProbeEndpoints(ClientFlags flags, const std::string& flag) {
   constexpr Duration kEndpointTimeout = Milliseconds(500);
   const std::vector<std::string> endpoints = flags.EndpointList();
   flags.allows_mixed_clusters = true;
@@ -77,13 +81,20 @@ Result<std::uint64_t> ProbeEndpoints(ClientFlags flags, const std::string& flag)
       !AwaitListener(flags, endpoints)) {
     return CannotConnect(endpoints, responses, flag);
   }
+  ProbedEndpoints probed;
+  for (const bool is_responsive : {true, false}) {
+    for (std::size_t i = 0; i < responses.size(); ++i) {
+      if (responses[i].ok() == is_responsive) probed.responsive_first.push_back(endpoints[i]);
+    }
+  }
   std::map<std::uint64_t, std::string> by_cluster;
   for (std::size_t i = 0; i < responses.size(); ++i) {
     std::string& list = by_cluster[ClusterIdIn(responses[i])];
     list += (list.empty() ? "" : ",") + endpoints[i];
   }
   by_cluster.erase(0);
-  if (by_cluster.size() < 2) return by_cluster.empty() ? 0 : by_cluster.begin()->first;
+  if (!by_cluster.empty()) probed.cluster = by_cluster.begin()->first;
+  if (by_cluster.size() < 2) return probed;
   std::string groups;
   for (const auto& [cluster, list] : by_cluster) {
     groups += fmt::format("{}{} to cluster {}", groups.empty() ? "" : ", ", list, cluster);
@@ -174,12 +185,15 @@ Result<std::unique_ptr<ClientSession>> ClientSession::Open(const ClientFlags& fl
   if (flags.tls.empty()) {
     RUTILE_RETURN_IF_ERROR(RejectHttps("--endpoint", flags.endpoints, "--tls-ca"));
   }
-  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
-                          flags.allows_mixed_clusters ? 0UL : ProbeEndpoints(flags, "--endpoint"));
+  ProbedEndpoints probed{.responsive_first = flags.EndpointList()};
+  if (!flags.allows_mixed_clusters) {
+    RUTILE_ASSIGN_OR_RETURN(probed, ProbeEndpoints(flags, "--endpoint"));
+  }
   client::ClientOptions options = flags.ToOptions();
+  options.endpoints = probed.responsive_first;
   if (!flags.keyspace.empty()) options.txn.api = codec::ApiVersion::kV2;
   RUTILE_ASSIGN_OR_RETURN(auto environment, job::ThisProcess().Connect(options));
-  environment->cluster.known->Accept(id);
+  environment->cluster.known->Accept(probed.cluster);
   return std::unique_ptr<ClientSession>(new ClientSession(flags, std::move(environment)));
 }
 

@@ -92,7 +92,7 @@ class ClientSession final : public job::Cluster {
       : Cluster(job::ThisProcess(), std::move(environment), flags.ToOptions().raw), flags_(flags) {}
 
   const ClientFlags flags_;
-  std::vector<std::string> addresses_ = flags_.EndpointList();
+  std::vector<std::string> addresses_ = environment().cluster.endpoints;
 };
 
 // Registers a subcommand of `parent` that has the connection flags and --json, and that runs

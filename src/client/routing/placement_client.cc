@@ -227,10 +227,12 @@ void PlacementClient::FindLeader(Step then) {
 void PlacementClient::QueryNextMember(const std::shared_ptr<LeaderLookup>& lookup) {
   if (lookup->is_finished) return;
   if (lookup->next == lookup->members.size()) return FinishLookup(*lookup);
-  const Step resume =
-      WithHedgeTimer(clock_.Now() + options_.hedge_delay, [weak = weak_from_this(), lookup] {
-        if (const auto self = weak.lock()) self->QueryNextMember(lookup);
-      });
+  // Asking another member is cheap, and every new client would wait for a frozen first endpoint.
+  const bool is_last = lookup->next + 1 == lookup->members.size();
+  const Duration delay = is_last ? options_.hedge_delay : options_.hedge_delay / 5;
+  const Step resume = WithHedgeTimer(clock_.Now() + delay, [weak = weak_from_this(), lookup] {
+    if (const auto self = weak.lock()) self->QueryNextMember(lookup);
+  });
   GetMembers(lookup->members[lookup->next++], [this, lookup, resume](std::string leader) {
     // A late response may be stale, so it does not replace a known leader.
     if (!leader.empty() && (!lookup->is_finished || leader_.empty())) {

@@ -9,7 +9,9 @@ namespace rutile::cmd {
 
 BackupEvents::BackupEvents(const ClientFlags& flags, std::string activity, std::string location)
     : flags_(flags), activity_(std::move(activity)), location_(std::move(location)) {
-  flags_.allows_mixed_clusters = true;  // The command has checked the endpoints already.
+  // An event is not worth a long wait for nodes that are down.
+  flags_.timeout_ms = 2000;
+  flags_.is_timeout_given = false;
   Record("started", {}, "");
 }
 
@@ -19,7 +21,6 @@ void BackupEvents::RecordEnd(const Status& status, const std::string& result) co
 
 void BackupEvents::Record(const char* stage, const Status& status,
                           const std::string& result) const {
-  constexpr Duration kTimeout = Seconds(2);
   ClusterEvent event;
   event.set_level(status.ok() ? "info" : "error");
   event.set_message(activity_ + " " + stage);
@@ -32,11 +33,8 @@ void BackupEvents::Record(const char* stage, const Status& status,
   }
   const Result<std::unique_ptr<ClientSession>> session = ClientSession::Open(flags_);
   if (!session.ok()) return;
-  for (const std::string& address : flags_.EndpointList()) {
-    const Result<std::string> recorded = session.value()->Call(
-        address, "/rutile.Events/RecordBackup", event.SerializeAsString(), kTimeout);
-    if (recorded.ok()) return;
-  }
+  static_cast<void>(
+      session.value()->CallAny("/rutile.Events/RecordBackup", event, "has no event log"));
 }
 
 }  // namespace rutile::cmd

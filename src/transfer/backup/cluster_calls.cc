@@ -10,6 +10,15 @@
 #include "proto/rutile/operator.pb.h"
 
 namespace rutile::backup {
+namespace {
+
+Result<pdpb::GetAllStoresResponse> GetAllStores(job::Cluster& cluster) {
+  pdpb::GetAllStoresRequest request;
+  request.set_exclude_tombstone_stores(true);
+  return cluster.CallPlacementLeader<pdpb::GetAllStoresResponse>("/pdpb.PD/GetAllStores", request);
+}
+
+}  // namespace
 
 Result<std::shared_ptr<job::Cluster>> OpenCluster(job::Process& process,
                                                   client::ClientOptions options) {
@@ -35,21 +44,24 @@ Result<std::map<std::string, std::uint64_t>> ListGcBarriers(job::Cluster& cluste
 }
 
 Result<std::vector<std::string>> StoreAddresses(job::Cluster& cluster) {
-  pdpb::GetAllStoresRequest request;
-  request.set_exclude_tombstone_stores(true);
-  RUTILE_ASSIGN_OR_RETURN(const auto all, cluster.CallPlacementLeader<pdpb::GetAllStoresResponse>(
-                                              "/pdpb.PD/GetAllStores", request));
+  RUTILE_ASSIGN_OR_RETURN(const auto all, GetAllStores(cluster));
   std::vector<std::string> addresses;
   for (const metapb::Store& store : all.stores()) addresses.push_back(store.address());
   return addresses;
 }
 
-Result<std::string> AddressOf(job::Cluster& cluster, StoreId store) {
-  pdpb::GetStoreRequest request;
-  request.set_store_id(store.value());
-  RUTILE_ASSIGN_OR_RETURN(const auto found, cluster.CallPlacementLeader<pdpb::GetStoreResponse>(
-                                                "/pdpb.PD/GetStore", request));
-  return found.store().address();
+Result<std::map<StoreId, std::string>> ConnectedStores(job::Cluster& cluster) {
+  // The reference is the newest heartbeat of any store, so that this machine's clock plays no part.
+  constexpr Duration kMaxHeartbeatLag = Seconds(3);
+  RUTILE_ASSIGN_OR_RETURN(const auto all, GetAllStores(cluster));
+  std::int64_t newest = 0;
+  for (const metapb::Store& store : all.stores()) newest = std::max(newest, store.last_heartbeat());
+  std::map<StoreId, std::string> connected;
+  for (const metapb::Store& store : all.stores()) {
+    if (Duration(newest - store.last_heartbeat()) > kMaxHeartbeatLag) continue;
+    connected[StoreId(store.id())] = store.address();
+  }
+  return connected;
 }
 
 Result<std::vector<BackupKeyspace>> ListKeyspaces(job::Cluster& cluster) {

@@ -24,7 +24,9 @@ Result<std::shared_ptr<job::Cluster>> OpenCluster(job::Process& process,
 Result<std::map<std::string, std::uint64_t>> ListGcBarriers(job::Cluster& cluster);
 // Returns the addresses of all stores that are not tombstones.
 Result<std::vector<std::string>> StoreAddresses(job::Cluster& cluster);
-Result<std::string> AddressOf(job::Cluster& cluster, StoreId store);
+// Returns the address of each store that has recently sent placement a heartbeat. A call to any
+// other store would probably wait until its connection fails.
+Result<std::map<StoreId, std::string>> ConnectedStores(job::Cluster& cluster);
 // Returns all keyspaces. API version V1 has none.
 Result<std::vector<BackupKeyspace>> ListKeyspaces(job::Cluster& cluster);
 // Returns whether the cluster setting `raw-history` is on.

@@ -29,6 +29,14 @@ std::vector<std::string> AddressesOf(const BackupManifest& manifest) {
   return {addresses.begin(), addresses.end()};
 }
 
+Result<std::vector<std::string>> ConnectedAddresses(job::Cluster& cluster) {
+  RUTILE_ASSIGN_OR_RETURN(const auto stores, ConnectedStores(cluster));
+  std::vector<std::string> addresses;
+  addresses.reserve(stores.size());
+  for (const auto& [store, address] : stores) addresses.push_back(address);
+  return addresses;
+}
+
 // Sends `request` to `addresses` and returns those on which it succeeded. If any fails, stores its
 // error in `last_error`.
 std::vector<std::string> BroadcastStep(job::Cluster& cluster,
@@ -62,12 +70,14 @@ std::optional<std::string> FirstUncovered(const job::Cluster& cluster,
 }
 
 // Makes one attempt: pauses raw writes on all nodes (HOLD), takes the timestamp, and has each node
-// pin the regions that it leads (PIN), which also resumes the writes.
-Status TakeRawSnapshots(job::Cluster& cluster, BackupManifest* manifest) {
+// pin the regions that it leads (PIN), which also resumes the writes. Only a retry waits for nodes
+// that placement does not hear, because they rarely lead a region.
+Status TakeRawSnapshots(job::Cluster& cluster, bool is_retry, BackupManifest* manifest) {
   manifest->set_cut(cluster.process().NewSeed());
   manifest->clear_parts();
   Status last_error;
-  RUTILE_ASSIGN_OR_RETURN(std::vector<std::string> nodes, StoreAddresses(cluster));
+  RUTILE_ASSIGN_OR_RETURN(std::vector<std::string> nodes,
+                          is_retry ? StoreAddresses(cluster) : ConnectedAddresses(cluster));
   // Open the connections and skip unreachable nodes before any write is paused.
   nodes = BroadcastStep(cluster, nodes, CutRequest(), kStepTimeout, &last_error);
   RUTILE_RETURN_IF_ERROR(cluster.GetTimestamp().status());
@@ -112,8 +122,9 @@ Status TakeBackupSnapshot(job::Cluster& cluster, BackupManifest* manifest) {
   if (std::ranges::any_of(manifest->scope(), &BackupRange::is_raw)) {
     // An attempt fails if a region splits or changes its leader concurrently. Each one pauses raw
     // writes.
+    int attempts = 0;
     return job::Retry(cluster.process(), cluster.timeout(),
-                      [&] { return TakeRawSnapshots(cluster, manifest); },
+                      [&] { return TakeRawSnapshots(cluster, ++attempts > 1, manifest); },
                       {Milliseconds(500), Seconds(1)});
   }
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster.GetTimestamp());
@@ -145,7 +156,7 @@ const CutPart* FindPinnedRegion(const job::Cluster& cluster, const BackupManifes
 }
 
 Result<std::uint64_t> EstimateDiskBytes(job::Cluster& cluster, const CutRequest& request) {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, StoreAddresses(cluster));
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, ConnectedAddresses(cluster));
   std::uint64_t bytes = 0;
   for (const Result<CutResponse>& response :
        cluster.CallNodes<CutResponse>(nodes, kCutCall, request, kStepTimeout)) {

@@ -122,9 +122,14 @@ Status SstTarget::StageAndIngest(const client::Route& route, bool is_raw,
 }
 
 Status SstTarget::Stage(const client::Route& route, const StageRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const auto connected, ConnectedStores(cluster_));
   std::vector<std::string> addresses;
   for (const client::Route::Peer& peer : route.peers) {
-    RUTILE_ASSIGN_OR_RETURN(addresses.emplace_back(), AddressOf(cluster_, peer.store));
+    if (!connected.contains(peer.store)) {
+      return Status(Code::kUnavailable,
+                    fmt::format("store {} is disconnected", peer.store.value()));
+    }
+    addresses.push_back(connected.at(peer.store));
   }
   const auto count_calls = [&](int change) {
     MutexLock lock(mutex_);
