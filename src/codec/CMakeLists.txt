@@ -1,6 +1,7 @@
 rutile_library(codec
   SOURCES
     api_version.cc
+    clock_errors.cc
     integers.cc
     keys.cc
     memcomparable.cc

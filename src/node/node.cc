@@ -12,6 +12,7 @@
 #include "node/health/health_monitor.h"
 #include "node/status_json.h"
 #include "placement/keyspace/keyspace_gc.h"
+#include "placement/tso/timekeeper.h"
 #include "store/disk/disk_monitor.h"
 #include "store/replica/replica.h"
 #include "store/store.h"
@@ -288,7 +289,7 @@ void Node::OpenFeeds(const Environment& environment) {
                         .safe_point = safe_point,
                         .is_supported = is_supported,
                         .keeps_raw_history = [this] { return raw_->keeps_history(); },
-                        .now_seconds = [this] { return cluster_clock_.WallMillis() / 1000; },
+                        .now_seconds = [this] { return cluster_clock_.ExpirySeconds(); },
                         .are_raw_keys_encoded = options_.identity.api == codec::ApiVersion::kV2});
 }
 
@@ -364,6 +365,7 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
                           .logger = environment.logger,
                           .process = process,
                           .is_replicas_chosen = options_.cluster.replicas != 0});
+  problems_.AddSource([this] { return placement_->timekeeper().Problems(); });
   problems_.AddSource([this] { return consistency_checker_->Problems(); });
 }
 

@@ -41,6 +41,7 @@ rutile_library(placement
     state_machine.cc
     tso/clock_sync.cc
     tso/cluster_clock.cc
+    tso/timekeeper.cc
     tso/timestamp_lead.cc
     tso/timestamp_oracle.cc
     tso/timestamp_relay.cc

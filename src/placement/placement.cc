@@ -3,7 +3,7 @@
 #include <cstddef>
 
 #include "placement/cluster/command_events.h"
-#include "placement/tso/timestamp_lead.h"
+#include "placement/tso/timekeeper.h"
 #include "store/disk/disk_monitor.h"
 #include "store/peer_message.h"
 #include "store/store.h"
@@ -111,9 +111,21 @@ Placement::Placement(Options options, store::Store& store, StateMachine& machine
       timestamp_relay_(TimestampRelayDeps(store)),
       lessor_(group_, leadership_, relay_, clock),
       watchers_(executors.requests) {
-  const std::shared_ptr<const State> state = View();
-  clock_sync_.OnRestart(
-      ReadTimestampLead(*state->settings).BoundInClusterTime(state->timestamp_bound_ms));
+  timekeeper_ = std::make_shared<Timekeeper>(
+      Timekeeper::Deps{.group = group_,
+                       .leadership = leadership_,
+                       .membership = membership_,
+                       .stores = store_tracker_,
+                       .sync = clock_sync_,
+                       .tso = tso_,
+                       .clock = clock,
+                       .executor = control_,
+                       .announce = [this] { heartbeats_.ReportSoon(store::kPlacementRegion); },
+                       .transfer_leadership =
+                           [&store](PeerId to) {
+                             store.TransferLeadership(store::kPlacementRegion, to,
+                                                      store::TransferReason::kWrongClock);
+                           }});
   machine.SetEtcdListener([this] { watchers_.Wake(); });
   store.Watch(adapter_);
 }
@@ -159,6 +171,7 @@ void Placement::Start(const std::vector<store::Region>& regions) {
     if (region.id >= store::kFirstUserRegion) routes.push_back({.region = region});
   }
   regions_.UpdateRoutes(std::move(routes));
+  timekeeper_->Start();
   control_.Post([this] { OnHeartbeatTimer(); });
   control_.Post([this] { OnMaintenanceTimer(); });
 }

@@ -36,6 +36,8 @@ class Store;
 
 namespace rutile::placement {
 
+class Timekeeper;
+
 // This node's part of the placement service, which takes the place of PD.
 //
 // Durable data, such as stores, ids, safe points and etcd keys, is replicated by a Raft group of
@@ -69,6 +71,8 @@ class Placement {
 
   // --- The components.
 
+  Timekeeper& timekeeper() { return *timekeeper_; }
+  const ClusterClock& clock() const { return clock_; }
   Tso& tso() { return tso_; }
   TimestampRelay& timestamp_relay() { return timestamp_relay_; }
   Lessor& lessor() { return lessor_; }
@@ -148,6 +152,7 @@ class Placement {
   TimestampRelay timestamp_relay_;
   Lessor lessor_;
   EtcdWatchers watchers_;
+  std::shared_ptr<Timekeeper> timekeeper_;
 };
 
 }  // namespace rutile::placement

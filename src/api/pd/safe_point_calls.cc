@@ -182,6 +182,7 @@ void HandleScoped(const PlacementCalls& pd, const Clock& clock, const char* name
     placement.CurrentView([&placement, &clock, &request, response, kind, in_keyspace, handler,
                            done = std::move(done)](Result<View> view) mutable {
       if (!view.ok()) return done(view.status());
+      if (!clock.IsWallTimeKnown()) return done(UnknownTimeError());
       if (HasOwnGcState(*view.value(), request.keyspace_scope())) {
         return UpdateKeyspaceGc(
             placement, request.keyspace_scope().keyspace_id(),
@@ -495,6 +496,7 @@ void RegisterSafePointCalls(Placement& placement, const Clock& clock, Methods* m
       }));
   pd.Handle<pdpb::UpdateGCSafePointRequest, pdpb::UpdateGCSafePointResponse>(
       "UpdateGCSafePoint", [&placement, &clock](const auto& request, auto* response, Done done) {
+        if (!clock.IsWallTimeKnown()) return done(UnknownTimeError());
         UpdateGcSafePoint(placement, clock.WallMillis() / 1000, request.safe_point(),
                           FinishWith(std::move(done), [response](std::uint64_t point) {
                             response->set_new_safe_point(point);
@@ -503,6 +505,7 @@ void RegisterSafePointCalls(Placement& placement, const Clock& clock, Methods* m
   pd.Handle<pdpb::UpdateServiceGCSafePointRequest, pdpb::UpdateServiceGCSafePointResponse>(
       "UpdateServiceGCSafePoint",
       [&placement, &clock](const auto& request, auto* response, Done done) {
+        if (!clock.IsWallTimeKnown()) return done(UnknownTimeError());
         UpdateServiceSafePoint(placement, clock.WallMillis(), request, response, std::move(done));
       });
   pd.Handle<pdpb::GetExternalTimestampRequest, pdpb::GetExternalTimestampResponse>(

@@ -134,6 +134,8 @@ Result<std::shared_ptr<const placement::State>> AwaitCurrentState(placement::Pla
 Result<bool> AwaitValueUpdate(
     placement::Placement& placement, const std::string& key,
     const std::function<Result<ValueUpdate>(const placement::EtcdStore&)>& update) {
+  // Updates set and drop pauses by the cluster time.
+  if (!placement.clock().IsWallTimeKnown()) return UnknownTimeError();
   // Each lost race means that another request has succeeded.
   constexpr int kMaxAttempts = 64;
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {

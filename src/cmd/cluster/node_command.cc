@@ -17,7 +17,10 @@
 #include "cmd/cluster/cluster_health.h"
 #include "cmd/cluster/node_versions.h"
 #include "cmd/commands.h"
+#include "node/health/health_json.h"
+#include "placement/tso/timekeeper.h"
 #include "proto/rutile/node.pb.h"
+#include "proto/rutile/operator.pb.h"
 
 namespace rutile::cmd {
 namespace {
@@ -306,6 +309,13 @@ Result<int> List(NodeFlags flags) {
   return ExitCodeOf(health);
 }
 
+Status AcceptClock(const NodeFlags& /*flags*/, ClientSession& session) {
+  SetSettingRequest request;
+  request.set_name(placement::Timekeeper::kAcceptRequest);
+  request.set_value("true");
+  return session.CallPlacement<OperatorDone>("/rutile.Operator/SetSetting", request).status();
+}
+
 }  // namespace
 
 void AddNode(CLI::App& app, int* exit_code) {
@@ -349,6 +359,8 @@ void AddNode(CLI::App& app, int* exit_code) {
                         [](const NodeFlags& given, ClientSession& session) {
                           return SetState(session, given.node, SetNodeRequest::SERVING);
                         }));
+  add("accept-clock", "Set the cluster time to the nodes' wall clocks; keys expire accordingly",
+      AcceptClock);
   CLI::App* replicas = add("replicas", "Set the number of replicas per region", SetReplicaCount);
   for (CLI::App* command : {node->get_subcommand("remove"), replace, replicas}) {
     AddDryRun(*command, &flags->is_dry_run);

@@ -67,6 +67,7 @@ constexpr CatalogEntry kExamples[] = {
     {"keyspace list", ""},
     {"keyspace set-state", "orders DISABLED"},
     {"man", "~/.local/share/man/man1"},
+    {"node accept-clock", ""},
     {"node drain", "n2 --wait 5m"},
     {"node list", ""},
     {"node remove", "n4"},

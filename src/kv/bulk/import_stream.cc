@@ -57,6 +57,7 @@ Status ImportStream::AddRaw(std::string_view key, std::optional<std::string_view
                   "a large import that began without a TTL cannot continue with one; send the "
                   "pairs with a TTL in a separate stream");
   }
+  if (!ttl_clock_->IsWallTimeKnown()) return UnknownTimeError();
   output_ = nullptr;
   const std::uint64_t expiry = ExpiryAfter(ttl_clock_->WallMillis() / 1000, ttl_seconds);
   return AddPair({.key = key, .value = *value, .time = expiry});

@@ -179,7 +179,7 @@ void RawSnapshots::Export(std::uint64_t id, ExportRequest request, PageDone done
     ExportTimeSlice(std::unique_ptr<Exporting>(
         new Exporting{found.value(),
                       RawExport(*entry.snapshot, *std::prev(after_key)->region, std::move(request),
-                                options_.is_encoded, deps_.clock.WallMillis() / 1000),
+                                options_.is_encoded, deps_.clock.ExpirySeconds()),
                       std::move(finish)}));
   });
 }

@@ -179,6 +179,7 @@ class RawRangeScanner {
       if (is_transactional) return Step();
     }
     RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(stored));
+    if (raw.expires_at != 0 && mode_.now_seconds == 0) return UnknownTimeError();
     if (raw.IsLive(mode_.now_seconds)) {
       const std::string_view key = codec::UserKey(engine_key);
       if (mode_.is_encoded && !decoder_.Decode(key)) return MalformedRawKey(key);
@@ -228,6 +229,7 @@ Result<std::optional<RawValue>> Find(const store::ReadView& view, std::string_vi
   if (!found) return std::optional<RawValue>();
   *stored = std::move(*found);
   RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(*stored));
+  if (raw.expires_at != 0 && now_seconds == 0) return UnknownTimeError();
   if (!raw.IsLive(now_seconds)) return std::optional<RawValue>();
   return std::optional(raw);
 }
@@ -275,6 +277,11 @@ void RawKv::Read(const store::RequestHeader& header, RawDone<T> done, F read) {
     if (view == nullptr) return done(*error);
     std::optional<RawReply<T>> reply = read(*view);
     if (!reply) return view->time_slice->Yield();
+    if (const auto* status = std::get_if<Status>(&*reply);
+        status != nullptr && status->code() == Code::kUnavailable) {
+      return done(store::RegionError(store::ServerIsBusy{.reason = std::string(status->message()),
+                                                         .backoff = store::kBusyBackoff}));
+    }
     done(store::MakeDamageRetryable(view->region, *std::move(reply)));
   });
 }
@@ -434,6 +441,9 @@ void RawKv::Put(const store::RequestHeader& header, std::vector<RawPair> pairs,
   for (RawPair& pair : pairs) {
     if (Status status = CheckValue(pair.key, pair.value); !status.ok()) {
       return Reject(header, std::move(status), std::move(done));
+    }
+    if (pair.ttl_seconds != 0 && !clock_.IsWallTimeKnown()) {
+      return Reject(header, UnknownTimeError(), std::move(done));
     }
     mutations.push_back({.kind = store::Mutation::Kind::kPut,
                          .family = kFamily,
@@ -644,7 +654,8 @@ void RawKv::GetTtl(const store::RequestHeader& header, std::string key, RawDone<
   }
   Read<RawTtl>(header, std::move(done),
                [key = EncodeForStorage(std::move(key)),
-                now = clock_.WallMillis()](const store::ReadView& view) -> Reply {
+                now = clock_.IsWallTimeKnown() ? clock_.WallMillis()
+                                               : 0](const store::ReadView& view) -> Reply {
                  if (auto error = NotInRegion(view.region, key)) return std::move(*error);
                  std::string stored;
                  Result<std::optional<RawValue>> found = Find(view, key, now / 1000, &stored);
@@ -660,6 +671,7 @@ void RawKv::CompareAndSwap(const store::RequestHeader& header, RawCompareAndSwap
                            RawDone<store::CommandResult> done) {
   Status status =
       request.delete_key ? CheckKey(request.key) : CheckValue(request.key, request.value);
+  if (status.ok() && !clock_.IsWallTimeKnown()) status = UnknownTimeError();
   if (!status.ok()) return Reject(header, std::move(status), std::move(done));
   std::vector<store::Mutation> mutations;
   mutations.push_back({.kind = store::Mutation::Kind::kCompareAndSwap,

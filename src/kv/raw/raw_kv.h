@@ -161,7 +161,8 @@ class RawKv {
   class RangeDeletion;
 
   Status CheckKey(std::string_view key) const;
-  std::uint64_t NowSeconds() const { return clock_.WallMillis() / 1000; }
+  // Returns zero while the cluster time is unknown. Requests that depend on it are then retried.
+  std::uint64_t NowSeconds() const { return clock_.ExpirySeconds(); }
   // Returns the expiry, in Unix seconds, of a value written now, or zero for a TTL of zero.
   std::uint64_t ExpiryOf(std::uint64_t ttl_seconds) const;
   bool IsEncoded() const { return api_ == codec::ApiVersion::kV2; }

@@ -27,6 +27,8 @@ inline constexpr std::uint64_t kVersionGuard = 7;
 inline constexpr std::uint64_t kPlacementRules = 7;
 // The same version stores the labels of stores.
 inline constexpr std::uint64_t kStoreLabels = 7;
+// The same version adds the record of clock errors.
+inline constexpr std::uint64_t kClockErrors = 7;
 inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version

@@ -109,9 +109,11 @@ StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
     heartbeat.load = load_;
     heartbeat.is_stopping = is_stopping_;
   }
-  if (const std::optional<Term> term = deps_.group.LeaderTerm()) {
-    deps_.clock_sync.Slew();
-    heartbeat.leader_time = {.term = *term, .ms = deps_.clock.WallMillis()};
+  if (deps_.clock_sync.is_established()) {
+    heartbeat.cluster_ms = deps_.clock.WallMillis();
+    if (const std::optional<Term> term = deps_.group.LeaderTerm()) {
+      heartbeat.leader_time = {.term = *term, .ms = heartbeat.cluster_ms};
+    }
   }
   return heartbeat;
 }

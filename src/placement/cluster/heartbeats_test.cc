@@ -45,6 +45,7 @@ class HeartbeatsTest : public PlacementFixture {
 };
 
 TEST_F(HeartbeatsTest, StoreHeartbeatsPrecedeRegionReports) {
+  clock_sync_.Establish(ManualClock::kStartMs);
   heartbeats_.Broadcast();
   EXPECT_EQ(TakeSent(), "2:2 3:2 2:1 3:1");
 }

@@ -36,6 +36,7 @@ enum HeartbeatField : std::uint64_t {
   kRutileVersion = 35,
   kWasSlow = 36,
   kLabel = 37,
+  kClusterMs = 39,
 };
 
 // A condition that only a later release knows counts as the worst.
@@ -88,6 +89,8 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
     PutField(kWriteP99, codec::EncodeFields(heartbeat.load.write_p99_us), &out);
     PutField(kReadP99, codec::EncodeFields(heartbeat.load.read_p99_us), &out);
   }
+  if (heartbeat.cluster_ms != 0)
+    PutField(kClusterMs, codec::EncodeFields(heartbeat.cluster_ms), &out);
   if (heartbeat.leader_time) {
     PutField(kLeaderTerm, codec::EncodeFields(heartbeat.leader_time->term), &out);
     PutField(kLeaderMs, codec::EncodeFields(heartbeat.leader_time->ms), &out);
@@ -116,6 +119,7 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kStore: heartbeat.store = StoreId(number.Varint()); break;
       case kStatusAddress: heartbeat.status_address = Printable(value, kMaxAddressBytes); break;
       case kWallMs: heartbeat.wall_ms = number.Varint(); break;
+      case kClusterMs: heartbeat.cluster_ms = number.Varint(); break;
       case kLeaderTerm: leader.term = Term(number.Varint()); break;
       case kLeaderMs: leader.ms = number.Varint(); break;
       case kClusterVersionField: heartbeat.cluster_version = number.Varint(); break;

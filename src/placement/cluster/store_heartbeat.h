@@ -79,6 +79,9 @@ struct StoreHeartbeat {
   // releases drop such a step.
   bool accepts_fenced_steps = false;
   ProcessInfo process_info = {};
+  // The node's copy of the cluster time. It is zero until that is established, and in earlier
+  // releases.
+  std::uint64_t cluster_ms = 0;
 
   // Returns the address that PD reports as the store's status address.
   const std::string& config_address() const {

@@ -1,55 +1,89 @@
 #include "placement/tso/clock_sync.h"
 
-#include <algorithm>
+#include <cstdlib>
 #include <utility>
 
-#include "placement/tso/timestamp_oracle.h"
-
 namespace rutile::placement {
-namespace {
 
-// Each leader starts at its predecessor's bound, so after several elections in quick succession the
-// bound is more than one window ahead of the time. A synchronized clock allows for that.
-constexpr std::uint64_t kMaxBoundLeadMs = 10 * TimestampOracle::kWindowMs;
-
-}  // namespace
-
-void ClockSync::OnRestart(std::uint64_t bound_ms) {
+void ClockSync::SetCluster(std::vector<StoreId> nodes, bool is_held) {
   MutexLock lock(mutex_);
-  AdvanceToBound(bound_ms, TimestampOracle::kWindowMs);
-}
-
-void ClockSync::OnElected(std::uint64_t bound_ms) {
-  MutexLock lock(mutex_);
-  const bool was_synchronized = std::exchange(is_synchronized_, true);
-  AdvanceToBound(bound_ms, was_synchronized ? kMaxBoundLeadMs : TimestampOracle::kWindowMs);
-}
-
-void ClockSync::AdvanceToBound(std::uint64_t bound_ms, std::uint64_t max_lead_ms) {
-  clock_.AdvanceTo(bound_ms - std::min(bound_ms, max_lead_ms));
+  nodes_ = std::move(nodes);
+  is_held_ = is_held;
 }
 
 void ClockSync::OnHeartbeat(const StoreHeartbeat& heartbeat, bool is_own, Instant now) {
   MutexLock lock(mutex_);
   wall_clocks_.Record(heartbeat.store, heartbeat.wall_ms, now);
   // A deposed leader may not have noticed yet that it was deposed.
-  if (!heartbeat.leader_time || heartbeat.leader_time->term < leader_term_) return;
-  leader_term_ = heartbeat.leader_time->term;
-  if (is_own) return;
-  is_synchronized_ = true;
-  clock_.Follow(heartbeat.leader_time->ms);
+  if (heartbeat.leader_time && heartbeat.leader_time->term >= leader_term_) {
+    leader_term_ = heartbeat.leader_time->term;
+    if (!is_own) FollowLeader(heartbeat, now);
+  }
+  if (is_established_) return;
+  if (heartbeat.cluster_ms != 0) return Adopt(heartbeat.cluster_ms);
+  if (nodes_.size() < 2 || is_held_) return;
+  const std::optional<MajorityTime> majority = wall_clocks_.Read(nodes_, now).Majority();
+  if (majority && majority->IsPrecise()) clock_.Set(majority->earliest_ms);
 }
 
-void ClockSync::Slew() {
+void ClockSync::FollowLeader(const StoreHeartbeat& heartbeat, Instant now) {
+  constexpr std::int64_t kFarMs = 10'000;
+  const std::uint64_t ms = heartbeat.leader_time->ms;
+  const std::optional<MajorityTime> majority = wall_clocks_.Read(nodes_, now).Majority();
+  const bool is_confirmed =
+      majority && majority->IsPrecise() && std::abs(majority->Excess(ms)) <= kFarMs;
+  // A leader of an earlier release may have taken the time from its own clock alone.
+  if (heartbeat.cluster_ms == 0 && !is_confirmed) return;
+  // The leader has stepped back to the majority's time, so this is not just a delayed heartbeat.
+  const bool has_stepped_back = is_confirmed &&
+                                majority->Excess(clock_.WallMillis()) > 2 * kFarMs &&
+                                clock_.WallMillis() > clock_.MachineWallMillis() + kFarMs;
+  if (!is_established_ || has_stepped_back) return Adopt(ms);
+  clock_.Follow(ms);
+}
+
+void ClockSync::Adopt(std::uint64_t ms) {
+  clock_.Set(ms);
+  is_established_ = true;
+}
+
+ClockReadings ClockSync::Read() const {
   MutexLock lock(mutex_);
-  if (const auto wall_ms = wall_clocks_.MedianTime(clock_.Now())) clock_.SlewToward(*wall_ms);
+  return wall_clocks_.Read(nodes_, clock_.Now());
+}
+
+bool ClockSync::Establish(std::uint64_t ms) {
+  MutexLock lock(mutex_);
+  if (is_established_) return false;
+  Adopt(ms);
+  return true;
+}
+
+void ClockSync::StepTo(std::uint64_t ms) {
+  MutexLock lock(mutex_);
+  Adopt(ms);
+}
+
+void ClockSync::SlewToward(std::uint64_t ms) {
+  MutexLock lock(mutex_);
+  clock_.SlewToward(ms);
 }
 
 std::optional<Duration> ClockSync::SkewOf(StoreId store, Instant now) const {
   MutexLock lock(mutex_);
   const std::optional<std::int64_t> skew_ms = wall_clocks_.SkewMs(store, now);
   if (!skew_ms) return std::nullopt;
-  return Milliseconds(*skew_ms);
+  // If the clocks are split, the time that a majority confirmed earlier tells which have jumped.
+  const auto fits_cluster_time = [&](const ClockReadings& readings) {
+    const std::optional<MajorityTime> time = readings.Majority();
+    return time && std::abs(time->Excess(clock_.WallMillis())) <= WallClocks::kMaxSkewMs / 2;
+  };
+  if (is_established_ && !is_held_ && fits_cluster_time(wall_clocks_.Read(nodes_, now)) &&
+      fits_cluster_time(wall_clocks_.Read({store}, now))) {
+    return std::nullopt;
+  }
+  constexpr std::int64_t kMaxMs = Duration::max() / Milliseconds(1);
+  return Milliseconds(std::clamp(*skew_ms, -kMaxMs, kMaxMs));
 }
 
 }  // namespace rutile::placement

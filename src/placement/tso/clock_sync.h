@@ -1,7 +1,9 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/mutex.h"
@@ -14,9 +16,10 @@ namespace rutile::placement {
 
 // Keeps this node's ClusterClock in step with the cluster.
 //
-// Store heartbeats carry each node's wall clock, and the leader's also carry the cluster time.
-// Followers adopt the leader's time, and the leader slews toward the median of the wall clocks. The
-// persisted timestamp bound keeps the time from jumping back after a restart or an election.
+// Store heartbeats carry each node's wall clock and its copy of the cluster time. A starting node
+// takes the time from the first node that has it, and then follows the placement leader. If all
+// nodes are starting, the leader's Timekeeper establishes the time. Until then, a node uses the
+// time on which a majority of the wall clocks agrees, if there is one, but does not pass it on.
 //
 // Thread-safe.
 class ClockSync {
@@ -24,23 +27,28 @@ class ClockSync {
   // `clock` must outlive the object.
   explicit ClockSync(ClusterClock& clock) : clock_(clock) {}
 
-  // These advance the clock to the earliest time at which `bound_ms`, the persisted timestamp
-  // bound, can have been written.
-  void OnRestart(std::uint64_t bound_ms);
-  void OnElected(std::uint64_t bound_ms);
+  // Sets the nodes whose clocks count, and codec::ClockErrors::is_held.
+  void SetCluster(std::vector<StoreId> nodes, bool is_held);
 
   // Records the times in a store heartbeat that arrived at `now`.
   void OnHeartbeat(const StoreHeartbeat& heartbeat, bool is_own, Instant now);
 
-  // Moves the clock one small step toward the wall clocks. The leader calls it for each heartbeat.
-  void Slew();
+  ClockReadings Read() const;
+  bool is_established() const { return is_established_; }
+
+  // The leader adjusts the time with these. Establish() returns false, and does nothing, if the
+  // time has arrived from another node first.
+  bool Establish(std::uint64_t ms);
+  void StepTo(std::uint64_t ms);
+  void SlewToward(std::uint64_t ms);
 
   // Returns how far the wall clock of `store` is ahead of the others (negative if it is behind), or
   // nullopt if it is within the tolerance.
   std::optional<Duration> SkewOf(StoreId store, Instant now) const;
 
  private:
-  void AdvanceToBound(std::uint64_t bound_ms, std::uint64_t max_lead_ms) REQUIRES(mutex_);
+  void FollowLeader(const StoreHeartbeat& heartbeat, Instant now) REQUIRES(mutex_);
+  void Adopt(std::uint64_t ms) REQUIRES(mutex_);
 
   ClusterClock& clock_;
 
@@ -49,8 +57,10 @@ class ClockSync {
   WallClocks wall_clocks_ GUARDED_BY(mutex_);
   // The highest term in which a leader has sent its time. Times of lower terms are ignored.
   Term leader_term_ GUARDED_BY(mutex_) = {};
-  // True once this process has adopted a leader's time or has been the leader itself.
-  bool is_synchronized_ GUARDED_BY(mutex_) = false;
+  std::vector<StoreId> nodes_ GUARDED_BY(mutex_);
+  bool is_held_ GUARDED_BY(mutex_) = false;
+  // True once the clock has a time that goes back to a placement leader's decision.
+  std::atomic<bool> is_established_ = false;
 };
 
 }  // namespace rutile::placement

@@ -14,7 +14,8 @@ class ClockSyncTest : public PlacementFixture {
   void ReceiveLeaderTime(std::uint64_t term, std::uint64_t ms) {
     clock_sync_.OnHeartbeat({.store = StoreId(2),
                              .wall_ms = kStartMs,
-                             .leader_time = StoreHeartbeat::LeaderTime{Term(term), ms}},
+                             .leader_time = StoreHeartbeat::LeaderTime{Term(term), ms},
+                             .cluster_ms = ms},
                             /*is_own=*/false, clock_.Now());
   }
 };
@@ -26,21 +27,25 @@ TEST_F(ClockSyncTest, FollowsTheLeaderButNotADeposedOne) {
   EXPECT_EQ(clock_.WallMillis(), kStartMs + 10'000);
 }
 
-TEST_F(ClockSyncTest, UnsynchronizedLeaderAdvancesToOneWindowBelowTheBound) {
-  clock_sync_.OnElected(kStartMs + 20'000);
-  EXPECT_EQ(clock_.WallMillis(), kStartMs + 17'000);
+TEST_F(ClockSyncTest, StartingNodeTakesTheTimeFromAnyNodeThatHasIt) {
+  EXPECT_FALSE(clock_.IsWallTimeKnown());
+  clock_sync_.OnHeartbeat({.store = StoreId(3), .cluster_ms = 5000}, false, clock_.Now());
+  EXPECT_FALSE(clock_sync_.Establish(kStartMs));
+  EXPECT_EQ(clock_.ExpirySeconds(), 5U);
 }
 
-TEST_F(ClockSyncTest, SynchronizedLeaderKeepsItsTime) {
-  ReceiveLeaderTime(1, kStartMs);
-  clock_sync_.OnElected(kStartMs + 20'000);
-  EXPECT_EQ(clock_.WallMillis(), kStartMs);
-}
-
-TEST_F(ClockSyncTest, SlewsOneStepTowardTheWallClocks) {
-  ReceiveLeaderTime(1, kStartMs + 10'000);
-  clock_sync_.Slew();
-  EXPECT_EQ(clock_.WallMillis(), kStartMs + 10'000 - ClusterClock::kMaxSlewBackMs);
+TEST_F(ClockSyncTest, LeaderOfAnEarlierReleaseNeedsAMajority) {
+  clock_sync_.SetCluster({StoreId(1), StoreId(2), StoreId(3)}, /*is_held=*/false);
+  const StoreHeartbeat wrong{.store = StoreId(2),
+                             .wall_ms = 2 * kStartMs,
+                             .leader_time = StoreHeartbeat::LeaderTime{Term(1), 2 * kStartMs}};
+  for (const StoreId store : {StoreId(1), StoreId(3)}) {
+    EXPECT_FALSE(clock_.IsWallTimeKnown());
+    clock_sync_.OnHeartbeat({.store = store, .wall_ms = kStartMs}, store == StoreId(1),
+                            clock_.Now());
+    clock_sync_.OnHeartbeat(wrong, false, clock_.Now());
+  }
+  EXPECT_EQ(clock_.ExpirySeconds(), kStartMs / 1000);
 }
 
 }  // namespace

@@ -20,12 +20,10 @@ std::int64_t ClusterClock::Ahead(std::uint64_t ms) const {
   return static_cast<std::int64_t>(ms) - static_cast<std::int64_t>(WallMillis());
 }
 
-void ClusterClock::AdvanceTo(std::uint64_t ms) {
-  const std::int64_t wanted = static_cast<std::int64_t>(ms) - Elapsed();
-  std::int64_t offset = offset_ms_.load(std::memory_order_relaxed);
-  while (offset < wanted &&
-         !offset_ms_.compare_exchange_weak(offset, wanted, std::memory_order_relaxed)) {
-  }
+void ClusterClock::Set(std::uint64_t ms) {
+  offset_ms_.store(static_cast<std::int64_t>(ms) - Elapsed(), std::memory_order_relaxed);
+  behind_since_ms_.store(kNotBehind, std::memory_order_relaxed);
+  is_known_.store(true, std::memory_order_release);
 }
 
 void ClusterClock::Follow(std::uint64_t leader_ms) {

@@ -12,9 +12,8 @@ namespace rutile::placement {
 // This node's copy of the cluster time, which is the basis for timestamps, TTLs and leases.
 //
 // It is a monotonic clock plus an offset, so neither a jump of the wall clock nor a change of
-// leader affects it. A node starts with its own wall clock and adopts the placement leader's time
-// from the first heartbeat, so a new leader continues where the previous one left off. The leader
-// slews slowly toward the nodes' wall clocks.
+// leader affects it. It shows the machine's wall clock until the first Set(), and is unknown so
+// long. ClockSync makes all adjustments.
 //
 // Thread-safe.
 class ClusterClock final : public Clock {
@@ -27,7 +26,7 @@ class ClusterClock final : public Clock {
   // A follower adopts a later time of the leader immediately, and slews toward one that is less
   // than kStepThresholdMs earlier. It steps back further only if the leader has seemed that far
   // behind for kStepBackDelayMs, because a delayed heartbeat looks the same as a leader that is
-  // behind. The first heartbeat after a start is exempt from this delay.
+  // behind.
   static constexpr std::int64_t kStepThresholdMs = 1000;
   static constexpr std::int64_t kStepBackDelayMs = 30'000;
 
@@ -37,11 +36,11 @@ class ClusterClock final : public Clock {
   Instant Now() const override { return machine_.Now(); }
   // Returns the cluster time in milliseconds since the Unix epoch.
   std::uint64_t WallMillis() const override;
+  bool IsWallTimeKnown() const override { return is_known_.load(std::memory_order_acquire); }
   std::uint64_t MachineWallMillis() const { return machine_.WallMillis(); }
 
-  // Moves the clock forward to `ms` if it is behind. It is for a time that persisted state proves
-  // to have passed.
-  void AdvanceTo(std::uint64_t ms);
+  // Steps the clock to `ms`, in either direction.
+  void Set(std::uint64_t ms);
   // Adjusts the clock to `leader_ms`, the time in a heartbeat that has just arrived from the
   // placement leader.
   void Follow(std::uint64_t leader_ms);
@@ -54,14 +53,14 @@ class ClusterClock final : public Clock {
   std::int64_t Ahead(std::uint64_t ms) const;
 
   static constexpr std::int64_t kNotBehind = std::numeric_limits<std::int64_t>::max();
-  static constexpr std::int64_t kBehindSinceStart = std::numeric_limits<std::int64_t>::min() / 2;
 
   const Clock& machine_;
   // The cluster time minus the monotonic time.
   std::atomic<std::int64_t> offset_ms_;
   // The Elapsed() time since which the leader has seemed to be behind by at least kStepThresholdMs,
   // or kNotBehind.
-  std::atomic<std::int64_t> behind_since_ms_ = kBehindSinceStart;
+  std::atomic<std::int64_t> behind_since_ms_ = kNotBehind;
+  std::atomic<bool> is_known_ = false;
 };
 
 }  // namespace rutile::placement

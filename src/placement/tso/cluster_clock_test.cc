@@ -33,26 +33,6 @@ TEST(ClusterClock, IgnoresJumpsOfTheWallClock) {
   EXPECT_EQ(clock.WallMillis(), kStart + 1000);
 }
 
-// A node's wall clock was an hour ahead, and was corrected while the node was down.
-TEST(ClusterClock, IsNeverBehindAPersistedTime) {
-  FakeMachineClock machine;
-  ClusterClock clock(machine);
-  clock.AdvanceTo(kStart + kHour);
-  machine.Advance(10);
-  EXPECT_EQ(clock.WallMillis(), kStart + kHour + 10);
-  clock.AdvanceTo(kStart);
-  EXPECT_EQ(clock.WallMillis(), kStart + kHour + 10);
-}
-
-TEST(ClusterClock, StartingNodeAdoptsTheLeadersTime) {
-  FakeMachineClock machine;
-  for (const std::uint64_t leader : {kStart - kHour, kStart + kHour}) {
-    ClusterClock clock(machine);
-    clock.Follow(leader);
-    EXPECT_EQ(clock.WallMillis(), leader);
-  }
-}
-
 TEST(ClusterClock, DelayedHeartbeatHasLittleEffect) {
   FakeMachineClock machine;
   ClusterClock clock(machine);
@@ -76,7 +56,7 @@ TEST(ClusterClock, StepsBackAfterBeingAheadForLong) {
   FakeMachineClock machine;
   ClusterClock clock(machine);
   clock.Follow(kStart);
-  clock.AdvanceTo(kStart + kHour);
+  clock.Set(kStart + kHour);
   for (std::int64_t ms = 0; ms < ClusterClock::kStepBackDelayMs; ms += 1000) {
     clock.Follow(machine.wall);
     EXPECT_EQ(clock.WallMillis(), machine.wall + kHour);

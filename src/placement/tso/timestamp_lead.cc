@@ -29,6 +29,19 @@ std::uint64_t TimestampLead::BoundInClusterTime(std::uint64_t bound_ms) const {
   return ToClusterTime(bound_ms - window) + window;
 }
 
+TimestampLead TimestampLead::Rebased(std::uint64_t bound_ms, std::uint64_t cluster_ms) const {
+  // Each leader starts at its predecessor's bound, so after several elections in quick succession
+  // the bound is more than one window ahead. It lags only until the next Tso::Checkpoint().
+  constexpr std::uint64_t kMaxBoundLeadMs = 10 * TimestampOracle::kWindowMs;
+  constexpr std::uint64_t kMaxBoundLagMs = 180'000;
+  const std::uint64_t reached_ms =
+      std::max(physical_ms, bound_ms - std::min(bound_ms, TimestampOracle::kWindowMs));
+  const bool has_stepped =
+      BoundInClusterTime(bound_ms) > cluster_ms + kMaxBoundLeadMs ||
+      ToPhysical(cluster_ms) > std::max(cluster_ms, reached_ms + kMaxBoundLagMs);
+  return has_stepped ? TimestampLead{.reset_at_ms = cluster_ms, .physical_ms = reached_ms} : *this;
+}
+
 std::string EncodeTimestampLead(const TimestampLead& lead) {
   return codec::EncodeFields(lead.reset_at_ms, lead.physical_ms);
 }

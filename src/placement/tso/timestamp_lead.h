@@ -8,7 +8,8 @@
 
 namespace rutile::placement {
 
-// Says how far the physical part of timestamps is ahead of the cluster time after ResetTimestamp().
+// Says how far the physical part of timestamps is ahead of the cluster time after ResetTimestamp(),
+// or after the cluster time has stepped back.
 //
 // A reset must not move the cluster time, because raw keys and service safe points would expire
 // early. Timestamps must not stand still until the cluster time has caught up either, because locks
@@ -25,6 +26,11 @@ struct TimestampLead {
   std::uint64_t ToClusterTime(std::uint64_t ms) const;
   // Converts the TSO's replicated bound to the one that it would have without the lead.
   std::uint64_t BoundInClusterTime(std::uint64_t bound_ms) const;
+
+  // Returns the lead that applies at `cluster_ms`, given the TSO's replicated bound. It differs
+  // from this one if the cluster time has stepped: timestamps then continue from the bound, instead
+  // of standing still after a step back, or carrying the lead along on a step forward.
+  TimestampLead Rebased(std::uint64_t bound_ms, std::uint64_t cluster_ms) const;
 
   std::uint64_t reset_at_ms = 0;  // The cluster time of the reset.
   std::uint64_t physical_ms = 0;  // The physical part to which timestamps jumped then.

@@ -32,6 +32,11 @@ void Tso::GetTimestamps(std::uint32_t count, TimestampDone done) {
   leadership_.Confirm([this, count, done = std::move(done)](
                           const Result<Leadership::Confirmation>& leader) mutable {
     if (!leader.ok()) return done(leader.status());
+    if (!clock_sync_.is_established()) {  // The Timekeeper needs a few seconds at most.
+      return executor_.PostAfter(Milliseconds(10), [this, count, done = std::move(done)]() mutable {
+        GetTimestamps(count, std::move(done));
+      });
+    }
     // Two points make the stall rare enough for transactions to make progress.
     if (RUTILE_BUGGIFY("buggify placement: a thread is preempted before it grants a timestamp") &&
         RUTILE_BUGGIFY("buggify placement: the preemption outlasts the lease")) {
@@ -53,14 +58,12 @@ void Tso::Grant(const Leadership::Confirmation& leader, std::uint32_t count, Tim
   {
     MutexLock lock(mutex_);
     const std::shared_ptr<const State> state = group_.View();
-    const TimestampLead lead = ReadTimestampLead(*state->settings);
     is_first = state->timestamp_bound_ms == 0;
     is_stale = oracle_.term() > leader.term;
     if (oracle_.term() < leader.term) {
-      clock_sync_.OnElected(lead.BoundInClusterTime(state->timestamp_bound_ms));
       oracle_.BeginTerm(leader.term, is_first ? clock_.WallMillis() : state->timestamp_bound_ms);
     }
-    const std::uint64_t now_ms = lead.ToPhysical(clock_.WallMillis());
+    const std::uint64_t now_ms = PhysicalNow(*state);
     if (!is_stale) bound = oracle_.RequestBound(now_ms);
     granted = oracle_.Grant(leader.term, count, now_ms);
     if (!granted && !is_stale) waiting_.push_back({count, std::move(done)});
@@ -69,11 +72,7 @@ void Tso::Grant(const Leadership::Confirmation& leader, std::uint32_t count, Tim
   RUTILE_SOMETIMES(waits, "placement: a timestamp waits for the bound to be raised");
   RUTILE_SOMETIMES(is_stale,
                    "placement: re-elected before a timestamp of an earlier term is granted");
-  if (bound && is_first) {
-    const Timestamp start{.physical_ms = *bound - TimestampOracle::kWindowMs};
-    const PutValue record{.key = codec::kHistoryStartKey, .value = std::to_string(start.Compose())};
-    group_.Propose(leader.term, EncodeCommand(record), [](const store::WriteOutcome&) {}, {});
-  }
+  if (bound && is_first) RecordHistoryStart(leader.term, *bound - TimestampOracle::kWindowMs);
   if (bound) RaiseBound(leader.term, *bound);
   if (waits) return;
   // NOLINTBEGIN(bugprone-use-after-move): `done` was moved only if the request waits.
@@ -84,6 +83,35 @@ void Tso::Grant(const Leadership::Confirmation& leader, std::uint32_t count, Tim
   if (has_expired) return done(leadership_.NotLeader());
   done(*granted);
   // NOLINTEND(bugprone-use-after-move)
+}
+
+std::uint64_t Tso::PhysicalNow(const State& state) const {
+  const std::uint64_t now_ms = clock_.WallMillis();
+  return ReadTimestampLead(*state.settings)
+      .Rebased(state.timestamp_bound_ms, now_ms)
+      .ToPhysical(now_ms);
+}
+
+void Tso::Checkpoint(Term term) {
+  constexpr std::uint64_t kIntervalMs = 60'000;
+  const std::shared_ptr<const State> state = group_.View();
+  const std::uint64_t now_ms = PhysicalNow(*state);
+  if (now_ms < state->timestamp_bound_ms + kIntervalMs) return;
+  if (state->timestamp_bound_ms == 0) {
+    {
+      MutexLock lock(mutex_);
+      if (oracle_.term() >= term) return;  // Grant() is recording an earlier start.
+    }
+    RecordHistoryStart(term, now_ms);
+  }
+  group_.Propose(term, EncodeCommand(RaiseTimestampBound{now_ms}),
+                 [](const store::WriteOutcome&) {}, {});
+}
+
+void Tso::RecordHistoryStart(Term term, std::uint64_t physical_ms) {
+  const Timestamp start{.physical_ms = physical_ms};
+  const PutValue record{.key = codec::kHistoryStartKey, .value = std::to_string(start.Compose())};
+  group_.Propose(term, EncodeCommand(record), [](const store::WriteOutcome&) {}, {});
 }
 
 void Tso::RaiseBound(Term term, std::uint64_t bound_ms) {

@@ -39,6 +39,10 @@ class Tso {
   // and passes the last to `done`. Fails with kUnavailable if this node is not the leader.
   void GetTimestamps(std::uint32_t count, TimestampDone done);
 
+  // Raises the bound to the present if it is a minute old, so that a restart finds a recent time
+  // even if no client asks for timestamps. REQUIRES: the leadership of `term` was confirmed.
+  void Checkpoint(Term term);
+
  private:
   struct Request {
     std::uint32_t count = 0;
@@ -46,6 +50,8 @@ class Tso {
   };
 
   void Grant(const Leadership::Confirmation& leader, std::uint32_t count, TimestampDone done);
+  std::uint64_t PhysicalNow(const State& state) const;
+  void RecordHistoryStart(Term term, std::uint64_t physical_ms);
   void RaiseBound(Term term, std::uint64_t bound_ms);
   void OnBoundRaised(Term term, std::uint64_t bound_ms, bool ok);
 
@@ -55,7 +61,6 @@ class Tso {
   const Clock& clock_;
   Executor& executor_;
 
-  // It is acquired before the mutex of `clock_sync_`.
   Mutex mutex_;
   TimestampOracle oracle_ GUARDED_BY(mutex_);
   // The requests that wait for a higher bound. While there are any, a proposal is in flight.

@@ -10,6 +10,8 @@ namespace {
 
 class TsoTest : public PlacementFixture {
  protected:
+  TsoTest() { clock_sync_.Establish(ManualClock::kStartMs); }
+
   void Request(std::uint32_t count = 1) {
     tso_.GetTimestamps(count, [this](Result<Timestamp> r) { results_.push_back(std::move(r)); });
   }

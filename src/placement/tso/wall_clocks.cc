@@ -22,6 +22,13 @@ std::int64_t Median(std::vector<std::int64_t> values) {
 
 }  // namespace
 
+std::optional<MajorityTime> ClockReadings::Majority() const {
+  const std::size_t quorum = nodes / 2 + 1;
+  if (wall_ms.size() < quorum) return std::nullopt;
+  return MajorityTime{.earliest_ms = wall_ms[wall_ms.size() - quorum],
+                      .latest_ms = wall_ms[quorum - 1]};
+}
+
 void WallClocks::Record(StoreId store, std::uint64_t wall_ms, Instant now) {
   std::deque<Sample>& samples = samples_[store];
   samples.push_back({.at = now, .offset_ms = static_cast<std::int64_t>(wall_ms) - Millis(now)});
@@ -40,12 +47,17 @@ std::map<StoreId, std::int64_t> WallClocks::Offsets(Instant now) const {
   return offsets;
 }
 
-std::optional<std::uint64_t> WallClocks::MedianTime(Instant now) const {
-  std::vector<std::int64_t> all;
-  for (const auto& [store, offset] : Offsets(now)) all.push_back(offset);
-  if (all.empty()) return std::nullopt;
-  return static_cast<std::uint64_t>(
-      std::max<std::int64_t>(Median(std::move(all)) + Millis(now), 0));
+ClockReadings WallClocks::Read(const std::vector<StoreId>& nodes, Instant now) const {
+  const std::map<StoreId, std::int64_t> offsets = Offsets(now);
+  ClockReadings readings{.nodes = nodes.size()};
+  for (const StoreId store : nodes) {
+    const auto offset = offsets.find(store);
+    if (offset == offsets.end()) continue;
+    readings.wall_ms.push_back(
+        static_cast<std::uint64_t>(std::max<std::int64_t>(offset->second + Millis(now), 0)));
+  }
+  std::ranges::sort(readings.wall_ms);
+  return readings;
 }
 
 std::optional<std::int64_t> WallClocks::SkewMs(StoreId store, Instant now) const {

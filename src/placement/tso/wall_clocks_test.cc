@@ -1,6 +1,6 @@
 #include "placement/tso/wall_clocks.h"
 
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 
 namespace rutile::placement {
 namespace {
@@ -16,7 +16,16 @@ TEST(WallClocks, OutlierIsSkewed) {
   EXPECT_FALSE(clocks.SkewMs(StoreId(1), kNow));
   EXPECT_FALSE(clocks.SkewMs(StoreId(2), kNow));
   EXPECT_EQ(clocks.SkewMs(StoreId(3), kNow), 7000);
-  EXPECT_EQ(clocks.MedianTime(kNow), kWall + 300);
+}
+
+TEST(WallClocks, MajorityCountsTheNodesThatHaveNotReported) {
+  const auto range = [](std::size_t nodes) {
+    const auto time = ClockReadings{.wall_ms = {10, 20, 30}, .nodes = nodes}.Majority();
+    return time ? std::vector{time->earliest_ms, time->latest_ms} : std::vector<std::uint64_t>();
+  };
+  EXPECT_THAT(range(3), ::testing::ElementsAre(20, 20));
+  EXPECT_THAT(range(5), ::testing::ElementsAre(10, 30));
+  EXPECT_TRUE(range(6).empty());
 }
 
 TEST(WallClocks, TwoClocksThatDisagreeAreBothSkewed) {
@@ -42,7 +51,7 @@ TEST(WallClocks, DisconnectedStoreIsIgnored) {
   WallClocks clocks;
   clocks.Record(StoreId(1), kWall + 9000, kNow);
   const Instant later = kNow + Seconds(60);
-  EXPECT_FALSE(clocks.MedianTime(later));
+  EXPECT_FALSE(clocks.Read({StoreId(1)}, later).Majority());
   clocks.Record(StoreId(2), kWall + 60'000, later);
   EXPECT_FALSE(clocks.SkewMs(StoreId(1), later));
   EXPECT_FALSE(clocks.SkewMs(StoreId(2), later));

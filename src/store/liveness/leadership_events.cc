@@ -17,6 +17,7 @@ std::string_view DescribeTransferReason(TransferReason reason) {
     case TransferReason::kSlowDisk: return "slow disk";
     case TransferReason::kDrain: return "drain";
     case TransferReason::kShutdown: return "shutdown";
+    case TransferReason::kWrongClock: return "wrong clock";
     case TransferReason::kMove: return "replica move";
   }
   RUTILE_UNREACHABLE();

@@ -12,6 +12,7 @@ enum class TransferReason : std::uint8_t {
   kDrain,
   kShutdown,
   kMove,  // The leader's replica is about to be removed.
+  kWrongClock,
 };
 
 }  // namespace rutile::store

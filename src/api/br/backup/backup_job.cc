@@ -100,8 +100,8 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
     if (const auto* status = std::get_if<Status>(&admission_)) return GiveUp(*status);
     const BackupSpec& spec = job_->spec_;
     snapshot_ = node_.engine().GetSnapshot();
-    scanner_ = RangeScanner::Create(*snapshot_, spec, range_.keys,
-                                    node_.cluster_clock().WallMillis() / 1000);
+    scanner_ =
+        RangeScanner::Create(*snapshot_, spec, range_.keys, node_.cluster_clock().ExpirySeconds());
     if (!IsReplicaUnchanged()) return GiveUp(store::StaleCommand{});
     if (!spec.raw) {
       if (const Status status = CheckVersionsAndFindLocks(); !status.ok()) return GiveUp(status);

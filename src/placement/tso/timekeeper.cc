@@ -1,0 +1,273 @@
+#include "placement/tso/timekeeper.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "placement/command.h"
+#include "placement/tso/timestamp_lead.h"
+
+namespace rutile::placement {
+namespace {
+
+// A held time follows a jump of at most this size.
+constexpr std::int64_t kMaxHeldStepMs = 10'000;
+// A time that is at most this far ahead slews back, so that no expired key reappears.
+constexpr std::int64_t kMaxSlewedMs = 60'000;
+// A step needs this many consecutive ticks that call for it.
+constexpr int kTicksBeforeStep = 5;
+
+constexpr char kTimeOff[] = "cluster_time_off";
+constexpr char kTimeUnknown[] = "cluster_time_unknown";
+
+codec::ClockErrors ReadClockErrors(const State& state) {
+  return codec::ClockErrors::Decode(state.etcd.Get(codec::ClockErrors::kKey).value_or(""));
+}
+
+// Returns the physical part that timestamps had reached when `bound_ms` was replicated.
+std::uint64_t BelowBound(std::uint64_t bound_ms) {
+  return bound_ms - std::min(bound_ms, TimestampOracle::kWindowMs);
+}
+
+// Without a TimestampLead, timestamps would stand still after a step back.
+bool CanStepBack(const State& state) {
+  return state.cluster_version >= cluster_version::kIngestion;
+}
+
+Problem TimeOffProblem(std::int64_t ahead_ms, bool is_held) {
+  return {
+      .kind = kTimeOff,
+      .severity = Problem::Severity::kWarning,
+      .what = fmt::format(
+          "the cluster time, which TTLs, GC and timestamps follow, is {} the wall clock",
+          codec::DescribeClockOffset(ahead_ms)),
+      .action =
+          is_held
+              ? "if the wall clock is right, run `rutile node accept-clock`; otherwise correct it"
+              : "wait until it has adjusted, or run `rutile node accept-clock`"};
+}
+
+}  // namespace
+
+std::uint64_t ChooseStartTime(const ClockReadings& clocks, std::uint64_t saved_ms, bool is_held) {
+  const std::optional<MajorityTime> majority =
+      clocks.nodes > 1 && !is_held ? clocks.Majority() : std::nullopt;
+  if (majority && majority->IsPrecise()) return majority->earliest_ms;
+  // One clock cannot tell downtime from a jump, so it is believed only up to a limit. A restart
+  // must not accept a jump that was refused before it.
+  const std::uint64_t max_downtime_ms = is_held ? 120'000 : 86'400'000;
+  const std::uint64_t confirmed_ms = majority ? majority->earliest_ms : 0;
+  for (const std::uint64_t ms : clocks.wall_ms) {
+    if (ms < confirmed_ms || ms + kMaxHeldStepMs < saved_ms) continue;
+    if (saved_ms == 0 || ms <= saved_ms + max_downtime_ms) return ms;
+  }
+  return std::max(saved_ms, confirmed_ms);
+}
+
+Timekeeper::Timekeeper(Deps deps) : deps_(std::move(deps)), started_(deps_.clock.Now()) {}
+
+void Timekeeper::Start() {
+  deps_.executor.Post([this] { OnTimer(); });
+}
+
+void Timekeeper::OnTimer() {
+  Tick();
+  // Requests wait until the time is established.
+  const Duration interval = deps_.sync.is_established() ? Seconds(1) : Milliseconds(20);
+  deps_.executor.PostAfter(interval, [this] { OnTimer(); });
+}
+
+void Timekeeper::Tick() {
+  std::vector<StoreId> nodes;
+  for (const Member& node : deps_.membership.nodes()) nodes.push_back(node.store);
+  deps_.sync.SetCluster(std::move(nodes), ReadClockErrors(*deps_.group.View()).is_held);
+  if (deps_.clock.IsWallTimeKnown()) {
+    problems_.Clear(kTimeUnknown);
+  } else if (deps_.clock.Now() - started_ > Seconds(10)) {
+    problems_.Set(kTimeUnknown,
+                  {.kind = kTimeUnknown,
+                   .severity = Problem::Severity::kWarning,
+                   .what = fmt::format(
+                       "node {} has not learned the cluster time, so it serves no keys with a TTL",
+                       deps_.membership.self().name),
+                   .action = "start a majority of the nodes, and check their clocks"});
+  }
+  if (IsLeading()) return Lead();
+  problems_.Clear(kTimeOff);
+  if (deps_.group.IsLeader()) BeginTenure();
+}
+
+// The confirmation ensures that the state has everything that earlier leaders have replicated.
+void Timekeeper::BeginTenure() {
+  if (std::exchange(is_confirming_, true)) return;
+  deps_.leadership.Confirm([this](const Result<Leadership::Confirmation>& leader) {
+    deps_.executor.Post([this, term = leader.ok() ? leader.value().term : Term()] {
+      is_confirming_ = false;
+      tenure_ = {
+          .term = term, .began = deps_.clock.Now(), .errors = ReadClockErrors(*deps_.group.View())};
+      if (IsLeading()) Tick();
+    });
+  });
+}
+
+void Timekeeper::Lead() {
+  const std::shared_ptr<const State> state = deps_.group.View();
+  const ClockReadings clocks = deps_.sync.Read();
+  if (!deps_.sync.is_established() && !Establish(*state, clocks)) return;
+  if (const std::optional<MajorityTime> majority = clocks.Majority()) {
+    ObserveError(*state, *majority);
+    Steer(*state, *majority, /*is_alone=*/clocks.nodes == 1);
+  } else {
+    tenure_.step_ticks = 0;
+  }
+  Replicate(*state);
+  HandOverIfSkewed();
+}
+
+bool Timekeeper::Establish(const State& state, const ClockReadings& clocks) {
+  const std::uint64_t saved_ms =
+      BelowBound(ReadTimestampLead(*state.settings).BoundInClusterTime(state.timestamp_bound_ms));
+  const std::optional<MajorityTime> majority = clocks.Majority();
+  const bool is_agreed = majority && majority->IsPrecise();
+  // A new cluster waits longer, because it has no saved time that rules out a wrong clock.
+  const bool has_waited = deps_.clock.Now() - tenure_.began >= Seconds(saved_ms == 0 ? 5 : 2);
+  if (clocks.wall_ms.empty()) return false;
+  if (!is_agreed && clocks.wall_ms.size() < clocks.nodes && !has_waited) return false;
+  // A later step forward would cut short the TTLs that are written in the meantime.
+  bool& is_held = tenure_.errors.is_held;
+  if (deps_.sync.Establish(ChooseStartTime(clocks, saved_ms, is_held)) && !is_agreed)
+    is_held = true;
+  deps_.announce();
+  return true;
+}
+
+std::int64_t Timekeeper::ErrorOf(std::uint64_t ms, const MajorityTime& majority) const {
+  // Delayed heartbeats make the other clocks seem behind, but not this node's own.
+  const auto ahead_of_own = static_cast<std::int64_t>(ms - deps_.clock.MachineWallMillis());
+  const std::int64_t ahead_ms = majority.Excess(ms);
+  return std::abs(ahead_of_own) <= WallClocks::kMaxSkewMs
+             ? std::min(ahead_ms, std::max<std::int64_t>(ahead_of_own, 0))
+             : ahead_ms;
+}
+
+void Timekeeper::ObserveError(const State& state, const MajorityTime& majority) {
+  const std::uint64_t now_ms = deps_.clock.WallMillis();
+  const std::uint64_t wanted_ms = ReadTimestampLead(*state.settings).ToPhysical(now_ms);
+  // Timestamps jump by up to one window at every election, which is not worth a record.
+  const std::uint64_t reached_ms = BelowBound(state.timestamp_bound_ms);
+  const bool is_open = !tenure_.errors.periods.empty() &&
+                       tenure_.errors.periods.back().to_ms == codec::ClockError::kOpen;
+  const std::uint64_t ignored_ms = is_open ? 0 : TimestampOracle::kWindowMs;
+  const std::uint64_t physical_ms = reached_ms > wanted_ms + ignored_ms ? reached_ms : wanted_ms;
+  const bool has_jumped = std::abs(ErrorOf(now_ms, majority)) > codec::ClockErrors::kToleranceMs ||
+                          reached_ms > wanted_ms + kMaxHeldStepMs;
+  // While the clocks are split, the cluster time is the best estimate of the true time.
+  const std::uint64_t wall_ms = majority.Closest(now_ms);
+  tenure_.errors.Observe(wall_ms, ErrorOf(physical_ms, {wall_ms, wall_ms}), has_jumped);
+}
+
+void Timekeeper::Steer(const State& state, const MajorityTime& majority, bool is_alone) {
+  const std::uint64_t now_ms = deps_.clock.WallMillis();
+  const std::int64_t ahead_ms = ErrorOf(now_ms, majority);
+  const bool is_far = ahead_ms < -kMaxHeldStepMs || ahead_ms > kMaxSlewedMs;
+  bool& is_held = tenure_.errors.is_held;
+  if (majority.IsPrecise()) is_held = is_far && (is_held || is_alone);
+  if (std::abs(ahead_ms) > codec::ClockErrors::kToleranceMs) {
+    problems_.Set(kTimeOff, TimeOffProblem(ahead_ms, is_held));
+  } else {
+    problems_.Clear(kTimeOff);
+  }
+  const bool needs_step = ahead_ms < -WallClocks::kMaxSkewMs || (is_far && CanStepBack(state));
+  tenure_.step_ticks = needs_step && !is_held ? tenure_.step_ticks + 1 : 0;
+  if (is_held && is_far) return;
+  const std::uint64_t target_ms = now_ms - static_cast<std::uint64_t>(ahead_ms);
+  if (tenure_.step_ticks < kTicksBeforeStep) return deps_.sync.SlewToward(target_ms);
+  tenure_.step_ticks = 0;
+  deps_.sync.StepTo(target_ms);
+  deps_.announce();
+}
+
+// If a proposal fails, the next tick repeats it.
+void Timekeeper::Replicate(const State& state) {
+  const auto propose = [this](const Command& command) {
+    deps_.group.Propose(tenure_.term, EncodeCommand(command), [](const store::WriteOutcome&) {},
+                        {});
+  };
+  if (state.cluster_version >= cluster_version::kClockErrors &&
+      tenure_.errors != ReadClockErrors(state)) {
+    propose(PutValue{.key = codec::ClockErrors::kKey, .value = tenure_.errors.Encode()});
+  }
+  const TimestampLead stored = ReadTimestampLead(*state.settings);
+  const TimestampLead lead = stored.Rebased(state.timestamp_bound_ms, deps_.clock.WallMillis());
+  if (lead == stored) return deps_.tso.Checkpoint(tenure_.term);
+  if (!CanStepBack(state)) return deps_.sync.StepTo(lead.physical_ms);
+  propose(PutSetting{.revision = state.settings->revision,
+                     .name = std::string(TimestampLead::kSettingName),
+                     .value = EncodeTimestampLead(lead)});
+}
+
+void Timekeeper::HandOverIfSkewed() {
+  // A transfer that fails interrupts placement, so attempts are some ticks apart.
+  constexpr int kFirstAttempt = 2, kTicksPerAttempt = 10;
+  const bool is_skewed =
+      deps_.sync.SkewOf(deps_.membership.self().id, deps_.clock.Now()).has_value();
+  tenure_.skewed_ticks = is_skewed ? tenure_.skewed_ticks + 1 : 0;
+  if (tenure_.skewed_ticks % kTicksPerAttempt != kFirstAttempt) return;
+  const std::optional<store::LeaseState> replica = deps_.group.GetLeaseState();
+  if (!replica) return;
+  std::vector<PeerId> targets;
+  for (const StoreStatus& other : deps_.stores.Stores(/*with_tombstones=*/false)) {
+    const StoreHeartbeat& heartbeat = other.heartbeat;
+    if (other.clock_skew || other.state != StoreState::kServing || !other.heartbeat_age ||
+        *other.heartbeat_age > Seconds(2) || heartbeat.is_stopping || heartbeat.is_slow ||
+        heartbeat.was_slow || heartbeat.disk != store::DiskCondition::kHealthy) {
+      continue;
+    }
+    for (const store::Peer& peer : replica->region->peers) {
+      if (peer.store == other.info.id && peer.role == store::PeerRole::kVoter)
+        targets.push_back(peer.id);
+    }
+  }
+  if (targets.empty()) return;
+  const auto attempt = static_cast<std::size_t>(tenure_.skewed_ticks / kTicksPerAttempt);
+  deps_.transfer_leadership(targets[attempt % targets.size()]);
+}
+
+void Timekeeper::Accept(UniqueFunction<void(Status)> done) {
+  deps_.executor.Post([this, done = std::move(done)]() mutable {
+    if (const Status status = AcceptNow(); !status.ok()) return done(status);
+    // This entry changes nothing, but commits only after those that record the new time.
+    deps_.group.Propose(tenure_.term, EncodeCommand(RaiseTimestampBound{0}),
+                        [this, done = std::move(done)](const store::WriteOutcome& outcome) mutable {
+                          const auto* error = std::get_if<store::RegionError>(&outcome);
+                          done(error != nullptr ? deps_.leadership.ToStatus(*error) : Status());
+                        },
+                        {});
+  });
+}
+
+Status Timekeeper::AcceptNow() {
+  if (!IsLeading() || !deps_.sync.is_established()) return deps_.leadership.NotLeader();
+  const std::shared_ptr<const State> state = deps_.group.View();
+  const std::optional<MajorityTime> majority = deps_.sync.Read().Majority();
+  if (!majority || !majority->IsPrecise()) {
+    return Status(Code::kFailedPrecondition,
+                  "no majority of the nodes agrees on the time; start the nodes that are down, and "
+                  "correct the clocks that `rutile status` reports");
+  }
+  if (majority->Excess(deps_.clock.WallMillis()) > kMaxHeldStepMs && !CanStepBack(*state)) {
+    return Status(Code::kFailedPrecondition,
+                  deps_.stores.AgreedVersion().ExplainBelow(cluster_version::kIngestion));
+  }
+  ObserveError(*state, *majority);
+  deps_.sync.StepTo(majority->Closest(deps_.clock.WallMillis()));
+  deps_.announce();
+  Lead();
+  return {};
+}
+
+}  // namespace rutile::placement
