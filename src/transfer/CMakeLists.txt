@@ -57,6 +57,7 @@ rutile_library(transfer
     repository/ranges.cc
     repository/repository.cc
     repository/verify.cc
+    repository/wall_times.cc
     restore/restore.cc
     restore/restore_plan.cc
     restore/row_source.cc

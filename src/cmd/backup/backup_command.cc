@@ -204,6 +204,7 @@ Status RestoreBackup(BackupJob& job) {
     RUTILE_ASSIGN_OR_RETURN(const backup::RestorePoint limit, ParseRestorePoint(job.flags.before));
     options.at = backup::RestorePoint::Before(limit.latest);
   }
+  options.is_at_a_time = (job.flags.at + job.flags.before).find(':') != std::string::npos;
   RUTILE_ASSIGN_OR_RETURN(const TextFormat format, ParseTextFormat(job.flags.format));
   std::vector<std::string*> keys = {&selection.prefix, &selection.range.lower,
                                     &selection.range.upper};

@@ -28,6 +28,7 @@
 #include "job/posix/progress_line.h"
 #include "job/posix/signals.h"
 #include "transfer/formats/text.h"
+#include "transfer/repository/wall_times.h"
 
 namespace rutile::cmd {
 namespace {
@@ -101,6 +102,17 @@ Status BoundWatch(WatchFlags& flags, client::Client& client) {
                     : "--until is before --since; pass a later --until or an earlier --since");
 }
 
+// Warns if `text`, which was parsed to `timestamp`, is a wall-clock time that is unreliable.
+Status CheckWatchTime(const ClientFlags& flags, const std::string& text, std::uint64_t timestamp) {
+  if (text.find(':') == std::string::npos) return {};
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
+  RUTILE_ASSIGN_OR_RETURN(const codec::ClockErrors errors, backup::FetchClockErrors(*session));
+  const auto doubt =
+      backup::FindTimeDoubt(errors, client::PhysicalMillis(client::Timestamp(timestamp)));
+  if (doubt) PrintWarning(doubt->text + "; a timestamp is always exact");
+  return {};
+}
+
 // Adds the remedy in terms of this command to an error of the watch.
 Status ExplainWatchError(const Status& error, const WatchFlags& flags) {
   const auto with = [&error](const char* remedy) {
@@ -166,6 +178,8 @@ Status RunWatchCommand(WatchFlags flags) {
   RUTILE_RETURN_IF_ERROR(ParseWatchFlags(flags));
   RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<client::Client> client,
                           OpenClient(flags.client, flags.client.ToOptions()));
+  RUTILE_RETURN_IF_ERROR(CheckWatchTime(flags.client, flags.since, flags.watch.since));
+  RUTILE_RETURN_IF_ERROR(CheckWatchTime(flags.client, flags.until, flags.output.until));
   if (!flags.until.empty()) RUTILE_RETURN_IF_ERROR(BoundWatch(flags, *client));
   flags.output.since = flags.watch.since;
   job::BlockingWatch watch(job::ThisProcess(), client->StartWatch(flags.watch),

@@ -13,6 +13,7 @@
 #include "transfer/repository/layers.h"
 #include "transfer/repository/location_lock.h"
 #include "transfer/repository/ranges.h"
+#include "transfer/repository/wall_times.h"
 
 namespace rutile::backup {
 namespace {
@@ -327,6 +328,7 @@ Status ReplaceSnapshot(job::Cluster& cluster, const CreateOptions& options,
   manifest->clear_spans();
   RUTILE_RETURN_IF_ERROR(TakeBackupSnapshot(cluster, manifest));
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest now, NewManifest(cluster, options.scope));
+  manifest->set_clock_errors(now.clock_errors());
   *manifest->mutable_keyspaces() = now.keyspaces();
   return {};
 }
@@ -380,6 +382,8 @@ Result<BackupManifest> NewManifest(job::Cluster& cluster, const std::vector<Back
   manifest.set_cluster_id(cluster.id());
   manifest.set_api_version(static_cast<std::uint32_t>(cluster.api()));
   manifest.mutable_scope()->Add(scope.begin(), scope.end());
+  RUTILE_ASSIGN_OR_RETURN(const codec::ClockErrors clock_errors, FetchClockErrors(cluster));
+  manifest.set_clock_errors(clock_errors.Encode());
   RUTILE_ASSIGN_OR_RETURN(const std::vector<BackupKeyspace> keyspaces, ListKeyspaces(cluster));
   for (const BackupKeyspace& keyspace : keyspaces) {
     const auto contains_keyspace = [&](const BackupRange& range) {

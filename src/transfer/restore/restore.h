@@ -28,6 +28,7 @@ struct RestorePoint {
 
 struct RestoreOptions {
   std::optional<RestorePoint> at = {};  // If unset, restores the newest backup.
+  bool is_at_a_time = false;            // The user has given `at` as a wall-clock time.
   RestoreSelection selection = {};
   // If true, existing keys are overwritten or left in place. Otherwise the target ranges must be
   // empty.
@@ -53,9 +54,9 @@ struct RestoreResult {
 // deleted. The restore is not atomic: until it ends, readers see only some of the keys. It resumes
 // an interrupted one from the checkpoint in the target.
 //
-// Returns kOutOfRange if the backups and the log backup do not cover the timestamp, kAlreadyExists
-// if the target has keys and `overwrites` is false, and kNotFound if no key matches. A missing file
-// is reported as kCorruption before any key is written.
+// Returns kOutOfRange if the backups and the log backup do not cover the timestamp or if the time
+// is unreliable, kAlreadyExists if the target has keys and `overwrites` is false, and kNotFound if
+// no key matches. A missing file is reported as kCorruption before any key is written.
 Result<RestoreResult> Restore(const std::shared_ptr<job::Cluster>& cluster, Repository& repository,
                               const RestoreOptions& options);
 

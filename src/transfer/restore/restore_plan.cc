@@ -9,6 +9,7 @@
 #include "base/mutex.h"
 #include "transfer/repository/catalog.h"
 #include "transfer/repository/ranges.h"
+#include "transfer/repository/wall_times.h"
 
 namespace rutile::backup {
 namespace {
@@ -47,6 +48,49 @@ Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog
   if (options.at->earliest <= log_end) return std::min(options.at->latest, log_end);
   return Status(Code::kOutOfRange, location + " has nothing between " + FormatTimestamp(log_end) +
                                        " and " + FormatTimestamp(options.at->latest) + closest);
+}
+
+// Returns the clock errors in the newest manifest that can be read. Each has all earlier ones.
+codec::ClockErrors LoadClockErrors(Repository& repository, const Catalog& catalog) {
+  const auto backup = LoadNewestReadableBackup(repository, catalog);
+  const BackupManifest& newest =
+      backup.ok() && backup.value() ? *backup.value() : BackupManifest::default_instance();
+  const std::vector<Segment> segments = catalog.AllSegments();
+  for (auto one = segments.rbegin(); one != segments.rend() && one->until > newest.timestamp();
+       ++one) {
+    const Result<BackupManifest> segment = catalog.LoadSegment(repository, *one);
+    if (segment.ok()) return codec::ClockErrors::Decode(segment.value().clock_errors());
+  }
+  return codec::ClockErrors::Decode(newest.clock_errors());
+}
+
+Status CheckWallTime(Repository& repository, const Catalog& catalog,
+                     const RestoreOptions& options) {
+  const std::optional<TimeDoubt> doubt =
+      FindTimeDoubt(LoadClockErrors(repository, catalog),
+                    client::PhysicalMillis(client::Timestamp(options.at->latest)));
+  if (!doubt) return {};
+  if (!doubt->is_serious) {
+    options.work.on_note("warning: " + doubt->text);
+    return {};
+  }
+  return Status(
+      Code::kOutOfRange,
+      fmt::format("{}. Nothing was restored; give a backup id, `latest` or a timestamp instead. "
+                  "Without a correction, this time is timestamp {}, and one second is {}",
+                  doubt->text, options.at->latest,
+                  std::uint64_t{1000} << client::kTimestampCountBits));
+}
+
+// A cluster cannot notice that all of its clocks are wrong, but the machine that backs it up can.
+void WarnOfWritersClock(const BackupManifest& manifest, const job::WorkOptions& work) {
+  const std::int64_t ahead_ms =
+      codec::ClockErrors::Decode(manifest.clock_errors()).ahead_of_writer_ms;
+  if (ahead_ms == 0) return;
+  work.on_note(
+      fmt::format("warning: times up to {} may be unreliable: the cluster's timestamps were {} the "
+                  "clock of the machine that wrote the backup",
+                  FormatTimestamp(manifest.timestamp()), codec::DescribeClockOffset(ahead_ms)));
 }
 
 // Loads the manifests of `chain`, and adds the keyspaces that were created since to the backup's.
@@ -183,6 +227,7 @@ Result<RestorePlan> PlanRestore(Repository& repository, codec::ApiVersion target
   RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
   const std::vector<std::uint64_t>& ids = catalog.backups;
   if (ids.empty()) return Status(Code::kNotFound, location + " has no finished backup");
+  if (options.is_at_a_time) RUTILE_RETURN_IF_ERROR(CheckWallTime(repository, catalog, options));
   const auto after = std::ranges::upper_bound(ids, options.at ? options.at->latest : ids.back());
   if (after == ids.begin()) {
     return Status(Code::kOutOfRange,
@@ -201,6 +246,9 @@ Result<RestorePlan> PlanRestore(Repository& repository, codec::ApiVersion target
     if (unused != chain.end()) following = LoadFollowingDeletions(repository, catalog, *unused);
     chain.erase(unused, chain.end());
     RUTILE_RETURN_IF_ERROR(LoadSegments(repository, catalog, chain, options.work, &plan));
+  }
+  if (options.is_at_a_time) {
+    WarnOfWritersClock(plan.segments.empty() ? plan.backup : plan.segments.back(), options.work);
   }
   RUTILE_ASSIGN_OR_RETURN(plan.selected, BuildRewriteRules(plan.backup, options.selection, target,
                                                            &BackupKeyspace::id));
