@@ -133,6 +133,7 @@ rutile_test(sim
     system_tests/scenario_test.cc
     system_tests/scheduler_pause_test.cc
     system_tests/space_test.cc
+    system_tests/wrong_clock_test.cc
     workloads/transaction_records_test.cc
   DEPS base client codec engine mvcc sim)
 

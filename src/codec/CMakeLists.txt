@@ -24,6 +24,7 @@ endif()
 rutile_test(codec
   SOURCES
     api_version_test.cc
+    clock_errors_test.cc
     crc_test.cc
     fields_test.cc
     integers_test.cc

@@ -85,5 +85,6 @@ rutile_test(transfer
     repository/location_lock_test.cc
     repository/prune_test.cc
     repository/ranges_test.cc
+    repository/wall_times_test.cc
     restore/rules_test.cc
   DEPS transfer proto)

@@ -7,6 +7,12 @@
 namespace rutile::placement {
 namespace {
 
+TEST(StoreHeartbeat, CarriesTheClusterTime) {
+  const StoreHeartbeat heartbeat{.store = StoreId(7), .cluster_ms = 300};
+  EXPECT_NE(Encode(heartbeat).find("\x27\x02\xAC\x02"), std::string::npos);
+  EXPECT_EQ(DecodeStoreHeartbeat(Encode(heartbeat)), heartbeat);
+}
+
 TEST(StoreHeartbeat, AZoneThatIsNotPrintableIsEscaped) {
   const StoreHeartbeat heartbeat{.store = StoreId(7), .labels = {{"zone", "z\xFCrich"}}};
   EXPECT_EQ(DecodeStoreHeartbeat(Encode(heartbeat)).value().labels.at("zone"), "z\\xfcrich");

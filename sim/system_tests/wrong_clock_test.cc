@@ -1,0 +1,266 @@
+// Tests what wrong wall clocks do to the cluster time, to timestamps and to keys with a TTL.
+
+#include <gmock/gmock.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "placement/tso/timekeeper.h"
+#include "sim/cluster/cluster.h"
+#include "store/store.h"
+
+namespace rutile::sim {
+namespace {
+
+class WrongClock : public ::testing::Test {
+ protected:
+  static constexpr std::int64_t kHour = 3'600'000, kYear = kHour * 24 * 365;
+
+  void Build(std::size_t nodes) {
+    cluster_.reset();
+    world_.emplace(++seed_);
+    Cluster::Options options;
+    options.machines.resize(nodes);
+    cluster_.emplace(*world_, options);
+  }
+  // Restarts the cluster with only its first `count` nodes.
+  void Restart(std::size_t count = SIZE_MAX, Duration downtime = {}) {
+    for (std::size_t i = 0; i < cluster_->size(); ++i) cluster_->CutPower(i);
+    world_->RunFor(downtime);
+    for (std::size_t i = 0; i < std::min(count, cluster_->size()); ++i) cluster_->Start(i);
+    Settle();
+  }
+  // Runs for a while, and notes how far ahead any node has believed the time to be.
+  void Settle() {
+    world_->RunUntil(
+        [this] {
+          for (std::size_t i = 0; i < cluster_->size(); ++i) {
+            if (!cluster_->is_up(i) || !cluster_->node(i)->cluster_clock().IsWallTimeKnown())
+              continue;
+            max_error_ = std::max(max_error_, Error(i));
+          }
+          return false;
+        },
+        Seconds(15));
+  }
+  void Jump(std::size_t node, std::int64_t ms) { cluster_->machine(node).clock().JumpWall(ms); }
+  void JumpAll(std::int64_t ms) {
+    for (std::size_t i = 0; i < cluster_->size(); ++i) Jump(i, ms);
+  }
+
+  template <class T>
+  T Await(const auto& start) {
+    std::optional<T> result;
+    start([&result](T outcome) { result = std::move(outcome); });
+    world_->RunUntil([&] { return result.has_value(); }, Seconds(30));
+    return std::move(result).value();
+  }
+  placement::Placement& Placement() { return *cluster_->AnyPlacement(); }
+  std::size_t Leader() { return Placement().self().value() - 1; }
+  Status Accept() {
+    return Await<Status>([this](const auto& done) { Placement().timekeeper().Accept(done); });
+  }
+  bool AsksToAccept() {
+    const auto problems = Placement().timekeeper().Problems();
+    return !problems.empty() && problems[0].action.find("accept-clock") != std::string::npos;
+  }
+  codec::ClockErrors Record() {
+    return codec::ClockErrors::Decode(
+        Placement().View()->etcd.Get(codec::ClockErrors::kKey).value_or(""));
+  }
+
+  std::uint64_t TrueTime() { return SimClock(*world_).WallMillis(); }
+  // These return how many ms a time is ahead of the true time.
+  std::int64_t Error(std::size_t node) {
+    return static_cast<std::int64_t>(cluster_->node(node)->cluster_clock().WallMillis() -
+                                     TrueTime());
+  }
+  std::int64_t TimestampError() {
+    const auto fresh = Await<Result<placement::Timestamp>>(
+        [this](const auto& done) { Placement().timestamp_relay().Get(done); });
+    return static_cast<std::int64_t>(fresh.value().physical_ms - TrueTime());
+  }
+  static auto Near(std::int64_t ms, std::int64_t margin = 500) {
+    return ::testing::AllOf(::testing::Ge(ms - margin), ::testing::Le(ms + margin));
+  }
+
+  // Returns the raw service of the node that leads the user keys, or null.
+  kv::RawKv* Raw() {
+    for (std::size_t i = 0; i < cluster_->size(); ++i) {
+      if (!cluster_->is_up(i)) continue;
+      const auto state = cluster_->node(i)->store().GetLeaseState(store::kFirstUserRegion);
+      if (state && state->is_leader) return &cluster_->node(i)->raw();
+    }
+    return nullptr;
+  }
+  bool Put(std::uint64_t ttl_seconds) {
+    return Await<kv::RawReply<kv::Done>>([&](const auto& done) {
+             Raw()->Put({.region = store::kFirstUserRegion}, {{"k", "v", ttl_seconds}}, done);
+           }).index() == 0;
+  }
+  std::string Get() {
+    const auto reply = Await<kv::RawReply<std::optional<std::string>>>(
+        [&](const auto& done) { Raw()->Get({.region = store::kFirstUserRegion}, "k", done); });
+    if (std::holds_alternative<store::RegionError>(reply)) return "retry";
+    return std::get<0>(reply).value_or("expired");
+  }
+
+  std::uint64_t seed_ = 0;
+  std::int64_t max_error_ = 0;
+  std::optional<World> world_;
+  std::optional<Cluster> cluster_;
+};
+
+TEST_F(WrongClock, MinorityChangesNothingAtBootstrapOrRestart) {
+  for (const std::int64_t error : {kYear, -kYear, std::int64_t{20'000}}) {
+    for (const std::size_t nodes : {3U, 5U}) {
+      Build(nodes);
+      for (std::size_t i = 0; i < nodes / 2; ++i) Jump(i, error);
+      Restart();
+      ASSERT_TRUE(Put(600));
+      Restart();
+      EXPECT_EQ(Get(), "v");
+      EXPECT_THAT(Error(0), Near(0));
+      EXPECT_THAT(TimestampError(), Near(0));
+      EXPECT_GE(Leader(), nodes / 2);
+      EXPECT_EQ(Record(), codec::ClockErrors());
+    }
+  }
+  EXPECT_THAT(max_error_, Near(0));
+}
+
+TEST_F(WrongClock, LeaderWhoseClockJumpsIsReportedAndHandsOver) {
+  for (const std::int64_t error : {kYear, -kHour}) {
+    for (const std::size_t nodes : {2U, 3U}) {
+      Build(nodes);
+      Restart();
+      const std::size_t wrong = Leader();
+      Jump(wrong, error);
+      Settle();
+      EXPECT_NE(Leader(), wrong);
+      EXPECT_TRUE(Placement().Stores()[wrong].clock_skew);
+      EXPECT_THAT(TimestampError(), Near(0));
+    }
+  }
+}
+
+TEST_F(WrongClock, TwoNodesThatDisagreeServeWithThePlausibleTime) {
+  for (const std::int64_t error : {kYear, kHour, -kHour}) {
+    for (const std::size_t nodes : {2U, 3U}) {
+      Build(nodes);
+      Restart();
+      ASSERT_TRUE(Put(600));
+      Jump(0, error);
+      Restart(2);
+      EXPECT_EQ(Get(), "v");
+      EXPECT_THAT(TimestampError(), Near(0));
+      EXPECT_EQ(Accept().code(), Code::kFailedPrecondition);
+      Jump(0, -error);
+      Settle();
+      EXPECT_EQ(Record(), codec::ClockErrors());
+    }
+  }
+  EXPECT_THAT(max_error_, Near(0));
+}
+
+TEST_F(WrongClock, TtlRequestsAreRetriedUntilTheTimeIsKnown) {
+  Build(3);
+  Restart();
+  ASSERT_TRUE(Put(600));
+  Jump(0, kYear);
+  Restart(1);
+  cluster_->Start(1);
+  ASSERT_TRUE(world_->RunUntil([&] { return Raw() != nullptr; }, Seconds(10)));
+  EXPECT_EQ(Get(), "retry");
+  EXPECT_FALSE(Put(600));
+  EXPECT_TRUE(Put(0));
+  EXPECT_EQ(Get(), "v");
+}
+
+TEST_F(WrongClock, TimeFromASlowClockDoesNotCutLaterTtlsShort) {
+  Build(3);
+  Restart();
+  Jump(0, -kHour);
+  Restart(2, Milliseconds(2 * kHour));
+  ASSERT_TRUE(Put(600));
+  cluster_->Start(2);
+  Settle();
+  Restart();
+  EXPECT_EQ(Get(), "v");
+  EXPECT_TRUE(AsksToAccept());
+  ASSERT_TRUE(Accept().ok());
+  EXPECT_THAT(TimestampError(), Near(0));
+}
+
+TEST_F(WrongClock, MajorityConfirmsALongOutage) {
+  Build(3);
+  Restart();
+  ASSERT_TRUE(Put(600));
+  Restart(2, Milliseconds(72 * kHour));
+  EXPECT_EQ(Get(), "expired");
+  EXPECT_THAT(TimestampError(), Near(0));
+}
+
+TEST_F(WrongClock, CorrectedMajorityGetsItsKeysBackAndTimestampsKeepAdvancing) {
+  for (const bool restarts : {false, true}) {
+    Build(3);
+    Restart();
+    ASSERT_TRUE(Put(600));
+    JumpAll(kYear);
+    restarts ? Restart() : Settle();
+    EXPECT_THAT(TimestampError(), Near(kYear));
+    JumpAll(-kYear);
+    restarts ? Restart() : Settle();
+    EXPECT_EQ(Get(), "v");
+    const std::int64_t lead = TimestampError();
+    EXPECT_THAT(lead, Near(kYear, 20'000));
+    Settle();
+    EXPECT_THAT(TimestampError(), Near(lead, 1000));
+    for (std::size_t i = 0; i < 3; ++i) EXPECT_THAT(Error(i), Near(0));
+    ASSERT_FALSE(Record().periods.empty());
+    EXPECT_TRUE(Record().periods.back().Contains(TrueTime()));
+  }
+}
+
+TEST_F(WrongClock, StepBackAndForthLeavesNoLead) {
+  Build(3);
+  Restart();
+  for (const std::int64_t jump : {-kYear, kYear}) {
+    JumpAll(jump);
+    Settle();
+  }
+  EXPECT_THAT(TimestampError(), Near(0));
+}
+
+TEST_F(WrongClock, SingleNodeHoldsItsTimeUntilAJumpIsAccepted) {
+  for (const std::int64_t jump : {kHour, -kHour, 72 * kHour, -kYear}) {
+    Build(1);
+    Restart();
+    ASSERT_TRUE(Put(600));
+    Jump(0, jump);
+    if (std::abs(jump) == kHour) Settle();  // The other jumps happen while the node is down.
+    Restart();
+    EXPECT_EQ(Get(), "v");
+    EXPECT_THAT(TimestampError(), Near(0, 65'000));
+    EXPECT_TRUE(AsksToAccept());
+    ASSERT_TRUE(Accept().ok());
+    Restart();
+    EXPECT_THAT(Error(0), Near(jump));
+    EXPECT_FALSE(AsksToAccept());
+  }
+}
+
+TEST_F(WrongClock, SingleNodeBelievesANightOfDowntime) {
+  Build(1);
+  Restart();
+  Restart(1, Milliseconds(16 * kHour));
+  EXPECT_THAT(Error(0), Near(0));
+}
+
+}  // namespace
+}  // namespace rutile::sim
