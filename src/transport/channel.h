@@ -23,7 +23,7 @@ struct ChannelOptions {
   // A stream is canceled if more than this many bytes are waiting to be sent to the server.
   std::size_t stream_limit_bytes = 64u << 20;
   // A connection that receives nothing for the interval is pinged. It is closed if nothing arrives
-  // within the timeout.
+  // within the timeout. Shorter limits apply while calls to a Rutile node are open.
   Duration keepalive_interval = Seconds(5);
   Duration keepalive_timeout = Seconds(3);
   // A client-side context (transport/h2/tls.h). If it is null, the connection is not encrypted.

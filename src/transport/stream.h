@@ -79,6 +79,8 @@ class StreamHandler {
   virtual bool wants_input() const { return true; }
   // Reports that all queued output has been written. This is the time to send what has accumulated.
   virtual void OnDrained() {}
+  // On a client, reports an increase of the channel's transfer_time().
+  virtual void OnTransfer(Duration /*time*/) {}
   // On a server, reports that the client has finished sending, or that no more of its input can be
   // read. The client is still receiving, so the handler should finish once it has responded to the
   // requests in progress. It is not called if the client disconnects, and may be called after

@@ -29,6 +29,10 @@ class UnaryChannel {
   // effect. The outcome is unknown after kDeadlineExceeded (`timeout` has passed) and after
   // kUnavailable (the connection was lost).
   virtual void Call(std::string method, std::string request, Duration timeout, Callback done) = 0;
+
+  // Returns the total time that the channel has spent on large transfers that made progress. Such
+  // time does not count toward the timeout of any call, because calls queue behind each other.
+  virtual Duration transfer_time() const { return {}; }
 };
 
 }  // namespace rutile::transport

@@ -176,6 +176,7 @@ class ScriptedServer {
 
   void Serve(int client) const {
     if (client < 0) return;
+    ::send(client, "\0\0\0\4\0\0\0\0\0", kFrameHeaderBytes, MSG_NOSIGNAL);  // Empty settings.
     Read(client, std::string(NGHTTP2_CLIENT_MAGIC).size());
     while (true) {
       const std::string head = Read(client, kFrameHeaderBytes);
@@ -183,9 +184,7 @@ class ScriptedServer {
       const auto byte = [&head](std::size_t i) { return static_cast<unsigned char>(head[i]); };
       Read(client, std::size_t{byte(0)} << 16 | std::size_t{byte(1)} << 8 | byte(2));
       if (byte(3) == NGHTTP2_DATA && (byte(4) & NGHTTP2_FLAG_END_STREAM) != 0) {
-        const std::string settings("\0\0\0\4\0\0\0\0\0", kFrameHeaderBytes);
-        const std::string output = settings + reply_;
-        ::send(client, output.data(), output.size(), MSG_NOSIGNAL);
+        ::send(client, reply_.data(), reply_.size(), MSG_NOSIGNAL);
       }
     }
     ::close(client);
@@ -235,8 +234,7 @@ TEST(Wire, UnprocessedCallsAreDistinguishedFromPossiblyProcessedOnes) {
 TEST(Wire, KeepAliveDetectsAnUnresponsivePeer) {
   const auto server = StartLocal(Echo());
   Relay relay(server->port());
-  const auto channel = NewChannel(relay.address(), {.keepalive_interval = Milliseconds(1),
-                                                    .keepalive_timeout = Milliseconds(1)});
+  const auto channel = NewChannel(relay.address());
   RawGetResponse response;
   ASSERT_TRUE(Get(*channel, "k", &response).ok());
   relay.DropTraffic();

@@ -1,5 +1,7 @@
 #include "transport/h2/buffered_socket.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -19,6 +21,16 @@ Status SocketError(int error) { return Status(Code::kUnavailable, std::strerror(
 void BufferedSocket::Open(int fd, bool is_connected) {
   fd_ = fd;
   connected_ = is_connected;
+  // By default the kernel queues megabytes, which would delay pings and small calls on a slow link.
+  const int max_unsent_bytes = 64 << 10;
+  ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &max_unsent_bytes, sizeof max_unsent_bytes);
+}
+
+Duration BufferedSocket::RoundTripTime() const {
+  tcp_info info = {};
+  socklen_t size = sizeof info;
+  ::getsockopt(fd_, IPPROTO_TCP, TCP_INFO, &info, &size);
+  return Microseconds(info.tcpi_rtt);
 }
 
 void BufferedSocket::Close() {
@@ -62,10 +74,12 @@ Status BufferedSocket::Write() {
     if (errno == EINTR) return {};
     if (errno != EAGAIN) return SocketError(errno);
     writable_ = false;
+    write_bytes_ = kMinWriteBytes;
     return {};
   }
   sent_ += static_cast<std::size_t>(size);
   if (sent_ == output_.size()) {
+    if (write_bytes_ < kMaxWriteBytes && sent_ == bytes.size()) write_bytes_ *= 2;
     output_.clear();
     sent_ = 0;
   }

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "base/time.h"
 
 namespace rutile::transport {
 
@@ -40,6 +41,11 @@ class BufferedSocket {
   int fd() const { return fd_; }
   bool is_connected() const { return connected_; }
   bool is_writable() const { return writable_; }
+  // Returns the kernel's estimate of the round-trip time, or zero if it has none.
+  Duration RoundTripTime() const;
+  // Returns how much output is worth buffering. It is small while the link is the bottleneck,
+  // because nothing can overtake what is buffered.
+  std::size_t write_bytes() const { return write_bytes_; }
 
   // Updates is_connected() from epoll events. Returns an error if the connect(2) has failed.
   Status CheckConnect(std::uint32_t events);
@@ -59,7 +65,11 @@ class BufferedSocket {
   void ShrinkOutput();
 
  private:
+  static constexpr std::size_t kMinWriteBytes = std::size_t{16} << 10;
+  static constexpr std::size_t kMaxWriteBytes = std::size_t{256} << 10;
+
   int fd_ = -1;
+  std::size_t write_bytes_ = kMaxWriteBytes;
   bool connected_ = false;
   bool writable_ = false;
   // The peer sends nothing beyond what the kernel has buffered, and no further event will come.

@@ -4,6 +4,7 @@
 #include <google/protobuf/message_lite.h>
 
 #include <algorithm>
+#include <atomic>
 #include <charconv>
 #include <cstddef>
 #include <functional>
@@ -24,8 +25,9 @@ namespace rutile::transport {
 
 namespace {
 
-// The time limit of one connection attempt, and the bounds of the backoff after a failed one.
-constexpr Duration kConnectTimeout = Seconds(3);
+// A channel keeps connecting to an unresponsive server for this long after its last call.
+constexpr Duration kProbeTime = Seconds(60);
+// The bounds of the backoff after a failed connection attempt.
 constexpr Duration kBackoffMin = Milliseconds(100);
 constexpr Duration kBackoffMax = Seconds(1);
 
@@ -61,6 +63,7 @@ class ClientCall : public H2Stream {
   void Fail(const Status& why) { OnClosed(why); }
   // Returns whether the caller still waits for the result.
   virtual bool is_pending() const { return true; }
+  virtual void OnTransfer(Duration /*time*/) {}
 
  protected:
   bool has_status() const { return grpc_status_.has_value(); }
@@ -114,13 +117,17 @@ class ClientUnary final : public ClientCall {
   ClientUnary(std::string path, std::string what, Duration timeout, std::string framed,
               Completion completion)
       : ClientCall(std::move(path), std::move(what), timeout),
-        deadline_(Now() + timeout),
+        began_(Now()),
         request_(std::move(framed)),
         completion_(std::move(completion)) {}
   // The call is still incomplete here only if the loop has discarded it.
   ~ClientUnary() override { Complete(Status(Code::kUnavailable, "the process is stopping"), {}); }
 
-  Instant deadline() const { return deadline_; }
+  Instant deadline() const { return began_ + timeout() + transfer_time_; }
+  void OnTransfer(Duration time) override {
+    // Concurrent transfers can report more time than has passed.
+    transfer_time_ = std::min(transfer_time_ + time, Now() - began_);
+  }
   void Expire() {
     if (completion_ == nullptr) return;
     Complete(Status(has_sent_all() ? Code::kDeadlineExceeded : Code::kIoError,
@@ -158,7 +165,8 @@ class ClientUnary final : public ClientCall {
     completion(std::move(status), response);
   }
 
-  const Instant deadline_;
+  const Instant began_;
+  Duration transfer_time_ = {};  // It does not count toward the timeout.
   std::string request_;
   Completion completion_;  // Null once it has been called.
   std::optional<std::string> response_;
@@ -192,6 +200,9 @@ class ClientStream final : public ClientCall {
     if (failure_.ok()) handler_->OnMessage(*message);
     arena_.Reset();
     if (handler_ != nullptr && !handler_->wants_input()) PauseReading();
+  }
+  void OnTransfer(Duration time) override {
+    if (handler_ != nullptr) handler_->OnTransfer(time);
   }
   void OnResumeRequested() override { ResumeReading(); }
   void OnBadMessage(Status why) override { Cancel(std::move(why).WithContext(what())); }
@@ -234,6 +245,7 @@ class Core final : public std::enable_shared_from_this<Core> {
   const std::string& address() const { return address_; }
   posix::EventLoop& loop() { return loop_; }
   const ChannelOptions& options() const { return options_; }
+  Duration transfer_time() const { return transfer_time_; }  // Any thread may call it.
 
   void Start(std::shared_ptr<ClientCall> call);
   // Makes `call` expire if it has not completed by its deadline.
@@ -250,6 +262,8 @@ class Core final : public std::enable_shared_from_this<Core> {
 
   void Connect();
   void TryNextAddress();
+  // Connects again in the background if the last connection or attempt has ended in silence.
+  void Probe();
   void OnConnected();
   void OnLost(const Connection* connection, const Status& why);
   void ScheduleDeadlineCheck();
@@ -265,6 +279,11 @@ class Core final : public std::enable_shared_from_this<Core> {
   Backoff backoff_{kBackoffMin, kBackoffMax};
   Instant retry_at_ = {};  // Until this time, calls fail immediately with last_failure_.
   Status last_failure_;
+  bool met_silence_ = false;  // A connection has timed out since the last Connect().
+  // While this is set, the server counts as unresponsive. Calls then fail with last_failure_, so
+  // that not each of them waits for a timeout of its own.
+  std::optional<Instant> probe_until_;
+  std::atomic<Duration> transfer_time_ = Duration();
   std::multimap<Instant, std::weak_ptr<ClientUnary>> deadlines_;
   Instant next_check_ = Instant::max();  // When deadlines_ is checked next.
   bool abandoned_ = false;
@@ -281,6 +300,10 @@ class Core::Connection final : public H2Connection {
   void OnConnected() override {
     was_connected_ = true;
     core_->OnConnected();
+  }
+  void OnTransfer(Duration time) override {
+    core_->transfer_time_ = core_->transfer_time() + time;
+    ForEachStream([time](H2Stream& stream) { static_cast<ClientCall&>(stream).OnTransfer(time); });
   }
   // Calls in progress continue on this connection. New calls open another one.
   void OnGoAway() override {
@@ -313,20 +336,24 @@ void Core::Start(std::shared_ptr<ClientCall> call) {
     if (call->is_open()) call->OnOpened();
     return;
   }
-  if (!connecting_ && Now() < retry_at_) return call->Fail(last_failure_);
+  if (probe_until_) probe_until_ = Now() + kProbeTime;
+  if (probe_until_ || (!connecting_ && Now() < retry_at_)) return call->Fail(last_failure_);
   waiting_.push_back(std::move(call));
   if (!connecting_) Connect();
 }
 
 void Core::Connect() {
   connecting_ = true;
+  met_silence_ = false;
   Resolve(address_, loop_, [core = shared_from_this()](Result<std::vector<SocketAddress>> found) {
     if (!found.ok()) {
       core->last_failure_ = found.status();
     } else {
       core->addresses_ = std::move(found).value();
       std::reverse(core->addresses_.begin(), core->addresses_.end());
-      core->last_failure_ = Status(Code::kUnavailable, core->address_ + ": no address");
+      if (core->addresses_.empty()) {
+        core->last_failure_ = Status(Code::kUnavailable, core->address_ + ": no address");
+      }
     }
     core->TryNextAddress();
   });
@@ -348,23 +375,23 @@ void Core::TryNextAddress() {
                                                   .tls = options_.tls,
                                                   .host = HostOf(address_)});
     connection_->Start(socket.value(), address_);
-    loop_.PostAfter(kConnectTimeout, [weak = std::weak_ptr<Connection>(connection_)] {
-      const std::shared_ptr<Connection> connection = weak.lock();
-      if (connection != nullptr && !connection->was_connected()) {
-        connection->Close(
-            Status(Code::kUnavailable, "no connection within " +
-                                           std::to_string(ToMilliseconds(kConnectTimeout)) + " ms")
-                .WithContext(connection->peer()));
-      }
-    });
     return;
   }
   connecting_ = false;
   retry_at_ = Now() + backoff_.Next();
   for (const auto& call : std::exchange(waiting_, {})) call->Fail(last_failure_);
+  Probe();
+}
+
+void Core::Probe() {
+  if (!probe_until_) probe_until_ = Now() + kProbeTime;
+  if (met_silence_ && !abandoned_ && !loop_.IsShutDown() && Now() < *probe_until_) return Connect();
+  probe_until_.reset();
 }
 
 void Core::OnConnected() {
+  probe_until_.reset();
+  met_silence_ = false;
   connecting_ = false;
   backoff_.Reset();
   addresses_.clear();
@@ -375,8 +402,9 @@ void Core::OnConnected() {
 void Core::OnLost(const Connection* connection, const Status& why) {
   if (connection_.get() != connection) return;
   const std::shared_ptr<Connection> dropped = std::move(connection_);
-  if (dropped->was_connected()) return;
   last_failure_ = why;
+  met_silence_ |= dropped->has_timed_out();
+  if (dropped->was_connected()) return Probe();
   if (loop_.IsShutDown()) addresses_.clear();
   TryNextAddress();
 }
@@ -397,7 +425,12 @@ void Core::ScheduleDeadlineCheck() {
     while (!core->deadlines_.empty() && core->deadlines_.begin()->first <= due) {
       const std::shared_ptr<ClientUnary> call = core->deadlines_.begin()->second.lock();
       core->deadlines_.erase(core->deadlines_.begin());
-      if (call != nullptr) call->Expire();
+      if (call == nullptr) continue;
+      if (call->deadline() > due) {
+        core->deadlines_.emplace(call->deadline(), call);
+      } else {
+        call->Expire();
+      }
     }
     core->ScheduleDeadlineCheck();
   });
@@ -420,6 +453,8 @@ class H2Channel final : public Channel {
             done(std::move(status), std::string(response));
           });
   }
+
+  Duration transfer_time() const override { return core_->transfer_time(); }
 
   void CallMessage(const std::string& method, const Message& request, Message* response,
                    Duration timeout, std::function<void(Status)> done) override {

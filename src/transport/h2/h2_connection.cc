@@ -1,11 +1,13 @@
 #include "transport/h2/h2_connection.h"
 
+#include <endian.h>
 #include <nghttp2/nghttp2.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <utility>
 
 #include "base/check.h"
@@ -27,12 +29,22 @@ constexpr int kReadsPerEvent = 4;
 // kMaxResponseDelay; see Decode().
 constexpr std::size_t kDecodeBytes = 512;
 constexpr Duration kMaxResponseDelay = Microseconds(150);
-// Encoding pauses when this much output is buffered.
-constexpr std::size_t kWriteBytes = 256u << 10;
+// Output of up to kSmallOutputBytes overtakes that of other streams if there is a backlog.
+constexpr std::size_t kSmallOutputBytes = 4u << 10;
+constexpr std::size_t kBacklogBytes = 64u << 10;
 // ClearBuffer() frees a buffer whose capacity is larger than this.
 constexpr std::size_t kMaxRetainedBytes = 16u << 10;
 constexpr std::string_view kUnimplemented = "12";  // A gRPC status code.
-constexpr Duration kMinKeepAliveCheckDelay = Seconds(1);
+constexpr Duration kMinKeepAliveCheckDelay = Milliseconds(100);
+// The keepalive limits while a client waits for a Rutile node. Other gRPC servers treat such
+// frequent pings as an attack.
+constexpr Duration kNodePingInterval = Milliseconds(500);
+constexpr Duration kNodePingTimeout = Seconds(2);
+// A ping gets this many round trips on top of its timeout, for retransmissions on a congested link.
+constexpr int kPingRoundTrips = 8;
+// Rutile identifies itself with this setting, which other implementations ignore.
+constexpr std::int32_t kRutileSetting = 0xf072;
+constexpr std::uint64_t kMaxReportedMicros = 60'000'000;
 // The burst and the rate per second of stream resets that a client may send. Both are far above
 // what a busy client needs.
 constexpr std::uint64_t kResetBurst = 100'000;
@@ -84,11 +96,20 @@ struct H2Callbacks {
                           std::size_t length, std::uint32_t* flags, nghttp2_data_source* source,
                           void* user_data) {
     auto* stream = static_cast<H2Stream*>(source->ptr);
+    H2Connection& connection = Connection(user_data);
+    if (connection.yielding_ && stream->unsent() > kSmallOutputBytes) {
+      connection.yielding_->push_back(id);
+      return NGHTTP2_ERR_DEFERRED;
+    }
     const std::size_t size =
         stream->out_.copy(reinterpret_cast<char*>(buffer), length, stream->out_sent_);
     stream->out_sent_ += size;
-    Connection(user_data).DropUnsent(size);
-    if (stream->unsent() > 0) return static_cast<ssize_t>(size);
+    connection.DropUnsent(size);
+    if (stream->unsent() > 0) {
+      connection.MeterOutput(/*is_incomplete=*/true);
+      return static_cast<ssize_t>(size);
+    }
+    if (connection.output_meter_.is_active()) connection.MeterOutput(connection.unsent_ > 0);
     ClearBuffer(&stream->out_);
     stream->out_sent_ = 0;
     if (stream->finishing_) {
@@ -102,7 +123,7 @@ struct H2Callbacks {
     }
     if (!stream->drain_queued_) {
       stream->drain_queued_ = true;
-      Connection(user_data).drained_.push_back(stream->shared_from_this());
+      connection.drained_.push_back(stream->shared_from_this());
     }
     if (size > 0) return static_cast<ssize_t>(size);
     stream->deferred_ = true;
@@ -132,7 +153,7 @@ struct H2Callbacks {
   }
 
   static int OnData(nghttp2_session* session, std::uint8_t, std::int32_t id,
-                    const std::uint8_t* data, std::size_t length, void*) {
+                    const std::uint8_t* data, std::size_t length, void* user_data) {
     H2Stream* stream = StreamOf(session, id);
     if (stream == nullptr) return nghttp2_session_consume(session, id, length);
     nghttp2_session_consume_connection(session, length);
@@ -142,15 +163,35 @@ struct H2Callbacks {
       nghttp2_session_consume_stream(session, id, length);
     }
     if (!stream->discard_input_) stream->Receive(View(data, length));
+    H2Connection& connection = Connection(user_data);
+    const bool is_incomplete = stream->reader_.is_within_message() && !stream->paused_;
+    if (is_incomplete || connection.input_meter_.is_active()) connection.MeterInput(is_incomplete);
     return 0;
   }
 
+  static void OnControlFrame(H2Connection& connection, const nghttp2_frame& frame) {
+    using PeerKind = H2Connection::PeerKind;
+    if (frame.hd.type == NGHTTP2_GOAWAY) return connection.OnGoAway();
+    if ((frame.hd.flags & NGHTTP2_FLAG_ACK) != 0) return;
+    if (frame.hd.type == NGHTTP2_SETTINGS && connection.peer_kind_ == PeerKind::kUnknown) {
+      const bool is_rutile =
+          std::ranges::count(std::span(frame.settings.iv, frame.settings.niv), kRutileSetting,
+                             &nghttp2_settings_entry::settings_id) > 0;
+      connection.peer_kind_ = is_rutile ? PeerKind::kRutile : PeerKind::kOther;
+      if (!connection.is_server_) connection.OnConnected();
+    } else if (frame.hd.type == NGHTTP2_PING && connection.peer_kind_ == PeerKind::kRutile) {
+      std::uint64_t payload = 0;
+      std::memcpy(&payload, frame.ping.opaque_data, sizeof payload);
+      const std::uint64_t micros = std::min<std::uint64_t>(be64toh(payload), kMaxReportedMicros);
+      if (micros > 0) connection.OnTransfer(Microseconds(static_cast<std::int64_t>(micros)));
+    }
+  }
+
   static int OnFrame(nghttp2_session* session, const nghttp2_frame* frame, void* user_data) {
-    if (frame->hd.type == NGHTTP2_GOAWAY) {
-      Connection(user_data).OnGoAway();
+    if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) {
+      OnControlFrame(Connection(user_data), *frame);
       return 0;
     }
-    if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
     H2Stream* stream = StreamOf(session, frame->hd.stream_id);
     if (stream == nullptr) return 0;
     if (frame->hd.type == NGHTTP2_HEADERS) stream->Guarded([stream] { stream->OnHeaders(); });
@@ -179,6 +220,10 @@ struct H2Callbacks {
     H2Stream* stream = StreamOf(session, id);
     if (stream == nullptr) return 0;
     nghttp2_session_set_stream_user_data(session, id, nullptr);
+    if (error != NGHTTP2_NO_ERROR) {
+      Connection(user_data).input_meter_.Interrupt();
+      Connection(user_data).output_meter_.Interrupt();
+    }
     Connection(user_data).RemoveStream(stream, StreamCloseStatus(error));
     return 0;
   }
@@ -273,6 +318,10 @@ void H2Stream::Write(std::string framed) {
     out_ += framed;
   }
   connection_->AddUnsent(bytes);
+  if (connection_->unsent_ > kBacklogBytes && unsent() <= kSmallOutputBytes &&
+      !connection_->yielding_) {
+    connection_->yielding_.emplace();
+  }
   drain_queued_ = false;
   Resume();
 }
@@ -401,7 +450,8 @@ void H2Connection::Start(int fd, std::string peer) {
                                : nghttp2_session_client_new2(&session_, H2Callbacks::Table(), this,
                                                              H2Callbacks::ClientOptions());
   RUTILE_CHECK(error == 0, "nghttp2: no memory");
-  const std::array<nghttp2_settings_entry, 3> settings = {
+  const std::array<nghttp2_settings_entry, 4> settings = {
+      nghttp2_settings_entry{kRutileSetting, 1},
       nghttp2_settings_entry{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindow},
       nghttp2_settings_entry{NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
       is_server_
@@ -411,7 +461,7 @@ void H2Connection::Start(int fd, std::string peer) {
   nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindow);
   watch_ = loop_.Watch(fd, this);
   keepalive_.Start(posix::PosixClock().Now());
-  ScheduleKeepAliveCheck(options_.keepalive_interval);
+  ScheduleKeepAliveCheck(is_server_ ? options_.keepalive_interval : kNodePingInterval);
   MarkDirty();
 }
 
@@ -507,7 +557,6 @@ void H2Connection::OnEvents(std::uint32_t events) {
     if (Status status = socket_.CheckConnect(events); !status.ok()) return Break(std::move(status));
     if (!socket_.is_connected()) return;
     keepalive_.Start(posix::PosixClock().Now());
-    if (tls_ == nullptr) OnConnected();
   }
   const bool must_read = socket_.OnEvents(events);
   if ((events & EPOLLOUT) != 0) MarkDirty();
@@ -599,14 +648,14 @@ bool H2Connection::Decode(std::string_view plaintext) {
 std::string H2Connection::Decrypt(std::string_view received) {
   std::string plaintext;
   if (tls_->has_failed()) return plaintext;
-  const bool was_ready = tls_->is_ready();
   Status status = tls_->Receive(received, &plaintext);
   if (!status.ok()) {
     // Close() first writes the pending TLS alert, so the peer learns the reason.
     Close(std::move(status).WithContext(peer_));
     plaintext.clear();
   }
-  if (!was_ready && tls_->is_ready() && !tls_->has_failed() && !is_server_) OnConnected();
+  // The rest of a record is on its way, and its messages appear only when it is complete.
+  if (plaintext.empty() && !streams_.empty()) MeterInput(/*is_incomplete=*/true);
   return plaintext;
 }
 
@@ -616,7 +665,7 @@ bool H2Connection::Encode() {
 }
 
 bool H2Connection::EncodeEncrypted() {
-  if (tls_->is_ready() && !tls_->has_failed() && socket_.unsent().size() < kWriteBytes) {
+  if (tls_->is_ready() && !tls_->has_failed() && socket_.unsent().size() < socket_.write_bytes()) {
     std::string plaintext;
     if (!EncodeTo(&plaintext, 0)) return false;
     if (Status status = tls_->Encrypt(plaintext); !status.ok()) {
@@ -630,18 +679,56 @@ bool H2Connection::EncodeEncrypted() {
 
 bool H2Connection::EncodeTo(std::string* out, std::size_t queued) {
   if (!detector_.is_http2()) return true;
-  while (queued < kWriteBytes) {
+  while (queued < socket_.write_bytes()) {
     const std::uint8_t* frame = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &frame);
     if (size < 0) {
       Break(Unavailable(nghttp2_strerror(static_cast<int>(size))));
       return false;
     }
-    if (size == 0) break;
+    if (size == 0) {
+      if (yielding_ && EndYielding()) continue;
+      break;
+    }
     out->append(reinterpret_cast<const char*>(frame), static_cast<std::size_t>(size));
     queued += static_cast<std::size_t>(size);
   }
   return true;
+}
+
+bool H2Connection::EndYielding() {
+  const std::vector<std::int32_t> ids = *std::exchange(yielding_, std::nullopt);
+  for (const std::int32_t id : ids) nghttp2_session_resume_data(session_, id);
+  return !ids.empty();
+}
+
+void H2Connection::MeterInput(bool is_incomplete) {
+  const Duration time = input_meter_.OnBytes(keepalive_.last_received(), is_incomplete);
+  if (time == Duration()) return;
+  ReportProgress(time);
+  OnTransfer(time);
+}
+
+// Without progress reports, the only evidence is that full buffers accept more output.
+void H2Connection::MeterOutput(bool is_incomplete) {
+  if (peer_kind_ != PeerKind::kOther) return;
+  const Instant now = posix::PosixClock().Now();
+  const Duration time = output_meter_.OnBytes(now, is_incomplete);
+  if (time == Duration()) return;
+  keepalive_.OnReceived(now);
+  OnTransfer(time);
+}
+
+void H2Connection::ReportProgress(Duration time) {
+  // Reports must not accumulate for a peer that does not read.
+  constexpr std::size_t kMaxQueuedFrames = 500;
+  if (!is_open() || peer_kind_ != PeerKind::kRutile ||
+      nghttp2_session_get_outbound_queue_size(session_) >= kMaxQueuedFrames) {
+    return;
+  }
+  const std::uint64_t payload = htobe64(static_cast<std::uint64_t>(time / Microseconds(1)));
+  nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, reinterpret_cast<const std::uint8_t*>(&payload));
+  MarkDirty();
 }
 
 void H2Connection::WriteSocket() {
@@ -704,15 +791,26 @@ Duration H2Connection::CheckKeepAlive() {
   const Instant now = posix::PosixClock().Now();
   // This timer also returns the memory that a past burst of writes has left behind.
   if (!keepalive_.is_ping_outstanding()) socket_.ShrinkOutput();
+  const bool may_call_node = !is_server_ && peer_kind_ != PeerKind::kOther;
+  const bool is_connecting = peer_kind_ == PeerKind::kUnknown;
+  const bool awaits_node = may_call_node && (is_connecting || !streams_.empty());
+  Duration timeout = awaits_node ? kNodePingTimeout : options_.keepalive_timeout;
+  if (keepalive_.is_ping_outstanding() && socket_.is_connected()) {
+    timeout += kPingRoundTrips * socket_.RoundTripTime();
+    ReadSocket();  // If this process was paused, the reply may be waiting.
+    if (!is_open()) return {};
+  }
+  keepalive_.SetLimits(awaits_node ? kNodePingInterval : options_.keepalive_interval, timeout);
   const auto [action, next_check] = keepalive_.Check(now, is_server_ && streams_.empty());
   if (action == KeepAliveMonitor::Action::kSendPing) {
     nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr);
     MarkDirty();
   } else if (action == KeepAliveMonitor::Action::kClose) {
-    Break(Unavailable("keepalive timed out: nothing received for " +
-                      std::to_string(ToMilliseconds(now - keepalive_.last_received())) + " ms"));
+    Break(Unavailable(
+        (is_connecting ? "no connection within " : "keepalive timed out: nothing received for ") +
+        std::to_string(ToMilliseconds(now - keepalive_.last_received())) + " ms"));
   }
-  return next_check;
+  return may_call_node ? std::min(next_check, kNodePingInterval) : next_check;
 }
 
 }  // namespace rutile::transport

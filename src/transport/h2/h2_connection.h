@@ -21,6 +21,7 @@
 #include "transport/h2/metadata.h"
 #include "transport/h2/protocol_detector.h"
 #include "transport/h2/tls.h"
+#include "transport/h2/transfer_meter.h"
 
 struct nghttp2_session;
 
@@ -141,6 +142,10 @@ class H2Stream : public MessageReader::Sink, public std::enable_shared_from_this
 // event loop flushes it once at the end of the round, so that many calls share one system call.
 // An error is likewise only recorded, and the flush tears the connection down.
 //
+// Rutile's clients and nodes recognize each other by a setting. A client then pings a silent node
+// often, and each side sends progress reports while it receives a large message; see
+// docs/design/timeouts.md.
+//
 // The connection keeps itself alive until it is lost or closed. The loop must outlive it.
 //
 // Not thread-safe: used only by the owner of its event loop.
@@ -176,6 +181,8 @@ class H2Connection : public posix::EventLoop::Watcher,
   std::size_t stream_count() const { return streams_.size(); }
   // Returns the number of bytes that are waiting to be sent, over all streams.
   std::size_t unsent() const { return unsent_; }
+  // Returns whether the connection was closed because the peer was silent.
+  bool has_timed_out() const { return keepalive_.has_timed_out(); }
   // Returns the remote address.
   const std::string& peer() const { return peer_; }
   // See TlsSession::peer_common_name().
@@ -189,6 +196,8 @@ class H2Connection : public posix::EventLoop::Watcher,
   // Closes the connection at the end of this round, after writing pending output. Its streams
   // receive `why`.
   void Close(const Status& why);
+  // Tells a Rutile peer that a transfer on its behalf has made progress for `time`.
+  void ReportProgress(Duration time);
   // Calls `visit` for each open stream.
   template <class Visit>
   void ForEachStream(const Visit& visit) {
@@ -207,8 +216,11 @@ class H2Connection : public posix::EventLoop::Watcher,
   virtual std::shared_ptr<H2Stream> OnStream() { return nullptr; }
   // The client speaks HTTP/1. The override takes over the socket, and OnLost follows.
   virtual void OnHttp1(AcceptedSocket socket);
-  // On a client, reports that the socket is connected and any TLS handshake is complete.
+  // On a client, reports that the server has sent its settings. A connected socket proves less,
+  // because the kernel also accepts connections for a frozen process.
   virtual void OnConnected() {}
+  // Reports that a transfer in either direction has made progress for `time`.
+  virtual void OnTransfer(Duration /*time*/) {}
   // Reports that the peer has sent GOAWAY.
   virtual void OnGoAway() {}
   // Called at the end of a round in which data was sent or received. It may queue more output.
@@ -219,6 +231,8 @@ class H2Connection : public posix::EventLoop::Watcher,
  private:
   friend class H2Stream;
   friend struct H2Callbacks;
+
+  enum class PeerKind : std::uint8_t { kUnknown, kRutile, kOther };
 
   void OnEvents(std::uint32_t events) final;
   void OnShutdown() final;
@@ -246,6 +260,11 @@ class H2Connection : public posix::EventLoop::Watcher,
   bool EncodeEncrypted();
   // Appends frames to `out`, which already holds `queued` unsent bytes.
   bool EncodeTo(std::string* out, std::size_t queued);
+  // Resumes the streams that have let small messages pass. Returns whether there were any.
+  bool EndYielding();
+  // These record that message bytes have passed, and whether more of the message must follow.
+  void MeterInput(bool is_incomplete);
+  void MeterOutput(bool is_incomplete);
   void NotifyDrained();
   // Records an error. The next flush tears the connection down without writing.
   void Break(Status why);
@@ -268,6 +287,11 @@ class H2Connection : public posix::EventLoop::Watcher,
   std::unique_ptr<TlsSession> tls_;      // Null if the connection is not encrypted.
   ProtocolDetector detector_;
   KeepAliveMonitor keepalive_;
+  PeerKind peer_kind_ = PeerKind::kUnknown;  // It is known once the peer's settings have arrived.
+  TransferMeter input_meter_;
+  TransferMeter output_meter_;  // It is used only if the peer sends no progress reports.
+  // While this is set, a small message is waiting, and these streams hold back their large ones.
+  std::optional<std::vector<std::int32_t>> yielding_;
 
   // Both are set from Start until the connection is lost.
   nghttp2_session* session_ = nullptr;

@@ -11,8 +11,10 @@ void KeepAliveMonitor::OnReceived(Instant now) {
 
 KeepAliveMonitor::Decision KeepAliveMonitor::Check(Instant now, bool is_idle) {
   if (ping_sent_) {
-    const bool timed_out = now - *ping_sent_ >= timeout_;
-    return {.action = timed_out ? Action::kClose : Action::kNone, .next_check = timeout_};
+    const Duration left = *ping_sent_ + timeout_ - now;
+    has_timed_out_ = left <= Duration();
+    return {.action = has_timed_out_ ? Action::kClose : Action::kNone,
+            .next_check = std::min(left, interval_)};
   }
   const Duration max_silence = interval_ * (is_idle ? kIdleIntervals : 1);
   if (const Duration silence = now - last_received_; silence < max_silence) {
@@ -20,7 +22,7 @@ KeepAliveMonitor::Decision KeepAliveMonitor::Check(Instant now, bool is_idle) {
     return {.action = Action::kNone, .next_check = std::min(max_silence - silence, interval_)};
   }
   ping_sent_ = now;
-  return {.action = Action::kSendPing, .next_check = timeout_};
+  return {.action = Action::kSendPing, .next_check = std::min(timeout_, interval_)};
 }
 
 }  // namespace rutile::transport

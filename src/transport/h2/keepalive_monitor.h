@@ -27,6 +27,10 @@ class KeepAliveMonitor {
 
   KeepAliveMonitor(Duration interval, Duration timeout) : interval_(interval), timeout_(timeout) {}
 
+  void SetLimits(Duration interval, Duration timeout) {
+    interval_ = interval;
+    timeout_ = timeout;
+  }
   // Starts measuring silence at `now`. An outstanding ping still needs a reply.
   void Start(Instant now) { last_received_ = now; }
   void OnReceived(Instant now);
@@ -34,11 +38,13 @@ class KeepAliveMonitor {
   Decision Check(Instant now, bool is_idle);
 
   Instant last_received() const { return last_received_; }
+  bool has_timed_out() const { return has_timed_out_; }
   bool is_ping_outstanding() const { return ping_sent_.has_value(); }
 
  private:
-  const Duration interval_;
-  const Duration timeout_;
+  Duration interval_;
+  Duration timeout_;
+  bool has_timed_out_ = false;
   Instant last_received_ = {};
   // When the last ping was sent. It is set only while nothing has been received since.
   std::optional<Instant> ping_sent_;

@@ -50,6 +50,8 @@ class MessageReader {
   void Continue(Sink& sink);
   // Returns the number of bytes that were received but not delivered.
   std::size_t buffered_bytes() const { return buffer_.size(); }
+  // Returns whether a message has been received only in part.
+  bool is_within_message() const { return in_message_ || !buffer_.empty(); }
   // Returns the memory of the buffers, including what is reserved for the rest of a message.
   std::size_t memory_bytes() const { return buffer_.capacity() + inflated_.capacity(); }
 

@@ -98,6 +98,7 @@ void Http1Connection::Read() {
 }
 
 void Http1Connection::Receive(std::string_view bytes) {
+  progress_bytes_ += bytes.size();
   auto context = std::exchange(socket_.optional_tls, nullptr);
   if (context != nullptr && transport::StartsTlsHandshake(bytes)) {
     socket_.tls = transport::TlsSession::AcceptBrowser(std::move(context));
@@ -158,6 +159,7 @@ void Http1Connection::Write() {
       return;
     }
     written_ += static_cast<std::size_t>(size);
+    progress_bytes_ += static_cast<std::size_t>(size);
   }
   if (state_ != State::kWriting) return;
   if (input_ended_) return Close();
@@ -170,9 +172,13 @@ void Http1Connection::Write() {
 
 void Http1Connection::EnterStateWithTimeout(State state, Duration timeout) {
   state_ = state;
-  loop_.PostAfter(timeout, [weak = weak_from_this(), state] {
+  progress_bytes_ = 0;
+  loop_.PostAfter(timeout, [weak = weak_from_this(), state, timeout] {
     const auto self = weak.lock();
     if (self == nullptr || self->state_ != state) return;
+    if (self->progress_bytes_ >= self->limits_.min_progress_bytes) {
+      return self->EnterStateWithTimeout(state, timeout);
+    }
     if (state != State::kReading) return self->Close();
     if (self->parser_.has_large_body() && !std::exchange(self->has_extra_time_, true)) {
       return self->EnterStateWithTimeout(state, self->limits_.response_timeout);

@@ -58,7 +58,7 @@ class Http1Connection final : public posix::EventLoop::Watcher,
   // Appends `bytes` to the output, encrypted if necessary.
   void Queue(std::string_view bytes);
   void Write();
-  // Enters `state`, and times the client out if that state lasts longer than `timeout`.
+  // Enters `state`, and times the client out if it makes no progress there for `timeout`.
   void EnterStateWithTimeout(State state, Duration timeout);
 
   posix::EventLoop& loop_;
@@ -75,6 +75,7 @@ class Http1Connection final : public posix::EventLoop::Watcher,
   bool input_ended_ = false;
   // The number of bytes of socket_.unsent that have been written.
   std::size_t written_ = 0;
+  std::size_t progress_bytes_ = 0;  // The bytes transferred since the timeout last started.
   QuotaCharge charge_;
 };
 

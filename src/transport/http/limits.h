@@ -25,10 +25,11 @@ struct HttpLimits {
   std::size_t max_pending_requests = 56;
   // The total size of the large HTTP/1 responses that their clients have not read yet.
   std::size_t max_unsent_bytes = std::size_t{256} << 20;
-  // The time in which a client must send its whole request, and read the whole response. A large
-  // body gets both times.
+  // The time in which a client must send its whole request, and read the whole response. It
+  // starts again if the client has transferred `min_progress_bytes` meanwhile.
   Duration request_timeout = Seconds(5);
   Duration response_timeout = Seconds(60);
+  std::size_t min_progress_bytes = std::size_t{64} << 10;
 };
 
 }  // namespace rutile::rpc
