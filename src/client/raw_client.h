@@ -24,7 +24,8 @@ class KnownCluster;
 struct RawClientOptions {
   std::vector<std::string> endpoints = {};  // Placement addresses, as "host:port".
   // The time limit of an operation, including retries. If an operation needs several requests, as a
-  // large batch or a long scan does, the limit applies to each request.
+  // large batch or a long scan does, the limit applies to each request. Neither this limit nor the
+  // next counts the time in which a large transfer makes progress.
   Duration timeout = Seconds(10);
   // The time limit of one attempt, and the bounds of the exponential backoff between attempts.
   Duration attempt_timeout = Seconds(5);
@@ -47,6 +48,9 @@ struct RawClientOptions {
   // estimated from earlier pages, so a page is larger if its values are much larger than theirs.
   std::size_t page_bytes = std::size_t{1} << 20;
   std::shared_ptr<KnownCluster> known = {};  // It is internal, and set by Client.
+  // Whether the requests of a batch write shrink to what the link carries in about a second. Pairs
+  // that fit into `batch_bytes` are then no longer certain to be written atomically.
+  bool adaptive_batches = false;
 };
 
 // Controls which pairs of a range a scan returns.

@@ -54,7 +54,8 @@ using LockInTheWay = BlockingLock;
 struct TxnClientOptions {
   std::vector<std::string> endpoints = {};  // Placement addresses, as "host:port".
   // The time limit of an operation, including retries and lock waits. For a commit, it applies
-  // separately to the prewrite phase and to the commit phase.
+  // separately to the prewrite phase and to the commit phase. Neither this limit nor the next
+  // counts the time in which a large transfer makes progress.
   Duration timeout = Seconds(20);
   // The time limit of one attempt, and the bounds of the exponential backoff between attempts.
   Duration attempt_timeout = Seconds(5);

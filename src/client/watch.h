@@ -76,6 +76,9 @@ struct WatchBatch {
   // of a watch that continues here. It is zero until the initial state is complete, and for raw
   // keys without history.
   std::uint64_t resolved_ts = 0;
+  // The time that the watch has spent receiving large amounts of data since the previous batch. It
+  // tells a watch that is behind on a slow link from one that is stuck.
+  Duration transfer_time = {};
 };
 
 // Follows the changes of a key range through splits, merges, leader changes and node failures. It

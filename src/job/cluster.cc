@@ -62,6 +62,7 @@ Status Cluster::UseKeyspace(const std::string& name) {
   raw_options_.endpoints = env_->cluster.endpoints;
   raw_options_.known = env_->cluster.known;
   raw_options_.api = api();
+  raw_options_.adaptive_batches = true;
   raw_.emplace(raw_options_, env_->connect, env_->clock, env_->executor);
   return {};
 }

@@ -44,6 +44,8 @@ class Cluster : public Clock {
   std::uint64_t id() const { return core_->cluster_id(); }
   codec::ApiVersion api() const { return env_->cluster.api; }
   Duration timeout() const { return env_->cluster.timeout; }
+  // Returns the batch size that suits the link, as measured by SendToRegion().
+  const client::BatchSize& batch_size() const { return core_->batch_size(); }
 
   // Asks placement for the cluster's id. That also keeps the list of its members current.
   Status Identify(Duration limit = Duration::max());

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace rutile::job {
@@ -17,6 +18,7 @@ std::optional<std::string> StallDetector::OnWait(Duration waited,
     return "the watch has resumed";
   }
   if (has_started_) stalled_for_ += waited;
+  if (batch) stalled_for_ -= std::min(stalled_for_, batch->transfer_time);
   if (stalled_for_ < warn_after_) return std::nullopt;
   warn_after_ = 2 * stalled_for_;
   return fmt::format(

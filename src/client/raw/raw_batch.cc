@@ -70,13 +70,17 @@ class BatchWrite : public std::enable_shared_from_this<BatchWrite<Request, Respo
   // Returns how many of the remaining pairs go into the next request. It is at least one, because
   // `route` was looked up for the first of them.
   std::size_t CountFor(const Route& route) const {
+    std::size_t max_bytes = core_->options().batch_bytes;
+    if (core_->options().adaptive_batches) {
+      max_bytes = std::min(max_bytes, core_->batch_size().write_bytes());
+    }
     std::size_t bytes = 0;
     std::size_t count = 0;
     for (std::size_t i = written_; i < pairs_.size() && count < max_pairs_; ++i, ++count) {
       const auto& [key, value] = pairs_[i];
       bytes += key.size() + value.size() + kPairOverhead;
       if (count == 0) continue;
-      if (bytes > core_->options().batch_bytes) break;
+      if (bytes > max_bytes) break;
       if (!route.Contains(core_->key_codec().EncodeRegionKey(key))) break;
     }
     return count;
@@ -174,7 +178,7 @@ class BatchRead : public std::enable_shared_from_this<BatchRead> {
       found_.emplace_back(core_->key_codec().DecodeKey(pair.key()),
                           std::move(*pair.mutable_value()));
     }
-    page_.OnPage(sent_, bytes);
+    page_.OnPage(sent_, bytes, core_->batch_size());
     read_ += sent_;
     Run();
   }

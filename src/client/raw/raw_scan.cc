@@ -108,7 +108,7 @@ class RawScan::State : public std::enable_shared_from_this<State> {
     found.size() >= limit ? cursor_.SkipKey(last) : cursor_.SkipRegion(route);
     remaining_ =
         cursor_.is_done() ? 0 : remaining_ - std::min<std::uint64_t>(remaining_, found.size());
-    page_.OnPage(found.size(), bytes);
+    page_.OnPage(found.size(), bytes, core_->batch_size());
     // An empty page would signal the end of the scan, so skip regions without keys.
     if (found.empty() && remaining_ > 0) return Next(done);
     done(std::move(found));

@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "client/routing/batch_size.h"
+
 namespace rutile::client {
 
 // Chooses how many pairs to request per page. Stores accept a limit in pairs but not in bytes, and
@@ -19,10 +21,11 @@ class PageSize {
       : bytes_(bytes), pairs_(keys_only ? kMaxPairs : kInitialPairs) {}
 
   std::uint32_t pairs() const { return pairs_; }
-  // Adapts the size to a page that has been received.
-  void OnPage(std::size_t pairs, std::size_t bytes) {
+  // Adapts the size to a page that has been received, and to the speed of the link.
+  void OnPage(std::size_t pairs, std::size_t bytes, const BatchSize& link) {
     if (pairs == 0) return;
-    const std::size_t fitting = bytes_ / std::max<std::size_t>(bytes / pairs, 1);
+    const std::size_t fitting =
+        std::min(bytes_, link.read_bytes()) / std::max<std::size_t>(bytes / pairs, 1);
     pairs_ = static_cast<std::uint32_t>(
         std::clamp<std::size_t>(fitting, 1, std::min(max_pairs_, pairs_ * kGrowthFactor)));
   }

@@ -111,22 +111,30 @@ void RegionRequestSender::ResolveStoreAndSend(const std::shared_ptr<RequestState
 
 void RegionRequestSender::Send(const std::shared_ptr<RequestState>& state, const Route& route,
                                const std::string& address) {
-  const Duration left = state->deadline - clock().Now();
+  const Instant now = clock().Now();
+  const Duration left = state->deadline - now;
   if (left <= Duration()) return Retry(state, state->last_error);
   const Duration timeout =
       std::min({left, std::max(left / 2, kMinAttemptTimeout), options_.attempt_timeout});
-  connections().To(address).Call(
-      state->spec.method, state->encode(route, state->leader_only), timeout,
-      [self = Self(), state, route](Status status, const std::string& bytes) {
-        if (!status.ok()) return self->OnSendFailed(state, route, std::move(status));
-        errorpb::Error error;
-        if (state->decode(bytes, route, &error)) return;
-        if (auto final = self->OnRegionError(*state, route, error)) {
-          return state->fail(std::move(*final), route);
-        }
-        state->last_region_error = error.message();
-        self->Retry(state, Status(Code::kUnavailable, error.message()));
-      });
+  Channel& channel = connections().To(address);
+  std::string request = state->encode(route, state->leader_only);
+  const std::size_t sent = request.size();
+  channel.Call(state->spec.method, std::move(request), timeout,
+               [self = Self(), state, route, &channel, now, sent, before = channel.transfer_time()](
+                   Status status, const std::string& bytes) {
+                 const Duration elapsed = self->clock().Now() - now;
+                 const Duration transfer = std::min(channel.transfer_time() - before, elapsed);
+                 if (transfer > Duration()) PostponeDeadline(*state, transfer);
+                 if (!status.ok()) return self->OnSendFailed(state, route, std::move(status));
+                 self->batch_size_.OnCall(sent + bytes.size(), elapsed, transfer);
+                 errorpb::Error error;
+                 if (state->decode(bytes, route, &error)) return;
+                 if (auto final = self->OnRegionError(*state, route, error)) {
+                   return state->fail(std::move(*final), route);
+                 }
+                 state->last_region_error = error.message();
+                 self->Retry(state, Status(Code::kUnavailable, error.message()));
+               });
 }
 
 void RegionRequestSender::OnSendFailed(const std::shared_ptr<RequestState>& state,
@@ -149,6 +157,13 @@ void RegionRequestSender::OnSendFailed(const std::shared_ptr<RequestState>& stat
         Status(Code::kDeadlineExceeded, "the outcome is unknown: " + status.ToString()), route);
   }
   Retry(state, std::move(status));
+}
+
+void RegionRequestSender::PostponeDeadline(RequestState& state, Duration by) {
+  state.deadline += by;
+  if (const SharedDeadline& shared = state.spec.shared_deadline) {
+    *shared = std::max(shared->load(), state.deadline);
+  }
 }
 
 void RegionRequestSender::MarkOutcomeUnknown(RequestState& state) {

@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "client/raw_client.h"
+#include "client/routing/batch_size.h"
 #include "client/routing/placement_client.h"
 #include "client/routing/region_cache.h"
 #include "env/env.h"
@@ -25,6 +26,10 @@ namespace kvrpcpb {
 class Context;
 }
 namespace rutile::client {
+
+// The deadline of an operation with several requests. Each of them postpones it by its transfer
+// time.
+using SharedDeadline = std::shared_ptr<std::atomic<Instant>>;
 
 // Describes how to route a request to a region, and when it may be retried.
 struct RequestSpec {
@@ -46,6 +51,7 @@ struct RequestSpec {
   // Whether the caller can split the request. If so, a RaftEntryTooLarge error is reported as
   // kResourceExhausted instead of kInvalidArgument.
   bool can_split = false;
+  SharedDeadline shared_deadline = {};  // If not null, this replaces `deadline`.
 };
 
 // Sends requests to the leader of their region, like its namesake in client-go. It looks up routes
@@ -68,6 +74,8 @@ class RegionRequestSender : public PlacementClient {
     Run<Response>(
         std::move(spec), std::move(request), [](const Route&, Request*) {}, std::move(done));
   }
+
+  const BatchSize& batch_size() const { return batch_size_; }
 
  protected:
   const RawClientOptions& options() const { return options_; }
@@ -106,6 +114,7 @@ class RegionRequestSender : public PlacementClient {
   void Send(const std::shared_ptr<RequestState>& state, const Route& route,
             const std::string& address);
   void OnSendFailed(const std::shared_ptr<RequestState>& state, const Route& route, Status status);
+  static void PostponeDeadline(RequestState& state, Duration by);
   // Records that an attempt got no response, or an UndeterminedResult error.
   static void MarkOutcomeUnknown(RequestState& state);
   // Fails the request with a non-retryable error. That error describes only the last attempt, so a
@@ -130,6 +139,7 @@ class RegionRequestSender : public PlacementClient {
 
   const RawClientOptions options_;
   RegionCache routes_;
+  BatchSize batch_size_;
   std::atomic<std::size_t> next_replica_ = 0;  // The round-robin counter for follower reads.
 };
 
@@ -139,6 +149,7 @@ void RegionRequestSender::Run(RequestSpec spec, Request request, Fill fill, Done
   state->spec = std::move(spec);
   state->began = clock().Now();
   state->deadline = state->began + options_.timeout;
+  if (state->spec.shared_deadline) state->spec.deadline = state->spec.shared_deadline->load();
   if (state->spec.deadline) {
     state->deadline = std::min(state->deadline, *state->spec.deadline);
   }

@@ -48,7 +48,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
         source_(args.options.source),
         writes_(std::move(args.writes)),
         held_(std::move(args.held)),
-        deadline_(core_->NewDeadline()),
+        deadline_(TxnCore::Share(core_->NewDeadline())),
         done_(std::move(done)) {
     std::size_t bytes = 0;
     for (const auto& [key, write] : writes_) {
@@ -84,8 +84,8 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
     if (!is_async_ && !is_one_phase_) return Prewrite(std::move(keys));
     // A new timestamp as the lower bound orders this commit after all commits that have already
     // completed.
-    core_->GetTimestamp(deadline_, [self = shared_from_this(),
-                                    keys = std::move(keys)](const Result<Timestamp>& now) mutable {
+    core_->GetTimestamp(*deadline_, [self = shared_from_this(),
+                                     keys = std::move(keys)](const Result<Timestamp>& now) mutable {
       if (!now.ok()) return self->Fail(ErrorOf(now.status()));
       self->latest_ts_ = now.value();
       self->Prewrite(std::move(keys));
@@ -102,10 +102,10 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
   void Prewrite(Keys keys) {
     core_->SendBatches<kvrpcpb::PrewriteResponse, kvrpcpb::PrewriteRequest>(
         {.method = "KvPrewrite",
-         .deadline = deadline_,
          .has_unanswered_attempt = prewrite_unanswered_,
          .bytes = [self =
-                       shared_from_this()](const std::string& key) { return self->BytesOf(key); }},
+                       shared_from_this()](const std::string& key) { return self->BytesOf(key); },
+         .shared_deadline = deadline_},
         std::move(keys),
         [self = shared_from_this()](const Keys& batch, kvrpcpb::PrewriteRequest* request) {
           self->FillPrewrite(batch, request);
@@ -235,7 +235,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
                    .key = lock.key,
                    .conflict_start = lock.start_ts});
     }
-    ResolveLocks(core_, locks, /*reader_ts=*/{}, deadline_,
+    ResolveLocks(core_, locks, /*reader_ts=*/{}, *deadline_,
                  [self = shared_from_this(), keys,
                   key = locks.front().key](const Result<ResolveLocksResult>& result) {
                    if (self->is_finished_) return;
@@ -247,7 +247,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
 
   void AwaitLock(const Keys& keys, const std::string& key) {
     core_->RetryAfterBackoff(
-        &backoff_, deadline_,
+        &backoff_, *deadline_,
         [self = shared_from_this(), keys] {
           if (!self->is_finished_) self->Prewrite(keys);
         },
@@ -391,7 +391,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
   const std::uint64_t source_;
   const Writes writes_;
   const std::shared_ptr<HeldLocks> held_;  // Null for an optimistic transaction.
-  const Instant deadline_;                 // The deadline of the prewrite phase.
+  const SharedDeadline deadline_;          // The deadline of the prewrite phase.
   std::string primary_;  // This and the next two fields are constant after construction.
   Keys lock_keys_;       // The keys whose prewrite creates a lock, sorted.
   std::shared_ptr<TxnHeartbeat> heartbeat_;

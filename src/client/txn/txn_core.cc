@@ -85,7 +85,8 @@ RequestSpec TxnCore::MakeSpec(const Call& call, const std::string& key) const {
           .effect = call.effect,
           .deadline = call.deadline,
           .has_unanswered_attempt = call.has_unanswered_attempt,
-          .can_split = call.can_split};
+          .can_split = call.can_split,
+          .shared_deadline = call.shared_deadline};
 }
 
 bool TxnCore::RegionContains(const Route& route, const std::string& key) {

@@ -38,6 +38,9 @@ class TxnCore : public RegionRequestSender {
   using RegionRequestSender::executor;
   Instant Now() const { return clock().Now(); }
   Instant NewDeadline() const { return Now() + txn_options_.timeout; }
+  static SharedDeadline Share(Instant deadline) {
+    return std::make_shared<std::atomic<Instant>>(deadline);
+  }
 
   // Returns the average size of a pair in the last batch read. It is used to size batches, because
   // stores do not limit a response by bytes.
@@ -82,7 +85,8 @@ class TxnCore : public RegionRequestSender {
     // Returns how many bytes a key adds to a request or its response. It is optional, and only
     // SendBatches() uses it.
     std::function<std::size_t(const std::string& key)> bytes = {};
-    bool can_split = false;  // See RequestSpec. Only Send() uses it.
+    bool can_split = false;               // See RequestSpec. Only Send() uses it.
+    SharedDeadline shared_deadline = {};  // See RequestSpec.
   };
   // Sends `request` to the region of `key`. `fill(route, request)` completes it before each
   // attempt.
@@ -139,6 +143,7 @@ template <class Response, class Request, class Fill, class Handler>
 void TxnCore::SendBatch(Call call, std::vector<std::string> keys, Fill fill, Handler handler) {
   const std::string first = keys.front();
   call.can_split = keys.size() > 1;
+  if (call.can_split && !call.shared_deadline) call.shared_deadline = Share(call.deadline);
   const auto all = std::make_shared<const std::vector<std::string>>(std::move(keys));
   // The route is chosen when the request is sent, and its region may hold fewer of the keys than
   // the cache said before.

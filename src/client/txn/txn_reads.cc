@@ -15,7 +15,9 @@ namespace {
 class Read {
  public:
   Read(std::shared_ptr<TxnCore> core, Timestamp read_ts)
-      : core_(std::move(core)), read_ts_(read_ts), deadline_(core_->NewDeadline()) {}
+      : core_(std::move(core)),
+        read_ts_(read_ts),
+        deadline_(TxnCore::Share(core_->NewDeadline())) {}
 
  protected:
   using Fail = std::function<void(TxnError)>;
@@ -24,12 +26,12 @@ class Read {
   // read.
   void ResolveAndRetry(const std::function<void()>& again, const Fail& fail) {
     ResolveLocks(
-        core_, locks_, read_ts_, deadline_,
+        core_, locks_, read_ts_, *deadline_,
         [this, key = locks_.front().key, again, fail](const Result<ResolveLocksResult>& result) {
           if (!result.ok()) return fail(ErrorOf(result.status()));
           bypassed_.insert(result.value().bypassed.begin(), result.value().bypassed.end());
           if (!result.value().is_blocked()) return again();
-          core_->RetryAfterBackoff(&backoff_, deadline_, again,
+          core_->RetryAfterBackoff(&backoff_, *deadline_, again,
                                    [fail, key] { fail(HeldForTooLong(key)); });
         });
   }
@@ -45,8 +47,9 @@ class Read {
     }
   }
   TxnCore::Call CallOf(std::string method) const {
-    return {
-        .method = std::move(method), .effect = RequestSpec::Effect::kNone, .deadline = deadline_};
+    return {.method = std::move(method),
+            .effect = RequestSpec::Effect::kNone,
+            .shared_deadline = deadline_};
   }
   void RecordError(const kvrpcpb::KeyError& error) {
     if (error.has_locked()) {
@@ -62,7 +65,7 @@ class Read {
 
   const std::shared_ptr<TxnCore> core_;
   const Timestamp read_ts_;
-  const Instant deadline_;
+  const SharedDeadline deadline_;
   // These are what the current round of requests has encountered.
   std::vector<EncounteredLock> locks_;
   std::optional<TxnError> error_;
@@ -187,7 +190,8 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
     locks_.clear();
     error_.reset();
     if (response.has_error()) RecordError(response.error());
-    size_->OnPage(static_cast<std::size_t>(response.pairs_size()), response.ByteSizeLong());
+    size_->OnPage(static_cast<std::size_t>(response.pairs_size()), response.ByteSizeLong(),
+                  core_->batch_size());
     Page page;
     for (kvrpcpb::KvPair& pair : *response.mutable_pairs()) {
       if (pair.has_error()) RecordError(pair.error());

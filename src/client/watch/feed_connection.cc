@@ -32,6 +32,11 @@ class FeedConnection::Handler final : public transport::TypedStreamHandler<cdcpb
     MutexLock lock(inbox_->mutex);
     return inbox_->bytes < Inbox::kMaxBytes;
   }
+  void OnTransfer(Duration time) override {
+    MutexLock lock(inbox_->mutex);
+    inbox_->input.transfer_time += time;
+    inbox_->Notify();
+  }
   void OnClosed(const Status& status) override {
     MutexLock lock(inbox_->mutex);
     inbox_->input.end = status;

@@ -23,6 +23,7 @@ class FeedConnection {
   struct Input {
     std::vector<cdcpb::ChangeDataEvent> messages = {};
     std::optional<Status> end = {};  // It is set if the stream has ended after these messages.
+    Duration transfer_time = {};     // See StreamHandler::OnTransfer().
   };
 
   // `on_input` is posted to `executor` when there is input, and not again before Take().

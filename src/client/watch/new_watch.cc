@@ -187,6 +187,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
     if (!batch) return;
     for (Change& change : batch->changes) keys_.Decode(&change);
     delivered_ts_ = std::max(delivered_ts_, batch->resolved_ts);
+    batch->transfer_time = std::min(feed_->TakeTransferTime(), now - last_batch_at_.value_or(now));
     last_batch_at_ = now;
     Deliver(*std::move(batch));
   }

@@ -276,6 +276,7 @@ void RangeFeed::Read(const std::string& address) {
   if (found == streams_.end() || is_paused_ || failure_) return;
   Stream& stream = found->second;
   FeedConnection::Input input = stream.connection->Take();
+  transfer_time_ += input.transfer_time;
   for (cdcpb::ChangeDataEvent& message : input.messages) {
     if (message.has_hello()) OnHello(stream, message.hello());
     for (cdcpb::Event& event : *message.mutable_events()) OnEvent(event);

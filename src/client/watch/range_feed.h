@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/status.h"
@@ -62,6 +63,8 @@ class RangeFeed : public std::enable_shared_from_this<RangeFeed> {
   // Returns up to `limit` ranges whose resolved timestamp has not advanced for `duration`, and
   // restarts their wait. On TiKV they are whole regions. Rutile's stores sweep those themselves.
   std::vector<KeyRange> TakeStalled(Duration duration, std::size_t limit);
+  // Returns the transfer time of all streams since the last call.
+  Duration TakeTransferTime() { return std::exchange(transfer_time_, {}); }
 
   // All changes up to this timestamp have been reported.
   std::uint64_t frontier() const { return spans_.frontier(); }
@@ -138,6 +141,7 @@ class RangeFeed : public std::enable_shared_from_this<RangeFeed> {
   std::uint64_t ceiling_ = kNoCeiling;
   std::size_t unmatched_bytes_ = 0;       // The memory of all matchers.
   Instant register_at_ = Instant::max();  // When RegisterIdleSpans() runs next.
+  Duration transfer_time_ = {};
   bool is_locating_ = false;
   bool is_paused_ = false;
   bool is_established_ = false;  // All spans have been confirmed at some time.

@@ -84,7 +84,7 @@ Result<Page> ClusterSide::Read(const KeyRange& range, client::PageSize* size) {
     if (!page.ok()) return page;
     std::size_t bytes = 0;
     for (const Pair& pair : page.value().pairs) bytes += pair.key.size() + pair.value.size();
-    size->OnPage(page.value().pairs.size(), bytes);
+    size->OnPage(page.value().pairs.size(), bytes, cluster_->batch_size());
     return page;
   }
 }

@@ -182,10 +182,11 @@ Status RawSide::WriteBatches(const char* method, std::span<const Item> items) {
     bool has_ttls = false;
     Instant sent_at = {};
     const auto fill = [&](const client::Route& route, Request* request) {
+      const std::size_t max_bytes = std::min(kMaxWriteBytes, cluster().batch_size().write_bytes());
       std::size_t bytes = BytesOfItem(items.front());
       for (count = 1; count < std::min(items.size(), max_items); ++count) {
         bytes += BytesOfItem(items[count]);
-        if (bytes > kMaxWriteBytes || !route.Contains(RegionKeyOf(KeyOfItem(items[count])))) break;
+        if (bytes > max_bytes || !route.Contains(RegionKeyOf(KeyOfItem(items[count])))) break;
       }
       sent_at = clock_.Now();
       has_ttls = SetItems(items.first(count), key_codec(), sent_at, request);

@@ -20,6 +20,7 @@ bool ChangeStream::Read(Duration wait) {
   Result<std::optional<client::WatchBatch>> batch = watch_.Next(wait);
   error_ = batch.status();
   if (!batch.ok() || !batch.value()) return false;
+  transfer_time_ += batch.value()->transfer_time;
   resolved_ = std::max(resolved_, batch.value()->resolved_ts);
   for (client::Change& change : batch.value()->changes) {
     bytes_ += QueuedBytesOf(change);
@@ -36,10 +37,11 @@ bool ChangeStream::ReadAhead() {
 }
 
 Status ChangeStream::Await(std::uint64_t timestamp, Duration timeout, const char* why) {
+  transfer_time_ = {};
   for (const Instant deadline = process_.Now() + timeout; resolved_ < timestamp;) {
     RUTILE_RETURN_IF_ERROR(error_);
     RUTILE_RETURN_IF_ERROR(process_.CheckStop());
-    if (process_.Now() >= deadline) {
+    if (process_.Now() >= deadline + transfer_time_) {
       return Status(
           Code::kDeadlineExceeded,
           fmt::format("the change feed {}; see `rutile status`, or give a longer --timeout-ms",

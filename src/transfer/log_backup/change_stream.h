@@ -52,6 +52,7 @@ class ChangeStream {
   std::deque<client::Change> changes_;  // They are sorted by commit_ts.
   std::size_t bytes_ = 0;
   std::uint64_t resolved_ = 0;
+  Duration transfer_time_ = {};  // The sum over the batches since Await() began.
   Status error_;
   std::uint64_t position_;
 };
