@@ -153,6 +153,9 @@ class Transport {
   virtual void Send(StoreId to, std::string message) = 0;
   // Like Send(), but for a chunk of a large transfer. Messages from Send() do not queue behind it.
   virtual void SendBulk(StoreId to, std::string message) { Send(to, std::move(message)); }
+  // Returns the total time in which bulk messages have been seen crossing the link to `to`. While
+  // it grows, a message that has not arrived is more likely queued than lost. Thread-safe.
+  virtual Duration BulkTransferTime(StoreId /*to*/) const { return {}; }
 };
 
 }  // namespace rutile

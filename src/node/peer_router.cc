@@ -5,6 +5,7 @@
 #include "base/diagnostics/probe.h"
 #include "codec/fields.h"
 #include "node/health/health.h"
+#include "store/message_urgency.h"
 
 namespace rutile::node {
 namespace {
@@ -84,6 +85,14 @@ StoreId PeerRouter::NextHop(Kind kind, StoreId to, std::string* message) {
   return to;
 }
 
+bool PeerRouter::IsUrgent(std::string_view message) {
+  if (!message.starts_with(kPacketPrefix)) return store::IsUrgent(message);
+  codec::FieldReader reader(codec::Reader(message.substr(kPacketPrefix.size())).Bytes());
+  Packet packet;
+  reader(packet.kind, packet.origin, packet.target, packet.process);
+  return packet.kind != Kind::kMessage || store::IsUrgent(reader.rest());
+}
+
 void PeerRouter::Send(StoreId to, std::string message) {
   const StoreId hop = NextHop(Kind::kMessage, to, &message);
   inner_.Send(hop, std::move(message));
@@ -92,6 +101,12 @@ void PeerRouter::Send(StoreId to, std::string message) {
 void PeerRouter::SendBulk(StoreId to, std::string message) {
   const StoreId hop = NextHop(Kind::kBulkMessage, to, &message);
   inner_.SendBulk(hop, std::move(message));
+}
+
+Duration PeerRouter::BulkTransferTime(StoreId to) const {
+  const Link* const link = FindLink(to);
+  const StoreId proxy = link == nullptr ? StoreId() : link->outbound_proxy.load();
+  return inner_.BulkTransferTime(proxy == StoreId() ? to : proxy);
 }
 
 // --- Receiving.

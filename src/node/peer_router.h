@@ -57,9 +57,13 @@ class PeerRouter final : public Transport {
   // Reports the nodes that have reached this one only through a proxy for several seconds.
   std::vector<Problem> Problems() const;
 
+  // Like store::IsUrgent(), but judges a forwarded message by its content.
+  static bool IsUrgent(std::string_view message);
+
   void Start(Receiver receiver) override;
   void Send(StoreId to, std::string message) override;
   void SendBulk(StoreId to, std::string message) override;
+  Duration BulkTransferTime(StoreId to) const override;
 
  private:
   enum class Kind : std::uint8_t;

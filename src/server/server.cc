@@ -354,8 +354,8 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
   console_->Register(&methods);
   peers_->Register(&methods);
   identity_guard_->Register(&methods);
-  RUTILE_RETURN_IF_ERROR(
-      client_port_->Listen(options_.listen, max_connections, std::move(methods)));
+  RUTILE_RETURN_IF_ERROR(client_port_->Listen(options_.listen, max_connections, std::move(methods),
+                                              [this] { return peers_->ReplicationTime(); }));
   if (options_.status_listen.empty()) return {};
   RUTILE_ASSIGN_OR_RETURN(status_port_, OpenStatusPort(options_.status_listen, deps));
   return {};

@@ -8,6 +8,7 @@
 
 #include "codec/fields.h"
 #include "codec/integers.h"
+#include "store/message_urgency.h"
 
 namespace rutile::store {
 namespace {
@@ -325,6 +326,18 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
   const MessageKind kind =
       heartbeat.support ? MessageKind::kStoreHeartbeatWithSupport : MessageKind::kStoreHeartbeat;
   return codec::EncodeTagged(kind, heartbeat);
+}
+
+bool IsUrgent(std::string_view message) {
+  constexpr std::size_t kMaxUrgentBytes = std::size_t{16} << 10;
+  if (message.size() > kMaxUrgentBytes) return false;
+  codec::Reader reader(message);
+  const auto kind = static_cast<MessageKind>(reader.Fixed8());
+  if (kind != MessageKind::kRaft && kind != MessageKind::kRaftWithPromise) return true;
+  if (RegionId(reader.Varint()) == kPlacementRegion) return true;
+  if (kind == MessageKind::kRaftWithPromise) reader.Varint();
+  const auto type = static_cast<raft::MessageType>(reader.Fixed8());
+  return type != raft::MessageType::kAppend && type != raft::MessageType::kAppendReply;
 }
 
 Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory) {

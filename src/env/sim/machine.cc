@@ -26,6 +26,9 @@ class Machine::ProcessTransport final : public Transport {
   void SendBulk(StoreId to, std::string message) override {
     if (inner_ != nullptr) inner_->SendBulk(to, std::move(message));
   }
+  Duration BulkTransferTime(StoreId to) const override {
+    return inner_ == nullptr ? Duration() : inner_->BulkTransferTime(to);
+  }
   void Close() {
     inner_ = nullptr;
     receiver_ = nullptr;

@@ -25,6 +25,9 @@ class SimNetwork::SimTransport final : public Transport {
   void SendBulk(StoreId to, std::string message) override {
     network_.Send({store_, to}, std::move(message), /*is_bulk=*/true);
   }
+  Duration BulkTransferTime(StoreId to) const override {
+    return network_.links_[{store_, to}].bulk_time;
+  }
 
   // Returns false before Start(), when the process is not listening yet.
   bool Deliver(StoreId from, std::string_view message) {
@@ -68,15 +71,15 @@ void SimNetwork::Send(const Path& path, std::string message, bool is_bulk) {
   }
   if (options.bytes_per_second == 0 && !link.is_sending) return Propagate(path, std::move(message));
   link.queued_bytes += message.size();
-  link.unsent[is_bulk ? 1 : 0].push_back(
-      {.message = std::move(message), .queued_at = world_.Now()});
+  const std::size_t lane = is_bulk ? kBulkLane : (is_urgent_(message) ? kUrgentLane : 0);
+  link.unsent[lane].push_back({.message = std::move(message), .queued_at = world_.Now()});
   if (!link.is_sending) SendPacket(path, 0);
 }
 
 void SimNetwork::SendPacket(const Path& path, std::size_t turn) {
   constexpr std::size_t kPacketBytes = 4096;
   Link& link = links_[path];
-  if (link.unsent[turn].empty()) turn = 1 - turn;
+  for (std::size_t i = 1; i < kLanes && link.unsent[turn].empty(); ++i) turn = (turn + 1) % kLanes;
   link.is_sending = !link.unsent[turn].empty();
   if (!link.is_sending) return;
   UnsentMessage& next = link.unsent[turn].front();
@@ -86,6 +89,7 @@ void SimNetwork::SendPacket(const Path& path, std::size_t turn) {
   if (const std::uint64_t rate = OptionsOf(path).bytes_per_second; rate > 0) {
     span += Seconds(static_cast<std::int64_t>(bytes)) / static_cast<std::int64_t>(rate);
   }
+  if (turn == kBulkLane) link.bulk_time += span;
   world_.After(span, [this, path, turn, &link, cuts = link.cuts] {
     std::list<UnsentMessage>& queue = link.unsent[turn];
     if (link.cuts == cuts && queue.front().sent_bytes == queue.front().message.size()) {
@@ -93,7 +97,7 @@ void SimNetwork::SendPacket(const Path& path, std::size_t turn) {
       Propagate(path, std::move(queue.front().message));
       queue.pop_front();
     }
-    SendPacket(path, 1 - turn);
+    SendPacket(path, (turn + 1) % kLanes);
   });
 }
 

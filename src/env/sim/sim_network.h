@@ -58,6 +58,8 @@ class SimNetwork {
 
   void SetLink(StoreId from, StoreId to, const LinkOptions& options);
   void SetAllLinks(const LinkOptions& options);
+  // Selects the messages that have a lane of their own on a link with limited bandwidth.
+  void SetUrgent(bool (*is_urgent)(std::string_view message)) { is_urgent_ = is_urgent; }
 
   // Drops the link's messages in flight, and all later ones until Heal().
   void Cut(StoreId from, StoreId to);
@@ -79,6 +81,9 @@ class SimNetwork {
   const Counts& counts() const { return counts_; }
 
  private:
+  // The lanes of a link share its bandwidth. Lane 0 has the ordinary messages.
+  static constexpr std::size_t kBulkLane = 1, kUrgentLane = 2, kLanes = 3;
+
   class SimTransport;
   using Path = std::pair<StoreId, StoreId>;  // The sender and the receiver.
   struct InFlightMessage {
@@ -98,12 +103,13 @@ class SimNetwork {
     bool is_cut = false;
     bool is_held = false;
     std::vector<InFlightMessage> waiting = {};  // The messages that arrived during Hold().
-    std::array<std::list<UnsentMessage>, 2> unsent = {};  // Ordinary messages, then bulk messages.
+    std::array<std::list<UnsentMessage>, kLanes> unsent = {};
+    Duration bulk_time = {};  // See Transport::BulkTransferTime().
     bool is_sending = false;  // A packet of an unsent message occupies the link.
   };
 
   void Send(const Path& path, std::string message, bool is_bulk);
-  // Sends the next packet of the link's queue `turn`, or else of its other queue.
+  // Sends the next packet of the link's queue `turn`, or else of the next one that has any.
   void SendPacket(const Path& path, std::size_t turn);
   void Propagate(const Path& path, std::string message);
   bool Happens(std::uint32_t per_million);
@@ -118,6 +124,7 @@ class SimNetwork {
   std::map<Path, Link> links_;
   std::map<StoreId, SimTransport*> transports_;
   Counts counts_;
+  bool (*is_urgent_)(std::string_view) = [](std::string_view) { return false; };
 };
 
 }  // namespace rutile::sim

@@ -12,6 +12,10 @@
 namespace rutile::raft {
 namespace {
 
+// A probe is repeated after each heartbeat, and heartbeats may overtake it on a slow link. A probe
+// with more bytes than this would fill the link with copies, so it is sent without its entries.
+constexpr std::size_t kMaxProbeBytes = std::size_t{4} << 10;
+
 bool IsFullVoter(const Configuration& configuration, PeerId peer) {
   return configuration.IsVoter(peer) && !configuration.IsWitness(peer);
 }
@@ -219,9 +223,9 @@ void Replicator::SendEmptyAppend(LocalPeer& self, PeerId to, Progress& peer) {
 void Replicator::SendSlice(LocalPeer& self, PeerId to, Progress& peer, LogSlice&& slice) {
   if (self.configuration().IsWitness(to)) StripData(slice);
   const std::size_t bytes = slice.size_bytes();
-  if (!slice.empty() || peer.state() == Progress::State::kProbe) {
-    peer.OnSent(slice.last().index, bytes);
-  }
+  const bool is_probe = peer.state() == Progress::State::kProbe;
+  if (is_probe && bytes > kMaxProbeBytes) return SendEmptyAppend(self, to, peer);
+  if (is_probe || !slice.empty()) peer.OnSent(slice.last().index, bytes);
   peer.RestartRetransmitTimer();
   hibernation_requested_ = false;
   Message& message = self.Send(MessageType::kAppend, to);

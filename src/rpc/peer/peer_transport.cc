@@ -26,6 +26,8 @@ constexpr Duration kLogInterval = Seconds(60);
 constexpr int kFailuresBeforeLogging = 5;
 // The number of stores for which the log rate limit keeps state. It is far more than a cluster has.
 constexpr std::size_t kMaxLoggedStores = 1024;
+// A batch of this size opens the urgent lane. It takes a quarter of a second at 1 Mbit/s.
+constexpr std::size_t kLargeBatchBytes = std::size_t{32} << 10;
 
 void IncrementCounter(std::atomic<std::uint64_t>& counter, std::uint64_t by = 1) {
   counter.fetch_add(by, std::memory_order_relaxed);  // Only read as a statistic.
@@ -100,6 +102,7 @@ struct PeerTransport::Shared {
   std::map<std::pair<StoreId, bool>, std::shared_ptr<Peer>> peers GUARDED_BY(mutex);
 
   Counters counters;
+  std::atomic<Duration::rep> replication_time = 0;
 };
 
 // Marks a stream callback as running, so that Shared::Stop() waits for it.
@@ -128,10 +131,29 @@ class PeerTransport::CallbackScope {
 //   2. A stream's callbacks are ignored unless it is the current stream (see generation_).
 class PeerTransport::Peer {
  public:
-  Peer(std::shared_ptr<Shared> shared, StoreId id, bool is_bulk)
-      : shared_(std::move(shared)), lane_(is_bulk ? shared_->bulk : shared_->normal), id_(id) {}
+  // Only a normal lane has an `urgent` lane.
+  Peer(std::shared_ptr<Shared> shared, StoreId id, bool is_bulk, std::shared_ptr<Peer> urgent)
+      : shared_(std::move(shared)),
+        lane_(is_bulk ? shared_->bulk : shared_->normal),
+        id_(id),
+        urgent_(std::move(urgent)) {}
+
+  // Returns the lane that `message` takes in place of `peer`.
+  static const std::shared_ptr<Peer>& LaneFor(const std::shared_ptr<Peer>& peer,
+                                              std::string_view message) {
+    const bool overtakes = peer->had_backlog_ && peer->shared_->options.is_urgent(message);
+    return overtakes ? peer->urgent_ : peer;
+  }
+  Duration transfer_time() const { return Duration(transfer_time_.load()); }
+  void OnTransfer(Duration time) {
+    transfer_time_ += time.count();
+    if (urgent_ == nullptr) return;
+    had_backlog_ = true;
+    shared_->replication_time += time.count();
+  }
 
   void SetAddress(std::string address) {
+    if (urgent_ != nullptr) urgent_->SetAddress(address);
     MutexLock lock(mutex_);
     address_ = std::move(address);
   }
@@ -158,6 +180,9 @@ class PeerTransport::Peer {
   const std::shared_ptr<Shared> shared_;
   const Shared::Lane& lane_;
   const StoreId id_;
+  const std::shared_ptr<Peer> urgent_;
+  std::atomic<bool> had_backlog_ = false;  // Invariant: it is false if urgent_ is null.
+  std::atomic<Duration::rep> transfer_time_ = 0;
 
   Mutex mutex_;
   std::string address_ GUARDED_BY(mutex_);
@@ -183,6 +208,7 @@ class PeerTransport::Outgoing final : public transport::TypedStreamHandler<PeerD
   Outgoing(std::shared_ptr<Peer> peer, std::uint64_t generation)
       : peer_(std::move(peer)), generation_(generation) {}
   void OnTyped(const PeerDone&) override {}
+  void OnTransfer(Duration time) override { peer_->OnTransfer(time); }
   void OnDrained() override { Peer::OnDrained(peer_, generation_); }
   void OnClosed(const Status& status) override { Peer::OnClosed(peer_, generation_, status); }
 
@@ -311,6 +337,7 @@ std::optional<PeerBatch> PeerTransport::Peer::TakeBatch() {
     queue_.pop_front();
   }
   queued_bytes_ -= bytes;
+  if (bytes >= kLargeBatchBytes && urgent_ != nullptr) had_backlog_ = true;
   IncrementCounter(shared_->counters.batches);
   IncrementCounter(shared_->counters.sent, static_cast<std::uint64_t>(batch.messages_size()));
   return batch;
@@ -408,6 +435,7 @@ void PeerTransport::Peer::OnBackoffExpired(const std::shared_ptr<Peer>& peer) {
 }
 
 void PeerTransport::Peer::Stop() {
+  if (urgent_ != nullptr) urgent_->Stop();
   std::unique_ptr<transport::Channel> channel;
   std::shared_ptr<transport::StreamSender> sender;
   {
@@ -456,7 +484,10 @@ void PeerTransport::SetAddress(StoreId store, std::string address) {
     {
       MutexLock lock(shared_->mutex);
       std::shared_ptr<Peer>& known = shared_->peers[{store, is_bulk}];
-      if (known == nullptr) known = std::make_shared<Peer>(shared_, store, is_bulk);
+      if (known == nullptr) {
+        auto urgent = is_bulk ? nullptr : std::make_shared<Peer>(shared_, store, false, nullptr);
+        known = std::make_shared<Peer>(shared_, store, is_bulk, std::move(urgent));
+      }
       peer = known;
     }
     peer->SetAddress(address);
@@ -486,7 +517,18 @@ void PeerTransport::SendOnLane(bool is_bulk, StoreId to, std::string message) {
     if (found != shared_->peers.end()) peer = found->second;
   }
   if (peer == nullptr) return IncrementCounter(shared_->counters.dropped_unknown);
-  Peer::Send(peer, std::move(message));
+  const std::shared_ptr<Peer>& lane = Peer::LaneFor(peer, message);
+  Peer::Send(lane, std::move(message));
+}
+
+Duration PeerTransport::BulkTransferTime(StoreId to) const {
+  MutexLock lock(shared_->mutex);
+  const auto found = shared_->peers.find({to, true});
+  return found == shared_->peers.end() ? Duration() : found->second->transfer_time();
+}
+
+Duration PeerTransport::ReplicationTime() const {
+  return Duration(shared_->replication_time.load());
 }
 
 const PeerTransport::Counters& PeerTransport::counters() const { return shared_->counters; }

@@ -49,6 +49,8 @@ struct PeerTransportOptions {
       [](ClusterId, const std::string&) {};
   // Called when the node at a store's address has rejected this node's messages.
   std::function<void(StoreId by)> on_refused = [](StoreId) {};
+  // Selects the messages that must not wait behind large ones. It runs on any thread.
+  bool (*is_urgent)(std::string_view message) = [](std::string_view) { return false; };
   // Logs a message for the operator. It runs on any thread and must not block.
   std::function<void(std::string_view line)> log = [](std::string_view) {};
 };
@@ -58,6 +60,9 @@ struct PeerTransportOptions {
 // Each destination store has two lanes, one for bulk data such as snapshot chunks and one for
 // everything else. Each lane is a stream on its own connection, which the first message opens.
 // Messages that are sent during one executor task, or while a write is in progress, are batched.
+//
+// Once the normal lane has had a backlog, urgent messages take a third lane. Otherwise heartbeats
+// would wait behind appends on a slow link, and the leader would be deposed for being busy.
 //
 // When a stream breaks, its queued messages are dropped: Raft's own retries are cheaper than
 // delivering stale messages.
@@ -99,6 +104,9 @@ class PeerTransport final : public Transport {
   void Start(Receiver receiver) override;
   void Send(StoreId to, std::string message) override;
   void SendBulk(StoreId to, std::string message) override;
+  Duration BulkTransferTime(StoreId to) const override;
+  // Returns the transfer time of the normal lanes to all stores together.
+  Duration ReplicationTime() const;
 
   const Counters& counters() const;
 

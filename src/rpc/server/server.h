@@ -70,6 +70,9 @@ struct ServerOptions {
   // If set, a call that has no method fails with UNAVAILABLE and this text instead of
   // UNIMPLEMENTED. It runs on any thread.
   std::function<std::string()> why_unavailable = {};
+  // Returns the total time that this node has spent on large transfers to other nodes. Its growth
+  // is reported as progress to the clients of large requests. It runs on any thread.
+  std::function<Duration()> replication_time = [] { return Duration(); };
   // The following objects may be null. They must outlive the server and its calls.
   ServerMetrics* metrics = nullptr;
   Guard* guard = nullptr;

@@ -34,6 +34,9 @@ constexpr std::string_view kStoreCallPrefix = "/tikvpb.Tikv/";
 constexpr std::string_view kPeerStream = "/rutile.Node/Peer";
 // A response up to this size is never dropped under overload.
 constexpr std::size_t kSmallResponseBytes = std::size_t{4} << 10;
+// A larger request may take long to replicate over a slow link.
+constexpr std::size_t kSmallRequestBytes = std::size_t{4} << 10;
+constexpr Duration kReplicationReportInterval = Milliseconds(200);
 
 Status TooManyRequestBytes() {
   return Status(Code::kUnavailable,
@@ -139,6 +142,7 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
     }
     if (timeout > Duration() && method.apply_timeout != nullptr)
       method.apply_timeout(request, timeout);
+    if (bytes.size() > kSmallRequestBytes) replication_reports_ = connection_.ReportReplication();
     response_ = method.response->New(&arena_);
     observer_.Begin(path);
     open_calls_->Add();
@@ -181,6 +185,7 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
       closed_ = true;
     }
     stream_ = nullptr;
+    replication_reports_ = nullptr;
     if (has_started_) open_calls_->Remove();
   }
 
@@ -235,6 +240,7 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   const std::shared_ptr<MemoryQuota> unsent_;
   const std::size_t max_unsent_bytes_;
   RequestMemory::Charge request_charge_;
+  std::shared_ptr<void> replication_reports_;
   std::optional<QuotaCharge> response_charge_;
   std::shared_ptr<UnaryCall> self_;  // Keeps the call alive until Complete().
   Mutex mutex_;
@@ -641,6 +647,26 @@ void ServerConnection::OnHttp1(transport::AcceptedSocket socket) {
 void ServerConnection::StopCalls(bool abandon) {
   ForEachStream(
       [abandon](transport::H2Stream& stream) { static_cast<ServerStream&>(stream).Stop(abandon); });
+}
+
+std::shared_ptr<void> ServerConnection::ReportReplication() {
+  if (reported_replication_ == nullptr) {
+    reported_replication_ = std::make_shared<Duration>(shared_.options.replication_time());
+    ScheduleReplicationReport();
+  }
+  return reported_replication_;
+}
+
+void ServerConnection::ScheduleReplicationReport() {
+  loop().PostAfter(kReplicationReportInterval, [weak = weak_from_this()] {
+    const auto self = std::static_pointer_cast<ServerConnection>(weak.lock());
+    if (self == nullptr || !self->is_open()) return;
+    if (self->reported_replication_.use_count() == 1) return self->reported_replication_.reset();
+    const Duration total = self->shared_.options.replication_time();
+    const Duration time = total - std::exchange(*self->reported_replication_, total);
+    if (time > Duration()) self->ReportProgress(time);
+    self->ScheduleReplicationReport();
+  });
 }
 
 bool ServerConnection::CanRunCall() const {

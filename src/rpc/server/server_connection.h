@@ -105,8 +105,11 @@ class ServerConnection final : public transport::H2Connection {
   const std::shared_ptr<RequestMemory>& request_memory() const { return request_memory_; }
   // Runs the call of `stream` later, when CanRunCall() allows it.
   void Defer(std::weak_ptr<ServerStream> stream) { deferred_.push_back(std::move(stream)); }
+  // Reports the node's replication time to the client as long as the result is held.
+  std::shared_ptr<void> ReportReplication();
 
  private:
+  void ScheduleReplicationReport();
   std::shared_ptr<transport::H2Stream> OnStream() override;
   void OnHttp1(transport::AcceptedSocket socket) override;
   void OnFlushed() override;
@@ -118,6 +121,9 @@ class ServerConnection final : public transport::H2Connection {
   const LostCallback on_lost_;
   const std::shared_ptr<RequestMemory> request_memory_;
   std::deque<std::weak_ptr<ServerStream>> deferred_;  // Oldest first.
+  // The replication time at the last report. The large calls in progress share it, and it is null
+  // unless a report is scheduled.
+  std::shared_ptr<Duration> reported_replication_;
   // The socket has moved to the HTTP server, together with its slot in the connection limit.
   bool is_released_ = false;
 };

@@ -59,6 +59,7 @@ class PeerNetwork {
   // Returns a factory of channels for calls to other nodes. While the link to a node is broken,
   // calls to it go through the router's proxy. No call may start after the network is destroyed.
   client::Connect RoutedChannels(posix::EventLoop& loop, transport::ChannelOptions options) const;
+  Duration ReplicationTime() const { return transport_->ReplicationTime(); }
   // Returns a line for each peer whose election timeout suspends lease reads.
   std::vector<std::string> Warnings() const { return lease_guard_->Warnings(); }
 

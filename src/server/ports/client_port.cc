@@ -121,7 +121,7 @@ void ClientPort::CreateAdminServices(rpc::Methods* methods) {
 }
 
 Status ClientPort::Listen(const std::string& address, std::size_t max_connections,
-                          rpc::Methods methods) {
+                          rpc::Methods methods, std::function<Duration()> replication_time) {
   Security& security = deps_.security;
   rpc::RegisterHealth(methods, [this] { return deps_.is_serving.load(std::memory_order_relaxed); });
   methods.RecordIn(deps_.telemetry.calls());
@@ -140,6 +140,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   options.guard = &security.guard();
   options.slow = &deps_.telemetry.slow_requests();
   options.unsupported = &deps_.telemetry.unsupported_calls();
+  options.replication_time = std::move(replication_time);
   options.http = http_.get();
   options.max_connections = max_connections;
   options.log = [&logger = logger_](std::string_view line) { RUTILE_LOG(logger, kWarn, line); };

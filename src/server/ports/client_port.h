@@ -46,8 +46,10 @@ class ClientPort {
 
   // Call it once.
   rpc::Methods CreateServices(const ServerOptions& options);
-  // Adds the health check to `methods` and serves them at `address`.
-  Status Listen(const std::string& address, std::size_t max_connections, rpc::Methods methods);
+  // Adds the health check to `methods` and serves them at `address`. rpc::ServerOptions
+  // describes the other arguments.
+  Status Listen(const std::string& address, std::size_t max_connections, rpc::Methods methods,
+                std::function<Duration()> replication_time);
   // Returns true between a successful Listen() and Close().
   bool is_open() const { return grpc_ != nullptr; }
   // Rejects new calls, gives running ones a few seconds, and returns when no handler runs any more.

@@ -39,6 +39,7 @@ class LeaseGuard final : public Transport {
   void Start(Receiver receiver) override;
   void Send(StoreId to, std::string message) override;
   void SendBulk(StoreId to, std::string message) override;
+  Duration BulkTransferTime(StoreId to) const override { return inner_.BulkTransferTime(to); }
 
  private:
   // Peers report once a second, so a warning lasts as long as its cause.

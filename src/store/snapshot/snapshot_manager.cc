@@ -15,6 +15,7 @@ SnapshotManager::SnapshotManager(const Deps& deps, std::uint64_t first_transfer_
           [this](StoreId to, std::string message) {
             deps_.store.transport.SendBulk(to, std::move(message));
           },
+          [this](StoreId to) { return deps_.store.transport.BulkTransferTime(to); },
           [this](RegionId region, PeerId to, LogId id, bool sent) {
             if (const auto replica = deps_.registry.Find(region)) {
               replica->OnSnapshotSent(to, id, sent);

@@ -12,6 +12,9 @@ namespace {
 
 // For this long, a snapshot is assumed to be no smaller than the last one that did not fit.
 constexpr Duration kSizeEstimateLifetime = Seconds(600);
+// Only its sender knows whether a silent transfer is queued on a slow link. So the transfer is kept
+// for this long, unless another peer offers a snapshot of the region.
+constexpr Duration kAbandonedAfter = Seconds(600);
 
 }  // namespace
 
@@ -51,7 +54,7 @@ void SnapshotReceiver::Reply(StoreId to, const SnapshotChunk& chunk, std::uint64
 }
 
 void SnapshotReceiver::OnChunk(StoreId from, const SnapshotChunk& chunk, bool is_needed) {
-  DropTimedOut();
+  DropTimedOut(chunk);
   const std::pair<PeerId, std::uint64_t> identity{chunk.from, chunk.transfer};
   if (const auto done = completed_.find(chunk.region);
       done != completed_.end() && done->second == identity) {
@@ -191,11 +194,12 @@ Status SnapshotReceiver::Forget(RegionId region) {
   return paths.empty() ? Status() : files_.SyncDirectory(SnapshotFile::Directory());
 }
 
-void SnapshotReceiver::DropTimedOut() {
+void SnapshotReceiver::DropTimedOut(const SnapshotChunk& arrived) {
   const Instant now = clock_.Now();
   for (auto it = transfers_.begin(); it != transfers_.end();) {
-    if (now - it->second.last_progress > options_.snapshot_timeout &&
-        it->second.last_progress != Instant()) {
+    const bool has_rival = it->first == arrived.region && it->second.from != arrived.from;
+    const Duration timeout = has_rival ? options_.snapshot_timeout : kAbandonedAfter;
+    if (now - it->second.last_progress > timeout && it->second.last_progress != Instant()) {
       RUTILE_SOMETIMES(true, "store: an incoming snapshot times out");
       it->second.writer->Abandon();
       it = transfers_.erase(it);

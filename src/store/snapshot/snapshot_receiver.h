@@ -78,7 +78,7 @@ class SnapshotReceiver {
   bool HasSpaceFor(const SnapshotChunk& chunk, std::uint64_t received);
   void Drop(Transfers::iterator transfer);
   void Reply(StoreId to, const SnapshotChunk& chunk, std::uint64_t next, bool refused);
-  void DropTimedOut();
+  void DropTimedOut(const SnapshotChunk& arrived);
 
   const ReplicaOptions options_;
   FileSystem& files_;

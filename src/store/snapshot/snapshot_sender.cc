@@ -16,17 +16,20 @@ namespace {
 // Transfers are checked at this interval, and a chunk that has been unacknowledged for this long is
 // sent again.
 constexpr Duration kResendInterval = Milliseconds(500);
+// A congested link can pause for this long while TCP recovers lost packets.
+constexpr Duration kMaxLinkPause = Seconds(3);
 
 }  // namespace
 
 SnapshotSender::SnapshotSender(const ReplicaOptions& options, engine::KvEngine& engine,
                                const Clock& clock, Executor& background, std::uint64_t first_number,
-                               Send send, OnEnd on_end)
+                               Send send, TransferTime transfer_time, OnEnd on_end)
     : options_(options),
       engine_(engine),
       clock_(clock),
       background_(background),
       send_(std::move(send)),
+      transfer_time_(std::move(transfer_time)),
       on_end_(std::move(on_end)),
       next_number_(first_number) {}
 
@@ -39,6 +42,7 @@ void SnapshotSender::Start(Request request) {
   transfer.request = std::move(request);
   transfer.number = next_number_++;
   transfer.last_progress = clock_.Now();
+  transfer.link_time = transfer_time_(transfer.request.to.store);
   Status status = Open(transfer);
   if (status.ok()) status = FillWindow(transfer);
   if (!status.ok()) return End(key, false);
@@ -201,8 +205,13 @@ void SnapshotSender::CheckTransfers() {
   const Instant now = clock_.Now();
   std::vector<Key> ended;
   for (auto& [key, transfer] : transfers_) {
+    const Duration link_time = transfer_time_(transfer.request.to.store);
+    const Duration busy = link_time - std::exchange(transfer.link_time, link_time);
+    if (busy >= kResendInterval / 5) transfer.link_busy_until = now + kMaxLinkPause;
     if (transfer.refused) {
       ended.push_back(key);
+    } else if (now < transfer.link_busy_until) {
+      transfer.last_progress = std::min(now, transfer.last_progress + kResendInterval);
     } else if (now - transfer.last_progress > options_.snapshot_timeout) {
       RUTILE_SOMETIMES(true, "store: an outgoing snapshot times out");
       ended.push_back(key);

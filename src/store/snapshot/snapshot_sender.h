@@ -32,7 +32,8 @@ struct SnapshotProgress {
 //
 // A transfer reads one engine snapshot chunk by chunk and keeps only a window of chunks in flight,
 // so a slow receiver does not increase memory use. There is at most one transfer per peer.
-// Unacknowledged chunks are resent, and a transfer that makes no progress times out. A rejected
+// Unacknowledged chunks are resent, and a transfer that makes no progress times out. Neither
+// happens while chunks of any transfer are crossing a slow link to the same store. A rejected
 // transfer ends only at the next periodic check, and every attempt begins with a single chunk. This
 // keeps retries cheap while the receiver lacks space or is busy with another sender.
 //
@@ -42,11 +43,13 @@ class SnapshotSender {
   // Reports the outcome of a transfer. Called on the background executor.
   using OnEnd = UniqueFunction<void(RegionId region, PeerId to, LogId id, bool sent)>;
   using Send = UniqueFunction<void(StoreId to, std::string message)>;
+  using TransferTime = UniqueFunction<Duration(StoreId to)>;  // Transport::BulkTransferTime().
 
   // Transfers are numbered from `first_number`. It should differ between starts of the process,
   // because receivers remember the numbers.
   SnapshotSender(const ReplicaOptions& options, engine::KvEngine& engine, const Clock& clock,
-                 Executor& background, std::uint64_t first_number, Send send, OnEnd on_end);
+                 Executor& background, std::uint64_t first_number, Send send,
+                 TransferTime transfer_time, OnEnd on_end);
 
   struct Request {
     RegionId region = {};
@@ -85,6 +88,8 @@ class SnapshotSender {
     bool refused = false;   // The receiver rejected it; CheckTransfers() will end it.
     Instant last_progress = {};
     Instant last_sent = {};
+    Duration link_time = {};       // The link's transfer time at the last check.
+    Instant link_busy_until = {};  // Until then, unacknowledged chunks may still be queued.
   };
 
   Status Open(Transfer& transfer);
@@ -102,6 +107,7 @@ class SnapshotSender {
   const Clock& clock_;
   Executor& background_;
   Send send_;
+  TransferTime transfer_time_;
   OnEnd on_end_;
   std::map<Key, Transfer> transfers_;
   std::uint64_t next_number_;

@@ -54,8 +54,9 @@ class SnapshotTest : public ::testing::Test {
         options_, *engine_, clock_, *sender_executor_, first_number,
         [this](StoreId to, std::string message) {
           ++chunks_sent_;
-          from_sender_->Send(to, std::move(message));
+          from_sender_->SendBulk(to, std::move(message));
         },
+        [this](StoreId to) { return from_sender_->BulkTransferTime(to); },
         [this](RegionId, PeerId to, LogId id, bool sent) {
           ends_.push_back((sent ? "sent " : "gave up ") + ToString(id) + " to " + ToString(to));
         });
