@@ -20,6 +20,7 @@ namespace {
 class PendingCall {
  public:
   explicit PendingCall(client::Channel::Callback done) : done_(std::move(done)) {}
+  bool is_pending() const { return done_ != nullptr; }
   void Complete(Status status, std::string response) {
     if (done_ == nullptr) return;
     std::exchange(done_, nullptr)(std::move(status), std::move(response));
@@ -117,11 +118,41 @@ class ClientNetwork::NodeChannel final : public client::Channel {
 
   void Call(std::string method, std::string request, Duration timeout, Callback done) override {
     on_call_(network_.cluster_.store(node_));
-    network_.Call(node_, std::move(method), {std::move(request)}, timeout, std::move(done));
+    auto pending = std::make_shared<PendingCall>(std::move(done));
+    if (!unanswered_->expired()) {
+      return network_.link_->Transmit(
+          [pending] { pending->Complete(Status(Code::kIoError, "the node is unresponsive"), {}); });
+    }
+    if (timeout > kPingInterval + kPingTimeout) KeepAlive(network_, node_, unanswered_, pending);
+    network_.Call(node_, std::move(method), {std::move(request)}, timeout,
+                  std::bind_front(&PendingCall::Complete, pending));
   }
 
  private:
+  // A ping lives until the node has handled it or has died.
+  using Ping = std::weak_ptr<bool>;
+  static constexpr Duration kPingInterval = Milliseconds(500);
+  static constexpr Duration kPingTimeout = Seconds(2);
+
+  // Pings the node while `call` waits, and fails the call if the node is frozen, as H2Channel does.
+  static void KeepAlive(ClientNetwork& network, std::size_t node,
+                        const std::shared_ptr<Ping>& unanswered,
+                        const std::shared_ptr<PendingCall>& call) {
+    network.link_->world.After(kPingInterval, [=, &network] {
+      if (!call->is_pending() || !network.cluster_.is_up(node)) return;
+      const auto ping = std::make_shared<bool>();
+      network.cluster_.requests(node).Post([ping] {});
+      network.link_->world.After(kPingTimeout, [=, sent = Ping(ping)] {
+        if (sent.expired()) return;
+        *unanswered = sent;
+        call->Complete(Status(Code::kUnavailable, "keepalive timed out"), {});
+      });
+      KeepAlive(network, node, unanswered, call);
+    });
+  }
+
   ClientNetwork& network_;
+  const std::shared_ptr<Ping> unanswered_ = std::make_shared<Ping>();  // One that has timed out.
   const std::size_t node_;
   const std::function<void(StoreId)> on_call_;
 };
