@@ -42,7 +42,6 @@ class Http1Parser::Impl final : public beast::http::basic_parser</*isRequest=*/t
     admit_ = std::move(admit);
     body_limit(std::uint64_t{UINT64_MAX});
   }
-  bool has_large_body() const { return request_.large_body_slot != nullptr; }
   bool TakeExpectation() { return std::exchange(expects_continue_, false); }
   HttpRequest TakeRequest() { return std::move(request_); }
   const HttpResponse& rejection() const { return *rejection_; }
@@ -138,7 +137,6 @@ Http1Parser::~Http1Parser() = default;
 
 Http1Parser::Progress Http1Parser::Feed(std::string_view bytes) { return impl_->Feed(bytes); }
 void Http1Parser::AllowLargeBody(AdmitLargeBody admit) { impl_->AllowLargeBody(std::move(admit)); }
-bool Http1Parser::has_large_body() const { return impl_->has_large_body(); }
 bool Http1Parser::TakeExpectation() { return impl_->TakeExpectation(); }
 HttpRequest Http1Parser::TakeRequest() { return impl_->TakeRequest(); }
 const HttpResponse& Http1Parser::rejection() const { return impl_->rejection(); }

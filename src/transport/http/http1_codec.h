@@ -28,7 +28,6 @@ class Http1Parser {
   // Lets `admit` decide about a body above max_body_bytes, like HttpServer::AdmitLargeBody().
   using AdmitLargeBody = std::function<std::optional<HttpResponse>(HttpRequest*, std::uint64_t)>;
   void AllowLargeBody(AdmitLargeBody admit);
-  bool has_large_body() const;
 
   // Consumes `bytes`. Whatever follows the end of the request is ignored.
   // REQUIRES: every earlier call returned kNeedMore.

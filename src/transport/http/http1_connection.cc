@@ -180,9 +180,6 @@ void Http1Connection::EnterStateWithTimeout(State state, Duration timeout) {
       return self->EnterStateWithTimeout(state, timeout);
     }
     if (state != State::kReading) return self->Close();
-    if (self->parser_.has_large_body() && !std::exchange(self->has_extra_time_, true)) {
-      return self->EnterStateWithTimeout(state, self->limits_.response_timeout);
-    }
     self->Respond(HttpMessage(408, "the request did not arrive in time"));
   });
 }

@@ -70,8 +70,7 @@ class Http1Connection final : public posix::EventLoop::Watcher,
   // The state only moves forward.
   State state_ = State::kReading;
   Http1Parser parser_;
-  bool is_head_ = false;         // The request's method is HEAD.
-  bool has_extra_time_ = false;  // The timeout was extended for a large body.
+  bool is_head_ = false;  // The request's method is HEAD.
   bool input_ended_ = false;
   // The number of bytes of socket_.unsent that have been written.
   std::size_t written_ = 0;
