@@ -7,10 +7,11 @@
 #include <string>
 #include <string_view>
 
-#include "api/pd_http/pd_json.h"
 #include "api/pd_http/pd_requests.h"
+#include "api/pd_http/pd_rule_json.h"
 #include "base/check.h"
 #include "fuzz/input.h"
+#include "placement/rules/rule_change.h"
 
 namespace rutile::fuzz {
 namespace {
@@ -23,7 +24,27 @@ void CheckError(const Status& status) {
                "a bad body must stop its sender: " + status.ToString());
 }
 
+void CheckPlacementRules(std::string_view body) {
+  const placement::State state;
+  const placement::RuleSet& initial = placement::RuleSet::Of(state);
+  for (const auto& patch : {rpc::ParseRule(body), rpc::ParseRules(body), rpc::ParseRuleGroup(body),
+                            rpc::ParseRuleBatch(body, initial), rpc::ParseRuleBundle(body, "g"),
+                            rpc::ParseRuleBundles(body)}) {
+    CheckError(patch.status());
+    if (!patch.ok()) continue;
+    CheckError(PrepareRuleChange(state, 3, patch.value()).status());
+    RUTILE_CHECK(
+        placement::DecodeRulePatch(EncodeRulePatch(patch.value())).value() == patch.value(),
+        "encoding changed the patch");
+    for (const placement::Rule& rule : patch.value().rules) {
+      RUTILE_CHECK(rpc::ParseRule(rpc::PdRule(rule, 3)).value().rules.front() == rule,
+                   "showing changed the rule");
+    }
+  }
+}
+
 void Check(std::string_view body) {
+  CheckPlacementRules(body);
   schedule::SchedulingRules rules;
   for (const auto& patch :
        {rpc::ParseLabelRule(body, kNowMs), rpc::ParseLabelRulePatch(body, kNowMs)}) {
@@ -32,15 +53,11 @@ void Check(std::string_view body) {
     rules.pauses = patch.value().sets;
     rules.isolations = patch.value().isolations;
   }
-  const auto group = rpc::ParseRuleGroup(body);
-  CheckError(group.status());
-  if (group.ok()) rules.groups.insert(group.value());
   const auto limit = rpc::ParseScheduleConfig(body);
   CheckError(limit.status());
   if (limit.ok()) rules.merge_limit = limit.value();
   CheckError(rpc::ParseRuleIds(body).status());
-  CheckError(rpc::CheckRuleBatch(body));
-  CheckError(rpc::CheckRuleBundles(body));
+  CheckError(rpc::ParseReplicationConfig(body).status());
   CheckError(rpc::ParseEvictLeaderScheduler(body).status());
   CheckError(rpc::ParseTemporaryConfig(body, /*is_removal=*/false).status());
   CheckError(rpc::ParseSchedulerDelay(body).status());
@@ -54,8 +71,9 @@ void Check(std::string_view body) {
   const std::string stored = EncodeSchedulingRules(rules);
   if (stored.size() > schedule::SchedulingRules::kMaxEncodedBytes) return;
   RUTILE_CHECK(schedule::DecodeSchedulingRules(stored) == rules, "storing changed the rules");
-  const auto shown =
-      rpc::ParseLabelRulePatch(R"({"sets":)" + rpc::PdLabelRules(rules, kNowMs) + "}", kNowMs);
+  const auto shown = rpc::ParseLabelRulePatch(
+      R"({"sets":)" + rpc::PdArray(rpc::ShowAsLabelRules(rules, kNowMs), rpc::PdLabelRule) + "}",
+      kNowMs);
   RUTILE_CHECK(shown.value().sets == rules.pauses && shown.value().isolations == rules.isolations,
                "showing changed the rules");
 }

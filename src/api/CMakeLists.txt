@@ -1,5 +1,6 @@
 find_package(OpenSSL REQUIRED)
 find_library(LZ4 lz4 REQUIRED)
+find_library(RE2 re2 REQUIRED)
 find_library(SNAPPY snappy REQUIRED)
 find_library(ZSTD zstd REQUIRED)
 find_package(RocksDB REQUIRED CONFIG)
@@ -58,10 +59,12 @@ rutile_library(api_admin
     admin/split_calls.cc
     pd_http/pd_affinity_routes.cc
     pd_http/pd_api.cc
+    pd_http/pd_body.cc
     pd_http/pd_config_routes.cc
     pd_http/pd_hot_routes.cc
     pd_http/pd_json.cc
     pd_http/pd_keyspace_routes.cc
+    pd_http/pd_label_routes.cc
     pd_http/pd_node_routes.cc
     pd_http/pd_operator_routes.cc
     pd_http/pd_pause_routes.cc
@@ -71,16 +74,18 @@ rutile_library(api_admin
     pd_http/pd_requests.cc
     pd_http/pd_resolved_ts_routes.cc
     pd_http/pd_routes.cc
+    pd_http/pd_rule_json.cc
     pd_http/pd_rule_routes.cc
     pd_http/pd_safe_point_routes.cc
     pd_http/pd_timestamp_routes.cc
     pd_http/region_operators.cc
     pd_http/region_statistics.cc
     pd_http/route_advice.cc
+    pd_http/rule_update.cc
     pd_http/statistics_calls.cc
     pd_http/store_caller.cc
   DEPS api access client codec_pairs config monitoring node proto rpc transport_http
-  LIBS nlohmann_json::nlohmann_json)
+  LIBS nlohmann_json::nlohmann_json ${RE2})
 
 rutile_library(api_br
   SOURCES

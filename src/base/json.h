@@ -11,8 +11,10 @@ namespace rutile {
 // Copying or printing a value takes one stack frame for each level of nesting.
 inline constexpr std::size_t kMaxJsonDepth = 32;
 
-// Returns whether arrays and objects nest deeper than kMaxJsonDepth. Does not validate `text`.
-inline bool IsJsonTooDeep(std::string_view text) {
+// Calls `visit` with the position of each bracket and the number of arrays and objects around it.
+// Returns false as soon as `visit` does. Does not validate `text`.
+template <class Visit>
+bool VisitJsonBrackets(std::string_view text, const Visit& visit) {
   std::size_t depth = 0;
   bool in_string = false;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -22,12 +24,18 @@ inline bool IsJsonTooDeep(std::string_view text) {
     } else if (in_string) {
       if (c == '\\') ++i;
     } else if (c == '[' || c == '{') {
-      if (++depth > kMaxJsonDepth) return true;
+      if (!visit(i, depth++)) return false;
     } else if ((c == ']' || c == '}') && depth > 0) {
-      --depth;
+      if (!visit(i, --depth)) return false;
     }
   }
-  return false;
+  return true;
+}
+
+// Returns whether arrays and objects nest deeper than kMaxJsonDepth. Does not validate `text`.
+inline bool IsJsonTooDeep(std::string_view text) {
+  return !VisitJsonBrackets(text,
+                            [](std::size_t, std::size_t depth) { return depth < kMaxJsonDepth; });
 }
 
 // Parses `text` without throwing. The result is_discarded() if the text is invalid or too deep.

@@ -25,6 +25,7 @@ rutile_library(cmd SOURCES
   cluster/region_admin.cc
   cluster/region_key.cc
   cluster/region_list.cc
+  cluster/rule_command.cc
   cluster/status.cc
   doctor/doctor.cc
   doctor/examine.cc

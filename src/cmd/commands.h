@@ -47,6 +47,7 @@ void AddNode(CLI::App& app, int* exit_code);
 void AddRecover(CLI::App& app, int* exit_code);
 void AddRegion(CLI::App& app, int* exit_code);
 void AddRegionListing(CLI::App& region, int* exit_code);
+void AddRule(CLI::App& app, int* exit_code);
 void AddWal(CLI::App& app, int* exit_code);
 void AddBench(CLI::App& app, int* exit_code);
 void AddSim(CLI::App& app, int* exit_code);

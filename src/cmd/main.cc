@@ -32,6 +32,7 @@ void AddCommands(CLI::App& app, std::string_view first_word, int* exit_code) {
       {AddPlayground, {"playground"}},
       {AddKeyCommands, {"put", "get", "delete", "delete-range", "scan", "batch-put", "cas"}},
       {AddWatch, {"watch"}},
+      {AddRule, {"rule"}},
       {AddKeyspace, {"keyspace"}},
       {AddTxn, {"txn"}},
       {AddGc, {"gc"}},

@@ -17,6 +17,7 @@
 #include "api/common/split_limits.h"
 #include "api/pd/placement_call.h"
 #include "base/task.h"
+#include "placement/rules/policy_map.h"
 #include "proto/pdpb.pb.h"
 
 namespace rutile::rpc {
@@ -126,6 +127,12 @@ class RegionScatterer {
     const std::optional<placement::Route> route = placement_.regions().FindRoute(id);
     if (!route || !route->leader) {
       return done(Status(Code::kUnavailable, "the region has no known leader"));
+    }
+    // Where the rules prefer some leaders, the scheduler chooses among those.
+    using Role = placement::ReplicaRule::Role;
+    const auto rules = PoliciesOf(*placement_.View(), placement_.replicas());
+    for (const auto& rule : rules->policies[rules->Find(route->region.start_key).policy]) {
+      if (rule.role == Role::kLeader || rule.role == Role::kFollower) return done({});
     }
     std::vector<store::Peer> voters;
     for (const store::Peer& peer : route->region.peers) {

@@ -68,7 +68,7 @@ void PdApi::ClientChange(std::string method, std::string_view pattern, std::stri
 }
 
 void PdApi::OperatorChange(std::string method, std::string_view pattern, HttpHandler handler) {
-  ClientChange(std::move(method), pattern, "/rutile.Node/SetNode", std::move(handler));
+  ClientChange(std::move(method), pattern, kOperatorRights, std::move(handler));
 }
 
 void PdApi::Reject(std::string method, std::string_view pattern, std::string reason) {
@@ -80,7 +80,8 @@ void PdApi::Add(std::string method, std::string_view pattern, RouteCost cost, Ht
   router_.Add({.method = std::move(method),
                .pattern = (pattern.starts_with('/') ? "" : "/pd/api/v1/") + std::string(pattern),
                .cost = cost,
-               .handler = std::move(handler)});
+               .handler = std::move(handler),
+               .takes_large_body = takes_large_bodies_});
 }
 
 std::uint64_t RegionBytesOf(const PdApiOptions& options) {

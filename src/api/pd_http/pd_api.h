@@ -26,9 +26,11 @@ class UnsupportedCalls;
 // The values of a node's settings, by the names of their flags.
 using SettingValues = std::map<std::string, std::string, std::less<>>;
 
-// Rules and affinity groups are stored as etcd values, so changing them needs the rights of this
+// Pauses and affinity groups are stored as etcd values, so changing them needs the rights of this
 // method.
 inline constexpr char kRuleRights[] = "/etcdserverpb.KV/Put";
+// Changing nodes, replicas or leaders needs the rights of `rutile node`.
+inline constexpr char kOperatorRights[] = "/rutile.Node/SetNode";
 
 // Says how a port is secured, and how its routes reach other nodes.
 struct PdApiOptions {
@@ -61,6 +63,12 @@ class PdApi {
   PdApi(HttpRouter& router, PdApiOptions options) : router_(router), options_(std::move(options)) {}
 
   const PdApiOptions& options() const { return options_; }
+  // Returns a copy whose routes take large bodies. They must parse those as an ItemizedBody.
+  PdApi WithLargeBodies() const {
+    PdApi copy = *this;
+    copy.takes_large_bodies_ = true;
+    return copy;
+  }
 
   void Get(std::string_view pattern, HttpHandler handler, RouteCost cost = RouteCost::kCompute);
   void GetBlocking(std::string_view pattern, HttpHandler handler) {
@@ -80,6 +88,7 @@ class PdApi {
 
   HttpRouter& router_;
   const PdApiOptions options_;
+  bool takes_large_bodies_ = false;
 };
 
 // Returns the size at which regions are split, or zero if they are not.

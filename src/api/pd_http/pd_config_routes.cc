@@ -1,17 +1,23 @@
-// The read-only configuration routes of PD and of TiKV, which TiDB's SHOW CONFIG lists. They show a
+// The configuration routes of PD and of TiKV, which TiDB's SHOW CONFIG lists. They show a
 // setting under its name in PD or TiKV where it has one; see docs/from-tikv.md.
 
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "api/admin/node_changes.h"
 #include "api/pd_http/pd_json.h"
+#include "api/pd_http/pd_requests.h"
 #include "api/pd_http/pd_routes.h"
+#include "api/pd_http/pd_rule_json.h"
+#include "api/pd_http/rule_update.h"
 #include "base/json.h"
 #include "base/units.h"
 #include "config/setting.h"
@@ -42,9 +48,65 @@ void AddConfigItem(const config::Setting& setting, std::string_view dotted_name,
 }
 
 ConfigJson ReplicationConfig(const placement::Placement& placement) {
+  const std::shared_ptr<const placement::State> state = placement.View();
+  const placement::Rule* stored = placement::RuleSet::Of(*state).FindDefaultRule();
+  const placement::Rule rule = stored != nullptr ? *stored : placement::DefaultRule();
   return {{"max-replicas", placement.replicas()},
-          {"location-labels", "zone"},
-          {"enable-placement-rules", "false"}};
+          {"location-labels", fmt::format("{}", fmt::join(rule.replicas.location_labels, ","))},
+          {"isolation-level", rule.replicas.isolation_level},
+          {"strictly-match-label", "false"},
+          {"enable-placement-rules", "true"}};
+}
+
+Result<placement::RulePatch> EditDefaultRule(const ReplicationChange& change,
+                                             const CurrentRules& current,
+                                             schedule::SchedulingRules* /*scheduling*/) {
+  const placement::Rule* stored = current.rules.FindDefaultRule();
+  if (stored == nullptr || stored->replicas.count != 0) {
+    return Status(Code::kFailedPrecondition,
+                  "the rule pd/default was deleted, or no longer follows the replication "
+                  "configuration; please update rule instead");
+  }
+  placement::Rule rule = *stored;
+  rule.replicas.count = change.replicas.value_or(0);
+  if (change.location_labels) rule.replicas.location_labels = *change.location_labels;
+  if (change.isolation_level) rule.replicas.isolation_level = *change.isolation_level;
+  return placement::RulePatch{.rules = {rule}};
+}
+
+Result<HttpResponse> SetReplicationConfig(node::Node& node, const HttpRequest& request) {
+  constexpr char kSuccess[] = "The config is updated.";
+  RUTILE_ASSIGN_OR_RETURN(const ReplicationChange change, ParseReplicationConfig(request.body));
+  if (change.location_labels || change.isolation_level) {
+    return UpdateRules(node, /*guard=*/nullptr, request, kSuccess,
+                       std::bind_front(EditDefaultRule, change));
+  }
+  if (change.replicas) {
+    RUTILE_RETURN_IF_ERROR(AwaitStatus(
+        [&](auto done) { SetReplicas(node.placement(), *change.replicas, std::move(done)); }));
+    // GET config reads this node's copy. The change is made even if the wait fails.
+    static_cast<void>(AwaitCurrentState(node.placement()));
+  }
+  return HttpMessage(200, kSuccess);
+}
+
+Result<HttpResponse> SetPdConfig(node::Node& node, Guard* guard, const HttpRequest& request) {
+  if (request.Param("ttlSecond")) return SetTemporaryConfig(node, request);
+  if (guard != nullptr) {
+    if (auto denial = AuthorizeHttp(*guard, request, kOperatorRights)) return *std::move(denial);
+  }
+  return SetReplicationConfig(node, request);
+}
+
+// FLASHBACK CLUSTER reads the merge limit, sets it to zero, and restores it at the end.
+Result<HttpResponse> SetScheduleConfig(node::Node& node, const HttpRequest& request) {
+  if (request.Param("ttlSecond")) return SetTemporaryConfig(node, request);
+  RUTILE_ASSIGN_OR_RETURN(const auto limit, ParseScheduleConfig(request.body));
+  const auto edit = [&limit](const CurrentRules&, schedule::SchedulingRules* rules) {
+    rules->merge_limit = limit;
+    return placement::RulePatch();
+  };
+  return UpdateRules(node, /*guard=*/nullptr, request, "The config is updated.", edit);
 }
 
 ConfigJson PdConfig(node::Node& node, const PdApiOptions& options) {
@@ -111,8 +173,19 @@ void AddPdConfigRoutes(PdApi& api, node::Node& node) {
   api.Get("/config", [&node, options = api.options()](const HttpRequest& request) {
     return GetTikvConfig(node, options, request);
   });
-  api.Reject("POST", "config/replicate",
-             "Rutile does not support PD's settings; use `rutile node replicas`");
+  api.GetBlocking(
+      "config/schedule",
+      [&node, options = api.options()](const HttpRequest&) -> Result<HttpResponse> {
+        RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
+        return HttpResponse{.body = PdScheduleConfig(state->etcd, node.cluster_clock().WallMillis(),
+                                                     RegionBytesOf(options))};
+      });
+  api.ClientChange("POST", "config", kRuleRights,
+                   std::bind_front(SetPdConfig, std::ref(node), api.options().guard));
+  api.ClientChange("POST", "config/schedule", kRuleRights,
+                   std::bind_front(SetScheduleConfig, std::ref(node)));
+  api.OperatorChange("POST", "config/replicate",
+                     std::bind_front(SetReplicationConfig, std::ref(node)));
   api.Reject("POST", "/config", "Rutile does not support TiKV's settings; use `rutile config set`");
 }
 

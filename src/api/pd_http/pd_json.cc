@@ -206,36 +206,6 @@ std::string PdEvictedStores(const std::vector<StoreStatus>& stores) {
   return DumpJson(Json{{"store-id-ranges", std::move(ranges)}});
 }
 
-std::string PdLabelRules(const schedule::SchedulingRules& rules, std::uint64_t now_ms) {
-  Json json = Json::array();
-  const auto add = [&json](const std::string& id, const auto& rule, const Json& label) {
-    Json ranges = Json::array();
-    for (const KeyRange& range : rule.ranges) {
-      ranges.push_back({{"start_key", ToHex(range.lower)}, {"end_key", ToHex(range.upper)}});
-    }
-    json.push_back({{"id", id},
-                    {"index", rule.index},
-                    {"labels", Json::array({label})},
-                    {"rule_type", "key-range"},
-                    {"data", std::move(ranges)}});
-  };
-  for (const auto& [id, pause] : rules.pauses) {
-    const std::uint64_t left_ms = pause.expires_at_ms - std::min(pause.expires_at_ms, now_ms);
-    add(id, pause, {{"key", "schedule"}, {"value", "deny"}, {"ttl", fmt::format("{}ms", left_ms)}});
-  }
-  for (const auto& [id, rule] : rules.isolations) {
-    add(id, rule, {{"key", "data-type"}, {"value", "meta"}});
-  }
-  return DumpJson(json);
-}
-
-std::string PdRuleGroup(const schedule::SchedulingRules& rules, const std::string& id) {
-  const auto group = rules.groups.find(id);
-  if (group == rules.groups.end()) return "{}";
-  return DumpJson(
-      Json{{"id", id}, {"index", group->second.index}, {"override", group->second.overrides}});
-}
-
 std::string PdScheduleConfig(const placement::EtcdStore& etcd, std::uint64_t now_ms,
                              std::uint64_t region_bytes) {
   using schedule::TemporaryLimits;

@@ -42,10 +42,6 @@ std::string PdPausedSchedulers(const schedule::TemporaryLimits& limits, bool wit
 // Renders the configuration of evict-leader-scheduler, which lists the draining stores.
 std::string PdEvictedStores(const std::vector<placement::StoreStatus>& stores);
 
-// Each pause is shown as a label rule whose TTL is the time that it has left at `now_ms`.
-std::string PdLabelRules(const schedule::SchedulingRules& rules, std::uint64_t now_ms);
-// An unknown group is shown as an empty object.
-std::string PdRuleGroup(const schedule::SchedulingRules& rules, const std::string& id);
 // Shows the limits that are in force at `now_ms`. BR changes only the items that it finds here.
 std::string PdScheduleConfig(const placement::EtcdStore& etcd, std::uint64_t now_ms,
                              std::uint64_t region_bytes);

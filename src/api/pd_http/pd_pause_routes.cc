@@ -114,13 +114,6 @@ Result<HttpResponse> SetTemporaryConfig(node::Node& node, const HttpRequest& req
 void AddPdPauseRoutes(PdApi& api, node::Node& node) {
   api.GetBlocking("schedulers", std::bind_front(ListSchedulers, std::ref(node)));
   api.OperatorChange("POST", "schedulers/{}", std::bind_front(PauseScheduler, std::ref(node)));
-  api.ClientChange(
-      "POST", "config", kRuleRights, [&node](const HttpRequest& request) -> Result<HttpResponse> {
-        if (request.Param("ttlSecond")) return SetTemporaryConfig(node, request);
-        return HttpMessage(400,
-                           "Rutile does not support PD's settings; use `rutile config set`, or "
-                           "`rutile node replicas` for max-replicas");
-      });
 }
 
 }  // namespace rutile::rpc

@@ -12,9 +12,9 @@
 
 #include "api/pd_http/pd_region_json.h"
 #include "api/pd_http/pd_routes.h"
+#include "api/pd_http/pd_rule_json.h"
 #include "api/pd_http/region_statistics.h"
 #include "base/hex.h"
-#include "base/range_gaps.h"
 #include "base/text.h"
 
 namespace rutile::rpc {
@@ -49,17 +49,6 @@ HttpResponse DescribeRegion(StoreCaller& stores, const placement::Route& route) 
 
 HttpResponse DescribeRegions(StoreCaller& stores, std::vector<placement::Route> routes) {
   return {.body = PdRegions(CollectRegionStatistics(stores, std::move(routes)))};
-}
-
-Result<placement::Route> FindRouteInPath(StoreCaller& stores, const HttpRequest& request) {
-  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
-                          ParseUnsignedParam("the region id", request.captures[0]));
-  if (id == 0)
-    return Status(Code::kInvalidArgument, "[PD:region:ErrRegionInvalidID]invalid region id");
-  std::optional<placement::Route> route = stores.placement().regions().FindRoute(RegionId(id));
-  if (route) return *std::move(route);
-  return Status(Code::kNotFound,
-                fmt::format("[PD:region:ErrRegionNotFound]region {} not found", id));
 }
 
 Result<HttpResponse> GetRegionById(StoreCaller& stores, const HttpRequest& request) {
@@ -173,18 +162,13 @@ Result<HttpResponse> GetReplicationState(StoreCaller& stores, const HttpRequest&
   const std::optional<std::string> start = FromHex(request.Param("startKey").value_or(""));
   const std::optional<std::string> end = FromHex(request.Param("endKey").value_or(""));
   if (!start || !end) return HttpMessage(400, "startKey and endKey must be in hex");
-  const placement::Placement& placement = stores.placement();
-  const std::uint64_t wanted = placement.nodes().size() == 1 ? 1 : placement.replicas();
-  const auto is_replicated = [wanted](const placement::Route& route) {
-    const std::vector<store::Peer>& peers = route.region.peers;
-    const auto voters = std::ranges::count(peers, store::PeerRole::kVoter, &store::Peer::role);
-    return !route.region.joint && std::cmp_greater_equal(voters, wanted);
-  };
-  const std::vector<placement::Route> routes = placement.regions().ScanRoutes(*start, *end, 0);
-  // Nothing is known about the replicas of keys whose region has not reported.
-  const bool is_done = FindRouteGaps(routes, {.lower = *start, .upper = *end}).empty() &&
-                       std::ranges::all_of(routes, is_replicated);
-  return HttpResponse{.body = is_done ? R"("REPLICATED")" : R"("INPROGRESS")"};
+  node::Node& node = stores.node();
+  // The caller may just have changed the rules through another node.
+  const bool knows_rules = node.placement().Leader() && AwaitCurrentState(node.placement()).ok();
+  const auto state = knows_rules ? schedule::ReplicationStateOf(
+                                       node.placement(), node.max_down_time(), {*start, *end})
+                                 : schedule::ReplicationState::kInProgress;
+  return HttpMessage(200, PdReplicationState(state));
 }
 
 Result<HttpResponse> ListAllRegions(StoreCaller& stores, const HttpRequest& /*request*/) {
@@ -192,6 +176,17 @@ Result<HttpResponse> ListAllRegions(StoreCaller& stores, const HttpRequest& /*re
 }
 
 }  // namespace
+
+Result<placement::Route> FindRouteInPath(StoreCaller& stores, const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
+                          ParseUnsignedParam("the region id", request.captures[0]));
+  if (id == 0)
+    return Status(Code::kInvalidArgument, "[PD:region:ErrRegionInvalidID]invalid region id");
+  std::optional<placement::Route> route = stores.placement().regions().FindRoute(RegionId(id));
+  if (route) return *std::move(route);
+  return Status(Code::kNotFound,
+                fmt::format("[PD:region:ErrRegionNotFound]region {} not found", id));
+}
 
 void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   const auto get = [&](std::string_view pattern, auto handler) {

@@ -8,70 +8,17 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "api/pd_http/pd_body.h"
 #include "api/pd_http/route_advice.h"
 #include "base/hex.h"
-#include "base/json.h"
 #include "base/text.h"
+#include "base/trim.h"
 #include "crypto/digest.h"
 #include "placement/keyspace/keyspace.h"
 #include "schedule/plan/temporary_limits.h"
 
 namespace rutile::rpc {
 namespace {
-
-using BodyJson = nlohmann::json;
-
-Status MalformedBody(std::string_view why) { return Status(Code::kInvalidArgument, why); }
-
-Status NoPlacementPolicies() {
-  return Status(Code::kUnimplemented,
-                "Rutile places all regions alike: it has no placement policies or attributes; see "
-                "`rutile node replicas`");
-}
-
-Result<BodyJson> ParseBody(std::string_view body, BodyJson::value_t type) {
-  BodyJson json = ParseJson<BodyJson>(body);
-  if (json.type() == type) return Result<BodyJson>(std::move(json));
-  return MalformedBody(fmt::format("the body must be a JSON {} that is nested at most {} deep",
-                                   BodyJson(type).type_name(), kMaxJsonDepth));
-}
-
-// Returns null if the member is absent, or if `object` is not an object.
-const BodyJson& MemberOf(const BodyJson& object, const char* name) {
-  static const BodyJson absent;
-  const auto found = object.find(name);
-  return found == object.end() ? absent : *found;
-}
-
-// Go encodes an empty slice as null.
-bool IsList(const BodyJson& json) { return json.is_array() || json.is_null(); }
-
-Result<std::string> StringMember(const BodyJson& object, const char* name) {
-  const BodyJson& member = MemberOf(object, name);
-  if (!member.is_string()) return MalformedBody(std::string("'") + name + "' must be a string");
-  return member.get<std::string>();
-}
-
-Result<std::string> IdMember(const BodyJson& object, const char* name) {
-  constexpr std::size_t kMaxIdBytes = 1024;
-  RUTILE_ASSIGN_OR_RETURN(std::string id, StringMember(object, name));
-  if (!id.empty() && id.size() <= kMaxIdBytes) return id;
-  return MalformedBody(fmt::format("'{}' must have 1 to {} bytes", name, kMaxIdBytes));
-}
-
-Result<std::int64_t> IndexMember(const BodyJson& object) {
-  const BodyJson& index = MemberOf(object, "index");
-  if (index.is_null()) return std::int64_t{0};
-  if (!index.is_number_integer()) return MalformedBody("'index' must be an integer");
-  return index.get<std::int64_t>();
-}
-
-Result<std::string> HexMember(const BodyJson& object, const char* name) {
-  RUTILE_ASSIGN_OR_RETURN(const std::string digits, StringMember(object, name));
-  std::optional<std::string> key = FromHex(digits);
-  if (!key) return MalformedBody(std::string("'") + name + "' is not valid hex");
-  return *std::move(key);
-}
 
 // Go encodes a byte slice in base64, or as null if it is nil.
 Result<std::string> Base64Member(const BodyJson& object, const char* name) {
@@ -80,25 +27,6 @@ Result<std::string> Base64Member(const BodyJson& object, const char* name) {
   std::optional<std::string> key = crypto::FromBase64(digits);
   if (!key) return MalformedBody(std::string("'") + name + "' is not valid base64");
   return *std::move(key);
-}
-
-// Reads an optional member, which is false if it is absent.
-Result<bool> BoolMember(const BodyJson& object, const char* name) {
-  const BodyJson& member = MemberOf(object, name);
-  if (member.is_null()) return false;
-  if (!member.is_boolean()) return MalformedBody(fmt::format("'{}' must be true or false", name));
-  return member.get<bool>();
-}
-
-Result<std::vector<std::string>> ReadIdList(const BodyJson& list) {
-  const auto is_string = [](const BodyJson& id) { return id.is_string(); };
-  if (!IsList(list) || !std::all_of(list.begin(), list.end(), is_string)) {
-    return MalformedBody("ids must be an array of strings");
-  }
-  std::vector<std::string> ids;
-  ids.reserve(list.size());
-  for (const BodyJson& id : list) ids.push_back(id.get<std::string>());
-  return ids;
 }
 
 // Reads an optional array whose elements all have the JSON type of T.
@@ -126,12 +54,12 @@ Status ReadTimeMember(const BodyJson& object, const char* name, std::uint64_t* o
 
 // Returns for how many milliseconds the labels pause scheduling.
 Result<std::uint64_t> ReadPauseLabels(const BodyJson& labels) {
-  if (!labels.is_array() || labels.empty()) return MalformedBody("the rule has no labels");
   std::uint64_t longest = 0;
   for (const BodyJson& label : labels) {
     if (MemberOf(label, "key") != "schedule" || MemberOf(label, "value") != "deny" ||
         MemberOf(label, "ttl").is_null()) {
-      return NoPlacementPolicies();
+      return Status(Code::kUnimplemented,
+                    "only a rule whose one label is schedule=deny can expire; omit 'ttl'");
     }
     if (!MemberOf(label, "start_at").is_null()) {
       return Status(Code::kUnimplemented, "'start_at' is not supported: a TTL counts from now");
@@ -141,13 +69,6 @@ Result<std::uint64_t> ReadPauseLabels(const BodyJson& labels) {
     longest = std::max(longest, millis);
   }
   return longest;
-}
-
-bool IsMetaLabel(const BodyJson& labels) {
-  if (!labels.is_array() || labels.size() != 1) return false;
-  const BodyJson& label = labels.front();
-  return MemberOf(label, "key") == "data-type" && MemberOf(label, "value") == "meta" &&
-         MemberOf(label, "ttl").is_null() && MemberOf(label, "start_at").is_null();
 }
 
 Result<std::vector<KeyRange>> ReadLabelRanges(const BodyJson& rule) {
@@ -165,22 +86,32 @@ Result<std::vector<KeyRange>> ReadLabelRanges(const BodyJson& rule) {
   return ranges;
 }
 
-Status ReadLabelRule(const BodyJson& rule, std::uint64_t now_ms, LabelRulePatch* patch) {
-  const BodyJson& labels = MemberOf(rule, "labels");
-  const bool is_meta = IsMetaLabel(labels);
-  std::uint64_t ttl = 0;
-  if (!is_meta) {
-    RUTILE_ASSIGN_OR_RETURN(ttl, ReadPauseLabels(labels));
+Status ReadLabelRule(const BodyJson& json, std::uint64_t now_ms, LabelRulePatch* patch) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string id, IdMember(json, "id"));
+  placement::LabelRule rule{.id = id};
+  RUTILE_ASSIGN_OR_RETURN(rule.index, IntegerMember(json, "index"));
+  RUTILE_ASSIGN_OR_RETURN(rule.ranges, ReadLabelRanges(json));
+  const BodyJson& labels = MemberOf(json, "labels");
+  if (!labels.is_array() || labels.empty()) return MalformedBody("the rule has no labels");
+  bool expires = false;
+  for (const BodyJson& label : labels) {
+    auto& [key, value] = rule.labels.emplace_back();
+    RUTILE_ASSIGN_OR_RETURN(key, StringMember(label, "key"));
+    RUTILE_ASSIGN_OR_RETURN(value, StringMember(label, "value"));
+    RUTILE_ASSIGN_OR_RETURN(const std::string ttl, OptionalStringMember(label, "ttl"));
+    expires |= !ttl.empty();
   }
-  RUTILE_ASSIGN_OR_RETURN(const std::string id, IdMember(rule, "id"));
-  RUTILE_ASSIGN_OR_RETURN(const std::int64_t index, IndexMember(rule));
-  RUTILE_ASSIGN_OR_RETURN(std::vector<KeyRange> ranges, ReadLabelRanges(rule));
-  if (is_meta) {
-    patch->sets.erase(id);
-    patch->isolations[id] = {.ranges = std::move(ranges), .index = index};
+  patch->sets.erase(id);
+  patch->isolations.erase(id);
+  patch->attributes.erase(id);
+  if (expires) {
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t ttl, ReadPauseLabels(labels));
+    patch->sets[id] = {
+        .ranges = std::move(rule.ranges), .expires_at_ms = now_ms + ttl, .index = rule.index};
+  } else if (rule.labels == decltype(rule.labels){{"data-type", "meta"}}) {
+    patch->isolations[id] = {.ranges = std::move(rule.ranges), .index = rule.index};
   } else {
-    patch->isolations.erase(id);
-    patch->sets[id] = {.ranges = std::move(ranges), .expires_at_ms = now_ms + ttl, .index = index};
+    patch->attributes[id] = std::move(rule);
   }
   return {};
 }
@@ -307,57 +238,22 @@ Result<LabelRulePatch> ParseLabelRule(std::string_view body, std::uint64_t now_m
 }
 
 Result<LabelRulePatch> ParseLabelRulePatch(std::string_view body, std::uint64_t now_ms) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyJson::value_t::object, 2));
   LabelRulePatch patch;
-  RUTILE_ASSIGN_OR_RETURN(patch.deletes, ReadIdList(MemberOf(json, "deletes")));
-  const BodyJson& sets = MemberOf(json, "sets");
+  RUTILE_ASSIGN_OR_RETURN(patch.deletes, ReadStrings(MemberOf(json.root, "deletes"), "'deletes'"));
+  const BodyJson& sets = MemberOf(json.root, "sets");
   if (!IsList(sets)) return MalformedBody("'sets' must be an array of rules");
-  for (const BodyJson& rule : sets) RUTILE_RETURN_IF_ERROR(ReadLabelRule(rule, now_ms, &patch));
+  for (const BodyJson& item : sets) {
+    RUTILE_ASSIGN_OR_RETURN(const BodyJson rule, json.Item(item));
+    RUTILE_RETURN_IF_ERROR(ReadLabelRule(rule, now_ms, &patch));
+  }
   return patch;
 }
 
 Result<std::vector<std::string>> ParseRuleIds(std::string_view body) {
-  if (body.empty()) return std::vector<std::string>();
-  return ReadIdList(ParseJson<BodyJson>(body));
-}
-
-Result<std::pair<std::string, schedule::RuleGroup>> ParseRuleGroup(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
-  RUTILE_ASSIGN_OR_RETURN(std::string id, IdMember(json, "id"));
-  RUTILE_ASSIGN_OR_RETURN(const std::int64_t index, IndexMember(json));
-  RUTILE_ASSIGN_OR_RETURN(const bool overrides, BoolMember(json, "override"));
-  return std::pair(std::move(id), schedule::RuleGroup{.index = index, .overrides = overrides});
-}
-
-Status CheckRuleDeletion(std::string_view group, std::string_view id) {
-  // In PD, this is the rule that gives every region its replicas.
-  if (group != "pd" || id != "default") return {};
-  return Status(Code::kUnimplemented,
-                "the default placement rule cannot be deleted; see `rutile node replicas`");
-}
-
-Status CheckRuleBatch(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson batch, ParseBody(body, BodyJson::value_t::array));
-  for (const BodyJson& operation : batch) {
-    RUTILE_ASSIGN_OR_RETURN(const std::string action, StringMember(operation, "action"));
-    if (action != "del") return NoPlacementPolicies();
-    RUTILE_ASSIGN_OR_RETURN(const std::string group, IdMember(operation, "group_id"));
-    RUTILE_ASSIGN_OR_RETURN(const std::string id, StringMember(operation, "id"));
-    RUTILE_RETURN_IF_ERROR(CheckRuleDeletion(group, id));
-  }
-  return {};
-}
-
-Status CheckRuleBundles(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson bundles, ParseBody(body, BodyJson::value_t::array));
-  for (const BodyJson& bundle : bundles) {
-    // A bundle replaces all rules of its group.
-    const BodyJson& rules = MemberOf(bundle, "rules");
-    if (!IsList(rules) || !rules.empty()) return NoPlacementPolicies();
-    RUTILE_ASSIGN_OR_RETURN(const std::string group, IdMember(bundle, "group_id"));
-    RUTILE_RETURN_IF_ERROR(CheckRuleDeletion(group, "default"));
-  }
-  return {};
+  if (body.empty() || Trim(body) == "null") return std::vector<std::string>();
+  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyJson::value_t::array, 1));
+  return ReadStrings(json.root, "ids");
 }
 
 Result<schedule::AffinityGroups> ParseAffinityGroups(std::string_view body,
@@ -379,7 +275,7 @@ Result<schedule::AffinityGroups> ParseAffinityGroups(std::string_view body,
 Result<AffinityGroupDeletion> ParseAffinityGroupDeletion(std::string_view body) {
   RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
   AffinityGroupDeletion deletion;
-  RUTILE_ASSIGN_OR_RETURN(deletion.ids, ReadIdList(MemberOf(json, "ids")));
+  RUTILE_ASSIGN_OR_RETURN(deletion.ids, ReadStrings(MemberOf(json, "ids"), "ids"));
   RUTILE_ASSIGN_OR_RETURN(deletion.is_forced, BoolMember(json, "force"));
   if (deletion.ids.empty()) return MalformedBody("'ids' must list at least one affinity group");
   return deletion;

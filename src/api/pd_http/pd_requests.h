@@ -11,6 +11,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
+#include "placement/rules/rule.h"
 #include "schedule/plan/affinity_groups.h"
 #include "schedule/plan/scheduling_rules.h"
 
@@ -19,26 +20,19 @@
 // change that Rutile cannot make.
 namespace rutile::rpc {
 
-// Changes to the label rules. Deletions are applied first.
+// Changes to the label rules. Deletions are applied first, and no id is in two of the maps.
 struct LabelRulePatch {
   std::vector<std::string> deletes = {};
   std::map<std::string, schedule::SchedulingPause> sets = {};
-  schedule::IsolationRules isolations = {};  // No id is also in `sets`.
+  schedule::IsolationRules isolations = {};
+  std::map<std::string, placement::LabelRule> attributes = {};
 };
 
-// The supported labels are schedule=deny with a TTL, which counts from `now_ms`, and data-type=meta
-// without one.
+// A rule with schedule=deny and a TTL, which counts from `now_ms`, is a pause. No other may have a
+// TTL.
 Result<LabelRulePatch> ParseLabelRule(std::string_view body, std::uint64_t now_ms);
 Result<LabelRulePatch> ParseLabelRulePatch(std::string_view body, std::uint64_t now_ms);
 Result<std::vector<std::string>> ParseRuleIds(std::string_view body);
-
-Result<std::pair<std::string, schedule::RuleGroup>> ParseRuleGroup(std::string_view body);
-
-// These succeed if the request only deletes placement rules. TiDB sends such requests whenever it
-// drops a table.
-Status CheckRuleDeletion(std::string_view group, std::string_view id);
-Status CheckRuleBatch(std::string_view body);
-Status CheckRuleBundles(std::string_view body);
 
 // Each group must have exactly one key range, as those of TiDB do.
 Result<schedule::AffinityGroups> ParseAffinityGroups(std::string_view body,

@@ -40,11 +40,10 @@ TEST(PdRequests, TheMetaLabelIsolatesRangesAndReplacesAPauseOfTheSameId) {
   EXPECT_TRUE(patch.sets.empty());
 }
 
-TEST(PdRequests, OtherLabelsAreUnsupported) {
-  for (const char* label :
-       {R"("key":"schedule","value":"deny")", R"("key":"merge_option","value":"deny","ttl":"1m")",
-        R"("key":"schedule","value":"allow","ttl":"1m")", R"("key":"data-type","value":"index")",
-        R"("key":"data-type","value":"meta","ttl":"1m")"}) {
+TEST(PdRequests, OnlyAPauseCanExpire) {
+  for (const char* label : {R"("key":"merge_option","value":"deny","ttl":"1m")",
+                            R"("key":"schedule","value":"allow","ttl":"1m")",
+                            R"("key":"data-type","value":"meta","ttl":"1m")"}) {
     const std::string rule = LabelRuleWith(label, kPauseRange);
     EXPECT_EQ(ParseLabelRule(rule, 0).status().code(), Code::kUnimplemented) << label;
     EXPECT_FALSE(ParseLabelRulePatch(R"({"sets":[)" + rule + "]}", 0).ok()) << label;
@@ -65,14 +64,6 @@ TEST(PdRequests, GoEncodesEmptyListsAsNull) {
   EXPECT_TRUE(ParseRuleIds("null").ok());
   EXPECT_FALSE(ParseRuleIds("[1]").ok());
   EXPECT_FALSE(ParseRuleIds("[").ok());
-}
-
-TEST(PdRequests, PlacementRulesCanOnlyBeDeleted) {
-  EXPECT_TRUE(CheckRuleBundles(R"([{"group_id":"TiDB_DDL_1","rules":null}])").ok());
-  EXPECT_FALSE(CheckRuleBundles(R"([{"group_id":"TiDB_DDL_1","rules":[{}]}])").ok());
-  EXPECT_FALSE(CheckRuleBundles(R"([{"group_id":"pd"}])").ok());
-  EXPECT_TRUE(CheckRuleBatch(R"([{"action":"del","group_id":"tiflash","id":"t"}])").ok());
-  EXPECT_FALSE(CheckRuleBatch(R"([{"action":"add","group_id":"tiflash","id":"t"}])").ok());
 }
 
 TEST(PdRequests, OnlyTheMergeLimitCanBeSet) {

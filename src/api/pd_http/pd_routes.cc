@@ -94,6 +94,7 @@ HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   AddPdHotRoutes(api, stores);
   AddPdResolvedTsRoutes(api, stores);
   AddPdRuleRoutes(api, stores);
+  AddPdLabelRoutes(api, stores);
   AddPdAffinityRoutes(api, node);
   AddPdKeyspaceRoutes(api, node);
   return service;

@@ -23,6 +23,9 @@ HttpHandler WithStores(std::shared_ptr<StoreCaller> stores, Serve serve) {
   };
 }
 
+// Returns the region whose id is the first capture of the request.
+Result<placement::Route> FindRouteInPath(StoreCaller& stores, const HttpRequest& request);
+
 // Serves a POST of `config` or `config/schedule` that has the parameter ttlSecond.
 Result<HttpResponse> SetTemporaryConfig(node::Node& node, const HttpRequest& request);
 
@@ -37,6 +40,7 @@ void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdRegionCheckRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdHotRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdRuleRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
+void AddPdLabelRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdAffinityRoutes(PdApi& api, node::Node& node);
 void AddPdKeyspaceRoutes(PdApi& api, node::Node& node);
 void AddPdResolvedTsRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);

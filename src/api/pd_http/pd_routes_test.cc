@@ -206,7 +206,7 @@ TEST_F(PdRoutesTest, RuleGroupsAndTheMergeLimitAreKept) {
             200);
   EXPECT_EQ(Get("api/v1/config/rule_group/tiflash")["index"], 120);
   ASSERT_EQ(Send("DELETE", "api/v1/config/rule_group/tiflash").status, 200);
-  EXPECT_TRUE(Get("api/v1/config/rule_group/tiflash").empty());
+  EXPECT_EQ(Send("GET", "api/v1/config/rule_group/tiflash").status, 404);
 
   EXPECT_EQ(Get("api/v1/config/schedule")["merge-schedule-limit"], 256);
   ASSERT_EQ(Send("POST", "api/v1/config/schedule", R"({"merge-schedule-limit":0})").status, 200);

@@ -1,227 +1,209 @@
-// PD's routes for label rules, placement rules and the schedule configuration.
-//
-// Rutile has no placement rules. Adding one fails, and deleting one succeeds because it is then
-// absent, as in PD. The rest is kept in schedule::SchedulingRules.
+// PD's routes for placement rules and their groups.
+#include <re2/re2.h>
 
-#include <fmt/core.h>
-
+#include <algorithm>
 #include <functional>
-#include <memory>
+#include <map>
 #include <optional>
-#include <set>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
-#include "api/pd_http/pd_json.h"
-#include "api/pd_http/pd_requests.h"
 #include "api/pd_http/pd_routes.h"
-#include "api/pd_http/region_operators.h"
-#include "schedule/plan/scheduling_rules.h"
+#include "api/pd_http/pd_rule_json.h"
+#include "api/pd_http/rule_update.h"
+#include "base/hex.h"
+#include "placement/rules/rule_compiler.h"
 
 namespace rutile::rpc {
 namespace {
 
-using schedule::SchedulingRules;
+using placement::Rule;
+using placement::RulePatch;
+using placement::RuleSet;
 
-// Reads the rules linearizably, even on a follower.
-Result<SchedulingRules> CurrentRules(node::Node& node) {
-  RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
-  return schedule::ReadSchedulingRules(state->etcd, node.cluster_clock().WallMillis());
-}
+// A request that reads rules. Each method returns the body of one route.
+struct RuleQuery {
+  StoreCaller& stores;
+  const HttpRequest& request;
+  const RuleSet& rules;
+  std::uint64_t replicas = 0;
 
-// Applies `edit` atomically. It may be called several times.
-Result<HttpResponse> UpdateRules(node::Node& node,
-                                 const std::function<void(SchedulingRules*)>& edit) {
-  const auto update = [&](const placement::EtcdStore& etcd) -> Result<ValueUpdate> {
-    const SchedulingRules before =
-        schedule::ReadSchedulingRules(etcd, node.cluster_clock().WallMillis());
-    SchedulingRules after = before;
-    edit(&after);
-    if (after == before) return ValueUpdate();
-    std::string value = schedule::EncodeSchedulingRules(after);
-    if (value.size() <= SchedulingRules::kMaxEncodedBytes) return ValueUpdate(std::move(value));
-    return Status(
-        Code::kInvalidArgument,
-        fmt::format("the scheduling rules would exceed {} bytes; delete some label rules first",
-                    SchedulingRules::kMaxEncodedBytes));
-  };
-  RUTILE_ASSIGN_OR_RETURN(const bool is_changed,
-                          AwaitValueUpdate(node.placement(), SchedulingRules::kKey, update));
-  return HttpMessage(
-      200, is_changed ? "The scheduling rules are updated." : "There is nothing to change.");
-}
+  Result<std::string> All() const { return PdRules(rules.RulesOverlapping({}), replicas); }
+  Result<std::string> OfGroup() const {
+    return PdRules(rules.RulesOfGroup(request.captures[0]), replicas);
+  }
 
-void ApplyLabelRulePatch(const LabelRulePatch& patch, SchedulingRules* rules) {
-  for (const std::string& id : patch.deletes) {
-    rules->pauses.erase(id);
-    rules->isolations.erase(id);
+  Result<std::string> OfKey() const {
+    const std::optional<std::string> key = FromHex(request.captures[0]);
+    if (!key) return Status(Code::kInvalidArgument, "key should be in hex format");
+    return PdRules(rules.RulesOverlapping({*key, *key + '\0'}), replicas);
   }
-  for (const auto& [id, pause] : patch.sets) {
-    rules->isolations.erase(id);
-    rules->pauses[id] = pause;
-  }
-  for (const auto& [id, rule] : patch.isolations) {
-    rules->pauses.erase(id);
-    rules->isolations[id] = rule;
-  }
-}
 
-// Makes `key` a region boundary, unless it already is one.
-Status SplitAtLabelBoundary(StoreCaller& stores, const std::string& key) {
-  std::optional<placement::Route> route;
-  // The route of a child of the previous split may not have arrived yet.
-  RUTILE_RETURN_IF_ERROR(AwaitCondition("the election of the region's leader", [&] {
-    route = stores.placement().regions().FindRoute(key);
-    return route && (route->leader || route->region.start_key == key);
-  }));
-  if (route->region.start_key == key) return {};
-  const OperatorRequest split{
-      .kind = OperatorRequest::Kind::kSplit, .region = route->region.id, .split_key = key};
-  return RunOperator(stores, split, /*region_bytes=*/0);
-}
+  Result<std::string> OfRegion() const {
+    RUTILE_ASSIGN_OR_RETURN(const placement::Route route, FindRouteInPath(stores, request));
+    return PdRules(InForceAt(route.region.start_key), replicas);
+  }
 
-Result<HttpResponse> PatchLabelRules(StoreCaller& stores, const LabelRulePatch& patch) {
-  constexpr std::size_t kMaxBoundaries = 64;
-  const std::set<std::string> boundaries = schedule::IsolationBoundaries(patch.isolations);
-  if (boundaries.size() > kMaxBoundaries) {
-    return Status(Code::kInvalidArgument,
-                  fmt::format("the data-type=meta rules of one request may have {} boundaries; "
-                              "send fewer ranges at once",
-                              kMaxBoundaries));
+  Result<std::string> FitOfRegion() const {
+    RUTILE_ASSIGN_OR_RETURN(const placement::Route route, FindRouteInPath(stores, request));
+    const schedule::ClusterInfo cluster = schedule::BuildClusterInfo(
+        stores.placement(), stores.node().max_down_time(), /*unreported_age=*/{}, {route});
+    const std::vector<const Rule*> in_force = InForceAt(route.region.start_key);
+    const auto fit = cluster.regions.empty() ? schedule::RegionFit() : FitRegion(cluster, 0);
+    if (fit.rules.size() == in_force.size())
+      return PdRegionFit(fit, route.region, in_force, replicas);
+    return Status(Code::kUnavailable, "the region or its rules are changing; try again");
   }
-  if (!patch.isolations.empty()) {
-    RUTILE_RETURN_IF_ERROR(
-        AwaitClusterVersion(stores.node().placement(), placement::cluster_version::kChangeFeeds));
+
+  Result<std::string> One() const {
+    const Rule* rule = rules.FindRule(request.captures[0], request.captures[1]);
+    if (rule != nullptr) return PdRule(*rule, replicas);
+    return Status(Code::kNotFound, "[PD:placement:ErrRuleNotFound]rule not found");
   }
-  RUTILE_ASSIGN_OR_RETURN(
-      HttpResponse response,
-      UpdateRules(stores.node(), std::bind_front(ApplyLabelRulePatch, std::cref(patch))));
-  for (const std::string& key : boundaries) {
-    if (Status split = SplitAtLabelBoundary(stores, key); !split.ok()) {
-      return std::move(split).WithContext(
-          "the label rules are stored, but the request must be repeated to split their regions");
+
+  Result<std::string> Group() const {
+    const placement::RuleGroup group = rules.Group(request.captures[0]);
+    if (group.index != 0 || group.overrides || !rules.RulesOfGroup(group.id).empty())
+      return PdRuleGroup(group);
+    return Status(Code::kNotFound, "there is no rule group " + group.id);
+  }
+
+  Result<std::string> Groups() const { return PdArray(rules.Groups(), PdRuleGroup); }
+  Result<std::string> Bundle() const {
+    return PdRuleBundle(rules, rules.Group(request.captures[0]), replicas);
+  }
+
+  // The parameter "state" is Rutile's own, for `rutile rule list`.
+  Result<std::string> Bundles() const {
+    const GroupStates states = request.Param("state") ? FindStates() : GroupStates();
+    return PdArray(rules.Groups(), [&](const placement::RuleGroup& group) {
+      const auto state = states.find(group.id);
+      return PdRuleBundle(rules, group, replicas,
+                          state == states.end() ? "" : PdReplicationState(state->second));
+    });
+  }
+
+ private:
+  using GroupStates = std::map<std::string, schedule::ReplicationState>;
+
+  std::vector<const Rule*> InForceAt(const std::string& key) const {
+    std::vector<const Rule*> found;
+    VisitRulesInForce(rules, {key, key + '\0'},
+                      [&](const KeyRange&, const auto& all) { found = all; });
+    return found;
+  }
+
+  // Returns the worst state of the keys at which each group is in force, if there are any.
+  GroupStates FindStates() const {
+    GroupStates states;
+    VisitRulesInForce(rules, {}, [&](const KeyRange& keys, const auto& in_force) {
+      const auto state =
+          schedule::ReplicationStateOf(stores.placement(), stores.node().max_down_time(), keys);
+      for (const Rule* rule : in_force) states[rule->group] = std::max(states[rule->group], state);
+    });
+    return states;
+  }
+};
+
+// A request that changes rules. Each method returns the patch of one route.
+struct RuleRequest {
+  const HttpRequest& request;
+  const RuleSet& rules;
+
+  Result<RulePatch> SetRule() const { return ParseRule(request.body); }
+  Result<RulePatch> SetRules() const { return ParseRules(request.body); }
+  Result<RulePatch> Batch() const { return ParseRuleBatch(request.body, rules); }
+  Result<RulePatch> SetGroup() const { return ParseRuleGroup(request.body); }
+  Result<RulePatch> SetBundle() const { return ParseRuleBundle(request.body, request.captures[0]); }
+
+  Result<RulePatch> SetBundles() const {
+    RUTILE_ASSIGN_OR_RETURN(RulePatch patch, ParseRuleBundles(request.body));
+    if (request.Param("partial")) return patch;
+    const std::vector<placement::RuleGroup> given = std::exchange(patch.groups, {});
+    for (const placement::RuleGroup& group : rules.Groups()) Drop(group.id, &patch);
+    patch.groups.insert(patch.groups.end(), given.begin(), given.end());
+    return patch;
+  }
+
+  Result<RulePatch> DeleteRule() const {
+    return RulePatch{.deleted_rules = {{request.captures[0], request.captures[1]}}};
+  }
+  Result<RulePatch> DeleteGroup() const {
+    return RulePatch{.groups = {{.id = request.captures[0]}}};
+  }
+
+  Result<RulePatch> DeleteBundle() const {
+    RulePatch patch;
+    if (!request.Param("regexp")) {
+      Drop(request.captures[0], &patch);
+      return patch;
     }
+    const RE2 pattern(request.captures[0], RE2::Quiet);
+    if (!pattern.ok()) return Status(Code::kInvalidArgument, "invalid regexp: " + pattern.error());
+    for (const placement::RuleGroup& group : rules.Groups()) {
+      if (RE2::PartialMatch(group.id, pattern)) Drop(group.id, &patch);
+    }
+    return patch;
   }
-  return response;
-}
 
-using LabelParser = Result<LabelRulePatch> (*)(std::string_view body, std::uint64_t now_ms);
-
-Result<HttpResponse> SetLabelRules(LabelParser parse, Guard* guard, StoreCaller& stores,
-                                   const HttpRequest& request) {
-  RUTILE_ASSIGN_OR_RETURN(const LabelRulePatch patch,
-                          parse(request.body, stores.node().cluster_clock().WallMillis()));
-  if (guard != nullptr && !patch.isolations.empty()) {
-    if (auto denial = AuthorizeHttp(*guard, request, "/pdpb.PD/SplitRegions"))
-      return *std::move(denial);
+ private:
+  static void Drop(const std::string& group, RulePatch* patch) {
+    patch->cleared_groups.push_back(group);
+    patch->groups.push_back({.id = group});
   }
-  return PatchLabelRules(stores, patch);
+};
+
+void AddRuleQueries(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
+  const auto add = [&](const char* pattern, Result<std::string> (RuleQuery::*answer)() const) {
+    api.GetBlocking(pattern, [stores, answer](const HttpRequest& request) -> Result<HttpResponse> {
+      RUTILE_ASSIGN_OR_RETURN(const CurrentRules current, ReadCurrentRules(stores->node()));
+      const RuleQuery query{*stores, request, current.rules, current.replicas};
+      RUTILE_ASSIGN_OR_RETURN(std::string body, (query.*answer)());
+      return HttpResponse{.body = std::move(body)};
+    });
+  };
+  add("config/rules", &RuleQuery::All);
+  add("config/rules/group/{}", &RuleQuery::OfGroup);
+  add("config/rules/key/{}", &RuleQuery::OfKey);
+  add("config/rules/region/{}", &RuleQuery::OfRegion);
+  add("config/rules/region/{}/detail", &RuleQuery::FitOfRegion);
+  add("config/rule/{}/{}", &RuleQuery::One);
+  add("config/rule_group/{}", &RuleQuery::Group);
+  add("config/rule_groups", &RuleQuery::Groups);
+  add("config/placement-rule/{}", &RuleQuery::Bundle);
+  add("config/placement-rule", &RuleQuery::Bundles);
 }
 
-void AddLabelRuleRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
-  node::Node& node = stores->node();
-  const Clock& clock = node.cluster_clock();
-  Guard* const guard = api.options().guard;
-  api.GetBlocking("config/region-label/rules",
-                  [&node, &clock](const HttpRequest&) -> Result<HttpResponse> {
-                    const std::uint64_t now_ms = clock.WallMillis();
-                    RUTILE_ASSIGN_OR_RETURN(const SchedulingRules rules, CurrentRules(node));
-                    return HttpResponse{.body = PdLabelRules(rules, now_ms)};
-                  });
-  api.GetBlocking(
-      "config/region-label/rules/ids",
-      [&node, &clock](const HttpRequest& request) -> Result<HttpResponse> {
-        RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> list, ParseRuleIds(request.body));
-        const std::set<std::string> ids(list.begin(), list.end());
-        const std::uint64_t now_ms = clock.WallMillis();
-        RUTILE_ASSIGN_OR_RETURN(SchedulingRules rules, CurrentRules(node));
-        const auto is_unwanted = [&ids](const auto& rule) { return !ids.contains(rule.first); };
-        std::erase_if(rules.pauses, is_unwanted);
-        std::erase_if(rules.isolations, is_unwanted);
-        return HttpResponse{.body = PdLabelRules(rules, now_ms)};
-      });
-  api.ClientChange("POST", "config/region-label/rule", kRuleRights,
-                   WithStores(stores, std::bind_front(SetLabelRules, ParseLabelRule, guard)));
-  api.ClientChange("PATCH", "config/region-label/rules", kRuleRights,
-                   WithStores(stores, std::bind_front(SetLabelRules, ParseLabelRulePatch, guard)));
-  api.ClientChange("DELETE", "config/region-label/rule/{...}", kRuleRights,
-                   [stores](const HttpRequest& request) -> Result<HttpResponse> {
-                     RUTILE_ASSIGN_OR_RETURN(std::string id, UnescapePath(request.captures[0]));
-                     return PatchLabelRules(*stores, LabelRulePatch{.deletes = {std::move(id)}});
-                   });
-}
-
-void AddRuleGroupRoutes(PdApi& api, node::Node& node) {
-  api.GetBlocking("config/rule_group/{}",
-                  [&node](const HttpRequest& request) -> Result<HttpResponse> {
-                    RUTILE_ASSIGN_OR_RETURN(const SchedulingRules rules, CurrentRules(node));
-                    return HttpResponse{.body = PdRuleGroup(rules, request.captures[0])};
-                  });
-  api.ClientChange("POST", "config/rule_group", kRuleRights,
-                   [&node](const HttpRequest& request) -> Result<HttpResponse> {
-                     RUTILE_ASSIGN_OR_RETURN(const auto group, ParseRuleGroup(request.body));
-                     return UpdateRules(node, [&group](SchedulingRules* rules) {
-                       rules->groups[group.first] = group.second;
-                     });
-                   });
-  api.ClientChange(
-      "DELETE", "config/rule_group/{}", kRuleRights, [&node](const HttpRequest& request) {
-        return UpdateRules(
-            node, [&request](SchedulingRules* rules) { rules->groups.erase(request.captures[0]); });
-      });
-}
-
-// FLASHBACK CLUSTER reads the merge limit, sets it to zero, and restores it at the end.
-void AddScheduleConfigRoutes(PdApi& api, node::Node& node) {
-  api.GetBlocking(
-      "config/schedule",
-      [&node, options = api.options()](const HttpRequest&) -> Result<HttpResponse> {
-        RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
-        return HttpResponse{.body = PdScheduleConfig(state->etcd, node.cluster_clock().WallMillis(),
-                                                     RegionBytesOf(options))};
-      });
-  api.ClientChange("POST", "config/schedule", kRuleRights,
-                   [&node](const HttpRequest& request) -> Result<HttpResponse> {
-                     if (request.Param("ttlSecond")) return SetTemporaryConfig(node, request);
-                     RUTILE_ASSIGN_OR_RETURN(const auto limit, ParseScheduleConfig(request.body));
-                     return UpdateRules(
-                         node, [&limit](SchedulingRules* rules) { rules->merge_limit = limit; });
-                   });
-}
-
-Result<HttpResponse> RespondToRuleDeletion(const Status& check) {
-  RUTILE_RETURN_IF_ERROR(check);
-  return HttpMessage(200, "There is nothing to change.");
-}
-
-void AddPlacementRuleRoutes(PdApi& api) {
-  for (const char* pattern : {"config/rules", "config/rules/group/{}", "config/placement-rule"}) {
-    api.Get(pattern, [](const HttpRequest&) { return HttpResponse{.body = "[]"}; });
-  }
-  api.Get("config/placement-rule/{}",
-          [](const HttpRequest&) { return HttpResponse{.body = "{}"}; });
-  api.ClientChange("POST", "config/placement-rule", kRuleRights, [](const HttpRequest& request) {
-    return RespondToRuleDeletion(CheckRuleBundles(request.body));
-  });
-  api.ClientChange("POST", "config/rules/batch", kRuleRights, [](const HttpRequest& request) {
-    return RespondToRuleDeletion(CheckRuleBatch(request.body));
-  });
-  api.ClientChange("DELETE", "config/rule/{}/{}", kRuleRights, [](const HttpRequest& request) {
-    return RespondToRuleDeletion(CheckRuleDeletion(request.captures[0], request.captures[1]));
-  });
-  api.Reject("POST", "config/rule", "Rutile places all regions alike: it has no placement rules");
+void AddRuleChanges(PdApi& api, node::Node& node) {
+  const auto add = [&node](PdApi& to, const char* method, const char* pattern,
+                           Result<RulePatch> (RuleRequest::*plan)() const, const char* action) {
+    Guard* const guard = to.options().guard;
+    to.ClientChange(method, pattern, kRuleRights, [=, &node](const HttpRequest& request) {
+      const auto edit = [&](const CurrentRules& current, schedule::SchedulingRules*) {
+        return (RuleRequest{request, current.rules}.*plan)();
+      };
+      return UpdateRules(node, guard, request, std::string(action) + " successfully.", edit);
+    });
+  };
+  PdApi large = api.WithLargeBodies();
+  add(api, "POST", "config/rule", &RuleRequest::SetRule, "Update rule");
+  add(api, "POST", "config/rules", &RuleRequest::SetRules, "Update rules");
+  add(large, "POST", "config/rules/batch", &RuleRequest::Batch, "Batch operations");
+  add(api, "POST", "config/rule_group", &RuleRequest::SetGroup, "Update rule group");
+  add(large, "POST", "config/placement-rule/{}", &RuleRequest::SetBundle, "Update group and rules");
+  add(large, "POST", "config/placement-rule", &RuleRequest::SetBundles, "Update rules and groups");
+  add(api, "DELETE", "config/rule/{}/{}", &RuleRequest::DeleteRule, "Delete rule");
+  add(api, "DELETE", "config/rule_group/{}", &RuleRequest::DeleteGroup, "Delete rule group");
+  add(api, "DELETE", "config/placement-rule/{}", &RuleRequest::DeleteBundle,
+      "Delete group and rules");
 }
 
 }  // namespace
 
 void AddPdRuleRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
-  node::Node& node = stores->node();
-  AddLabelRuleRoutes(api, stores);
-  AddRuleGroupRoutes(api, node);
-  AddScheduleConfigRoutes(api, node);
-  AddPlacementRuleRoutes(api);
+  AddRuleQueries(api, stores);
+  AddRuleChanges(api, stores->node());
 }
 
 }  // namespace rutile::rpc

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "api/pd_http/pd_api.h"
+#include "placement/rules/policy_map.h"
 #include "proto/rutile/node.pb.h"
 #include "schedule/balance/operator_events.h"
 #include "store/admin/merge.h"
@@ -50,9 +51,20 @@ Result<PeerId> FindVoterOn(const store::Region& region, StoreId store) {
 
 Status CheckNewReplica(const placement::Placement& placement, const store::Region& region,
                        StoreId store) {
-  if (region.PeerOn(store) == nullptr) return CheckTargetStore(placement, store);
-  return CannotRun(fmt::format("region {} already has a replica on store {}", ToString(region.id),
-                               ToString(store)));
+  if (region.PeerOn(store) != nullptr) {
+    return CannotRun(fmt::format("region {} already has a replica on store {}", ToString(region.id),
+                                 ToString(store)));
+  }
+  const auto rules = PoliciesOf(*placement.View(), placement.replicas());
+  const placement::Policy& policy = rules->policies[rules->Find(region.start_key).policy];
+  for (const placement::StoreStatus& status : placement.Stores()) {
+    const auto matches = [&status](const auto& rule) { return rule.Matches(status.labels); };
+    if (status.info.id != store || std::ranges::any_of(policy, matches)) continue;
+    return CannotRun(
+        fmt::format("store {} matches no placement rule of region {}; see `rutile rule list`",
+                    ToString(store), ToString(region.id)));
+  }
+  return CheckTargetStore(placement, store);
 }
 
 // Sends `request` to the region's leader, and returns the error that its response carries.
@@ -92,8 +104,8 @@ Status BeginReplicaMove(node::Node& node, const store::Region& region, StoreId f
   placement::Placement& placement = node.placement();
   RUTILE_RETURN_IF_ERROR(CheckNewReplica(placement, region, to));
   if (!from.IsZero()) RUTILE_RETURN_IF_ERROR(FindVoterOn(region, from).status());
-  if (from.IsZero() && region.peers.size() >= placement::kMaxReplicas) {
-    return CannotRun(fmt::format("a region has at most {} replicas", placement::kMaxReplicas));
+  if (from.IsZero() && region.peers.size() >= placement::kMaxRuleReplicas) {
+    return CannotRun(fmt::format("a region has at most {} replicas", placement::kMaxRuleReplicas));
   }
   RUTILE_RETURN_IF_ERROR(AwaitClusterVersion(placement, placement::cluster_version::kMoves));
   const placement::Move move{
@@ -175,6 +187,12 @@ Status MergeTwoRegions(StoreCaller& stores, const placement::Route& source, Regi
   if (from.end_key.empty() || from.end_key != target.region.start_key) {
     return CannotRun(
         "a region merges only into its right neighbor; name the left one of two adjacent regions "
+        "first");
+  }
+  const auto rules = PoliciesOf(*node.placement().View(), node.placement().replicas());
+  if (rules->Find(from.end_key).start_key == from.end_key) {
+    return CannotRun(
+        "a placement rule or a table attribute needs the boundary between the regions; remove it "
         "first");
   }
   if (!CanMerge(from, target.region)) {

@@ -23,11 +23,8 @@ constexpr RouteAdvice kRouteAdvice[] = {
     {"pd/api/v1/config/label-property", "",
      "use `rutile node drain NODE` to keep leaders off a node"},
     {"pd/api/v1/config/pd-server", "", "use `rutile config show`"},
-    {"pd/api/v1/config/placement-rule", "",
-     "all regions are placed alike; use `rutile node replicas COUNT`"},
     {"pd/api/v1/config/replication-mode", "",
      "there is no equivalent, because a write always needs a majority of the replicas"},
-    {"pd/api/v1/config/rule", "", "all regions are placed alike; use `rutile node replicas COUNT`"},
     {"pd/api/v1/hotspot/buckets", "", "regions have no buckets; use `rutile status --hot`"},
     {"pd/api/v1/members/", "",
      "the cluster chooses placement's members, and they have no priorities; use `rutile node "

@@ -90,6 +90,10 @@ constexpr CatalogEntry kExamples[] = {
     {"region show", "--key user:1"},
     {"region split", "12 --at user:5000"},
     {"region transfer-leader", "12 15"},
+    {"rule list", ""},
+    {"rule remove", "orders"},
+    {"rule set", "orders --prefix order: --replicas 5 --on disk=ssd"},
+    {"rule set", "shop --keyspace shop --leader-on zone=a"},
     {"scan", "user:1000 user:2000 --limit 10"},
     {"scan", "--prefix user: --json"},
     {"serve", "--data /var/lib/rutile"},
@@ -117,7 +121,7 @@ constexpr CatalogEntry kExamples[] = {
 constexpr CatalogEntry kCommandSections[] = {
     {"Server commands", "serve playground"},
     {"Data commands", "put get delete delete-range scan batch-put cas watch txn keyspace"},
-    {"Cluster commands", "status node region config access backup copy gc recover"},
+    {"Cluster commands", "status node region rule config access backup copy gc recover"},
     {"Diagnostic commands", "doctor events debug-bundle wal bench sim"},
 };
 
@@ -145,6 +149,8 @@ constexpr CatalogEntry kPlaceholders[] = {
      "check-trace config history html in out scenario script state svg tidb tls-ca "
      "tls-cert tls-key trace"},
     {"KEY", "key prefix to-prefix start end"},
+    {"LABEL", "isolate"},
+    {"LABEL,...", "on leader-on learners-on spread"},
     {"NAME", "name keyspace from-keyspace to-keyspace into-keyspace s3-region s3-profile"},
     {"URL", "s3-endpoint"},
 };

@@ -15,25 +15,6 @@
 namespace rutile::placement {
 namespace {
 
-// Removes repetitions, and the parts that delete what does not exist. TiDB sends those for every
-// table that it drops, even to a cluster whose version has no rules.
-void TrimRulePatch(const RuleSet& rules, RulePatch* patch) {
-  std::set<std::string> seen;
-  std::erase_if(patch->cleared_groups, [&](const std::string& id) {
-    return !seen.insert(id).second || rules.RulesOfGroup(id).empty();
-  });
-  std::erase_if(patch->deleted_rules, [&](const auto& name) {
-    return rules.FindRule(name.first, name.second) == nullptr;
-  });
-  seen.clear();
-  std::ranges::reverse(patch->groups);  // The last configuration of a group counts.
-  std::erase_if(patch->groups, [&](const RuleGroup& group) {
-    return !seen.insert(group.id).second || rules.Group(group.id) == group;
-  });
-  std::erase_if(patch->deleted_label_rules,
-                [&](const std::string& id) { return rules.FindLabelRule(id) == nullptr; });
-}
-
 // Returns a range that contains all keys whose placement the trimmed `patch` can change.
 std::optional<KeyRange> KeysAffectedBy(const RuleSet& rules, const RulePatch& patch) {
   std::optional<KeyRange> keys;
@@ -54,6 +35,23 @@ std::optional<KeyRange> KeysAffectedBy(const RuleSet& rules, const RulePatch& pa
 }
 
 }  // namespace
+
+void TrimRulePatch(const RuleSet& rules, RulePatch* patch) {
+  std::set<std::string> seen;
+  std::erase_if(patch->cleared_groups, [&](const std::string& id) {
+    return !seen.insert(id).second || rules.RulesOfGroup(id).empty();
+  });
+  std::erase_if(patch->deleted_rules, [&](const auto& name) {
+    return rules.FindRule(name.first, name.second) == nullptr;
+  });
+  seen.clear();
+  std::ranges::reverse(patch->groups);  // The last configuration of a group counts.
+  std::erase_if(patch->groups, [&](const RuleGroup& group) {
+    return !seen.insert(group.id).second || rules.Group(group.id) == group;
+  });
+  std::erase_if(patch->deleted_label_rules,
+                [&](const std::string& id) { return rules.FindLabelRule(id) == nullptr; });
+}
 
 Result<ChangeRules> PrepareRuleChange(const State& state, std::uint64_t replicas, RulePatch patch) {
   RUTILE_RETURN_IF_ERROR(CheckRulePatch(patch));

@@ -9,6 +9,10 @@
 
 namespace rutile::placement {
 
+// Removes repetitions, and the parts that delete what does not exist. TiDB sends those for every
+// table that it drops, even to a cluster whose version has no rules.
+void TrimRulePatch(const RuleSet& rules, RulePatch* patch);
+
 // Checks `patch` against the rules of `state`, and returns the command that applies it unless the
 // rules change in between. The command's patch is empty if there is nothing to change. `replicas`
 // is the replication factor.

@@ -151,34 +151,30 @@ Rule BaseRuleOf(const RuleSet& rules) {
 
 }  // namespace
 
-Status CheckRuleCoverage(const RuleSet& rules, std::uint64_t replicas, const KeyRange& range) {
+void VisitRulesInForce(const RuleSet& rules, const KeyRange& range, const RuleVisitor& visit) {
   RangeSweep sweep;
   const SweptRules swept(rules, range, sweep);
-  Status status;
   sweep.Run([&](std::string_view start, std::string_view end) {
     const KeyRange segment = range.Intersect({std::string(start), std::string(end)});
-    if (!status.ok() || segment.empty()) return;
-    const std::vector<const Rule*> in_force = swept.InForce();
-    const std::string conflict = ExplainRuleConflict(in_force, replicas);
-    if (conflict.empty()) return;
-    std::string text = fmt::format("{} for range {{{}, {}}}", conflict, ToUpperHex(segment.lower),
-                                   ToUpperHex(segment.upper));
-    for (const Rule* rule : in_force) {
-      text += (rule == in_force.front() ? ", which would follow " : " and ") + rule->name();
-    }
-    status = Status(Code::kInvalidArgument, text);
+    if (!segment.empty()) visit(segment, swept.InForce());
   });
-  return status;
 }
 
-std::vector<const Rule*> RulesInForce(const RuleSet& rules, const std::string& key) {
-  RangeSweep sweep;
-  const SweptRules swept(rules, {key, key + '\0'}, sweep);
-  std::vector<const Rule*> in_force;
-  sweep.Run([&](std::string_view start, std::string_view end) {
-    if (start <= key && (end.empty() || key < end)) in_force = swept.InForce();
-  });
-  return in_force;
+Status CheckRuleCoverage(const RuleSet& rules, std::uint64_t replicas, const KeyRange& range) {
+  Status status;
+  VisitRulesInForce(
+      rules, range, [&](const KeyRange& segment, const std::vector<const Rule*>& in_force) {
+        if (!status.ok()) return;
+        const std::string conflict = ExplainRuleConflict(in_force, replicas);
+        if (conflict.empty()) return;
+        std::string text = fmt::format("{} for range {{{}, {}}}", conflict,
+                                       ToUpperHex(segment.lower), ToUpperHex(segment.upper));
+        for (const Rule* rule : in_force) {
+          text += (rule == in_force.front() ? ", which would follow " : " and ") + rule->name();
+        }
+        status = Status(Code::kInvalidArgument, text);
+      });
+  return status;
 }
 
 PolicyMap CompileRules(const RuleSet& rules, std::uint64_t replicas) {

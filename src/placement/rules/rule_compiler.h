@@ -1,7 +1,7 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
+#include <functional>
 #include <vector>
 
 #include "base/key_range.h"
@@ -13,12 +13,14 @@
 // overlap. `replicas` is the replication factor.
 namespace rutile::placement {
 
+// Divides `range` at the boundaries of the rules, and calls `visit` for each part, in key order,
+// with the rules that apply there and are not hidden. They are parallel to the part's policy.
+using RuleVisitor = std::function<void(const KeyRange&, const std::vector<const Rule*>&)>;
+void VisitRulesInForce(const RuleSet& rules, const KeyRange& range, const RuleVisitor& visit);
+
 // Returns kInvalidArgument unless each key of `range` has a replica that may lead, at most one
 // leader, and at most kMaxRuleReplicas replicas.
 Status CheckRuleCoverage(const RuleSet& rules, std::uint64_t replicas, const KeyRange& range);
-
-// Returns the rules that apply to `key` and are not hidden. They are parallel to its policy.
-std::vector<const Rule*> RulesInForce(const RuleSet& rules, const std::string& key);
 
 PolicyMap CompileRules(const RuleSet& rules, std::uint64_t replicas);
 

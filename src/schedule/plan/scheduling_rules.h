@@ -39,7 +39,8 @@ struct IsolationRule {
 // The key is the rule id.
 using IsolationRules = std::map<std::string, IsolationRule>;
 
-// The priority of a group of placement rules. TiDB configures one for TiFlash when it starts.
+// The priority of a group of placement rules. TiDB configures one for TiFlash when it starts. The
+// first change of placement::RuleSet moves the groups there.
 struct RuleGroup {
   std::int64_t index = 0;
   bool overrides = false;
