@@ -139,6 +139,7 @@ rutile_test(sim
 
 rutile_test(jobs
   SOURCES jobs/bulk_jobs_test.cc jobs/jobs_test.cc jobs/testing/job_world.cc jobs/testing/sim_process.cc
+          system_tests/broken_link_test.cc
   DEPS api_admin sim transfer)
 
 rutile_test(majority_loss

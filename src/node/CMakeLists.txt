@@ -38,4 +38,5 @@ rutile_test(node
     health/health_report_test.cc
     health/health_test.cc
     health/region_survey_test.cc
+    peer_router_test.cc
   DEPS base codec env feed node placement store)

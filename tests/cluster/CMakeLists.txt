@@ -34,6 +34,7 @@ set(extended_cases
 set(soak_cases
     test_job_contract.Replacement
     test_kept.Kept.test_on_a_disk_that_it_fills_by_itself
+    test_links.AllFaults
     test_request_limits.LargestRequests.test_every_method_answers_its_largest_requests
     test_scenarios.Scenarios.test_all_files_play)
 

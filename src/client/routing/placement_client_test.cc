@@ -121,7 +121,7 @@ TEST_F(PlacementClientTest, AnUnresponsiveMemberLeavesTimeForTheOthers) {
   placement_.unresponsive = {"s1"};
   Open({"s1", "s2"});
   EXPECT_EQ(Allocate(), "1");
-  EXPECT_LE(took_, Seconds(1));
+  EXPECT_LE(took_, Milliseconds(200));
   // The leader hangs, and another is elected.
   placement_.unresponsive = {"s3"};
   placement_.leader = "s1";

@@ -1,0 +1,125 @@
+"""Real nodes with a broken link or a frozen node. sim/system_tests/broken_link_test.cc asserts the time limit."""
+import itertools
+import json
+import signal
+import time
+
+import features
+import harness
+from firewall import Firewall
+from followers import Background, commit_enough_for_an_sst, region_of
+from harness import ClusterTest, await_ingestion, await_leader, endpoints, run, wait_until
+from test_console_api import complete
+
+# A command that waits for an unreachable node until its timeout exceeds the test's patience.
+FOREVER = ('--timeout-ms', '3600000')
+
+
+class LinksTest(ClusterTest):
+    def start(self, has_firewall):
+        self.nodes = self.cluster('--raw-history', 'true')
+        self.firewall = self.enterContext(Firewall(self.nodes)) if has_firewall else None
+        for node in self.nodes:
+            node.start()
+        await_ingestion(self.nodes)
+        self.at = endpoints(self.nodes)
+        self.await_health()
+        commit_enough_for_an_sst(self.at, 'big/')
+        self.watch = Background(self, 'watch', '--txn', '--initial', 'key', '--endpoint', self.at)
+        self.rounds = itertools.count()
+        self.assert_ok(run('txn', at=self.at, stdin='put key first\n'))
+        self.watch.await_line('first')
+
+    def await_health(self):
+        wait_until('a healthy cluster', lambda: run('status', at=self.at).returncode == 0)
+
+    def placement_leader(self):
+        def leads(node):
+            return any(one['region'] == 1 and one['role'] == 'leader' for one in node.status()['replicas'])
+        return wait_until('a placement leader', lambda: next(filter(leads, self.nodes), None))
+
+    def use_features(self, first, all_commands=False):
+        """Runs commands with `first` as their first endpoint, and returns the seconds that each has taken."""
+        at = endpoints(sorted(self.nodes, key=lambda node: node is not first))
+        name = f'round{next(self.rounds)}'
+        keyspace = features.keyspace_flags(harness.enabled.names)
+        seconds = {}
+
+        def use(command, *arguments, codes=(0,), stdin=''):
+            began = time.monotonic()
+            result = run(*command.split(), *arguments, *FOREVER, at=at, stdin=stdin)
+            self.assertIn(result.returncode, codes, f'{command}: {result.stderr}')
+            if command == 'txn':
+                self.watch.await_line(name)
+            seconds[command] = time.monotonic() - began
+
+        use('put', 'raw', name)
+        use('txn', stdin=f'put key {name}\n')
+        use('backup create', self.path(name))
+        use('backup restore', self.path(name), '--prefix', 'big/', '--to-prefix', name, *keyspace)
+        use('region list')
+        use('config set', 'log-level', 'info')
+        if all_commands:
+            use('region split', str(region_of(at, name)['region']), '--txn', '--at', name)
+            use('debug-bundle', '--output', self.path(name + '.tar'), '--profile-seconds', '0')
+            for command in 'gc', 'events', 'config show':
+                use(command)
+            for command in 'status', 'node list', 'doctor':
+                use(command, codes=(0, 4))
+        return seconds
+
+
+class Links(LinksTest):
+    def test_a_broken_link_stops_nothing_and_is_reported(self):
+        self.start(has_firewall=True)
+
+        def separate_leaders():
+            one, other = self.placement_leader(), await_leader(self.nodes)
+            if one is not other:
+                return one, other
+            follower = next(node for node in self.nodes if node is not one)
+            peer = next(replica['peer'] for replica in follower.status()['replicas'] if replica['region'] == 2)
+            run('region', 'transfer-leader', '2', str(peer), at=self.at)
+        one, other = wait_until('leaders on two nodes', separate_leaders)
+        self.firewall.blocked = {(one, other), (other, one)}
+        self.use_features(one)
+        complete(one, 'settings')  # The node calls the other one through the third.
+
+        def reports_both_directions():
+            problems = json.loads(run('status', '--json', at=self.at).stdout)['problems']
+            return all(f'node {to.name} receives nothing from {source.name} directly' in str(problems)
+                       for source, to in self.firewall.blocked)
+        wait_until('status to report the link', reports_both_directions)
+        self.firewall.blocked = set()
+        self.await_health()
+
+    def test_no_command_waits_for_a_frozen_first_endpoint(self):
+        self.start(has_firewall=False)
+        leader = await_leader(self.nodes)
+        leader.process.send_signal(signal.SIGSTOP)
+        self.use_features(leader)
+
+
+class AllFaults(LinksTest):
+    """Prints how long each command takes. The first one starts right after the fault."""
+
+    def report(self, fault, first):
+        seconds = self.use_features(first, all_commands=True)
+        print(f'{fault}: ' + ', '.join(f'{command} {took:.1f} s' for command, took in seconds.items()), flush=True)
+
+    def test_each_link(self):
+        self.start(has_firewall=True)
+        for one, other in itertools.combinations(self.nodes, 2):
+            for blocked in {(one, other)}, {(other, one)}, {(one, other), (other, one)}:
+                self.firewall.blocked = blocked
+                self.report(' and '.join(f'{source.name} to {to.name}' for source, to in blocked), one)
+                self.firewall.blocked = set()
+                self.await_health()
+
+    def test_each_frozen_node(self):
+        self.start(has_firewall=False)
+        for node in self.nodes:
+            node.process.send_signal(signal.SIGSTOP)
+            self.report(f'{node.name} frozen', node)
+            node.process.send_signal(signal.SIGCONT)
+            self.await_health()
