@@ -2,6 +2,7 @@ rutile_library(job
   SOURCES
     blocking_watch.cc
     cluster.cc
+    expiry_clock.cc
     gc_barrier.cc
     ownership.cc
     posix/process_id.cc

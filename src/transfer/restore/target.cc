@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "codec/memcomparable.h"
+#include "job/expiry_clock.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
 #include "proto/rutile/node.pb.h"
@@ -71,22 +72,10 @@ void RestoreTarget::SplitAt(const std::vector<std::string>& keys) {
   }
 }
 
-// The TSO has that time, unless PD's reset-ts has put the TSO ahead. The time of the stores' latest
-// heartbeat reveals that.
 Result<std::uint64_t> RestoreTarget::ExpiryClock() {
-  constexpr std::uint64_t kMaxHeartbeatAgeMs = 2000;
-  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster_.GetTimestamp());
-  RUTILE_ASSIGN_OR_RETURN(const auto all,
-                          cluster_.CallPlacementLeader<pdpb::GetAllStoresResponse>(
-                              "/pdpb.PD/GetAllStores", pdpb::GetAllStoresRequest()));
-  std::int64_t heartbeat_ns = 0;
-  for (const metapb::Store& store : all.stores()) {
-    heartbeat_ns = std::max(heartbeat_ns, store.last_heartbeat());
-  }
-  const std::uint64_t tso_ms = client::PhysicalMillis(client::Timestamp(timestamp));
-  const auto heartbeat_ms = static_cast<std::uint64_t>(heartbeat_ns / 1'000'000);
-  const bool is_ahead = heartbeat_ms > 0 && tso_ms > heartbeat_ms + kMaxHeartbeatAgeMs;
-  return (is_ahead ? heartbeat_ms : tso_ms) / 1000;
+  job::ExpiryClock clock(cluster_, /*max_heartbeat_age=*/Seconds(2));
+  RUTILE_RETURN_IF_ERROR(clock.Refresh());
+  return clock.ExpirySeconds();
 }
 
 Result<std::size_t> RestoreTarget::WriteSome(const RowSource::Part& part,

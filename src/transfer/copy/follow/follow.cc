@@ -10,6 +10,7 @@
 
 #include "base/mutex.h"
 #include "job/blocking_watch.h"
+#include "job/expiry_clock.h"
 #include "job/gc_barrier.h"
 #include "job/retry.h"
 #include "transfer/copy/follow/replicator.h"
@@ -299,9 +300,11 @@ class Follower final : private Replicator::Host {
 
   // Applies the changes of `watch` until the copy has caught up after a request to stop.
   Status Replicate(job::BlockingWatch& watch) {
+    // The source may be TiKV, whose stores send a heartbeat every 10 s.
+    job::ExpiryClock expiry_clock(source_, /*max_heartbeat_age=*/Seconds(12));
     Replicator replicator({.is_raw = options_.is_raw, .preserves_ttls = options_.preserves_ttls},
                           state_->follow->position, *session_.source, *session_.destination, *this,
-                          source_);
+                          expiry_clock);
     const Position& position = replicator.position();
     std::optional<std::uint64_t> target;  // A timestamp from after the request to stop.
     Instant target_taken_at = {};
@@ -318,6 +321,9 @@ class Follower final : private Replicator::Host {
                              process_.Now() - target_taken_at >= kStatusInterval;
       if (batch) {
         state_->follow->is_stopped = false;
+        if (std::ranges::any_of(batch->changes, &client::Change::expires_at)) {
+          RUTILE_RETURN_IF_ERROR(expiry_clock.Refresh());
+        }
         RUTILE_RETURN_IF_ERROR(replicator.Add(std::move(*batch)));
       }
       if (target || process_.Now() - written_at >= kWriteInterval) {

@@ -1,0 +1,29 @@
+#include "job/expiry_clock.h"
+
+#include <algorithm>
+
+#include "proto/pdpb.pb.h"
+
+namespace rutile::job {
+
+Status ExpiryClock::Refresh() {
+  if (read_ms_ != 0 && Now() - read_at_ < Seconds(1)) return {};
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster_.GetTimestamp());
+  RUTILE_ASSIGN_OR_RETURN(const auto all,
+                          cluster_.CallPlacementLeader<pdpb::GetAllStoresResponse>(
+                              "/pdpb.PD/GetAllStores", pdpb::GetAllStoresRequest()));
+  std::int64_t heartbeat_ns = 0;
+  for (const metapb::Store& store : all.stores()) {
+    heartbeat_ns = std::max(heartbeat_ns, store.last_heartbeat());
+  }
+  const std::uint64_t tso_ms = client::PhysicalMillis(client::Timestamp(timestamp));
+  const auto heartbeat_ms = static_cast<std::uint64_t>(heartbeat_ns / 1'000'000);
+  const bool is_ahead =
+      heartbeat_ms > 0 &&
+      tso_ms > heartbeat_ms + static_cast<std::uint64_t>(ToMilliseconds(max_heartbeat_age_));
+  read_ms_ = is_ahead ? heartbeat_ms : tso_ms;
+  read_at_ = Now();
+  return {};
+}
+
+}  // namespace rutile::job
