@@ -67,13 +67,23 @@ Status CheckJoiningNode(const placement::StoreInfo& info, const placement::State
   return ParseHostPort(info.address).status();
 }
 
-// Returns a name of the form "n<number>" that none of `stores` has.
-std::string GenerateUnusedName(const std::vector<placement::StoreStatus>& stores) {
-  std::set<std::string> taken;
+// A generated name is reserved under this prefix, with the node's address as the value. A node
+// saves its name before it registers, so nodes that join at the same time must not be offered the
+// same one.
+constexpr char kReservedNamePrefix[] = "/rutile/node_names/";
+
+// Returns a name of the form "n<number>" that no store has, that is not reserved for another
+// address and that is not in `taken`.
+std::string GenerateUnusedName(const Placement& placement, const std::string& address,
+                               std::set<std::string> taken) {
+  const std::shared_ptr<const placement::State> state = placement.View();
+  const std::vector<placement::StoreStatus> stores = placement.Stores(/*with_tombstones=*/true);
   for (const placement::StoreStatus& store : stores) taken.insert(store.info.name);
-  std::size_t number = stores.size() + 1;
-  while (taken.contains(fmt::format("n{}", number))) ++number;
-  return fmt::format("n{}", number);
+  for (std::size_t number = stores.size() + 1;; ++number) {
+    std::string name = fmt::format("n{}", number);
+    const auto reserved = state->etcd.Find(kReservedNamePrefix + name);
+    if (!taken.contains(name) && (reserved == nullptr || reserved->value == address)) return name;
+  }
 }
 
 // Returns a warning if the joining node's clock is off, or an empty string. It compares with this
@@ -155,7 +165,10 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
   }
 
  private:
-  void Register() { info_.id.IsZero() ? AllocateStoreId() : ExecuteFrom(0); }
+  void Register() {
+    if (!info_.id.IsZero()) return ExecuteFrom(0);
+    generated_names_.empty() ? AllocateStoreId() : ReserveName();
+  }
 
   // Returns the other stores that have the node's name or address.
   std::vector<placement::StoreStatus> FindConflicts() const {
@@ -173,14 +186,15 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
   }
 
   // A node without a name inherits that of the store at its address.
-  std::string ChooseName() const {
+  std::string ChooseName() {
     for (const placement::StoreStatus& store : stores_) {
       if (store.info.address == info_.address &&
           store.state != placement::StoreState::kDecommissioning) {
         return store.info.name;
       }
     }
-    return GenerateUnusedName(placement_.Stores(/*with_tombstones=*/true));
+    return *generated_names_.insert(GenerateUnusedName(placement_, info_.address, generated_names_))
+                .first;
   }
 
   // Returns OK if the node may replace all of `conflicts`, and kUnavailable if it should retry.
@@ -226,6 +240,19 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
       commands_ = {placement::AddStore{info_}};
     }
     return {};
+  }
+
+  // Tries names without a limit, because an attempt fails only if another node's has succeeded.
+  void ReserveName() {
+    placement::CompareAndPutValue reserve{.key = kReservedNamePrefix + info_.name,
+                                          .value = info_.address};
+    if (placement_.View()->etcd.Find(reserve.key) != nullptr) reserve.expected = info_.address;
+    placement_.Execute(reserve, [self = shared_from_this()](const Result<std::string>& matched) {
+      if (!matched.ok()) return self->RequestRetry(matched.status());
+      if (matched.value() == "1") return self->AllocateStoreId();
+      self->info_.name = self->ChooseName();
+      self->ReserveName();
+    });
   }
 
   void AllocateStoreId() {
@@ -282,6 +309,7 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
   const std::vector<placement::StoreStatus> stores_;  // The stores when the call began.
   placement::StoreInfo info_;                         // The joining node.
   std::vector<placement::Command> commands_;          // Chosen by Plan().
+  std::set<std::string> generated_names_;             // Those that this call has tried.
   // True if a replaced store may be what holds the cluster version back, because the leader has
   // never heard from it. Decommissioning it lets the leader raise the version.
   bool decommissions_first_ = false;
