@@ -210,6 +210,7 @@ Status Cluster::Open(std::size_t index) {
            .gc = options_.gc,
            .split = options_.split,
            .balance = options_.balance,
+           .labels = labels(index),
            .wal = options_.wal,
            .feed_memory_bytes = options_.feed_memory_bytes},
           {.clock = machine.clock(),

@@ -19,6 +19,7 @@ rutile_library(node
     health/health_monitor.cc
     health/health_report.cc
     health/region_survey.cc
+    health/survival.cc
     node.cc
     peer_router.cc
     status_json.cc

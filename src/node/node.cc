@@ -364,7 +364,8 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
                           .clock = clock_,
                           .logger = environment.logger,
                           .process = process,
-                          .is_replicas_chosen = options_.cluster.replicas != 0});
+                          .is_replicas_chosen = options_.cluster.replicas != 0,
+                          .max_down_time = [this] { return scheduler_->max_down_time(); }});
   problems_.AddSource([this] { return placement_->timekeeper().Problems(); });
   problems_.AddSource([this] { return consistency_checker_->Problems(); });
 }

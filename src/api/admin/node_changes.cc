@@ -5,11 +5,15 @@
 #include <algorithm>
 #include <cstddef>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
+#include "base/printable.h"
+#include "base/text.h"
 #include "node/health/health_monitor.h"
 #include "placement/cluster/replacement.h"
+#include "placement/rules/policy_map.h"
 
 namespace rutile::rpc {
 namespace {
@@ -38,16 +42,52 @@ const StoreStatus* FindStore(const std::vector<StoreStatus>& stores,
   return by_id == stores.end() ? nullptr : &*by_id;
 }
 
+// Returns how many replicas of `rule` these stores can hold.
+std::size_t CapacityFor(const placement::ReplicaRule& rule,
+                        const std::vector<const StoreStatus*>& stores) {
+  std::set<std::string> domains;
+  for (const StoreStatus* store : stores) {
+    if (!rule.Matches(store->labels)) continue;
+    std::string domain = rule.isolation_level.empty() ? ToString(store->info.id) : "";
+    for (const std::string& key : rule.location_labels) {
+      domain += "\n" + AsciiLower(placement::LabelValue(store->labels, key));
+      if (key == rule.isolation_level) break;
+    }
+    domains.insert(std::move(domain));
+  }
+  return domains.size();
+}
+
+// Returns the name of a rule that `node` can serve and `others` cannot fill, or an empty string.
+std::string FindRuleInNeed(const placement::PolicyMap& rules, const StoreStatus& node,
+                           const std::vector<const StoreStatus*>& others) {
+  std::set<std::uint32_t> used;
+  for (const placement::PolicyMap::Range& range : rules.ranges) used.insert(range.policy);
+  for (const std::uint32_t index : used) {
+    const placement::Policy& policy = rules.policies[index];
+    std::size_t replicas = 0;
+    for (const placement::ReplicaRule& rule : policy) replicas += rule.count;
+    for (std::size_t i = 0; i < policy.size(); ++i) {
+      const bool is_short =
+          others.size() < replicas || CapacityFor(policy[i], others) < policy[i].count;
+      if (is_short && policy[i].Matches(node.labels)) return rules.names[index][i];
+    }
+  }
+  return {};
+}
+
 // Returns why `node` cannot enter `state`, or an empty string if it can.
 std::string CheckStateChange(const Placement& placement, const std::vector<StoreStatus>& stores,
                              const StoreStatus& node, StoreState state) {
-  std::size_t others = 0;
+  std::vector<const StoreStatus*> others;
   for (const StoreStatus& other : stores) {
     const bool is_live = other.heartbeat_age && *other.heartbeat_age <= kMaxLiveHeartbeatAge;
     const bool is_starting = other.state == StoreState::kPreparing && !other.heartbeat_age;
-    others += other.info.id != node.info.id && IsServing(other.state) && (is_live || is_starting);
+    if (other.info.id != node.info.id && IsServing(other.state) && (is_live || is_starting)) {
+      others.push_back(&other);
+    }
   }
-  if (state == StoreState::kDraining && others == 0) {
+  if (state == StoreState::kDraining && others.empty()) {
     return "no other node can take over its leaders; stop draining another node first";
   }
   if (state == StoreState::kTombstone) {
@@ -55,13 +95,21 @@ std::string CheckStateChange(const Placement& placement, const std::vector<Store
     return is_live ? "the node has sent a heartbeat recently; remove it instead" : "";
   }
   const std::uint64_t replicas = placement.replicas();
-  if (state != StoreState::kDecommissioning || others >= replicas) return {};
+  if (state != StoreState::kDecommissioning) return {};
+  const std::string rule = FindRuleInNeed(*PoliciesOf(*placement.View(), replicas), node, others);
+  if (rule.empty()) return {};
+  if (others.size() >= replicas) {
+    return fmt::format(
+        "the other nodes cannot hold the replicas of the placement rule {}: add or label a node "
+        "first, or change the rule (`rutile rule list` shows it)",
+        Printable(rule));
+  }
   return fmt::format(
       "regions have {} replicas, but only {} other nodes can hold them: let another node join "
       "first (`rutile node replace {} NEW` waits for it), or lower the number of replicas (`rutile "
       "node replicas`). If its disk is lost, start an empty node with `rutile serve --name {} "
       "--join ADDRESS`, which replaces it",
-      replicas, others, node.info.name, node.info.name);
+      replicas, others.size(), node.info.name, node.info.name);
 }
 
 // Executes `command` once the cluster version supports replica moves.

@@ -22,6 +22,8 @@
 #include "api/pd_http/route_advice.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "node/health/health_json.h"
+#include "node/health/health_monitor.h"
 #include "proto/metapb.pb.h"
 
 namespace rutile::rpc {
@@ -223,10 +225,25 @@ void AddStoreLabelRoutes(PdApi& api, node::Node& node) {
                      std::bind_front(DeleteStoreLabel, std::ref(placement)));
 }
 
+// This route is Rutile's own, and serves `rutile node can-stop`.
+Result<HttpResponse> GetOutage(node::Node& node, const HttpRequest& request) {
+  std::set<StoreId> stopped, doubted;
+  for (const auto& [name, value] : request.query) {
+    if (name != "stop" && name != "doubt")
+      return HttpMessage(400, "the parameters are stop and doubt");
+    RUTILE_ASSIGN_OR_RETURN(const StoreId id, ParseStoreId(value));
+    if (!node.placement().FindNode(id))
+      return HttpMessage(400, fmt::format("store {} not found", value));
+    (name == "stop" ? stopped : doubted).insert(id);
+  }
+  return HttpResponse{.body = OutageJson(node.health().PredictOutage(stopped, doubted))};
+}
+
 void AddStoreRoutes(PdApi& api, node::Node& node) {
   placement::Placement& placement = node.placement();
   api.Get("stores", [&node](const HttpRequest& request) { return ListStores(node, request); });
   api.Get("stores/check", std::bind_front(ListStoresByStateName, std::ref(node)));
+  api.Get("stores/outage", std::bind_front(GetOutage, std::ref(node)));
   api.Get("store/{}", [&node](const HttpRequest& request) -> Result<HttpResponse> {
     RUTILE_ASSIGN_OR_RETURN(const StoreId id, ParseStoreId(request.captures[0]));
     for (const StoreStatus& store : node.placement().Stores(/*with_tombstones=*/true)) {

@@ -14,6 +14,7 @@
 #include "api/pd_http/region_statistics.h"
 #include "base/json.h"
 #include "base/range_gaps.h"
+#include "node/health/health.h"
 
 namespace rutile::rpc {
 namespace {
@@ -39,7 +40,7 @@ struct CheckedRegion {
   std::uint64_t bytes = 0;
   const placement::State& state;
   const std::map<StoreId, Duration>& disconnected;
-  std::uint64_t replicas = 0;      // The replication factor.
+  std::uint64_t replicas = 0;      // The voters that its rules ask for.
   std::uint64_t region_bytes = 0;  // The setting. If it is zero, regions have no target size.
 };
 
@@ -66,14 +67,14 @@ HttpResponse RunRegionCheck(StoreCaller& stores, const RegionCheck& check,
   const placement::Placement& placement = stores.placement();
   const std::shared_ptr<const placement::State> state = placement.View();
   const std::map<StoreId, Duration> disconnected = FindDisconnectedStores(stores.node());
-  const std::uint64_t replicas = placement.replicas();
+  const auto rules = PoliciesOf(*state, placement.replicas());
   std::vector<placement::Route> routes = placement.regions().ScanRoutes("", "", 0);
   std::erase_if(routes, [&](const placement::Route& route) {
     return !check.matches({.region = route.region,
                            .bytes = placement.regions().BytesOf(route.region.id),
                            .state = *state,
                            .disconnected = disconnected,
-                           .replicas = replicas,
+                           .replicas = node::WantedVoters(*rules, route.region.start_key),
                            .region_bytes = region_bytes});
   });
   return {.body = PdRegions(CollectRegionStatistics(stores, std::move(routes)))};

@@ -1,5 +1,7 @@
 #include "cmd/cluster/cluster_health.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
@@ -213,6 +215,30 @@ Result<ClusterHealth> FetchHealth(ClientSession& session, node::StatusScope scop
     if (session.Now() >= deadline || !IsAboutToBeReady(cluster)) return cluster;
     std::this_thread::sleep_for(kStartupPoll);
   }
+}
+
+Json SurvivalOf(const ClusterHealth& cluster) {
+  const auto health_of = [](const MemberResponse& member) {
+    return member.status.ok()
+               ? ParseJson<Json>(member.status.value()).value("health", Json::object())
+               : Json::object();
+  };
+  Json survival = {{"levels", Json::array()}, {"unreliable_nodes", Json::object()}};
+  if (cluster.primary)
+    survival = health_of(cluster.members[*cluster.primary]).value("survival", survival);
+  for (const MemberResponse& member : cluster.members) {
+    if (health_of(member).value("ready", false)) continue;
+    const char* const why = member.status.ok() ? "is not ready" : "does not answer";
+    if (!survival["unreliable_nodes"].emplace(member.name, why).second) continue;
+    for (Json& level : survival["levels"]) {
+      if (!level.value("survives", false)) continue;
+      level["survives"] = false;
+      level["summary"] =
+          fmt::format("the effect of losing a {} is not known yet, because node {} {}",
+                      level.value("domain", ""), member.name, why);
+    }
+  }
+  return survival;
 }
 
 std::vector<std::string> DescribeWarnings(const node::Health& health) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 #include <vector>
@@ -30,6 +31,10 @@ ClusterHealth CombineHealth(std::vector<MemberResponse> members);
 // Queries all members and combines their responses. If a node has only just started, this waits up
 // to three seconds for it to become ready.
 Result<ClusterHealth> FetchHealth(ClientSession& session, node::StatusScope scope);
+
+// Returns the JSON of the primary's node::Survival, which has no levels if it gave none. Its claims
+// are withdrawn if they rely on a node that has not responded, or that says that it is not ready.
+nlohmann::json SurvivalOf(const ClusterHealth& cluster);
 
 // Returns "what: action" for each warning, or for each problem that is not a warning.
 std::vector<std::string> DescribeWarnings(const node::Health& health);

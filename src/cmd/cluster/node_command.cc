@@ -1,4 +1,5 @@
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -7,6 +8,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <set>
 #include <string>
 #include <thread>
 #include <utility>
@@ -17,6 +19,7 @@
 #include "cmd/cluster/cluster_health.h"
 #include "cmd/cluster/node_versions.h"
 #include "cmd/commands.h"
+#include "cmd/pd_http.h"
 #include "node/health/health_json.h"
 #include "placement/tso/timekeeper.h"
 #include "proto/rutile/node.pb.h"
@@ -38,6 +41,10 @@ struct NodeFlags {
   ClientFlags client = {};
   std::string node = {};
   std::string replacement = {};
+  std::vector<std::string> nodes = {};
+  std::vector<std::string> zones = {};
+  std::vector<std::string> labels = {};
+  std::vector<std::string> removed_labels = {};
   std::uint64_t replicas = 0;
   std::optional<std::int64_t> wait_seconds = {};  // If unset, the command waits until it is done.
   bool as_json = false;
@@ -276,13 +283,25 @@ void PrintStuck(const Json& node) {
   }
 }
 
-// Returns `cluster` with `health` in place of the verdict of the node that described it.
-std::string WithHealth(const std::string& cluster, const node::Health& health) {
+// Returns `cluster` with the combined verdict in place of that of the node that described it.
+std::string WithHealth(const std::string& cluster, const ClusterHealth& combined) {
   using Ordered = nlohmann::ordered_json;
   Ordered json = ParseJson<Ordered>(cluster);
-  const Ordered verdict = ParseJson<Ordered>(node::HealthJson(health));
+  const Ordered verdict = ParseJson<Ordered>(node::HealthJson(combined.health));
   for (const char* field : {"healthy", "problems", "warnings"}) json[field] = verdict[field];
+  json["survival"] = ParseJson<Ordered>(DumpJson(SurvivalOf(combined)));
   return DumpJson(json);
+}
+
+// Unlike FetchCluster(), this works without a placement leader.
+Result<std::string> FetchPrimaryView(ClientSession& session, const ClusterHealth& cluster) {
+  const auto responses = session.CallNodes<StatusResponse>(
+      cluster.primary ? std::vector{cluster.members[*cluster.primary].address}
+                      : session.flags().EndpointList(),
+      "/rutile.Node/Cluster", StatusRequest(), session.timeout());
+  const auto response = std::ranges::find_if(responses, &Result<StatusResponse>::ok);
+  if (response == responses.end()) return responses.back().status();
+  return response->value().json();
 }
 
 Result<int> List(NodeFlags flags) {
@@ -291,16 +310,11 @@ Result<int> List(NodeFlags flags) {
   const Result<ClusterHealth> verdict = FetchHealth(*session, {.is_brief = true});
   if (!verdict.ok()) return FailWithoutVerdict(verdict.status());
   const auto& [members, health, primary] = verdict.value();
-  // Unlike FetchCluster(), this works without a placement leader.
-  const auto responses = session->CallNodes<StatusResponse>(
-      primary ? std::vector{members[*primary].address} : flags.client.EndpointList(),
-      "/rutile.Node/Cluster", StatusRequest(), session->timeout());
-  const auto response = std::ranges::find_if(responses, &Result<StatusResponse>::ok);
-  if (response == responses.end()) return responses.back().status();
+  RUTILE_ASSIGN_OR_RETURN(const std::string json, FetchPrimaryView(*session, verdict.value()));
   if (flags.as_json) {
-    PrintLine(WithHealth(response->value().json(), health));
+    PrintLine(WithHealth(json, verdict.value()));
   } else {
-    const Json cluster = ParseJson<Json>(response->value().json());
+    const Json cluster = ParseJson<Json>(json);
     PrintNodes(cluster["nodes"], FindNodeVersions(members));
     PrintMoves(cluster);
     for (const Json& node : cluster["nodes"]) PrintStuck(node);
@@ -316,10 +330,164 @@ Status AcceptClock(const NodeFlags& /*flags*/, ClientSession& session) {
   return session.CallPlacement<OperatorDone>("/rutile.Operator/SetSetting", request).status();
 }
 
+placement::Labels LabelsOfListed(const Json& node) {
+  // Earlier releases list only the zone.
+  placement::Labels labels = node.value("labels", placement::Labels());
+  if (const std::string zone = node["zone"]; !zone.empty()) labels[placement::kZoneLabel] = zone;
+  return labels;
+}
+
+Status LabelNode(const NodeFlags& flags, ClientSession& session) {
+  RUTILE_ASSIGN_OR_RETURN(placement::Labels changes,
+                          placement::ParseLabels(fmt::format("{}", fmt::join(flags.labels, ","))));
+  for (const std::string& key : flags.removed_labels)
+    RUTILE_RETURN_IF_ERROR(placement::AddLabel(key, "", &changes));
+  RUTILE_ASSIGN_OR_RETURN(const Json cluster, FetchCluster(session));
+  const Json* named = FindListedNode(cluster, flags.node);
+  if (named == nullptr && !flags.node.empty()) return NoSuchNode(flags.node);
+  if (named != nullptr && !changes.empty()) {
+    const std::string target = fmt::format("store/{}/label", (*named)["store_id"].dump());
+    RUTILE_RETURN_IF_ERROR(CallPdHttp(session, "POST", target, Json(changes)).status());
+  }
+  Json all = Json::object();
+  for (const Json& node : cluster["nodes"]) {
+    if (named != nullptr && named != &node) continue;
+    placement::StoreLabels labels{.effective = LabelsOfListed(node)};
+    labels.Change(changes);
+    const std::string name = node["name"], text = placement::FormatLabels(labels.effective);
+    all[name] = labels.effective;
+    if (!flags.as_json) PrintLine(fmt::format("{:10} {}", name, text.empty() ? "-" : text));
+  }
+  if (flags.as_json) PrintLine(DumpJson(all));
+  return {};
+}
+
+// Returns the names of the nodes that the flags select. A node that may belong to a selected
+// failure domain is added to `unreliable`.
+Result<std::set<std::string>> SelectNodes(const NodeFlags& flags, const Json& cluster,
+                                          Json* unreliable) {
+  std::set<std::string> names;
+  for (const std::string& name : flags.nodes) {
+    const Json* node = FindListedNode(cluster, name);
+    if (node == nullptr) return NoSuchNode(name);
+    names.insert(node->value("name", ""));
+  }
+  std::vector<placement::Labels> domains;
+  domains.reserve(flags.zones.size() + flags.labels.size());
+  for (const std::string& zone : flags.zones) domains.emplace_back()[placement::kZoneLabel] = zone;
+  for (const std::string& text : flags.labels) {
+    RUTILE_ASSIGN_OR_RETURN(domains.emplace_back(), placement::ParseLabels(text));
+  }
+  for (const placement::Labels& domain : domains) {
+    const std::string text = placement::FormatLabels(domain);
+    bool is_found = false;
+    for (const Json& listed : cluster["nodes"]) {
+      const node::InDomain match = node::IsInDomain(LabelsOfListed(listed), domain);
+      const std::string name = listed["name"];
+      if (match == node::InDomain::kMaybe)
+        unreliable->emplace(name, "lacks a label, so it may belong to " + text);
+      if (match != node::InDomain::kYes) continue;
+      names.insert(name);
+      is_found = true;
+    }
+    if (!is_found)
+      return Status(Code::kNotFound, fmt::format("no node has {}; see `rutile node label`", text));
+  }
+  return names;
+}
+
+// Returns node::OutageJson() with the selected nodes and the other nodes that cannot be relied on.
+Result<Json> FetchOutage(const NodeFlags& flags, ClientSession& session,
+                         const ClusterHealth& health) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string view, FetchPrimaryView(session, health));
+  const Json cluster = ParseJson<Json>(view);
+  // This includes a node that was stopped a moment ago, which the others have not noticed yet.
+  Json unreliable = SurvivalOf(health)["unreliable_nodes"];
+  RUTILE_ASSIGN_OR_RETURN(const auto names, SelectNodes(flags, cluster, &unreliable));
+  for (const std::string& name : names) unreliable.erase(name);
+  std::vector<std::string> query;
+  for (const Json& node : cluster["nodes"]) {
+    const std::string name = node["name"];
+    if (names.contains(name)) query.push_back("stop=" + node["store_id"].dump());
+    if (unreliable.contains(name)) query.push_back("doubt=" + node["store_id"].dump());
+  }
+  Result<Json> outage =
+      CallPdHttp(session, "GET", fmt::format("stores/outage?{}", fmt::join(query, "&")));
+  if (outage.status().code() == Code::kNotFound) {
+    return Status(
+        Code::kUnimplemented,
+        fmt::format("the node at {} runs an earlier release; give an upgraded one as --endpoint",
+                    session.last_address()));
+  }
+  if (outage.ok()) outage.value().update({{"nodes", names}, {"unreliable_nodes", unreliable}});
+  return outage;
+}
+
+void PrintOutage(const Json& outage) {
+  const bool can_stop = outage["can_stop"];
+  const auto names = outage["nodes"].get<std::vector<std::string>>();
+  PrintLine(fmt::format("{}: losing {} {}", can_stop ? "yes" : "no", fmt::join(names, ", "),
+                        outage.value("effect", "")));
+  if (can_stop) return;
+  for (const auto& [name, why] : outage["unreliable_nodes"].items()) {
+    PrintLine(fmt::format("- node {} {}", name, why.get<std::string>()));
+  }
+}
+
+Result<int> CanStop(const NodeFlags& flags) {
+  if (flags.nodes.empty() && flags.zones.empty() && flags.labels.empty()) {
+    return Status(Code::kInvalidArgument, "name the nodes to stop, or give --zone or --label");
+  }
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
+  const Instant started_at = session->Now();
+  for (;; std::this_thread::sleep_for(kPollInterval)) {
+    const Result<ClusterHealth> health = FetchHealth(*session, {.is_brief = true});
+    if (!health.ok()) return FailWithoutVerdict(health.status());
+    RUTILE_ASSIGN_OR_RETURN(const Json outage, FetchOutage(flags, *session, health.value()));
+    const bool can_stop = outage["can_stop"];
+    if (!can_stop && (session->Now() - started_at) / Seconds(1) < flags.wait_seconds.value_or(0))
+      continue;
+    flags.as_json ? PrintLine(DumpJson(outage)) : PrintOutage(outage);
+    return can_stop ? kExitOk : kExitUnhealthy;
+  }
+}
+
+void AddNodeLabel(CLI::App& node, const std::shared_ptr<NodeFlags>& flags, int* exit_code) {
+  CLI::App* command =
+      AddSessionCommand(node, "label", "Show or change the labels of nodes, such as their zones",
+                        flags, LabelNode, exit_code);
+  CLI::Option* name = command->add_option(
+      "NODE", flags->node, "Name, address or store id of the node (default: show all)");
+  command->add_option("LABEL", flags->labels, "Label to set, as KEY=VALUE");
+  command->add_option("--remove", flags->removed_labels, "Remove the label with this key")
+      ->option_text("KEY")
+      ->allow_extra_args(false)
+      ->needs(name);
+}
+
+void AddCanStop(CLI::App& node, const std::shared_ptr<NodeFlags>& flags, int* exit_code) {
+  CLI::App* command = node.add_subcommand(
+      "can-stop", "Check that nodes or a zone can be stopped now; exits with 4 if not");
+  flags->client.AddTo(*command);
+  command->add_option("NODE", flags->nodes, "Names, addresses or store ids of the nodes");
+  command->add_option("--zone", flags->zones, "Add the nodes in this zone")
+      ->option_text("NAME")
+      ->allow_extra_args(false);
+  command->add_option("--label", flags->labels, "Add the nodes that have all of these labels")
+      ->option_text("KEY=VALUE,...")
+      ->allow_extra_args(false);
+  command
+      ->add_option("--wait-seconds", flags->wait_seconds,
+                   "Maximum time to wait until they can be stopped (default: 0)")
+      ->check(CLI::NonNegativeNumber);
+  command->add_flag("--json", flags->as_json, "Print JSON");
+  OnRunWithCode(*command, exit_code, [flags] { return CanStop(*flags); });
+}
+
 }  // namespace
 
 void AddNode(CLI::App& app, int* exit_code) {
-  CLI::App* node = app.add_subcommand("node", "List, drain, decommission and replace nodes");
+  CLI::App* node = app.add_subcommand("node", "List, label, drain, decommission and replace nodes");
   const auto flags = std::make_shared<NodeFlags>();
   const auto add = [&](const char* name, const char* what, NodeAction action) {
     const auto run = [flags, action](ClientSession& session) {
@@ -346,6 +514,8 @@ void AddNode(CLI::App& app, int* exit_code) {
   flags->client.AddTo(*list);
   list->add_flag("--json", flags->as_json, "Print JSON");
   OnRunWithCode(*list, exit_code, [flags] { return List(*flags); });
+  AddNodeLabel(*node, flags, exit_code);
+  AddCanStop(*node, flags, exit_code);
 
   add_wait_option(add_node_argument(
       add("drain", "Move all leaders off a node, for example before maintenance", Drain)));

@@ -304,7 +304,7 @@ void PrintSummary(const std::vector<NodeResponse>& nodes, std::size_t regions) {
 
 // Every line starts with a label, so that no script takes it for the row of a node or a replica.
 void PrintOverview(const std::vector<NodeResponse>& nodes, std::size_t regions,
-                   const node::Health& health, std::size_t warnings) {
+                   const node::Health& health, std::size_t warnings, const Json& survival) {
   const auto count_of = [](std::size_t count, const char* noun) {
     return count == 0 ? "" : fmt::format(", {} {}{}", count, noun, count == 1 ? "" : "s");
   };
@@ -322,14 +322,16 @@ void PrintOverview(const std::vector<NodeResponse>& nodes, std::size_t regions,
                         count_of(warnings, "warning")));
   PrintLine(fmt::format("nodes:    {} of {} responding", responding, nodes.size()));
   PrintLine(fmt::format("regions:  {}, including placement's", regions));
-  PrintLine("version:  " + versions + "\n");
+  PrintLine("version:  " + versions);
+  for (const Json& level : survival["levels"]) PrintLine("survival: " + level.value("summary", ""));
+  PrintLine("");
 }
 
 void PrintStatusText(const StatusFlags& flags, std::vector<NodeResponse> nodes,
-                     const node::Health& health) {
+                     const node::Health& health, const Json& survival) {
   const std::vector<std::string> warnings = StatusWarnings(nodes, health);
   const std::size_t regions = CountRegions(nodes);
-  if (!flags.region) PrintOverview(nodes, regions, health, warnings.size());
+  if (!flags.region) PrintOverview(nodes, regions, health, warnings.size(), survival);
   PrintNodes(nodes);
   std::erase_if(nodes, [](const NodeResponse& node) { return node.status.is_null(); });
   PrintClusterVersion(nodes);
@@ -348,11 +350,12 @@ void PrintStatusText(const StatusFlags& flags, std::vector<NodeResponse> nodes,
 }
 
 void PrintStatusJson(const StatusFlags& flags, const std::vector<NodeResponse>& nodes,
-                     const node::Health& health) {
+                     const node::Health& health, const Json& survival) {
   Json out = {{"healthy", health.healthy()},
               {"complaints", DescribeProblems(health)},
               {"problems", ParseJson<Json>(node::HealthJson(health))["problems"]},
-              {"warnings", StatusWarnings(nodes, health)}};
+              {"warnings", StatusWarnings(nodes, health)},
+              {"survival", survival}};
   if (flags.region) out["region"] = *flags.region;
   if (flags.hot) out["hot"] = CollectHotRanges(nodes);
   out["nodes"] = Json::array();
@@ -379,8 +382,9 @@ Result<int> RunStatus(StatusFlags flags) {
   const node::Health health = cluster.value().health;
   std::vector<NodeResponse> nodes = ParseResponses(cluster.value().members);
   if (flags.region) RUTILE_RETURN_IF_ERROR(SelectRegion(*flags.region, &nodes));
-  flags.as_json ? PrintStatusJson(flags, nodes, health)
-                : PrintStatusText(flags, std::move(nodes), health);
+  const Json survival = SurvivalOf(cluster.value());
+  flags.as_json ? PrintStatusJson(flags, nodes, health, survival)
+                : PrintStatusText(flags, std::move(nodes), health, survival);
   return ExitCodeOf(health);
 }
 

@@ -51,6 +51,7 @@ Result<Json> OverviewView(Gatherer& cluster, const HttpRequest&) {
               {"healthy", health.healthy()},
               {"problems", problems.at("problems")},
               {"warnings", problems.at("warnings")},
+              {"survival", problems.at("survival")},
               {"findings", FindingsJson(cluster, recent)},
               {"nodes", {{"total", state.at("nodes").size()}, {"up", up}}},
               {"regions",

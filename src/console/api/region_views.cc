@@ -30,7 +30,8 @@ class RegionDescriber {
   explicit RegionDescriber(node::Node& node)
       : placement_(node.placement()),
         state_(placement_.View()),
-        wanted_(node.health().Evaluate().wanted_replicas) {
+        rules_(PoliciesOf(*state_, placement_.replicas())),
+        needs_replicas_(node.health().Evaluate().wanted_replicas == placement_.replicas()) {
     for (const placement::StoreStatus& store : placement_.Stores(/*with_tombstones=*/true)) {
       names_[store.info.id] = store.info.name;
       const bool is_heard = store.heartbeat_age && *store.heartbeat_age <= node::kNodeDownAfter;
@@ -45,7 +46,8 @@ class RegionDescriber {
     if (!route.leader || !up_.contains(route.leader->store) || up * 2 <= voters.size()) {
       return RegionState::kUnavailable;
     }
-    if (up < wanted_) return RegionState::kUnderReplicated;
+    if (needs_replicas_ && up < node::WantedVoters(*rules_, route.region.start_key))
+      return RegionState::kUnderReplicated;
     const bool is_changing =
         route.region.joint || route.region.pending_merge || state_->moves.contains(route.region.id);
     return is_changing ? RegionState::kChanging : RegionState::kHealthy;
@@ -81,7 +83,8 @@ class RegionDescriber {
 
   const placement::Placement& placement_;
   const std::shared_ptr<const placement::State> state_;
-  const std::uint64_t wanted_;
+  const std::shared_ptr<const placement::PolicyMap> rules_;
+  const bool needs_replicas_;  // False for a node that has always been alone.
   std::map<StoreId, std::string> names_;
   std::set<StoreId> up_;
 };

@@ -160,6 +160,15 @@ void AddHealth(const node::HealthMonitor& monitor, MetricSnapshot* metrics) {
                     "Data regions of the cluster that have a quorum but too few live replicas, as "
                     "this node sees it.",
                     health.under_replicated_regions);
+  for (const node::Survival::Level& level : health.survival.levels) {
+    metrics->AddGauge("rutile_survives_loss",
+                      "1 if all regions and placement are known to keep a quorum without any one "
+                      "node, zone or other failure domain.",
+                      level.survives ? 1 : 0, {{"domain", level.domain}});
+    metrics->AddGauge("rutile_failure_domains",
+                      "Nodes, zones or other failure domains of the cluster.", level.domains,
+                      {{"domain", level.domain}});
+  }
   std::map<std::string, double> problems;
   double warnings = 0;
   for (const char* kind : node::problem_kind::kUnhealthy) problems[kind] = 0;

@@ -107,8 +107,9 @@ class NodeDirectory {
 };
 
 // A node that has always been alone is not expected to have the default three replicas.
-std::uint64_t WantedReplicas(const HealthInput& input) {
-  return input.is_replicas_default && input.nodes.size() == 1 ? 1 : input.replicas;
+std::uint64_t WantedReplicas(const HealthInput& input, const RegionLayout& layout = {}) {
+  if (input.is_replicas_default && input.nodes.size() == 1) return 1;
+  return layout.wanted != 0 ? layout.wanted : input.replicas;
 }
 
 // Decides whether the other nodes can rely on the evaluating node.
@@ -169,8 +170,8 @@ class ReadinessCheck {
     }
     // A replacement node has no replicas at first, but the next node must not be stopped before
     // the regions are redundant again. Without three nodes they never will be.
-    const bool can_be_redundant =
-        input_.replicas >= kMinRedundantVoters && nodes_.staying() >= kMinRedundantVoters;
+    const bool can_be_redundant = WantedReplicas(input_, layout) >= kMinRedundantVoters &&
+                                  nodes_.staying() >= kMinRedundantVoters;
     // Right after a start, IsUp() is also true for nodes that have sent no heartbeat yet. Those
     // must not count here.
     const auto up =
@@ -180,6 +181,8 @@ class ReadinessCheck {
         }));
     const bool survives_a_loss = up > 0 && (up - 1) * 2 > layout.voters.size();
     if (!can_be_redundant || survives_a_loss) return {};
+    // The missing voters of an unsatisfiable rule never come.
+    if (!input_.unsatisfiable_rules.empty() && up == layout.voters.size()) return {};
     // If a fellow voter is merely down, that node is the one that is not ready.
     const auto members = std::ranges::count_if(
         layout.voters, [this](StoreId store) { return nodes_.Find(store) != nullptr; });
@@ -216,7 +219,10 @@ class ProblemCollector {
     CheckPlacement();
     if (input_.survey != nullptr) {
       CheckAvailability(*input_.survey);
-      CheckReplication(*input_.survey);
+      std::set<std::uint64_t> counts;
+      for (const auto& [layout, regions] : input_.survey->layouts)
+        counts.insert(WantedReplicas(input_, layout));
+      for (const std::uint64_t wanted : counts) CheckReplication(*input_.survey, wanted);
     }
     for (const auto& [store, node] : nodes_.members()) {
       const HealthReport* report = nodes_.FreshReport(store);
@@ -388,12 +394,13 @@ class ProblemCollector {
         "start the nodes that are down; if that is impossible, see `rutile recover`");
   }
 
-  void CheckReplication(const SurveyResult& survey) {
-    const std::uint64_t wanted = WantedReplicas(input_);
+  // Checks the regions that should have `wanted` voters.
+  void CheckReplication(const SurveyResult& survey, std::uint64_t wanted) {
     RegionSample under_replicated;
     std::size_t min_up = wanted, max_up = 0;
     std::set<StoreId> down;
     for (const auto& [layout, regions] : survey.layouts) {
+      if (WantedReplicas(input_, layout) != wanted) continue;
       const std::size_t up = nodes_.CountUp(layout.voters);
       if (up >= wanted || !nodes_.HasQuorum(layout)) continue;
       under_replicated.Add(regions);
@@ -401,7 +408,7 @@ class ProblemCollector {
       max_up = std::max(max_up, up);
       nodes_.CollectDown(layout.voters, &down);
     }
-    under_replicated_regions_ = under_replicated.count;
+    under_replicated_regions_ += under_replicated.count;
     if (under_replicated.count == 0) return;
     std::erase_if(down, [this](StoreId store) {
       const NodeHealthView* node = nodes_.Find(store);
@@ -411,12 +418,14 @@ class ProblemCollector {
     if (nodes_.staying() < wanted) {
       action = fmt::format(
           "that takes {} nodes, and the cluster has {}; add nodes (`rutile serve --join`), or "
-          "lower the number (`rutile node replicas`)",
-          wanted, nodes_.staying());
+          "lower the number (`rutile {}`)",
+          wanted, nodes_.staying(), wanted == input_.replicas ? "node replicas" : "rule");
     } else if (!down.empty()) {
       action =
           "start " + nodes_.Names(down) +
           "; the replicas of a node that stays down are replaced if another node has free space";
+    } else if (!input_.unsatisfiable_rules.empty()) {
+      action = input_.unsatisfiable_rules.front().action;
     }
     Add(problem_kind::kUnderReplicated,
         fmt::format("{}only {}{} of {} replicas", RegionsHave(under_replicated), min_up,
@@ -479,6 +488,51 @@ Health EvaluateHealth(const HealthInput& input) {
                                name});
   }
   return health;
+}
+
+void AddSurvival(const HealthInput& input, Health* health) {
+  health->survival = EvaluateSurvival(input);
+  const auto warn = [health](Problem problem) {
+    problem.severity = Severity::kWarning;
+    health->problems.push_back({.problem = std::move(problem)});
+  };
+  for (const Problem& problem : input.unsatisfiable_rules) warn(problem);
+  const NodeDirectory nodes(input);
+  for (const std::string& key : input.location_labels) {
+    const auto level =
+        std::ranges::find(health->survival.levels.begin() + 1, health->survival.levels.end(), key,
+                          &Survival::Level::domain);
+    if (level == health->survival.levels.end()) continue;
+    std::set<StoreId> unlabeled;
+    for (const auto& [store, node] : nodes.members()) {
+      if (node->status.heartbeat_age && !node->status.labels.contains(key)) unlabeled.insert(store);
+    }
+    if (!unlabeled.empty()) {
+      warn({.kind = problem_kind::kLabelMissing,
+            .what = fmt::format(
+                "the {0} of {1} is unknown, so replicas there may share a {0} with any others", key,
+                nodes.Names(unlabeled)),
+            .action = fmt::format("run `rutile node label NODE {}=NAME`", key)});
+    }
+    // In an unhealthy cluster, the problems say what to do first.
+    if (level->domains == 1 || level->survives || level->losses[0].outage.certain.empty() ||
+        !health->healthy())
+      continue;
+    warn({.kind = problem_kind::kDomainAtRisk,
+          .what = level->Describe(),
+          .action = level->domains < kMinRedundantVoters
+                        ? fmt::format("add nodes in a third {}", key)
+                        : "wait until the replicas are spread; if this lasts, check the rules "
+                          "(`rutile rule list`) and the free space (`rutile node list`)"});
+  }
+}
+
+std::uint64_t WantedVoters(const placement::PolicyMap& rules, std::string_view key) {
+  std::uint64_t voters = 0;
+  for (const placement::ReplicaRule& rule : rules.policies[rules.Find(key).policy]) {
+    if (rule.role != placement::ReplicaRule::Role::kLearner) voters += rule.count;
+  }
+  return voters;
 }
 
 Problem DiskFullProblem(const std::string& node, const std::string& reason) {

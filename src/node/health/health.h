@@ -13,7 +13,9 @@
 #include "base/time.h"
 #include "node/health/health_report.h"
 #include "node/health/region_survey.h"
+#include "node/health/survival.h"
 #include "placement/placement.h"
+#include "placement/rules/policy_map.h"
 
 // The definition of health and readiness. docs/operations/status.md describes it for operators.
 namespace rutile::node {
@@ -43,6 +45,8 @@ inline constexpr char kDiskFull[] = "disk_full";
 inline constexpr char kDiskLow[] = "disk_low";
 inline constexpr char kClockOff[] = "clock_off";
 inline constexpr char kOldVersion[] = "old_version";
+inline constexpr char kLabelMissing[] = "label_missing";
+inline constexpr char kDomainAtRisk[] = "domain_at_risk";
 
 // The kinds for which the metrics always have a series. Components report the last two.
 inline constexpr auto kUnhealthy = std::to_array<const char*>(
@@ -70,10 +74,12 @@ struct HealthInput {
   // All nodes, including the removed ones and this one. This node's own report has the readiness
   // that the previous evaluation gave it.
   std::vector<NodeHealthView> nodes = {};
-  std::uint64_t replicas = 0;        // The number of replicas that each region should have.
+  std::uint64_t replicas = 0;        // The number of voters under the default rule.
   bool is_replicas_default = false;  // The operator has never chosen that number.
   RegionLayout placement = {};
   std::shared_ptr<const SurveyResult> survey = {};  // Null until the first pass has finished.
+  std::vector<std::string> location_labels = {};    // Those of the default rule.
+  std::vector<Problem> unsatisfiable_rules = {};
 };
 
 struct HealthProblem {
@@ -90,7 +96,9 @@ struct Health {
   // The data regions without a leader, and those that have a quorum but too few live replicas.
   std::uint64_t unavailable_regions = 0;
   std::uint64_t under_replicated_regions = 0;
-  std::uint64_t wanted_replicas = 0;  // A region with fewer live voters is under-replicated.
+  // Under the default rule, a region with fewer live voters is under-replicated.
+  std::uint64_t wanted_replicas = 0;
+  Survival survival = {};  // See AddSurvival().
 
   bool healthy() const;
   bool ready() const { return not_ready_reason.empty(); }
@@ -101,6 +109,12 @@ struct Health {
 
 // Returns the health of the cluster and the readiness of the evaluating node. A pure function.
 Health EvaluateHealth(const HealthInput& input);
+// Adds what the cluster survives, and the warnings about its labels and rules. It is separate
+// because the periodic reports do not need it.
+void AddSurvival(const HealthInput& input, Health* health);
+
+// Returns the number of voters that the rules ask for at `key`.
+std::uint64_t WantedVoters(const placement::PolicyMap& rules, std::string_view key);
 
 // These describe the problems of one node's disk, from DiskGuard::reason() and Store::damage().
 Problem DiskFullProblem(const std::string& node, const std::string& reason);

@@ -8,11 +8,13 @@
 
 namespace rutile::node {
 
-// Returns an object with `healthy`, `problems`, `warnings`, `ready` and `not_ready_reason`.
-// docs/operations/status.md describes the fields.
+// Returns an object with `healthy`, `problems`, `warnings`, `ready`, `not_ready_reason` and
+// `survival`. docs/operations/status.md describes the fields.
 std::string HealthJson(const Health& health);
 // Returns nothing if `json` is not such an object. A problem of severity kNotReady comes back as
-// kUnhealthy.
+// kUnhealthy, and `survival` is left empty.
 std::optional<Health> ParseHealthJson(std::string_view json);
+
+std::string OutageJson(const Outage& outage);
 
 }  // namespace rutile::node

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/diagnostics/event.h"
+#include "schedule/balance/rule_status.h"
 #include "schedule/plan/cluster_view.h"
 #include "store/store.h"
 
@@ -27,6 +28,14 @@ RegionLayout PlacementLayout(const std::optional<store::LeaseState>& lease) {
   if (!lease) return {};
   const store::Peer* leader = lease->region->FindPeer(lease->leader);
   return RegionLayout::Of(*lease->region, leader == nullptr ? StoreId() : leader->store);
+}
+
+std::vector<StoreId> VotersAfter(const placement::Move& move, std::vector<StoreId> voters) {
+  std::erase(voters, move.from);
+  std::erase(voters, move.to);
+  if (!move.to.IsZero() && move.kind != placement::OperatorKind::kAddLearner)
+    voters.push_back(move.to);
+  return voters;
 }
 
 NodeHealthView& OwnView(HealthInput& input) {
@@ -120,8 +129,11 @@ void HealthMonitor::SurveyRoutes(std::size_t limit) {
   const std::vector<placement::Route> routes =
       deps_.placement.regions().ScanRoutes(*cursor_->routes_from, "", limit);
   const Instant now = deps_.clock.Now();
+  const auto rules = PoliciesOf(*deps_.placement.View(), deps_.placement.replicas());
   for (const placement::Route& route : routes) {
-    survey_.AddRoute(route, deps_.store.GetLeaseState(route.region.id), now);
+    const std::string& key = route.region.start_key;
+    survey_.AddRoute(route, deps_.store.GetLeaseState(route.region.id), now,
+                     rules->Find(key).policy == 0 ? 0 : WantedVoters(*rules, key));
   }
   cursor_->routes_from.reset();
   if (routes.size() == limit && !routes.back().region.end_key.empty()) {
@@ -162,7 +174,8 @@ std::optional<Duration> HealthMonitor::TimeSinceLatestStart() const {
 }
 
 void HealthMonitor::Publish() {
-  HealthInput input = GatherInput();
+  // A report depends on the rules only until the node is ready.
+  HealthInput input = GatherInput(/*checks_rules=*/!NotReadyReason().empty());
   const Health health = EvaluateHealth(input);
   if (health.healthy()) {
     unhealthy_since_.reset();
@@ -234,7 +247,7 @@ std::vector<Problem> HealthMonitor::OwnProblems(const HealthInput& input) const 
   return problems;
 }
 
-HealthInput HealthMonitor::GatherInput() const {
+HealthInput HealthMonitor::GatherInput(bool checks_rules) const {
   const Instant now = deps_.clock.Now();
   const bool is_chosen =
       deps_.is_replicas_chosen || deps_.placement.View()->etcd.Find(kReplicasChosenKey) != nullptr;
@@ -244,6 +257,8 @@ HealthInput HealthMonitor::GatherInput() const {
       .replicas = deps_.placement.replicas(),
       .is_replicas_default = !is_chosen,
       .placement = PlacementLayout(deps_.store.GetLeaseState(store::kPlacementRegion))};
+  const auto rules = PoliciesOf(*deps_.placement.View(), input.replicas);
+  input.location_labels = rules->policies.front().front().location_labels;
   HealthReport own{.sent = {.process = process_, .uptime = input.uptime}};
   for (placement::StoreStatus& status : deps_.placement.Stores(/*with_tombstones=*/true)) {
     const bool is_other_member =
@@ -254,6 +269,10 @@ HealthInput HealthMonitor::GatherInput() const {
     input.nodes.push_back({.status = std::move(status)});
   }
   own.problems = OwnProblems(input);
+  if (checks_rules) {
+    input.unsatisfiable_rules =
+        schedule::FindUnsatisfiableRules(deps_.placement, deps_.max_down_time());
+  }
 
   MutexLock lock(mutex_);
   for (NodeHealthView& node : input.nodes) {
@@ -274,7 +293,32 @@ HealthInput HealthMonitor::GatherInput() const {
   return input;
 }
 
-Health HealthMonitor::Evaluate() const { return EvaluateHealth(GatherInput()); }
+Health HealthMonitor::Evaluate() const {
+  const HealthInput input = GatherInput(/*checks_rules=*/true);
+  Health health = EvaluateHealth(input);
+  AddSurvival(input, &health);
+  return health;
+}
+
+Outage HealthMonitor::PredictOutage(const std::set<StoreId>& stopped,
+                                    const std::set<StoreId>& doubted) const {
+  const std::shared_ptr<const placement::State> state = deps_.placement.View();
+  auto routes = std::make_shared<SurveyResult>();
+  std::string end;
+  for (const placement::Route& route : deps_.placement.regions().ScanRoutes("", "", 0)) {
+    if (!route.leader) continue;
+    if (std::exchange(end, route.region.end_key) != route.region.start_key)
+      ++routes->unrouted_ranges;
+    RegionLayout layout = RegionLayout::Of(route.region, route.leader->store);
+    const auto move = state->moves.find(route.region.id);
+    if (move != state->moves.end()) layout.planned = VotersAfter(move->second, layout.voters);
+    routes->layouts[std::move(layout)].Add(route.region.id);
+  }
+  if (routes->layouts.empty() || !end.empty()) ++routes->unrouted_ranges;
+  HealthInput input = GatherInput(/*checks_rules=*/false);
+  input.survey = std::move(routes);
+  return node::PredictOutage(input, stopped, doubted);
+}
 
 std::string HealthMonitor::NotReadyReason() const {
   const Instant now = deps_.clock.Now();

@@ -2,9 +2,11 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -48,8 +50,9 @@ class HealthMonitor {
     Executor& executor;
     const Clock& clock;
     Logger& logger;
-    std::uint64_t process = 0;        // A random id of this process.
-    bool is_replicas_chosen = false;  // The cluster was founded with --replicas.
+    std::uint64_t process = 0;                     // A random id of this process.
+    bool is_replicas_chosen = false;               // The cluster was founded with --replicas.
+    std::function<Duration()> max_down_time = {};  // See schedule::Balancer::Options.
   };
   // The dependencies outlive the monitor, and the monitor outlives the executor's tasks.
   explicit HealthMonitor(const Deps& deps);
@@ -60,6 +63,10 @@ class HealthMonitor {
 
   // Evaluates what the node knows now.
   Health Evaluate() const;
+  // Says what would stop together with these nodes. Unlike Evaluate(), it reads all current routes,
+  // and also considers the result of each move in progress.
+  Outage PredictOutage(const std::set<StoreId>& stopped,
+                       const std::set<StoreId>& doubted = {}) const;
   // Returns why the node is not ready, or an empty string, as of its last report. This is cheap.
   std::string NotReadyReason() const;
 
@@ -87,7 +94,7 @@ class HealthMonitor {
   // Returns how long ago the newest node that is still starting was first seen, if there is one.
   std::optional<Duration> TimeSinceLatestStart() const;
   std::vector<Problem> OwnProblems(const HealthInput& input) const;
-  HealthInput GatherInput() const;
+  HealthInput GatherInput(bool checks_rules) const;
 
   const Deps deps_;
   const std::uint64_t process_;

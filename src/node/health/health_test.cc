@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <functional>
+
 #include "node/health/health_json.h"
 
 namespace rutile::node {
@@ -241,6 +243,115 @@ TEST_F(HealthTest, JsonRoundTrip) {
   EXPECT_EQ(ParseHealthJson(Text()), sent);
   EXPECT_FALSE(ParseHealthJson("{}"));
   EXPECT_FALSE(ParseHealthJson("not JSON"));
+}
+
+TEST_F(HealthTest, ARegionNeedsTheVotersOfItsRules) {
+  RegionLayout single = Layout({2});
+  single.wanted = 1;
+  survey_.layouts[single].Add(RegionId(5));
+  Restart();
+  EXPECT_THAT(Kinds(), IsEmpty());
+  RegionLayout five = Layout({1, 2, 3});
+  five.wanted = 5;
+  survey_.layouts[five].Add(RegionId(6));
+  EXPECT_THAT(Text(), HasSubstr("region 6 has only 3 of 5 replicas"));
+}
+
+// Nodes n1 to n6 are in the zones a, b, c, a, b and c, and the first three vote.
+class SurvivalTest : public HealthTest {
+ protected:
+  SurvivalTest() { Reset(); }
+
+  void Reset() {
+    Build(6, {1, 2, 3});
+    input_.location_labels = {"zone", "rack"};
+    for (std::size_t n = 1; n <= 6; ++n) View(n).status.labels["zone"] = "cab"[n % 3];
+  }
+  Health Survive() {
+    Health health = Evaluate();
+    AddSurvival(input_, &health);
+    return health;
+  }
+  std::string Claim(std::size_t level) { return Survive().survival.levels.at(level).Describe(); }
+  std::string Stop(std::uint64_t store) {
+    Evaluate();
+    return PredictOutage(input_, {StoreId(store)}).Describe();
+  }
+};
+
+TEST_F(SurvivalTest, SpreadVotersSurviveAnyNodeOrZone) {
+  EXPECT_EQ(Claim(0), "survives the loss of any one node");
+  EXPECT_EQ(Claim(1), "survives the loss of any one zone");
+  EXPECT_EQ(Survive().survival.levels.size(), 2U);
+  EXPECT_THAT(Survive().problems, IsEmpty());
+}
+
+TEST_F(SurvivalTest, AZoneWithAMajorityIsNamedAndWarnedAbout) {
+  input_.placement = Layout({1, 2, 5});
+  EXPECT_EQ(Claim(1), "losing zone b stops placement");
+  survey_.layouts[Layout({2, 3, 5})] = {.count = 12};
+  View(5).status.labels["zone"] = "B";
+  EXPECT_EQ(Claim(1), "losing zone b stops 12 regions and placement");
+  EXPECT_TRUE(Survive().healthy());
+  EXPECT_TRUE(Survive().Has("domain_at_risk"));
+}
+
+TEST_F(SurvivalTest, RacksOfOneNameInTwoZonesAreTwoRacks) {
+  for (NodeHealthView& node : input_.nodes) node.status.labels["rack"] = "r1";
+  EXPECT_EQ(Claim(2), "survives the loss of any one rack");
+  input_.placement = Layout({1, 2, 4});
+  EXPECT_EQ(Claim(2), "losing rack r1 in zone a stops placement");
+}
+
+TEST_F(SurvivalTest, ANodeWithoutAZoneMayBeInAny) {
+  View(3).status.labels.clear();
+  EXPECT_THAT(Claim(1), HasSubstr("losing zone a may stop 1 region and placement"));
+  EXPECT_TRUE(Survive().Has("label_missing"));
+}
+
+TEST_F(SurvivalTest, BothHalvesOfAJointConfigurationNeedAQuorum) {
+  using Role = store::PeerRole;
+  input_.placement = RegionLayout::Of({.peers = {{PeerId(1), StoreId(1)},
+                                                 {PeerId(2), StoreId(2)},
+                                                 {PeerId(3), StoreId(3), Role::kIncomingVoter},
+                                                 {PeerId(4), StoreId(4), Role::kDemotingVoter},
+                                                 {PeerId(5), StoreId(5), Role::kLearner}}},
+                                      StoreId(1));
+  EXPECT_EQ(Claim(1), "losing zone a stops placement");
+}
+
+TEST_F(SurvivalTest, ANodeThatIsDownLeavesNoMargin) {
+  View(3).status.heartbeat_age = Seconds(6);
+  EXPECT_EQ(Stop(1), "stops 1 region and placement");
+  EXPECT_EQ(Stop(3), "stops nothing");
+  EXPECT_EQ(Stop(4), "stops nothing");
+}
+
+TEST_F(SurvivalTest, OnlyVotersThatAreKnownToWorkCount) {
+  const std::vector<std::function<void()>> defects = {
+      [&] { View(3).status.heartbeat_age = Seconds(3); },
+      [&] { View(3).status.heartbeat.disk = store::DiskCondition::kStalled; },
+      [&] { View(3).report.reset(); },
+      [&] { View(3).report->readiness = Readiness::kStarting; },
+      [&] { View(3).report->unheard = {StoreId(2)}; },
+      [&] { View(3).report->problems = {{.kind = "link_down", .action = "repair it"}}; },
+      [&] { AddFinding(2, Kind::kBehind, 3, /*is_overdue=*/false); },
+      [&] { AddFinding(3, Kind::kPoisoned, 3, /*is_overdue=*/true); }};
+  for (std::size_t i = 0; i < defects.size(); ++i) {
+    Reset();
+    defects[i]();
+    EXPECT_EQ(Stop(1), "may stop 1 region and placement") << i;
+    EXPECT_EQ(Stop(3), "stops nothing") << i;
+    EXPECT_TRUE(Survive().survival.unreliable.contains("n3")) << i;
+  }
+}
+
+TEST_F(SurvivalTest, NothingIsClaimedAboutUnknownReplicas) {
+  survey_.unrouted_ranges = 1;
+  EXPECT_FALSE(Survive().survival.levels[0].survives);
+  Reset();
+  input_.placement = {};
+  EXPECT_EQ(Stop(6), "may stop placement");
 }
 
 }  // namespace

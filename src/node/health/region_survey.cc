@@ -29,8 +29,13 @@ RegionLayout RegionLayout::Of(const store::Region& region, StoreId leader) {
   RegionLayout layout{.leader = leader};
   for (const store::Peer& peer : region.peers) {
     if (WillVote(&peer)) layout.voters.push_back(peer.store);
+    const bool has_voted =
+        peer.role != store::PeerRole::kLearner && peer.role != store::PeerRole::kIncomingVoter;
+    if (has_voted) layout.outgoing.push_back(peer.store);
   }
   std::ranges::sort(layout.voters);
+  std::ranges::sort(layout.outgoing);
+  if (layout.outgoing == layout.voters) layout.outgoing.clear();
   return layout;
 }
 
@@ -98,14 +103,17 @@ void RegionSurvey::CheckProgress(RegionId region, const store::Peer& peer, Index
 }
 
 void RegionSurvey::AddRoute(const placement::Route& route,
-                            const std::optional<store::LeaseState>& lease, Instant now) {
+                            const std::optional<store::LeaseState>& lease, Instant now,
+                            std::uint64_t wanted) {
   const store::Region& region = route.region;
   // A route without a leader is only what the node assumed when it started.
   if (!route.leader || !routed_to_) return;
   if (*routed_to_ < region.start_key) AddUnrouted(*routed_to_, region.start_key);
   routed_to_ = region.end_key;
   if (region.end_key.empty()) routed_to_.reset();
-  result_.layouts[RegionLayout::Of(region, route.leader->store)].Add(region.id);
+  RegionLayout layout = RegionLayout::Of(region, route.leader->store);
+  layout.wanted = wanted;
+  result_.layouts[std::move(layout)].Add(region.id);
 
   const store::Peer* peer = region.PeerOn(self_);
   if (!WillVote(peer)) return;

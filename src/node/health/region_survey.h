@@ -19,8 +19,11 @@ namespace rutile::node {
 
 // Where the replicas of a region are.
 struct RegionLayout {
-  StoreId leader = {};               // Zero if it is unknown.
-  std::vector<StoreId> voters = {};  // Sorted. During a membership change, the new voters.
+  StoreId leader = {};                 // Zero if it is unknown.
+  std::vector<StoreId> voters = {};    // Sorted. During a membership change, the new voters.
+  std::vector<StoreId> outgoing = {};  // The old voters of a joint configuration.
+  std::vector<StoreId> planned = {};  // The voters after a move in progress, if that is considered.
+  std::uint64_t wanted = 0;  // The voters that its rules ask for, or zero under the default rule.
 
   static RegionLayout Of(const store::Region& region, StoreId leader);
   friend auto operator<=>(const RegionLayout&, const RegionLayout&) = default;
@@ -56,9 +59,9 @@ class RegionSurvey {
   void AddReplica(const store::ReplicaStatus& replica, bool has_consistent_data,
                   const std::optional<placement::Route>& route, Instant now);
   // Routes must be added in key order. `lease` is the lease state of the route's region on this
-  // store, if the store has a replica.
+  // store, if the store has a replica. See RegionLayout for `wanted`.
   void AddRoute(const placement::Route& route, const std::optional<store::LeaseState>& lease,
-                Instant now);
+                Instant now, std::uint64_t wanted = 0);
   // Reports that this store has no data of the placement group.
   void AddMissingPlacement(Instant now);
   SurveyResult FinishPass();

@@ -75,6 +75,8 @@ const inventory = (nodes, leader) => table({
     NAME, numberColumn("Store", (node) => node.store_id),
     column("Address", (node) => h("code", null, node.address), "wrap"),
     column("Zone", (node) => node.zone || dim("–"), "wrap"),
+    column("Other labels", ({ labels }) => Object.entries(labels).filter(([key]) => key !== "zone")
+      .map((label) => label.join("=")).join(" ") || dim("–"), "wrap"),
     column("Version", (node) => [version(node)[0], " ", dim(version(node)[1])]),
     column("Placement", (node) =>
       (node.name === leader ? "leader" : node.is_placement_member ? "voter" : dim("–"))),

@@ -37,8 +37,16 @@ function summary({ nodes, regions, replicas, bytes, moves }, loads) {
     tile("Data", format.bytes(bytes), link(format.plural(moves, "move"), "operations")));
 }
 
+// With fewer than three nodes or zones, no layout survives a loss, so that is no reason to warn.
+function survival({ levels }) {
+  const isAtRisk = levels.some((level) => !level.survives && level.domains >= 3);
+  const tone = levels.every((level) => level.survives) ? "good" : isAtRisk ? "warn" : "";
+  return notice(tone, levels.map((level) => `${format.sentence(level.summary)}.`).join(" "));
+}
+
 export const render = ({ series, history, nodes, events }, params, cluster) => [
   healthNotices(cluster) || notice("good", "All nodes are up, and all regions are fully replicated."),
+  survival(cluster.survival),
   summary(cluster, nodes.map((node) => node.load)),
   charts(history, series),
   section("Nodes", `Cluster ${cluster.cluster_id} · placement leader: ${cluster.placement_leader ?? "none"}`,
