@@ -468,7 +468,8 @@ class Replacement(ContractTest):
         self.assert_all_succeed()
 
     def test_a_range_deletion_does_too(self):
-        old = self.serving('old', '--replicas', '1')
+        old = self.serving('old')
+        self.assert_ok(run('node', 'replicas', '1', at=old.address))
         new = self.serving('new', '--join', old.address, name='n2')
         pairs = {b'k%02d' % i: b'v' for i in range(16)}
         wire.split_at(old.address, [key.decode() for key in pairs])
