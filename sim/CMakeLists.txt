@@ -49,6 +49,7 @@ rutile_library(sim
     checkers/gc_notice_checker.cc
     checkers/health_checker.cc
     checkers/history.cc
+    checkers/layout_checker.cc
     checkers/linearizability.cc
     checkers/merge_checker.cc
     checkers/monitor.cc
@@ -62,12 +63,14 @@ rutile_library(sim
     cluster/cluster_nodes.cc
     faults/bit_rot.cc
     faults/compactions.cc
+    faults/drills.cc
     faults/fault_script.cc
     faults/membership_changer.cc
     faults/nemesis.cc
     faults/recovery_operator.cc
     faults/redundancy.cc
     faults/splits.cc
+    faults/topology.cc
     faults/turnover.cc
     minimize.cc
     named_options.cc
@@ -100,9 +103,11 @@ rutile_library(sim
     workloads/gc_workload.cc
     workloads/pipelined_commit.cc
     workloads/register_workload.cc
+    workloads/service_probe.cc
     workloads/sql_workload.cc
     workloads/table_import.cc
     workloads/table_rows.cc
+    workloads/time_workload.cc
     workloads/timestamp_workload.cc
     workloads/transaction_records.cc
     workloads/transaction_workload.cc
@@ -112,6 +117,7 @@ rutile_library(sim
 rutile_test(sim
   SOURCES
     checkers/gc_notice_checker_test.cc
+    checkers/layout_checker_test.cc
     checkers/linearizability_test.cc
     checkers/merge_checker_test.cc
     checkers/snapshot_isolation_test.cc
@@ -134,6 +140,7 @@ rutile_test(sim
     system_tests/scheduler_pause_test.cc
     system_tests/space_test.cc
     system_tests/wrong_clock_test.cc
+    system_tests/zones_test.cc
     workloads/transaction_records_test.cc
   DEPS base client codec engine mvcc sim)
 

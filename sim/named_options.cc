@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <set>
 #include <string>
 
 #include "sim/options.h"
@@ -35,19 +36,19 @@ std::int64_t MaskOf(const std::vector<std::size_t>& nodes) {
 }
 
 NamedOption NodesOption() {
-  return {
-      "nodes", "number of nodes", 3,
-      [](const Options& o) { return static_cast<std::int64_t>(o.cluster.machines.size()); },
-      [](Options* o, std::int64_t value) {
-        o->cluster.machines.resize(static_cast<std::size_t>(std::clamp<std::int64_t>(value, 1, 9)));
-        const auto is_removed = [&](std::size_t node) {
-          return node >= o->cluster.machines.size();
-        };
-        std::erase_if(o->dead, is_removed);
-        std::erase_if(o->faults.expendable, is_removed);
-        const std::size_t needed = o->cluster.replicas + o->faults.expendable.size() + 1;
-        if (o->cluster.machines.size() < needed) o->turnover.leaves = false;
-      }};
+  return {"nodes", "number of nodes", 3,
+          [](const Options& o) { return static_cast<std::int64_t>(o.cluster.machines.size()); },
+          [](Options* o, std::int64_t value) {
+            o->cluster.machines.resize(
+                static_cast<std::size_t>(std::clamp<std::int64_t>(value, 1, kMaxSimulatedNodes)));
+            const auto is_removed = [&](std::size_t node) {
+              return node >= o->cluster.machines.size();
+            };
+            std::erase_if(o->dead, is_removed);
+            std::erase_if(o->faults.expendable, is_removed);
+            const std::size_t needed = o->cluster.replicas + o->faults.expendable.size() + 1;
+            if (o->cluster.machines.size() < needed) o->turnover.leaves = false;
+          }};
 }
 
 NamedOption DeadOption() {
@@ -143,6 +144,39 @@ std::vector<NamedOption> FeedOptions() {
                       feeds.gc_ttl),
       RUTILE_SIM_TIME("feed-fault-us", "maximum time between the faults of a consumer",
                       1'000'000'000, feeds.fault_interval),
+  };
+}
+
+NamedOption ZonesOption() {
+  return {"zones", "number of zones, among which the nodes take turns; 0 means no labels", 0,
+          [](const Options& o) {
+            std::set<std::string> zones;
+            for (const placement::Labels& labels : o.cluster.labels) zones.insert(ZoneOf(labels));
+            return static_cast<std::int64_t>(zones.size() - zones.count(""));
+          },
+          [](Options* o, std::int64_t value) {
+            o->cluster.labels = EvenZones(static_cast<std::size_t>(value));
+          }};
+}
+
+std::vector<NamedOption> SiteOptions() {
+  return {
+      ZonesOption(),
+      RUTILE_SIM_NUMBER("detours", "nodes route around broken links", 1, cluster.has_detours),
+      RUTILE_SIM_NUMBER("cut-links", "number of cut-link faults", 0, faults.cut_links),
+      RUTILE_SIM_NUMBER("slow-links", "number of slow-link faults", 0, faults.slow_links),
+      RUTILE_SIM_NUMBER("zone-outages", "number of zone-outage faults", 0, faults.zone_outages),
+      RUTILE_SIM_NUMBER("wrong-clocks", "number of wrong-clock faults", 0, faults.wrong_clocks),
+      RUTILE_SIM_NUMBER("relabelings", "how often a node changes its zone", 0, faults.relabelings),
+      RUTILE_SIM_NUMBER("rule-changes", "how often the placement rules change", 0,
+                        faults.rule_changes),
+      RUTILE_SIM_NUMBER("outage-drill", "zones and nodes are stopped to test the status", 0,
+                        drills.outages),
+      RUTILE_SIM_NUMBER("link-drills",
+                        "number of timed failovers from a broken link and a frozen node", 0,
+                        drills.links),
+      RUTILE_SIM_NUMBER("rule-drill", "an unsatisfiable rule is set after the recovery", 0,
+                        drills.unsatisfiable_rule),
   };
 }
 
@@ -277,6 +311,7 @@ const std::vector<NamedOption>& NamedOptions() {
     for (const NamedOption& option : ApplyOptions()) all->push_back(option);
     for (const NamedOption& option : TransactionOptions()) all->push_back(option);
     for (const NamedOption& option : FeedOptions()) all->push_back(option);
+    for (const NamedOption& option : SiteOptions()) all->push_back(option);
     return all;
   }();
   return *options;

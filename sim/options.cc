@@ -79,6 +79,7 @@ void DrawFaultKinds(Random& random, std::size_t nodes, SimulationOptions* option
   const std::uint64_t percent = OneOf<std::uint64_t>(random, {10, 30, 50, 90});
   for (const FaultKind& kind : kFaultKinds) {
     if (kind.fault == Fault::kMembers) continue;  // See DrawReconfigurations().
+    if (IsSiteFault(kind.fault)) continue;        // See DrawSites().
     if (random.Below(100) >= percent) continue;
     script_options.faults.push_back({kind.fault, static_cast<std::uint32_t>(1 + random.Below(8))});
   }
@@ -259,6 +260,34 @@ void DrawFeatures(std::uint64_t seed, SimulationOptions* options) {
   draw("disk-probes", {0, 1, 1});
 }
 
+// Draws the topology, the site faults and the drills.
+void DrawSites(std::uint64_t seed, SimulationOptions* options) {
+  SeededRandom random(seed ^ 0x517E5u);
+  Cluster::Options& cluster = options->cluster;
+  cluster.labels = DrawLabels(random);
+  // Without detours, Raft itself meets lasting partial partitions.
+  cluster.has_detours = !random.OneIn(3);
+  FaultScriptOptions& faults = options->faults;
+  faults.cut_links = OneOf<std::size_t>(random, {0, 0, 1, 4});
+  faults.slow_links = OneOf<std::size_t>(random, {0, 0, 1, 3});
+  faults.wrong_clocks = OneOf<std::size_t>(random, {0, 0, 1, 3});
+  if (!cluster.labels.empty()) {
+    faults.zone_outages = OneOf<std::size_t>(random, {0, 0, 1, 2});
+    faults.relabelings = OneOf<std::size_t>(random, {0, 0, 1, 3});
+    faults.rule_changes = OneOf<std::size_t>(random, {0, 2, 6});
+  }
+  if (random.OneIn(3)) {
+    options->drills = {.outages = !random.OneIn(3),
+                       .links = random.Below(2),
+                       .unsatisfiable_rule = random.OneIn(3)};
+  }
+  // A large cluster costs as much as many small ones, so only short runs have one.
+  if (options->faulty_time > Seconds(20)) return;
+  const std::size_t nodes =
+      random.OneIn(24) ? kMaxSimulatedNodes : OneOf<std::size_t>(random, {0, 0, 9});
+  while (cluster.machines.size() < nodes) cluster.machines.push_back(DrawMachine(random));
+}
+
 }  // namespace
 
 SimulationOptions DrawOptions(std::uint64_t seed, std::function<void(const std::string&)> log) {
@@ -295,6 +324,7 @@ SimulationOptions DrawOptions(std::uint64_t seed, std::function<void(const std::
   DrawFeeds(seed, &options);
   DrawApply(seed, &options.cluster);
   DrawFeatures(seed, &options);
+  DrawSites(seed, &options);
   // Bad blocks need an expendable node: a single replica would lose the data that it cannot read.
   SeededRandom blocks(seed ^ 0xB10C4u);
   if (!options.faults.expendable.empty())
@@ -343,6 +373,12 @@ std::string Describe(const SimulationOptions& options) {
       options.sql_clients > 0 && options.cluster.has_import_executors ? ", ingestion" : "",
       options.feeds.clients, options.cluster.keeps_raw_history ? ", raw history" : "",
       options.faults.disk_faults);
+  if (!options.cluster.labels.empty()) text += "; zones:";
+  for (std::size_t i = 0;
+       i < std::min(options.cluster.labels.size(), options.cluster.machines.size()); ++i) {
+    const std::string zone = ZoneOf(options.cluster.labels[i]);
+    text += fmt::format(" {}", zone.empty() ? "none" : zone);
+  }
   return text;
 }
 

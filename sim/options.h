@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "sim/cluster/cluster.h"
 #include "sim/faults/compactions.h"
+#include "sim/faults/drills.h"
 #include "sim/faults/fault_script.h"
 #include "sim/faults/splits.h"
 #include "sim/faults/turnover.h"
@@ -42,6 +43,7 @@ struct SimulationOptions {
   Compactions::Options compactions = {};
   Splits::Options splits = {};
   Turnover::Options turnover = {};
+  Drills::Options drills = {};
   FaultScriptOptions faults = {};          // The fault script is generated from these and the seed.
   std::optional<FaultScript> script = {};  // If set, it replaces the generated script.
   // The length of the first phase, in which faults are injected and only safety is checked.

@@ -137,6 +137,10 @@ FaultScript ScriptOf(std::uint64_t seed, const SimulationOptions& options) {
   SeededRandom blocks(seed ^ 0xBADB10C4ull);
   AddBadBlocks(blocks, options.faults, nodes, options.faulty_time, &script);
   if (options.dead.empty()) AddSecondBadBlock(blocks, nodes, &script);
+  SeededRandom sites(seed ^ 0x517E5D12AF7ull);
+  const std::size_t founders = std::min(options.cluster.founders, nodes);
+  AddSiteFaults(sites, options.faults, nodes, founders == 0 ? nodes : founders, options.faulty_time,
+                &script);
   return script;
 }
 

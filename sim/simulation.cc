@@ -102,7 +102,6 @@ void ImportOnceFeedsAreSupported(World& world, Cluster& cluster, SqlWorkload& sq
 Simulation::Simulation(std::uint64_t seed, SimulationOptions options)
     : seed_(seed),
       options_(std::move(options)),
-      script_(ScriptOf(seed, options_)),
       world_(seed),
       cluster_(world_, options_.cluster),
       monitor_(world_, cluster_, Milliseconds(37), options_.cluster.gc.safe_point_delay),
@@ -113,7 +112,7 @@ Simulation::Simulation(std::uint64_t seed, SimulationOptions options)
       compactions_(world_, cluster_, options_.compactions, seed),
       splits_(world_, cluster_, options_.splits, seed),
       turnover_(world_, cluster_, options_.turnover, seed),
-      nemesis_(world_, cluster_, options_.cluster.network, script_) {
+      nemesis_(world_, cluster_, options_.cluster.network, ScriptOf(seed, options_)) {
   if (options_.sql_clients > 0) {
     sql_ = std::make_unique<SqlWorkload>(world_, cluster_, options_.sql_clients,
                                          options_.transactions);
@@ -150,7 +149,8 @@ void Simulation::ReportViolation(const std::string& what) {
 bool Simulation::HasFailed() const {
   return has_violations() || !cluster_.violations().empty() || !monitor_.problems().empty() ||
          !transactions_.problems().empty() || !health_.problems().empty() ||
-         (sql_ && !sql_->problems().empty()) || (feeds_ && !feeds_->problems().empty());
+         !time_.problems().empty() || (sql_ && !sql_->problems().empty()) ||
+         (feeds_ && !feeds_->problems().empty());
 }
 
 SimulationOutcome Simulation::Run() {
@@ -170,6 +170,9 @@ SimulationOutcome Simulation::Run() {
   }
   RunFaultPhase();
   RunRecoveryPhase();
+  Drills drills(world_, cluster_, nemesis_);
+  RunDrills(drills);
+  AwaitHealth();
   Finish();
   outcome_.probes = ProbeHits();
   for (const auto& [name, hits] : probes) outcome_.probes[name] -= hits;
@@ -195,6 +198,7 @@ void Simulation::RunFaultPhase() {
   health_.Start();
   registers_.Start();
   timestamps_.Start();
+  time_.Start();
   transactions_.Start();
   if (sql_) {
     sql_->StartQueries();
@@ -219,6 +223,7 @@ void Simulation::RunRecoveryPhase() {
   gc_.Stop();
   splits_.Stop();
   turnover_.Stop();
+  DeleteUnsatisfiableRules();
   const Duration healed = world_.Now();
   const std::uint64_t calls = registers_.completed();
   const std::uint64_t timestamps_before = timestamps_.completed();
@@ -254,6 +259,7 @@ void Simulation::RunRecoveryPhase() {
   if (feeds_) AwaitFeeds("do not advance while clients write");
   registers_.Stop();
   timestamps_.Stop();
+  time_.StopClient();
   transactions_.Stop();
   if (sql_) sql_->Stop();
   AwaitReconfiguration();
@@ -263,7 +269,29 @@ void Simulation::RunRecoveryPhase() {
     feeds_->Finish();
     AwaitFeeds("do not catch up");
   }
-  AwaitHealth();
+}
+
+// A node cannot be decommissioned while the rules leave no other place for its replicas.
+void Simulation::DeleteUnsatisfiableRules() {
+  std::set<std::size_t> absent = nemesis_.lost();
+  for (std::size_t i = 0; i < cluster_.size(); ++i) {
+    if (turnover_.IsLeaving(i)) absent.insert(i);
+  }
+  nemesis_.topology().DeleteUnsatisfiable(absent);
+}
+
+void Simulation::RunDrills(Drills& drills) {
+  if (HasFailed() || options_.cluster.balance.plan_interval == Duration()) return;
+  LayoutChecker::Options expected = nemesis_.topology().Expectation(turnover_.NonMembers());
+  expected.allows_extra_learners =
+      options_.faults.reconfigurations > 0 || nemesis_.count(Fault::kMembers) > 0;
+  // A member with a damaged disk may take no replicas, and may not start again.
+  for (const auto& [node, labels] : expected.nodes) {
+    if (nemesis_.lost().contains(node) || cluster_.unrepaired_damage(node) > 0) return;
+  }
+  const Status status = drills.Run(options_.drills, expected);
+  if (!status.ok()) ReportViolation(std::string(status.message()));
+  outcome_.drills = drills.counts();
 }
 
 void Simulation::AwaitNormalLatency() {
@@ -455,6 +483,8 @@ void Simulation::Finish() {
   add(cluster_.violations());
   add(monitor_.problems());
   add(health_.problems());
+  if (!HasFailed()) time_.CheckCaughtUp();
+  add(time_.problems());
   add(registers_.Check());
   add(timestamps_.Check());
   add(transactions_.problems());
@@ -470,6 +500,7 @@ void Simulation::Finish() {
   outcome_.timestamps = timestamps_.completed();
   outcome_.transactions = transactions_.counts();
   if (sql_) outcome_.sql = sql_->counts();
+  outcome_.ttl_reads = time_.reads();
   outcome_.safe_points = gc_.raised();
   outcome_.states = monitor_.states();
   for (const FaultKind& kind : kFaultKinds) outcome_.faults.push_back(nemesis_.count(kind.fault));

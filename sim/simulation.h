@@ -20,6 +20,7 @@
 #include "sim/workloads/feed_workload.h"
 #include "sim/workloads/gc_workload.h"
 #include "sim/workloads/sql_workload.h"
+#include "sim/workloads/time_workload.h"
 #include "sim/workloads/transaction_records.h"
 #include "sim/workloads/transaction_workload.h"
 #include "sim/workloads/workload.h"
@@ -64,6 +65,8 @@ struct SimulationOutcome {
   TransactionWorkload::Counts transactions = {};
   SqlWorkload::Counts sql = {};
   FeedWorkload::Counts feeds = {};
+  Drills::Counts drills = {};
+  std::uint64_t ttl_reads = 0;       // Reads of keys with a TTL that got a response.
   std::uint64_t safe_points = 0;     // How often the GC safe point was advanced.
   std::uint64_t states = 0;          // Distinct replica states that were compared.
   std::uint64_t boots = 0;           // Process starts, on all nodes.
@@ -88,7 +91,8 @@ struct SimulationOutcome {
 //
 // A run has two phases. In the fault phase the nemesis plays the fault script, and only safety is
 // checked. In the recovery phase all faults have ended, and the cluster must serve clients again
-// and converge within time limits. Finally, the clients' histories and the stored data are checked.
+// and converge within time limits. Drills then test its layout and its promises. Finally, the
+// clients' histories and the stored data are checked.
 //
 // Not thread-safe: everything runs on the thread that calls Run().
 class Simulation {
@@ -113,7 +117,6 @@ class Simulation {
 
   std::uint64_t seed() const { return seed_; }
   const SimulationOptions& options() const { return options_; }
-  const FaultScript& script() const { return script_; }
   World& world() { return world_; }
   Cluster& cluster() { return cluster_; }
   Nemesis& nemesis() { return nemesis_; }
@@ -131,6 +134,8 @@ class Simulation {
   void AwaitReconfiguration();
   void AwaitAgreement();
   void AwaitFeeds(const char* failure);
+  void DeleteUnsatisfiableRules();
+  void RunDrills(Drills& drills);
   void AwaitHealth();
   bool IsGcDone();
   // Returns which operations, of clients or in the background, are not finished, or null.
@@ -151,7 +156,6 @@ class Simulation {
 
   const std::uint64_t seed_;
   const SimulationOptions options_;
-  const FaultScript script_;
   World world_;
   Cluster cluster_;
   Monitor monitor_;
@@ -167,6 +171,7 @@ class Simulation {
   Splits splits_;
   Turnover turnover_;
   Nemesis nemesis_;
+  TimeWorkload time_{world_, cluster_, nemesis_.wrong_clocks()};
   std::vector<std::unique_ptr<SimulationObserver>> observers_;
   const CoreOracle* oracle_ = nullptr;  // Points to an element of observers_.
   std::map<std::tuple<std::size_t, RegionId, PeerId>, std::unique_ptr<ObserverList>>

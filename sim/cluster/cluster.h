@@ -104,6 +104,8 @@ class Cluster {
   void Join(std::size_t node);
   // Returns the number of nodes that bootstrapped the cluster. They have the lowest indexes.
   std::size_t founders() const { return spec_.members.size(); }
+  // Returns the replication factor that the cluster was bootstrapped with.
+  std::size_t replicas() const { return options_.replicas == 0 ? founders() : options_.replicas; }
   bool has_joined(std::size_t node) const { return processes_[node].has_joined; }
   // Sets the node's store state in placement, retrying until that succeeds.
   void SetState(std::size_t node, placement::StoreState state);
@@ -152,6 +154,7 @@ class Cluster {
     return node < options_.labels.size() ? options_.labels[node] : placement::Labels();
   }
   Machine& machine(std::size_t node) { return *processes_[node].machine; }
+  bool has_detours() const { return options_.has_detours; }
   SimNetwork& network() { return network_; }
 
   // Returns the violations that the cluster itself detects: a node that stopped or could not

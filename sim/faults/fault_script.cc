@@ -51,6 +51,15 @@ void DrawMembershipChange(Random& random, TimedFault* fault) {
   fault->first = Draw(random, 0, 999);
 }
 
+// Each power of two from four seconds to seventeen years is equally likely.
+void DrawWrongClock(Random& random, TimedFault* fault) {
+  const std::int64_t least = std::int64_t{1} << Draw(random, 12, 38);
+  fault->first = Draw(random, least, 2 * least);
+  if (random.OneIn(2)) fault->first = -fault->first;
+  fault->second = Draw(random, 0, 2);
+  if (random.OneIn(8)) fault->at = {};
+}
+
 // Draws the parameters that are specific to the fault's kind.
 void DrawParameters(Random& random, const FaultScriptOptions& options, std::size_t nodes,
                     TimedFault* fault) {
@@ -96,27 +105,30 @@ void DrawParameters(Random& random, const FaultScriptOptions& options, std::size
       return;
     case Fault::kFreeze: fault->first = options.freeze_monotonic ? Draw(random, 0, 1) : 0; return;
     case Fault::kSuspend: fault->first = Draw(random, -5000, 5000); return;
+    case Fault::kCutLink:
+      fault->first = Draw(random, 1, static_cast<std::int64_t>(nodes));
+      fault->second = Draw(random, 0, 1);
+      return;
+    case Fault::kSlowLink:
+      fault->first = mask();
+      fault->second = std::int64_t{8000} << Draw(random, 0, 6);
+      return;
+    case Fault::kZoneOutage: fault->first = Draw(random, 0, 2); return;
+    case Fault::kWrongClock: return DrawWrongClock(random, fault);
+    case Fault::kRelabel: fault->first = Draw(random, 1, 4); return;
     case Fault::kWriteError: fault->first = Draw(random, 1, 3); return;
     case Fault::kBitRot:
       fault->first = Draw(random, 0, 99);
       fault->second = Draw(random, 0, 999'999'999);
       return;
+    case Fault::kRule:
     case Fault::kBadBlock: fault->first = Draw(random, 0, 999); return;
     case Fault::kDiskFull: fault->first = Draw(random, 0, 20'000); return;
     case Fault::kDiskSlow:
       fault->first = Draw(random, 10, 1000);
       fault->second = Draw(random, 0, 3);
       return;
-    case Fault::kIsolate:
-    case Fault::kRing:
-    case Fault::kStale:
-    case Fault::kKill:
-    case Fault::kPause:
-    case Fault::kSyncError:
-    case Fault::kReadError:
-    case Fault::kDiskStall:
-    case Fault::kDiskLost:
-    case Fault::kNoDescriptors: return;
+    default: RUTILE_CHECK(KindOf(fault->fault).first.empty(), ToString(fault->fault));
   }
 }
 
@@ -259,6 +271,30 @@ void AddBadBlocks(Random& random, const FaultScriptOptions& options, std::size_t
     fault.node = node;
     script->push_back(fault);
   }
+  SortByTime(script);
+}
+
+void AddSiteFaults(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                   std::size_t founders, Duration time, FaultScript* script) {
+  const std::size_t minority = founders < 2 ? 0 : (founders - 2) / 2;
+  const std::size_t first_wrong = random.Below(founders);
+  const auto add = [&](Fault kind, std::size_t count) {
+    SeededRandom own(random.Next());
+    for (std::size_t i = 0; i < count; ++i) {
+      TimedFault fault{.at = DrawSpan(own, time), .fault = kind};
+      DrawDetails(own, options, nodes, &fault);
+      // The cluster reacts to these faults only if they last.
+      fault.span += DrawSpan(own, kind == Fault::kWrongClock ? time : time / 4);
+      if (kind == Fault::kWrongClock) fault.node = (first_wrong + own.Below(minority)) % founders;
+      script->push_back(fault);
+    }
+  };
+  add(Fault::kCutLink, options.cut_links);
+  add(Fault::kSlowLink, options.slow_links);
+  add(Fault::kZoneOutage, options.zone_outages);
+  add(Fault::kWrongClock, minority == 0 ? 0 : options.wrong_clocks);
+  add(Fault::kRelabel, options.relabelings);
+  add(Fault::kRule, options.rule_changes);
   SortByTime(script);
 }
 

@@ -47,6 +47,13 @@ enum class Fault : std::uint8_t {
   kDrift,
   kFreeze,   // The clock stops.
   kSuspend,  // The node is paused for longer than a lease while its wall clock jumps.
+  // Site faults. AddSiteFaults() draws them.
+  kCutLink,
+  kSlowLink,
+  kZoneOutage,
+  kWrongClock,  // The wall clock is off by seconds to years.
+  kRelabel,
+  kRule,  // A bundle of placement rules is set or deleted.
   // Disk faults. They must come last: AddDiskFaults() selects them by position.
   kPowerCut,
   kWriteError,
@@ -61,6 +68,10 @@ enum class Fault : std::uint8_t {
   kBadBlock,
 };
 
+constexpr bool IsSiteFault(Fault fault) {
+  return fault >= Fault::kCutLink && fault <= Fault::kRule;
+}
+
 // Describes one kind of fault and its syntax in a script.
 struct FaultKind {
   Fault fault;
@@ -74,7 +85,7 @@ struct FaultKind {
   bool is_permanent = false;
 };
 
-inline constexpr std::array<FaultKind, 38> kFaultKinds = {{
+inline constexpr std::array<FaultKind, 44> kFaultKinds = {{
     {Fault::kLoss, "loss", "per-million"},
     {Fault::kDelay, "delay", "per-million", "tail-us"},
     {Fault::kDuplicate, "duplicate", "per-million"},
@@ -102,6 +113,12 @@ inline constexpr std::array<FaultKind, 38> kFaultKinds = {{
     {Fault::kDrift, "drift", "ppm"},
     {Fault::kFreeze, "freeze", "monotonic"},
     {Fault::kSuspend, "leap", "ms"},
+    {Fault::kCutLink, "cut-link", "to", "both"},
+    {Fault::kSlowLink, "slow-link", "mask", "bytes-per-second"},
+    {Fault::kZoneOutage, "zone-outage", "how"},
+    {Fault::kWrongClock, "wrong-clock", "ms", "restart"},
+    {Fault::kRelabel, "relabel", "zone"},
+    {Fault::kRule, "rule", "choice"},
     {Fault::kPowerCut, "power-cut", "changes"},
     {Fault::kWriteError, "write-error", "count"},
     {Fault::kSyncError, "sync-error"},
@@ -167,6 +184,13 @@ struct FaultScriptOptions {
   std::size_t descriptor_faults = 0;
   // The number of additional bad blocks. All of them are in the engine of the same node.
   std::size_t bad_blocks = 0;
+  // The number of site faults of each kind.
+  std::size_t cut_links = 0;
+  std::size_t slow_links = 0;
+  std::size_t zone_outages = 0;
+  std::size_t wrong_clocks = 0;
+  std::size_t relabelings = 0;
+  std::size_t rule_changes = 0;
 };
 
 // Generates random faults for the first `time` of a run on a cluster of `nodes` nodes.
@@ -186,6 +210,10 @@ void AddDescriptorFaults(Random& random, const FaultScriptOptions& options, std:
 // Adds `options.bad_blocks` faults of kind kBadBlock to the script.
 void AddBadBlocks(Random& random, const FaultScriptOptions& options, std::size_t nodes,
                   Duration time, FaultScript* script);
+// Adds the site faults that `options` counts. Wrong clocks hit a minority of the `founders`, which
+// remains one if another founder leaves.
+void AddSiteFaults(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                   std::size_t founders, Duration time, FaultScript* script);
 // Repeats the script's first bad block on a second node within two seconds, unless other faults
 // damage a disk permanently. Each region of three voters then still has an intact replica.
 void AddSecondBadBlock(Random& random, std::size_t nodes, FaultScript* script);

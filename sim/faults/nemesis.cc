@@ -58,6 +58,7 @@ void Nemesis::RestartDownNodes() {
       continue;
     }
     if (dead_.contains(i) || !cluster_.has_joined(i) || cluster_.was_removed(i)) continue;
+    if (kept_down_.contains(i)) continue;
     if (!node.start_at) {
       // A lost node may be unable to start because of its damage, so it is retried less often.
       const Duration wait = lost_.contains(i) ? Seconds(1) : node.down_for;
@@ -77,6 +78,11 @@ void Nemesis::RestartDownNodes() {
     }
   }
   world_.After(kRestartCheckInterval, [this] { RestartDownNodes(); });
+}
+
+void Nemesis::KeepDown(const std::set<std::size_t>& nodes) {
+  kept_down_ = nodes;
+  for (const std::size_t node : nodes) cluster_.CutPower(node);
 }
 
 void Nemesis::ResolveAndInject(const TimedFault& fault) {
@@ -123,6 +129,8 @@ void Nemesis::Inject(const TimedFault& fault) {
     case Fault::kRing:
     case Fault::kFlap:
     case Fault::kClog:
+    case Fault::kCutLink:
+    case Fault::kSlowLink:
     case Fault::kStale: return InjectNetworkFault(fault);
     case Fault::kKill:
     case Fault::kRestart:
@@ -138,6 +146,11 @@ void Nemesis::Inject(const TimedFault& fault) {
     case Fault::kDrift:
     case Fault::kFreeze:
     case Fault::kSuspend: return InjectClockFault(fault);
+    case Fault::kZoneOutage: return StopZone(fault);
+    case Fault::kWrongClock: return SetWrongClock(fault);
+    case Fault::kRelabel:
+      return topology_.MoveToZone(fault.node, ZoneName(static_cast<std::uint64_t>(fault.first)));
+    case Fault::kRule: return topology_.ChangeRules(static_cast<std::uint64_t>(fault.first));
     case Fault::kPowerCut:
     case Fault::kDiskFull:
     case Fault::kDiskSlow:
@@ -164,6 +177,38 @@ void Nemesis::InjectNetworkFault(const TimedFault& fault) {
       SetDowntime(fault.node, fault.span / 4);
     });
   }
+}
+
+// The node's zone loses power, is cut off from the other zones, or freezes.
+void Nemesis::StopZone(const TimedFault& fault) {
+  TimedFault partition{.fault = Fault::kPartition, .node = fault.node, .span = fault.span};
+  const std::string zone = ZoneOf(topology_.labels(fault.node));
+  for (std::size_t i = 0; i < cluster_.size(); ++i) {
+    if (ZoneOf(topology_.labels(i)) != zone) continue;
+    if (fault.first == 0) {
+      InjectDiskFault({.fault = Fault::kPowerCut, .node = i, .span = fault.span});
+    } else if (fault.first == 1) {
+      partition.first |= std::int64_t{1} << i;
+    } else {
+      InjectProcessFault({.fault = Fault::kPause, .node = i, .span = fault.span});
+    }
+  }
+  if (partition.first != 0) InjectNetworkFault(partition);
+}
+
+void Nemesis::SetWrongClock(const TimedFault& fault) {
+  wrong_clocks_.insert(fault.node);
+  AddClockError(fault.node, fault.first);
+  Schedule(fault.span, [this, fault] { AddClockError(fault.node, -fault.first); });
+  // A process that starts has only the wall clocks to learn the time from.
+  for (std::size_t i = 0; i < cluster_.size(); ++i) {
+    if (fault.second > (i == fault.node ? 0 : 1)) cluster_.Kill(i);
+  }
+}
+
+void Nemesis::AddClockError(std::size_t node, std::int64_t ms) {
+  nodes_[node].clock_error_ms += ms;
+  cluster_.machine(node).clock().JumpWall(ms);
 }
 
 // The nodes stop receiving one after another. They resume in a different order, each with a burst
@@ -229,6 +274,10 @@ void Nemesis::AddCuts(const TimedFault& fault, std::set<Path>* cuts) const {
                                 std::pair(std::min(node, next), std::max(node, next));
           break;
         case Fault::kFlap: cut = (a == node && b == next) || (a == next && b == node); break;
+        case Fault::kCutLink:
+          cut = (a == node && std::cmp_equal(b + 1, fault.first)) ||
+                (fault.second != 0 && b == node && std::cmp_equal(a + 1, fault.first));
+          break;
         default: break;
       }
       if (cut && a != b) cuts->emplace(a, b);
@@ -256,6 +305,10 @@ void Nemesis::DegradeLink(const TimedFault& fault, LinkOptions* link) {
       link->in_order = false;
       link->max_delay = std::max(link->max_delay, Microseconds(fault.first));
       return;
+    case Fault::kSlowLink:
+      link->bytes_per_second =
+          static_cast<std::uint64_t>(std::max<std::int64_t>(fault.second, 1000));
+      return;
     default: return;
   }
 }
@@ -271,6 +324,7 @@ void Nemesis::ApplyEffects() {
     AddCuts(fault, &cuts);
     for (std::size_t other = 0; other < nodes_.size(); ++other) {
       if (other == fault.node) continue;
+      if (fault.fault == Fault::kSlowLink && !IsInMask(fault.first, other)) continue;
       const Path to(other, fault.node), from(fault.node, other);
       if (fault.fault == Fault::kClog || fault.fault == Fault::kStale) holds.insert(to);
       if (fault.fault == Fault::kStale) holds.insert(from);
@@ -513,6 +567,7 @@ void Nemesis::Stop(const std::vector<std::size_t>& dead) {
     for (const auto& executor : machine.executors()) executor->SetTaskDelay(Duration(0));
     machine.clock().ResumeWallClock();
     machine.clock().SetDrift(0);
+    AddClockError(i, -nodes_[i].clock_error_ms);
     SimFileSystem& disk = machine.disk();
     disk.EndStall();
     disk.EndSlowdowns();

@@ -17,6 +17,7 @@
 #include "sim/faults/fault_script.h"
 #include "sim/faults/membership_changer.h"
 #include "sim/faults/redundancy.h"
+#include "sim/faults/topology.h"
 
 namespace rutile::sim {
 
@@ -56,6 +57,12 @@ class Nemesis {
   const std::set<std::size_t>& lost() const { return lost_; }
   // Returns the object that performs the membership changes and leader transfers of the script.
   MembershipChanger& changer() { return changer_; }
+  // Returns the object that changes labels and placement rules.
+  Topology& topology() { return topology_; }
+  // Returns the nodes that kWrongClock has hit so far.
+  const std::set<std::size_t>& wrong_clocks() const { return wrong_clocks_; }
+  // Cuts the power of `nodes`, and keeps them down until a later call no longer names them.
+  void KeepDown(const std::set<std::size_t>& nodes);
 
  private:
   // A network fault that is in progress.
@@ -69,7 +76,8 @@ class Nemesis {
     std::optional<Duration> start_at = {};  // The restart time, set while it is down.
     std::int64_t crashes_left = 0;          // Power cuts left in the current crash loop.
     std::uint64_t changes = 0;              // Disk modifications before each of those power cuts.
-    bool cannot_list = false;  // The first directory listing of the next process fails.
+    bool cannot_list = false;         // The first directory listing of the next process fails.
+    std::int64_t clock_error_ms = 0;  // The sum of the kWrongClock faults in progress.
   };
 
   // Injects the fault, after finding the current leader if the fault targets it.
@@ -82,6 +90,9 @@ class Nemesis {
   void InjectClockFault(const TimedFault& fault);
   void InjectDiskFault(const TimedFault& fault);
   void InjectDiskError(const TimedFault& fault);
+  void StopZone(const TimedFault& fault);
+  void SetWrongClock(const TimedFault& fault);
+  void AddClockError(std::size_t node, std::int64_t ms);
   void Clog(const TimedFault& fault);
   void Flap(std::uint64_t effect);
   void Transfer(const TimedFault& fault);
@@ -115,8 +126,11 @@ class Nemesis {
   std::set<std::size_t> lost_;
   std::set<std::size_t> dead_;  // The subset of lost_ that is never restarted.
   std::set<std::size_t> expendable_;
+  std::set<std::size_t> kept_down_;
+  std::set<std::size_t> wrong_clocks_;
   Redundancy redundancy_{world_, cluster_};
   MembershipChanger changer_;
+  Topology topology_{world_, cluster_};
   bool stopped_ = false;
 };
 

@@ -35,6 +35,9 @@ class Turnover {
   void Tombstone(const std::set<std::size_t>& nodes);
   // Returns the nodes that have not joined yet or are tombstones.
   std::set<std::size_t> NonMembers() const;
+  bool IsLeaving(std::size_t node) const {
+    return wanted_.contains(node) && wanted_.at(node) == placement::StoreState::kDecommissioning;
+  }
   // Describes a node that has not reached its target state. Returns an empty string if all have.
   std::string DescribePending() const;
 

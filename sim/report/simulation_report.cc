@@ -21,8 +21,8 @@ std::string Show(Duration duration) {
 
 // Returns whether the fault affects more than the node that it names.
 bool AffectsAllNodes(Fault fault) {
-  constexpr std::array kAll = {Fault::kPartition, Fault::kBridge, Fault::kRing, Fault::kClog,
-                               Fault::kBlackout};
+  constexpr std::array kAll = {Fault::kPartition, Fault::kBridge,     Fault::kRing, Fault::kClog,
+                               Fault::kBlackout,  Fault::kZoneOutage, Fault::kRule};
   return std::find(kAll.begin(), kAll.end(), fault) != kAll.end();
 }
 

@@ -18,7 +18,7 @@ using engine::ColumnFamily;
 using mvcc::Timestamp;
 using Version = StoredTransactions::Version;
 
-bool IsTransactionKey(const std::string& key) {
+bool IsTransactionKey(std::string_view key) {
   static const std::string prefix = codec::DataKey(kTransactionPrefix);
   return key.starts_with(prefix);
 }
@@ -82,6 +82,7 @@ Result<StoredTransactions> TransactionRecords::Read(
   for (const RangeSnapshot& range : ranges) {
     const auto locks = range.snapshot->NewIterator(ColumnFamily::kLock, range.bounds);
     for (locks->Seek(range.bounds.lower); locks->Valid(); locks->Next()) {
+      if (!IsTransactionKey(locks->key())) continue;
       RUTILE_ASSIGN_OR_RETURN(const std::string key, mvcc::UserKeyOf(locks->key()));
       RUTILE_ASSIGN_OR_RETURN(const mvcc::Lock lock, mvcc::DecodeLock(locks->value()));
       StoredTransactions::Key& held = stored.keys[key];

@@ -35,8 +35,8 @@ void RegisterJobCalls(node::Node& node, rpc::Methods* methods) {
 FaultScript DrawSiteFaults(Random& random) {
   FaultScriptOptions options{.mean_interval = Seconds(3)};
   for (const FaultKind& kind : kFaultKinds) {
-    const bool is_excluded =
-        kind.is_permanent || (kind.fault >= Fault::kMembers && kind.fault <= Fault::kSuspend);
+    const bool is_excluded = kind.is_permanent || IsSiteFault(kind.fault) ||
+                             (kind.fault >= Fault::kMembers && kind.fault <= Fault::kSuspend);
     if (!is_excluded && random.OneIn(2)) options.faults.push_back({kind.fault});
   }
   FaultScript script = DrawFaults(random, options, kSiteNodes, kFaultyTime);
