@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <utility>
+#include <variant>
 
 namespace rutile::sim {
 
@@ -40,11 +41,12 @@ void ServiceProbe::Attempt(std::uint64_t id) {
     });
   }
   txn_.Begin([this, id](const client::TxnResult<std::shared_ptr<client::Transaction>>& begun) {
-    if (!begun.ok()) return Retry(id, begun.error().message);
-    const std::shared_ptr<client::Transaction>& transaction = begun.value();
+    if (const auto* error = std::get_if<client::TxnError>(&begun)) return Retry(id, error->message);
+    const std::shared_ptr<client::Transaction>& transaction = std::get<0>(begun);
     transaction->Put(fmt::format("drill-{}", transaction->start().value()), "v");
     transaction->Commit([this, id](const client::TxnResult<client::Timestamp>& committed) {
-      if (!committed.ok()) return Retry(id, committed.error().message);
+      if (const auto* error = std::get_if<client::TxnError>(&committed))
+        return Retry(id, error->message);
       pending_.erase(id);
     });
   });
