@@ -61,7 +61,7 @@ class LinksTest(ClusterTest):
         use('config set', 'log-level', 'info')
         if all_commands:
             use('region split', str(region_of(at, name)['region']), '--txn', '--at', name)
-            use('debug-bundle', '--output', self.path(name + '.tar'), '--profile-seconds', '0')
+            use('debug-bundle', '--out', self.path(name + '.tar'), '--profile-seconds', '0')
             for command in 'gc', 'events', 'config show':
                 use(command)
             for command in 'status', 'node list', 'doctor':
