@@ -39,7 +39,7 @@ rutile_library(client
 
 # The raw and transactional clients with a real clock and a gRPC transport. Applications link this.
 rutile_library(client_grpc
-  SOURCES client.cc grpc/network.cc
+  SOURCES client.cc grpc/network.cc grpc/proxy_finder.cc
   DEPS base client env transport_h2)
 # The public API is described in docs/client.md. Applications cannot use the core library on its own.
 rutile_install(client IN client NAME client_core
@@ -65,5 +65,5 @@ rutile_test(client
   DEPS base client codec env proto transport)
 
 rutile_test(client_grpc
-  SOURCES await_test.cc client_test.cc
+  SOURCES await_test.cc client_test.cc grpc/proxy_finder_test.cc
   DEPS base client_grpc engine env node api_admin)

@@ -21,6 +21,7 @@ rutile_library(transport_h2
     h2/listen_address.cc
     h2/message_reader.cc
     h2/protocol_detector.cc
+    h2/routed_channel.cc
     h2/tls.cc
   DEPS base env proto transport
   LIBS Nghttp2::nghttp2 OpenSSL::SSL ZLIB::ZLIB)

@@ -24,7 +24,7 @@ class Firewall:
     """
 
     def __init__(self, nodes):
-        self.blocked = set()  # It has pairs of the node that connects and the node that listens.
+        self.blocked = set()  # It has pairs of the node that connects (None for clients) and the node that listens.
         self._ports = {node: free_port() for node in nodes}
         for node, port in self._ports.items():
             node.listen = f'127.0.0.1:{port}'

@@ -93,6 +93,12 @@ class Links(LinksTest):
         self.firewall.blocked = set()
         self.await_health()
 
+    def test_a_client_reaches_a_leader_through_another_node(self):
+        self.start(has_firewall=True)
+        self.firewall.blocked = {(None, await_leader(self.nodes))}
+        self.assert_ok(run('txn', *FOREVER, at=self.at, stdin='put key forwarded\n'))
+        self.watch.await_line('forwarded')
+
     def test_no_command_waits_for_a_frozen_first_endpoint(self):
         self.start(has_firewall=False)
         leader = await_leader(self.nodes)
@@ -115,6 +121,12 @@ class AllFaults(LinksTest):
                 self.report(' and '.join(f'{source.name} to {to.name}' for source, to in blocked), one)
                 self.firewall.blocked = set()
                 self.await_health()
+
+    def test_each_link_of_a_client(self):
+        self.start(has_firewall=True)
+        for node in self.nodes:
+            self.firewall.blocked = {(None, node)}
+            self.report(f'client to {node.name}', node)
 
     def test_each_frozen_node(self):
         self.start(has_firewall=False)

@@ -8,10 +8,19 @@
 #include "transport/h2/h2_channel.h"
 #include "transport/h2/listen_address.h"
 #include "transport/h2/metadata.h"
+#include "transport/h2/routed_channel.h"
 
 namespace rutile::client {
 
 using transport::TlsContext;
+
+Network::Network(const ClientOptions& options)
+    : options_(options),
+      token_(options.token),
+      proxies_(*known_, clock_, [this](const auto& proxy, const std::string& address) {
+        return transport::NewChannelVia(proxy, address, loop_,
+                                        ChannelOptionsFor(/*names_cluster=*/true));
+      }) {}
 
 Result<std::unique_ptr<Network>> Network::Open(const ClientOptions& options) {
   if (options.endpoints.empty()) {
@@ -37,13 +46,19 @@ WatchEnvironment Network::Environment(TxnClientOptions options) {
   options.endpoints = options_.endpoints;
   options.known = known_;
   const auto connect = [this](const std::string& address) {
-    return NewChannel(address, /*names_cluster=*/true);
+    return transport::NewRoutedChannel(
+        address,
+        {.find_proxy = [this, address] { return proxies_.Find(address); },
+         .on_unreachable = [this, address] { proxies_.Check(address); }},
+        loop_, ChannelOptionsFor(/*names_cluster=*/true));
   };
   // Each stream has its own connection, which closes when the stream ends.
-  const auto open_stream = [connect](const std::string& address, const std::string& method,
-                                     const transport::Message& received,
-                                     std::unique_ptr<transport::StreamHandler> handler) {
-    return connect(address)->OpenStream(method, received, std::move(handler));
+  const auto open_stream = [this](const std::string& address, const std::string& method,
+                                  const transport::Message& received,
+                                  std::unique_ptr<transport::StreamHandler> handler) {
+    return transport::NewChannelVia(proxies_.Find(address), address, loop_,
+                                    ChannelOptionsFor(/*names_cluster=*/true))
+        ->OpenStream(method, received, std::move(handler));
   };
   const auto create_file = []() -> Result<TemporaryFile> {
     std::uint64_t free_bytes = 0;
@@ -61,6 +76,10 @@ WatchEnvironment Network::Environment(TxnClientOptions options) {
 
 std::unique_ptr<transport::Channel> Network::NewChannel(const std::string& address,
                                                         bool names_cluster) {
+  return transport::NewH2Channel(address, loop_, ChannelOptionsFor(names_cluster));
+}
+
+transport::ChannelOptions Network::ChannelOptionsFor(bool names_cluster) {
   const auto metadata = [this, names_cluster] {
     MutexLock lock(mutex_);
     transport::Metadata headers = transport::MakeAuthMetadata(token_);
@@ -70,8 +89,7 @@ std::unique_ptr<transport::Channel> Network::NewChannel(const std::string& addre
     return headers;
   };
   // Other gRPC servers treat more frequent pings as an attack.
-  return transport::NewH2Channel(
-      address, loop_, {.keepalive_interval = Seconds(10), .tls = tls_, .metadata = metadata});
+  return {.keepalive_interval = Seconds(10), .tls = tls_, .metadata = metadata};
 }
 
 std::string Network::ReadTlsFiles() const {

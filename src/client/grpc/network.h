@@ -6,6 +6,7 @@
 #include "base/mutex.h"
 #include "base/random.h"
 #include "client/client.h"
+#include "client/grpc/proxy_finder.h"
 #include "client/routing/known_cluster.h"
 #include "client/watch/new_watch.h"
 #include "env/posix/event_loop.h"
@@ -31,7 +32,8 @@ class Network {
   std::unique_ptr<transport::Channel> NewChannel(const std::string& address, bool names_cluster);
 
  private:
-  explicit Network(const ClientOptions& options) : options_(options), token_(options.token) {}
+  explicit Network(const ClientOptions& options);
+  transport::ChannelOptions ChannelOptionsFor(bool names_cluster);
   std::string ReadTlsFiles() const;
   void PollCredentials();
   // Returns whether it has switched to new credentials.
@@ -46,6 +48,7 @@ class Network {
   std::string token_ GUARDED_BY(mutex_);
   const posix::BootClock clock_;
   SeededRandom random_{posix::RandomSeed()};
+  ProxyFinder proxies_;
   // The loop ends first, because objects that it destroys may post to the executor.
   posix::ThreadExecutor executor_{"client"};
   posix::EventLoop loop_{"connections"};

@@ -388,10 +388,12 @@ class ServerStream final : public transport::H2Stream {
   void ForwardTo(const std::string& node) {
     forwarded_ = std::make_shared<ForwardedCall>(weak_from_this());
     Guard* const guard = shared_.options.guard;
-    connection_.forwarder().Forward(
-        node, path_, timeout_,
-        guard == nullptr ? transport::Metadata() : guard->ForwardingMetadata(TakeCredentials()),
-        forwarded_);
+    transport::Metadata metadata;
+    if (guard != nullptr) metadata = guard->ForwardingMetadata(TakeCredentials());
+    // A node of another cluster may have taken over the address.
+    const std::string& cluster = shared_.options.cluster_id;
+    if (!cluster.empty()) metadata.emplace_back(transport::kClusterId, cluster);
+    connection_.forwarder().Forward(node, path_, timeout_, metadata, forwarded_);
   }
   bool ConsumeRaw(std::string_view bytes) override {
     if (http_ != nullptr) {

@@ -1,13 +1,11 @@
 #include "server/peers/peer_network.h"
 
-#include <map>
 #include <string_view>
 #include <utility>
 
-#include "base/mutex.h"
 #include "base/random.h"
 #include "transport/h2/h2_channel.h"
-#include "transport/h2/metadata.h"
+#include "transport/h2/routed_channel.h"
 
 namespace rutile::server {
 namespace {
@@ -39,41 +37,6 @@ node::PeerRouter::Options RouterOptionsOf(const rpc::PeerTransportOptions& peer,
           .introduction = introduction,
           .admit = admit};
 }
-
-// Calls one node, directly or through the rpc::Forwarder of a proxy. Thread-safe.
-class RoutedChannel final : public client::Channel {
- public:
-  RoutedChannel(std::string address, const node::PeerRouter& router, posix::EventLoop& loop,
-                transport::ChannelOptions options)
-      : address_(std::move(address)), router_(router), loop_(loop), options_(std::move(options)) {}
-
-  void Call(std::string method, std::string request, Duration timeout, Callback done) override {
-    ChannelTo(router_.FindProxy(address_).value_or(address_))
-        .Call(std::move(method), std::move(request), timeout, std::move(done));
-  }
-
- private:
-  client::Channel& ChannelTo(const std::string& hop) {
-    MutexLock lock(mutex_);
-    std::unique_ptr<client::Channel>& channel = channels_[hop];
-    if (channel != nullptr) return *channel;
-    transport::ChannelOptions options = options_;
-    if (hop != address_) {
-      transport::Metadata metadata = transport::MakeAuthMetadata(options.token);
-      metadata.emplace_back("tikv-forwarded-host", address_);
-      options.metadata = [metadata] { return metadata; };
-    }
-    channel = transport::NewH2Channel(hop, loop_, options);
-    return *channel;
-  }
-
-  const std::string address_;
-  const node::PeerRouter& router_;
-  posix::EventLoop& loop_;
-  const transport::ChannelOptions options_;
-  Mutex mutex_;
-  std::map<std::string, std::unique_ptr<client::Channel>> channels_ GUARDED_BY(mutex_);
-};
 
 }  // namespace
 
@@ -107,7 +70,8 @@ void PeerNetwork::SetAddresses(const std::vector<placement::Member>& members) {
 client::Connect PeerNetwork::RoutedChannels(posix::EventLoop& loop,
                                             transport::ChannelOptions options) const {
   return [this, &loop, options = std::move(options)](const std::string& address) {
-    return std::make_unique<RoutedChannel>(address, *router_, loop, options);
+    const auto find_proxy = [this, address] { return router_->FindProxy(address); };
+    return transport::NewRoutedChannel(address, {.find_proxy = find_proxy}, loop, options);
   };
 }
 
