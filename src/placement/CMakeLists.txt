@@ -75,6 +75,7 @@ rutile_test(placement
     group/leadership_test.cc
     group/proposer_test.cc
     keyspace/keyspace_test.cc
+    rules/rules_test.cc
     state_machine_test.cc
     tso/clock_sync_test.cc
     tso/cluster_clock_test.cc

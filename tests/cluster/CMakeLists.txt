@@ -36,6 +36,7 @@ set(soak_cases
     test_kept.Kept.test_on_a_disk_that_it_fills_by_itself
     test_links.AllFaults
     test_request_limits.LargestRequests.test_every_method_answers_its_largest_requests
+    test_rules.Partitions
     test_scenarios.Scenarios.test_all_files_play)
 
 # With all features on, a file runs in soak unless it is listed here.

@@ -10,7 +10,7 @@ from features import without
 from harness import PATIENCE_SECONDS, ClusterTest, free_port, page, run, wait_until
 
 MAX_BODY = 1 << 20
-BUNDLES = b'POST /pd/api/v1/config/placement-rule HTTP/1.1\r\n'
+RULES = b'POST /pd/api/v1/config/rules HTTP/1.1\r\n'
 PING = b'GET /pd/api/v1/ping HTTP/1.1\r\n\r\n'
 PAUSE = json.dumps({'id': 'load', 'labels': [{'key': 'schedule', 'value': 'deny', 'ttl': '1h0m0s'}],
                     'rule_type': 'key-range', 'data': [{'start_key': '61', 'end_key': '62'}]}).encode()
@@ -33,11 +33,11 @@ def exchange(port, request):
         return read_response(connection)
 
 
-def sized(body, head=BUNDLES):
+def sized(body, head=RULES):
     return head + b'Content-Length: %d\r\n\r\n' % len(body) + body
 
 
-def chunked(body, head=BUNDLES):
+def chunked(body, head=RULES):
     pieces = [body[at:at + 60_000] for at in range(0, len(body), 60_000)] + [b'']
     return head + b'Transfer-Encoding: chunked\r\n\r\n' + b''.join(b'%x\r\n%s\r\n' % (len(p), p) for p in pieces)
 
@@ -51,7 +51,7 @@ class BothPorts(ClusterTest):
 
     def test_sizes_and_framing_are_limited(self):
         largest = b'[]'.ljust(MAX_BODY)
-        compressed = BUNDLES + b'Content-Encoding: gzip\r\n'
+        compressed = RULES + b'Content-Encoding: gzip\r\n'
         cases = {
             'the largest body': (sized(largest), 200),
             'a larger body': (sized(largest + b' '), 413),
@@ -59,10 +59,10 @@ class BothPorts(ClusterTest):
             'a larger chunked body': (chunked(largest * 3), 413),
             'the largest compressed body': (chunked(gzip.compress(largest), compressed), 200),
             'a larger compressed body': (chunked(gzip.compress(largest + b' '), compressed), 413),
-            'a body without length is no body': (BUNDLES + b'\r\n' + largest, 400),
-            'two lengths': (chunked(b'[]', BUNDLES + b'Content-Length: 2\r\n'), 400),
+            'a body without length is no body': (RULES + b'\r\n' + largest, 400),
+            'two lengths': (chunked(b'[]', RULES + b'Content-Length: 2\r\n'), 400),
             'a long header': (b'GET /pd/health HTTP/1.1\r\nA: ' + b'a' * (16 << 10) + b'\r\n\r\n', 413),
-            'an endless chunk extension': (BUNDLES + b'Transfer-Encoding: chunked\r\n\r\n1;' + b'a' * MAX_BODY, 413),
+            'an endless chunk extension': (RULES + b'Transfer-Encoding: chunked\r\n\r\n1;' + b'a' * MAX_BODY, 413),
             'deep JSON': (sized(b'[' * 400_000 + b']' * 400_000), 400),
             'many JSON objects': (sized(b'[' + b'{},' * 50_000 + b'{}]'), 400),
         }
@@ -93,7 +93,7 @@ class BothPorts(ClusterTest):
             self.assertEqual((status, body), (200, b'{"version":"v8.5.0"}'))
             self.assertIn(b'Connection: close', head)
             with connect(port) as connection:
-                connection.sendall(BUNDLES + b'Expect: 100-continue\r\nContent-Length: 2\r\n\r\n')
+                connection.sendall(RULES + b'Expect: 100-continue\r\nContent-Length: 2\r\n\r\n')
                 self.assertEqual(connection.recv(100), b'HTTP/1.1 100 Continue\r\n\r\n')
                 connection.sendall(b'[]')
                 self.assertEqual(read_response(connection)[0], 200)
@@ -144,13 +144,14 @@ class BothPorts(ClusterTest):
     def test_http2_has_the_same_limits(self):
         port, _ = self.start()
 
-        def post(body, *flags):
+        def post(body, *flags, route='rules'):
             return subprocess.run(
                 ['curl', '-s', '--noproxy', '*', '--http2-prior-knowledge', '-o', os.devnull, '-w', '%{http_code}',
-                 '--data-binary', '@-', *flags, f'http://127.0.0.1:{port}/pd/api/v1/config/placement-rule'],
+                 '--data-binary', '@-', *flags, f'http://127.0.0.1:{port}/pd/api/v1/config/{route}'],
                 input=body, capture_output=True, timeout=PATIENCE_SECONDS).stdout
         self.assertEqual(post(b'[]'.ljust(MAX_BODY)), b'200')
         self.assertEqual(post(b'[]'.ljust(MAX_BODY + 1)), b'413')
+        self.assertEqual(post(b'[]'.ljust(MAX_BODY + 1), route='rules/batch'), b'200')
         self.assertEqual(post(gzip.compress(b'[]'.ljust(MAX_BODY + 1)), '-H', 'Content-Encoding: gzip'), b'413')
         self.assertEqual(post(b'[]', '-H', 'Origin: null'), b'403')
 

@@ -39,13 +39,10 @@ class OnePort(TlsTest):
         self.assertRegex(exchange(node.port, b'GET /metrics HTTP/1.1\r\n\r\n'), b'(?s)^HTTP/1.1 404.*does not serve GET /metrics')
 
     @without('tls', 'access')  # It uses plain sockets.
-    def test_placement_rules_and_attributes_are_rejected(self):
+    def test_a_request_may_arrive_in_pieces(self):
         port = self.serving().port
-        self.assertIn(b' 200 ', post(port, 'config/placement-rule', [{'group_id': 'TiDB_DDL_1', 'rules': None}]))
+        self.assertIn(b' 200 ', post(port, 'config/placement-rule?partial=true', [{'group_id': 'TiDB_DDL_1', 'rules': None}]))
         self.assertIn(b' 400 ', post(port, 'config/placement-rule', 7))
-        for route, body in (('config/placement-rule', [{'rules': [{'count': 5}]}]),
-                            ('config/region-label/rule', {'labels': [{'key': 'merge_option'}]})):
-            self.assertRegex(post(port, route, body), b'(?s)^HTTP/1.1 400.*no placement policies')
 
     @without('tls', 'access')  # It uses plain sockets.
     def test_what_is_no_request_is_refused(self):

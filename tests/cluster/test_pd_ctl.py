@@ -48,14 +48,13 @@ UNSUPPORTED = [
     ('scheduler config balance-leader-scheduler', 'GET scheduler-config/balance-leader-scheduler/list', 'always on'),
     (f'scheduler config {EVICT} set batch 5', f'POST scheduler-config/{EVICT}/config', 'no settings'),
     ('scheduler describe balance-region-scheduler', 'GET schedulers/diagnostic/balance-region-scheduler', 'always on'),
-    ('config set max-replicas 5', 'POST config', 'rutile node replicas'),
+    ('config placement-rules disable', 'POST config', 'always enabled'),
     ('config set leader-schedule-limit 5', 'POST config', 'rutile config set'),
     ('config set cluster-version 9.0.0', 'POST config/cluster-version', 'no equivalent'),
     ('config show server', 'GET config/pd-server', 'rutile config show'),
     ('config show label-property', 'GET config/label-property', 'rutile node drain'),
     ('config show replication-mode', 'GET config/replication-mode', 'no equivalent'),
     ('config show service-middleware', 'GET service-middleware/config', 'no equivalent'),
-    ('config placement-rules rule-group show', 'GET config/rule_groups', 'rutile node replicas'),
     ('keyspace list', 'GET /pd/api/v2/keyspaces', 'rutile keyspace list'),
     ('keyspace update-state a disabled', 'PUT /pd/api/v2/keyspaces/a/state', 'rutile keyspace set-state'),
     ('keyspace-group', 'GET /pd/api/v2/tso/keyspace-groups', 'no equivalent'),
@@ -277,6 +276,27 @@ class Commands:
         for command, request, message in UNSUPPORTED:
             with self.subTest(command):
                 self.fails(command, request, message, None if request.startswith('GET') else {})
+
+    def test_placement_rules(self):
+        self.start(1)
+        for name, value in (('max-replicas', 5), ('location-labels', 'zone,rack'), ('isolation-level', 'zone')):
+            self.ctl(f'config set {name} {value}', 'POST config', {name: value})
+            self.assertEqual(self.ctl('config show replication', 'GET config/replicate')[name], value)
+
+        def rules(command, request, body=None):
+            return self.ctl('config placement-rules ' + command, request, body)
+        rules('enable', 'POST config', {'enable-placement-rules': 'true'})
+        (default,) = rules('show', 'GET config/rules')
+        self.assertEqual((default['count'], default['location_labels']), (5, ['zone', 'rack']))
+        saved = [default | {'count': 3}, default | {'group_id': 'extra', 'count': 1}]
+        rules(f'save --in {self.file("rules", json.dumps(saved))}', 'POST config/rules/batch',
+              [rule | {'action': 'add'} for rule in saved])
+        self.assertEqual(self.ctl('config show replication', 'GET config/replicate')['max-replicas'], 3)
+        rules('rule-group set extra 7 true', 'POST config/rule_group', {'id': 'extra', 'index': 7, 'override': True})
+        self.assertEqual(rules('rule-bundle get extra', 'GET config/placement-rule/extra'),
+                         {'group_id': 'extra', 'group_index': 7, 'group_override': True, 'rules': saved[1:]})
+        rules('rule-bundle delete --regexp x.r', 'DELETE config/placement-rule/x.r?regexp')
+        self.assertEqual([group['id'] for group in rules('rule-group show', 'GET config/rule_groups')], ['pd'])
 
 
 class Requests(Commands, ClusterTest):

@@ -265,8 +265,6 @@ class Statements(StatementTest):
         self.sql('set global tidb_ddl_error_count_limit = 2')
         self.addCleanup(self.sql, 'set global tidb_ddl_error_count_limit = default')
         self.assert_refused('create resource group few ru_per_sec = 10', "only the resource group 'default'")
-        self.sql('create table placed (id int)')
-        self.assert_refused("alter table placed attributes 'merge_option=deny'", 'no placement policies or attributes')
 
     def test_the_regions_of_a_table_with_affinity_get_one_leader(self):
         self.sql('create table near (id int primary key)')
