@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "base/json.h"
@@ -11,16 +12,15 @@
 namespace rutile::cmd {
 
 Result<nlohmann::json> CallPdHttp(ClientSession& session, const std::string& method,
-                                  const std::string& target, const nlohmann::json& body) {
+                                  const std::string& target, const std::string& body) {
   // This skips nodes that are down, frozen or of another cluster, and explains TLS errors.
   RUTILE_RETURN_IF_ERROR(
       session.CallAny("/pdpb.PD/GetMembers", pdpb::GetMembersRequest(), "is not a node", Seconds(1))
           .status());
   const ClientFlags& flags = session.flags();
   const std::string& address = session.last_address();
-  const std::string text = DumpJson(body);
   external::s3::HttpRequest request{.method = method,
-                                    .body = text,
+                                    .body = body,
                                     .ca_file = flags.tls.ca,
                                     .max_response_bytes = std::size_t{256} << 20,
                                     .direct_timeout_ms = flags.timeout_ms,

@@ -1,6 +1,6 @@
 #pragma once
 
-#include <nlohmann/json.hpp>
+#include <nlohmann/json_fwd.hpp>
 #include <string>
 
 #include "base/status.h"
@@ -13,6 +13,6 @@ namespace rutile::cmd {
 // it begins with a slash. Only a POST has a body. A rejection becomes an error with the node's
 // reason: kNotFound for 404, and kFailedPrecondition for the other client errors.
 Result<nlohmann::json> CallPdHttp(ClientSession& session, const std::string& method,
-                                  const std::string& target, const nlohmann::json& body = {});
+                                  const std::string& target, const std::string& body = {});
 
 }  // namespace rutile::cmd

@@ -47,7 +47,8 @@ class RuleTest(ClusterTest):
     def send(self, method, route, body=None, status=200):
         """Repeats the request as PD's client does, because a busy machine can lose a leader at any time."""
         text = body if body is None or isinstance(body, str) else json.dumps(body)
-        answer = wait_until(route, lambda: (got := request(self.at, method, '/pd/api/v1/' + route, text))[0] < 503 and got)
+        path = '/pd/api/v1/' + route
+        answer = wait_until(route, lambda: (got := request(self.at, method, path, text))[0] < 503 and got)
         self.assertEqual(answer[0], status, answer[1])
         return answer[1]
 
@@ -71,7 +72,8 @@ class RuleTest(ClusterTest):
         return [f'{rule["group_id"]}/{rule["id"]}' for rule in self.get(route)]
 
     def region(self, key):
-        return wait_until('the region', lambda: self.get(f'regions/key?format=hex&limit=1&key={key.hex()}')['regions'])[0]
+        route = f'regions/key?format=hex&limit=1&key={key.hex()}'
+        return wait_until('the region', lambda: self.get(route)['regions'])[0]
 
     def layout(self, key):
         """Returns the zones of a region's leader, voters and learners."""
@@ -81,7 +83,8 @@ class RuleTest(ClusterTest):
             for role in ('Voter', 'Learner')))
 
     def state(self, first, last=None):
-        return self.get(f'regions/replicated?startKey={table_key(first).hex()}&endKey={table_key((last or first) + 1).hex()}')
+        start, end = table_key(first), table_key((last or first) + 1)
+        return self.get(f'regions/replicated?startKey={start.hex()}&endKey={end.hex()}')
 
     def rule(self, line):
         extra = features.keyspace_flags(harness.enabled.names) if '--prefix' in line else ()
@@ -135,8 +138,10 @@ class Routes(RuleTest):
                 ('invalid op', on('a', op='near')), ('can not match any store', on('disk', 'ssd')),
                 ('does not match group', {'group_id': 'other'}), ('witnesses', {'is_witness': True}),
                 ('isolation level', {'isolation_level': 'rack'}), ('leader or voter', {'role': 'follower'}),
-                ('multiple leader', {'role': 'leader'}, {'role': 'leader'}), ('more than 11', {'count': 6}, {'count': 6}),
-                ('should be encoded', {'start_key': table_key(2).hex() + 'ff'}), ('exceeds', {'id': 'x' * (3 << 20)})):
+                ('multiple leader', {'role': 'leader'}, {'role': 'leader'}),
+                ('more than 11', {'count': 6}, {'count': 6}),
+                ('should be encoded', {'start_key': table_key(2).hex() + 'ff'}),
+                ('exceeds', {'id': 'x' * (3 << 20)})):
             with self.subTest(words):
                 self.assertIn(words, self.send('POST', BUNDLES, [bundle(1, {}), bundle(2, *rules)], 400))
         for body in ('[{"group_id":"g","rules":[0]}]', '[{"group_id":"g","rules":[{"":9}]}]', '[[[[}]]]', '[{}]', '[]'):
@@ -185,7 +190,8 @@ class Commands(RuleTest):
     def test_replicas_and_leaders_follow_rules(self):
         self.start_zones('abcd')
         self.assert_ok(run('put', 'hot:1', 'v', '--timeout-ms', '100000', at=endpoints(self.nodes)))
-        self.assert_ok(self.rule('set hot --prefix hot: --on zone!=a --leader-on zone=d --learners 1 --learners-on zone=a'))
+        self.assert_ok(self.rule(
+            'set hot --prefix hot: --on zone!=a --leader-on zone=d --learners 1 --learners-on zone=a'))
         self.assert_ok(self.rule('set few --prefix hot:few --replicas 1 --on zone=b'))
         self.send('POST', BUNDLES, [bundle(100, {'count': 3, **on('zone', 'c')})])
         wait_until('the states', lambda: self.states() == {
@@ -194,7 +200,8 @@ class Commands(RuleTest):
         wait_until('the leaders', lambda: (self.layout(hot), self.layout(few)) == (('d', 'bcd', 'a'), ('b', 'b', '')))
         self.assertGreaterEqual(len(self.layout(table_key(100))[1]), 3)
         detail = self.get(f'config/rules/region/{self.region(hot)["id"]}/detail')
-        self.assertEqual([sorted(peer['store_id'] for peer in fit['peers']) for fit in detail['rule-fits']], [[4], [2, 3], [1]])
+        self.assertEqual([sorted(peer['store_id'] for peer in fit['peers']) for fit in detail['rule-fits']],
+                         [[4], [2, 3], [1]])
         add = {'name': 'add-peer', 'region_id': self.region(few)['id'], 'store_id': 1}
         self.assertIn('matches no placement rule', self.send('POST', 'operators', add, 400))
         self.assertRegex(self.assert_ok(self.rule('list')).stdout, r'few .*hot:few, .*hot:fex\): 1 voter on zone=b\n')
@@ -255,14 +262,16 @@ class Partitions(RuleTest):
         rules = [{'role': 'leader', **on('zone', 'c')}, on('zone', 'b'), on('zone', 'a')]
         table = bundle(999, *rules, partitions=PARTITIONS)
         self.timed('one bundle', lambda: self.send('POST', BUNDLES, [table]))
-        self.timed('splits and leaders', lambda: wait_until('the table', lambda: self.state(999, PARTITIONS[-1]) == 'REPLICATED'))
+        self.timed('splits and leaders',
+                   lambda: wait_until('the table', lambda: self.state(999, PARTITIONS[-1]) == 'REPLICATED'))
         self.assertEqual(self.layout(table_key(5000))[1], 'abc')
         parts = [bundle(part, *rules, index=80) for part in PARTITIONS]
         labels = [attribute(part, merge_option='deny') for part in PARTITIONS]
         self.timed('8,192 bundles', lambda: self.send('POST', BUNDLES, parts))
         self.timed('8,192 attributes', lambda: self.send('PATCH', LABELS, {'sets': labels}))
         self.timed('500 single bundles', lambda: [self.send('POST', BUNDLES, [one]) for one in parts[:500]])
-        self.timed('500 single attributes', lambda: [self.send('PATCH', LABELS, {'sets': [one]}) for one in labels[:500]])
+        self.timed('500 single attributes',
+                   lambda: [self.send('PATCH', LABELS, {'sets': [one]}) for one in labels[:500]])
         self.timed('rutile rule list', lambda: self.assertEqual(len(self.states()), 2 + len(parts)))
         self.at.kill()
         self.at.start().await_listening()

@@ -31,7 +31,8 @@ class Placement(SqlTest):
         """Returns the pairs of a store and whether it leads."""
         return {tuple(map(int, row)) for row in self.sql(
             'select store_id, is_leader from information_schema.tikv_region_peers join '
-            f"information_schema.tikv_region_status using (region_id) where db_name = 'test' and table_name = '{table}'")}
+            'information_schema.tikv_region_status using (region_id) '
+            f"where db_name = 'test' and table_name = '{table}'")}
 
     def await_east(self, table):
         self.await_state(table, 'SCHEDULED')
@@ -66,5 +67,6 @@ class Placement(SqlTest):
 
     @mock.patch.object(harness, 'PATIENCE_SECONDS', 1800)
     def test_the_most_partitions_follow_a_policy(self):
-        self.sql('create table wide (id int primary key) placement policy = east partition by hash (id) partitions 8192')
+        self.sql('create table wide (id int primary key) placement policy = east '
+                 'partition by hash (id) partitions 8192')
         self.await_east('wide')

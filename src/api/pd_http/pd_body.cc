@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
 
@@ -13,11 +14,12 @@ namespace rutile::rpc {
 
 Status MalformedBody(std::string_view why) { return Status(Code::kInvalidArgument, why); }
 
-Result<BodyJson> ParseBody(std::string_view body, BodyJson::value_t type) {
+Result<BodyJson> ParseBody(std::string_view body, BodyType type) {
   BodyJson json = ParseJson<BodyJson>(body);
-  if (json.type() == type) return Result<BodyJson>(std::move(json));
+  const bool is_array = type == BodyType::kArray;
+  if (is_array ? IsList(json) : json.is_object()) return Result<BodyJson>(std::move(json));
   return MalformedBody(fmt::format("the body must be a JSON {} that is nested at most {} deep",
-                                   BodyJson(type).type_name(), kMaxJsonDepth));
+                                   is_array ? "array" : "object", kMaxJsonDepth));
 }
 
 const BodyJson& MemberOf(const BodyJson& object, const char* name) {
@@ -79,8 +81,7 @@ Result<std::string> OptionalStringMember(const BodyJson& object, const char* nam
   return StringMember(object, name);
 }
 
-Result<ItemizedBody> ItemizedBody::Parse(std::string_view body, BodyJson::value_t type,
-                                         std::size_t depth) {
+Result<ItemizedBody> ItemizedBody::Parse(std::string_view body, BodyType type, std::size_t depth) {
   constexpr std::size_t kMaxTreeBytes = std::size_t{3} << 20;
   ItemizedBody parsed;
   std::string outline;
@@ -104,14 +105,15 @@ Result<ItemizedBody> ItemizedBody::Parse(std::string_view body, BodyJson::value_
         "a rule, or the body without its rules, exceeds {} bytes; send smaller requests",
         kMaxTreeBytes));
   }
-  RUTILE_ASSIGN_OR_RETURN(parsed.root, ParseBody(outline.append(body.substr(copied)), type));
+  RUTILE_ASSIGN_OR_RETURN(BodyJson tree, ParseBody(outline.append(body.substr(copied)), type));
+  parsed.root = std::make_shared<const BodyJson>(std::move(tree));
   return parsed;
 }
 
 Result<BodyJson> ItemizedBody::Item(const BodyJson& placeholder) const {
   const BodyJson& position = MemberOf(placeholder, "");
   if (!position.is_number_unsigned()) return MalformedBody("a rule must be a JSON object");
-  return ParseBody(items[position.get<std::size_t>()], BodyJson::value_t::object);
+  return ParseBody(items[position.get<std::size_t>()], BodyType::kObject);
 }
 
 }  // namespace rutile::rpc

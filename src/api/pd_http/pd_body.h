@@ -2,7 +2,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <nlohmann/json.hpp>
+#include <memory>
+#include <nlohmann/json_fwd.hpp>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,7 +16,9 @@ namespace rutile::rpc {
 using BodyJson = nlohmann::json;
 
 Status MalformedBody(std::string_view why);
-Result<BodyJson> ParseBody(std::string_view body, BodyJson::value_t type);
+// An array may also be null.
+enum class BodyType : std::uint8_t { kObject, kArray };
+Result<BodyJson> ParseBody(std::string_view body, BodyType type);
 
 // Returns null if the member is absent, or if `object` is not an object.
 const BodyJson& MemberOf(const BodyJson& object, const char* name);
@@ -35,13 +38,12 @@ Result<bool> BoolMember(const BodyJson& object, const char* name);
 // body would take up to 30 times its size. It refers to the text of the body.
 struct ItemizedBody {
   // Each item is inside `depth` arrays and objects. The root must have `type`.
-  static Result<ItemizedBody> Parse(std::string_view body, BodyJson::value_t type,
-                                    std::size_t depth);
+  static Result<ItemizedBody> Parse(std::string_view body, BodyType type, std::size_t depth);
 
   // Parses the item that `placeholder` stands for. REQUIRES: it is at the items' depth in `root`.
   Result<BodyJson> Item(const BodyJson& placeholder) const;
 
-  BodyJson root;
+  std::shared_ptr<const BodyJson> root;
   std::vector<std::string_view> items;
 };
 

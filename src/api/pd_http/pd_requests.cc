@@ -12,7 +12,6 @@
 #include "api/pd_http/route_advice.h"
 #include "base/hex.h"
 #include "base/text.h"
-#include "base/trim.h"
 #include "crypto/digest.h"
 #include "placement/keyspace/keyspace.h"
 #include "schedule/plan/temporary_limits.h"
@@ -231,17 +230,17 @@ Result<std::uint64_t> ParseTtlMillis(std::string_view text) {
 }
 
 Result<LabelRulePatch> ParseLabelRule(std::string_view body, std::uint64_t now_ms) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson rule, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson rule, ParseBody(body, BodyType::kObject));
   LabelRulePatch patch;
   RUTILE_RETURN_IF_ERROR(ReadLabelRule(rule, now_ms, &patch));
   return patch;
 }
 
 Result<LabelRulePatch> ParseLabelRulePatch(std::string_view body, std::uint64_t now_ms) {
-  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyJson::value_t::object, 2));
+  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyType::kObject, 2));
   LabelRulePatch patch;
-  RUTILE_ASSIGN_OR_RETURN(patch.deletes, ReadStrings(MemberOf(json.root, "deletes"), "'deletes'"));
-  const BodyJson& sets = MemberOf(json.root, "sets");
+  RUTILE_ASSIGN_OR_RETURN(patch.deletes, ReadStrings(MemberOf(*json.root, "deletes"), "'deletes'"));
+  const BodyJson& sets = MemberOf(*json.root, "sets");
   if (!IsList(sets)) return MalformedBody("'sets' must be an array of rules");
   for (const BodyJson& item : sets) {
     RUTILE_ASSIGN_OR_RETURN(const BodyJson rule, json.Item(item));
@@ -251,14 +250,14 @@ Result<LabelRulePatch> ParseLabelRulePatch(std::string_view body, std::uint64_t 
 }
 
 Result<std::vector<std::string>> ParseRuleIds(std::string_view body) {
-  if (body.empty() || Trim(body) == "null") return std::vector<std::string>();
-  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyJson::value_t::array, 1));
-  return ReadStrings(json.root, "ids");
+  if (body.empty()) return std::vector<std::string>();
+  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyType::kArray, 1));
+  return ReadStrings(*json.root, "ids");
 }
 
 Result<schedule::AffinityGroups> ParseAffinityGroups(std::string_view body,
                                                      std::uint64_t now_seconds) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyType::kObject));
   const BodyJson& inputs = MemberOf(json, "affinity_groups");
   if (!inputs.is_object() || inputs.empty()) {
     return MalformedBody("'affinity_groups' must map at least one id to its ranges");
@@ -273,7 +272,7 @@ Result<schedule::AffinityGroups> ParseAffinityGroups(std::string_view body,
 }
 
 Result<AffinityGroupDeletion> ParseAffinityGroupDeletion(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyType::kObject));
   AffinityGroupDeletion deletion;
   RUTILE_ASSIGN_OR_RETURN(deletion.ids, ReadStrings(MemberOf(json, "ids"), "ids"));
   RUTILE_ASSIGN_OR_RETURN(deletion.is_forced, BoolMember(json, "force"));
@@ -283,7 +282,7 @@ Result<AffinityGroupDeletion> ParseAffinityGroupDeletion(std::string_view body) 
 
 Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body) {
   constexpr char kItem[] = "merge-schedule-limit";
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson config, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson config, ParseBody(body, BodyType::kObject));
   if (config.size() != 1 || !config.contains(kItem)) {
     return Status(Code::kUnimplemented,
                   "merge-schedule-limit is the only PD schedule setting that Rutile supports; see "
@@ -301,7 +300,7 @@ Result<LimitValues> ParseTemporaryConfig(std::string_view body, bool is_removal)
   constexpr std::string_view kPrefix = "schedule.";
   constexpr std::array kItems = {TemporaryLimits::kMergeLimit, TemporaryLimits::kMergeSize,
                                  TemporaryLimits::kLeaderLimit, TemporaryLimits::kRegionLimit};
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson config, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson config, ParseBody(body, BodyType::kObject));
   LimitValues values;
   for (auto item = config.begin(); item != config.end(); ++item) {
     const std::string name =
@@ -323,14 +322,14 @@ Result<LimitValues> ParseTemporaryConfig(std::string_view body, bool is_removal)
 }
 
 Result<std::uint64_t> ParseSchedulerDelay(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyType::kObject));
   const BodyJson& delay = MemberOf(json, "delay");
   if (delay.is_number_unsigned()) return delay.get<std::uint64_t>();
   return MalformedBody("'delay' must be the seconds to pause for, or 0 to resume");
 }
 
 Result<TimestampReset> ParseTimestampReset(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyType::kObject));
   RUTILE_ASSIGN_OR_RETURN(const std::string digits, StringMember(json, "tso"));
   const auto timestamp = ParseInteger<std::uint64_t>(digits);
   if (!timestamp) return MalformedBody("'tso' must be a timestamp in decimal");
@@ -340,7 +339,7 @@ Result<TimestampReset> ParseTimestampReset(std::string_view body) {
 }
 
 Result<StoreId> ParseEvictLeaderScheduler(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyType::kObject));
   // The name is optional in the scheduler's own route.
   const BodyJson& name = MemberOf(json, "name");
   if (name.is_null() ? !json.contains("store_id") : name != "evict-leader-scheduler") {
@@ -355,7 +354,7 @@ Result<StoreId> ParseEvictLeaderScheduler(std::string_view body) {
 }
 
 Result<OperatorRequest> ParseOperator(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyType::kObject));
   RUTILE_ASSIGN_OR_RETURN(const std::string name, IdMember(json, "name"));
   const auto* format = std::ranges::find(kOperatorFormats, name, &OperatorFormat::name);
   if (format == std::end(kOperatorFormats)) {
@@ -382,7 +381,7 @@ Result<NewKeyspace> ParseNewKeyspace(std::string_view body) {
     return MalformedBody(
         fmt::format("a keyspace's name and config must not exceed {} bytes", kMaxBytes));
   }
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyType::kObject));
   NewKeyspace keyspace;
   RUTILE_ASSIGN_OR_RETURN(keyspace.name, StringMember(json, "name"));
   RUTILE_RETURN_IF_ERROR(placement::CheckKeyspaceName(keyspace.name));
@@ -402,7 +401,7 @@ Result<NewKeyspace> ParseNewKeyspace(std::string_view body) {
 Result<HotHistoryFilter> ParseHotHistoryFilter(std::string_view body) {
   HotHistoryFilter filter;
   if (body.empty()) return filter;
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyType::kObject));
   RUTILE_RETURN_IF_ERROR(ReadTimeMember(json, "start_time", &filter.start_ms));
   RUTILE_RETURN_IF_ERROR(ReadTimeMember(json, "end_time", &filter.end_ms));
   RUTILE_RETURN_IF_ERROR(ReadSetMember(json, "region_ids", &filter.regions));

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "api/pd_http/pd_body.h"
@@ -141,20 +142,20 @@ RuleJson RuleToJson(const Rule& rule, std::uint64_t replicas) {
 }  // namespace
 
 Result<RulePatch> ParseRule(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyType::kObject));
   RUTILE_ASSIGN_OR_RETURN(const Rule rule, RuleReader().Read(json));
   return RulePatch{.rules = {rule}};
 }
 
 Result<RulePatch> ParseRules(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyJson::value_t::array, 1));
+  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyType::kArray, 1));
   RulePatch patch;
-  RUTILE_RETURN_IF_ERROR(RuleReader().ReadList(json, json.root, {}, &patch));
+  RUTILE_RETURN_IF_ERROR(RuleReader().ReadList(json, *json.root, {}, &patch));
   return patch;
 }
 
 Result<RulePatch> ParseRuleGroup(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyType::kObject));
   placement::RuleGroup group;
   RUTILE_ASSIGN_OR_RETURN(group.id, IdMember(json, "id"));
   RUTILE_ASSIGN_OR_RETURN(group.index, IntegerMember(json, "index"));
@@ -164,12 +165,12 @@ Result<RulePatch> ParseRuleGroup(std::string_view body) {
 
 Result<RulePatch> ParseRuleBatch(std::string_view body, const placement::RuleSet& current) {
   constexpr std::size_t kMaxPrefixMatches = 1'000'000;
-  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyJson::value_t::array, 1));
+  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyType::kArray, 1));
   RuleReader reader;
   std::size_t matches = 0;
   // The last operation on a rule counts.
   std::map<std::pair<std::string, std::string>, std::optional<Rule>> outcomes;
-  for (const BodyJson& item : json.root) {
+  for (const BodyJson& item : *json.root) {
     RUTILE_ASSIGN_OR_RETURN(const BodyJson operation, json.Item(item));
     RUTILE_ASSIGN_OR_RETURN(const std::string action, StringMember(operation, "action"));
     RUTILE_ASSIGN_OR_RETURN(const std::string group, IdMember(operation, "group_id"));
@@ -197,17 +198,17 @@ Result<RulePatch> ParseRuleBatch(std::string_view body, const placement::RuleSet
 }
 
 Result<RulePatch> ParseRuleBundle(std::string_view body, const std::string& group) {
-  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyJson::value_t::object, 2));
+  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyType::kObject, 2));
   RulePatch patch;
-  RUTILE_RETURN_IF_ERROR(RuleReader().ReadBundle(json, json.root, group, &patch));
+  RUTILE_RETURN_IF_ERROR(RuleReader().ReadBundle(json, *json.root, group, &patch));
   return patch;
 }
 
 Result<RulePatch> ParseRuleBundles(std::string_view body) {
-  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyJson::value_t::array, 3));
+  RUTILE_ASSIGN_OR_RETURN(const auto json, ItemizedBody::Parse(body, BodyType::kArray, 3));
   RuleReader reader;
   RulePatch patch;
-  for (const BodyJson& bundle : json.root) {
+  for (const BodyJson& bundle : *json.root) {
     RUTILE_RETURN_IF_ERROR(reader.ReadBundle(json, bundle, {}, &patch));
   }
   return patch;
@@ -219,7 +220,7 @@ Result<ReplicationChange> ParseReplicationConfig(std::string_view body) {
       Code::kUnimplemented,
       "of PD's settings, Rutile can change only max-replicas, location-labels and isolation-level, "
       "and placement rules are always enabled; use `rutile config set` for its own settings");
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson config, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson config, ParseBody(body, BodyType::kObject));
   if (config.empty()) return unsupported;
   ReplicationChange change;
   for (const auto& [key, value] : config.items()) {

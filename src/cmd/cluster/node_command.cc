@@ -347,7 +347,7 @@ Status LabelNode(const NodeFlags& flags, ClientSession& session) {
   if (named == nullptr && !flags.node.empty()) return NoSuchNode(flags.node);
   if (named != nullptr && !changes.empty()) {
     const std::string target = fmt::format("store/{}/label", (*named)["store_id"].dump());
-    RUTILE_RETURN_IF_ERROR(CallPdHttp(session, "POST", target, Json(changes)).status());
+    RUTILE_RETURN_IF_ERROR(CallPdHttp(session, "POST", target, DumpJson(Json(changes))).status());
   }
   Json all = Json::object();
   for (const Json& node : cluster["nodes"]) {

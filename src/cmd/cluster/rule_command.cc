@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <set>
 #include <string>
 #include <utility>
@@ -210,7 +211,8 @@ Status SetPlacementRule(const RuleFlags& flags, ClientSession& session) {
   const std::string effect =
       fmt::format("set rule {} for {}", flags.name, DescribeRuleBundle(bundle));
   if (flags.is_dry_run) return PrintDryRun(effect, flags.as_json);
-  RUTILE_RETURN_IF_ERROR(CallPdHttp(session, "POST", BundleRoute(flags.name), bundle).status());
+  RUTILE_RETURN_IF_ERROR(
+      CallPdHttp(session, "POST", BundleRoute(flags.name), DumpJson(bundle)).status());
   flags.as_json ? PrintJson(bundle) : PrintLine(effect);
   return {};
 }
