@@ -30,5 +30,11 @@ TEST(StallDetector, ALiveWatchAdvancesWithEveryBatch) {
   EXPECT_THAT(progress.OnWait(Seconds(10), std::nullopt), Optional(HasSubstr("warning")));
 }
 
+TEST(StallDetector, ASlowTransferIsNoStall) {
+  StallDetector progress;
+  const client::WatchBatch busy{.resolved_ts = 100, .transfer_time = Seconds(9)};
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(progress.OnWait(Seconds(9), busy), std::nullopt);
+}
+
 }  // namespace
 }  // namespace rutile::job

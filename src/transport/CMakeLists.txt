@@ -33,6 +33,7 @@ rutile_test(transport
     h2/keepalive_monitor_test.cc
     h2/message_reader_test.cc
     h2/protocol_detector_test.cc
+    h2/transfer_meter_test.cc
   DEPS base env proto transport_h2
   LIBS ZLIB::ZLIB)
 

@@ -37,7 +37,9 @@ set(soak_cases
     test_links.AllFaults
     test_request_limits.LargestRequests.test_every_method_answers_its_largest_requests
     test_rules.Partitions
-    test_scenarios.Scenarios.test_all_files_play)
+    test_scenarios.Scenarios.test_all_files_play
+    test_slow_link.Clients
+    test_slow_link.Nodes)
 
 # With all features on, a file runs in soak unless it is listed here.
 set(default_with_features drill)

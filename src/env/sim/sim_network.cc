@@ -83,10 +83,14 @@ void SimNetwork::SendPacket(const Path& path, std::size_t turn) {
   link.is_sending = !link.unsent[turn].empty();
   if (!link.is_sending) return;
   UnsentMessage& next = link.unsent[turn].front();
-  const std::size_t bytes = std::min(kPacketBytes, next.message.size() - next.sent_bytes);
+  const std::uint64_t rate = OptionsOf(path).bytes_per_second;
+  // Even the slowest link shows progress ten times a second.
+  const std::size_t packet =
+      rate == 0 ? kPacketBytes : std::min<std::size_t>(kPacketBytes, rate / 10 + 1);
+  const std::size_t bytes = std::min(packet, next.message.size() - next.sent_bytes);
   next.sent_bytes += bytes;
   Duration span = std::max(Duration(0), next.queued_at - world_.Now());
-  if (const std::uint64_t rate = OptionsOf(path).bytes_per_second; rate > 0) {
+  if (rate > 0) {
     span += Seconds(static_cast<std::int64_t>(bytes)) / static_cast<std::int64_t>(rate);
   }
   if (turn == kBulkLane) link.bulk_time += span;

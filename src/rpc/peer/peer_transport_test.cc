@@ -59,6 +59,7 @@ class Node {
                                         : Status();
                            },
                        .on_refused = [this](StoreId by) { refused_by_.Put(by); },
+                       .is_urgent = [](std::string_view message) { return message == "urgent"; },
                        .log = [this](std::string_view line) { logged_.Put(std::string(line)); }},
                    clock_, executor_, std::make_unique<SeededRandom>(id),
                    [](const std::string& address) { return NewChannel(address); }) {
@@ -89,6 +90,22 @@ class Node {
   PeerTransport transport_;
   std::unique_ptr<Server> server_;
 };
+
+TEST(PeerTransport, UrgentMessagesGetALaneOfTheirOwnAfterALargeBatch) {
+  Node a(1, 9);
+  Node b(2, 9);
+  b.Listen();
+  a.transport_.SetAddress(StoreId(2), b.address());
+  const auto streams_after = [&](const std::string& message) {
+    a.transport_.Send(StoreId(2), message);
+    EXPECT_EQ(b.received_.Take(), "1:" + message);
+    return a.transport_.counters().streams_opened.load();
+  };
+  EXPECT_EQ(streams_after("urgent"), 1u);
+  EXPECT_EQ(streams_after(std::string(100'000, 'x')), 1u);
+  EXPECT_EQ(streams_after("small"), 1u);
+  EXPECT_EQ(streams_after("urgent"), 2u);
+}
 
 TEST(PeerTransport, DeliversInOrderInBothDirections) {
   Node a(1, 9);

@@ -89,6 +89,8 @@ class Relay {
   }
   // Drops all further traffic without closing the connection.
   void DropTraffic() { is_dropping_ = true; }
+  // Limits each direction to less than 512 KB/s.
+  void Throttle() { is_throttled_ = true; }
 
  private:
   void CopyBytes(int from, int to) {
@@ -97,6 +99,7 @@ class Relay {
       const ssize_t size = ::recv(from, buffer.data(), chunk_bytes, 0);
       if (size <= 0) break;
       if (is_dropping_) continue;
+      if (is_throttled_) std::this_thread::sleep_for(Milliseconds(1));
       if (::send(to, buffer.data(), static_cast<std::size_t>(size), MSG_NOSIGNAL) != size) break;
     }
     ::shutdown(to, SHUT_RDWR);
@@ -106,6 +109,7 @@ class Relay {
   std::uint16_t port_ = 0;
   std::atomic<int> client_{-1};
   std::atomic<bool> is_dropping_{false};
+  std::atomic<bool> is_throttled_{false};
   std::thread thread_;
 };
 
@@ -241,6 +245,59 @@ TEST(Wire, KeepAliveDetectsAnUnresponsivePeer) {
   const Status status = Get(*channel, "k", &response);
   EXPECT_EQ(status.code(), Code::kUnavailable);
   EXPECT_THAT(status.ToString(), HasSubstr("keepalive timed out"));
+  // The relay's kernel accepts the next connection, but the call neither waits for it nor is sent.
+  const Status next = Get(*channel, "k", &response);
+  EXPECT_EQ(next.code(), Code::kIoError);
+  EXPECT_THAT(next.ToString(), HasSubstr("keepalive timed out"));
+}
+
+TEST(Wire, ASlowHandlerGetsTheWholeTimeout) {
+  Inbox<Done> held;
+  Methods methods;
+  methods.Handle<RawGetRequest, RawGetResponse>(
+      kRawGet,
+      [&held](const RawGetRequest&, RawGetResponse*, Done done) { held.Put(std::move(done)); });
+  const auto server = StartLocal(std::move(methods));
+  RawGetResponse response;
+  const Status status = CallAndWait(*NewChannel(LocalAddress(*server)), kRawGet, RawGetRequest(),
+                                    &response, Seconds(3));
+  EXPECT_EQ(status.code(), Code::kDeadlineExceeded) << status.ToString();
+  held.Take()();
+}
+
+TEST(Wire, ATransferThatMakesProgressOutlastsItsTimeout) {
+  const auto server = StartLocal(Echo());
+  Relay relay(server->port());
+  relay.Throttle();
+  RawGetRequest request;
+  request.set_key(std::string(1'200'000, 'k'));
+  RawGetResponse response;
+  const Status status =
+      CallAndWait(*NewChannel(relay.address()), kRawGet, request, &response, Seconds(2));
+  ASSERT_TRUE(status.ok()) << status.ToString();
+  EXPECT_EQ(response.value().size(), request.key().size());
+}
+
+TEST(Wire, ASmallCallOvertakesALargeOne) {
+  Inbox<std::size_t> arrived;
+  Methods methods;
+  methods.Handle<RawGetRequest, RawGetResponse>(
+      kRawGet, [&arrived](const RawGetRequest& request, RawGetResponse*, Done done) {
+        arrived.Put(request.key().size());
+        done();
+      });
+  const auto server = StartLocal(std::move(methods));
+  const auto channel = NewChannel(LocalAddress(*server));
+  transport::SharedClientLoop().Post([&channel] {
+    for (const std::size_t size : {1'000'000u, 1u}) {
+      RawGetRequest request;
+      request.set_key(std::string(size, 'k'));
+      channel->Call(kRawGet, request.SerializeAsString(), Seconds(60),
+                    [](const Status&, const std::string&) {});
+    }
+  });
+  EXPECT_EQ(arrived.Take(), 1u);
+  EXPECT_EQ(arrived.Take(), 1'000'000u);
 }
 
 TEST(Wire, InvalidInputClosesOnlyItsConnection) {

@@ -333,6 +333,20 @@ TEST_F(SnapshotTest, TheSenderTimesOutWithoutReplies) {
   EXPECT_EQ(sender_executor_->queued(), 0u);
 }
 
+TEST_F(SnapshotTest, ChunksThatTakeLongerThanTheTimeoutAreSentOnce) {
+  Connect();
+  Fill(300);
+  Start();
+  ASSERT_TRUE(RunUntilEnd());
+  const std::uint64_t needed = std::exchange(chunks_sent_, 0);
+  ends_.clear();
+  network_.SetLink(kSender, kReceiver, {.bytes_per_second = 80});
+  Start();
+  ASSERT_TRUE(world_.RunUntil([this] { return !ends_.empty(); }, Seconds(3600)));
+  EXPECT_THAT(ends_, ElementsAre("sent 40@3 to 12"));
+  EXPECT_EQ(chunks_sent_, needed);
+}
+
 TEST_F(SnapshotTest, ASlowTransferThatProgressesDoesNotTimeOut) {
   Connect();
   Fill(300);

@@ -12,6 +12,7 @@
 #include <semaphore>
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "transport/h2/inflater.h"
@@ -233,6 +234,17 @@ TEST_F(HttpServerTest, StopClosesAllConnectionsAndLaterOnes) {
   server_->Stop();
   EXPECT_EQ(idle.ReadReply().status, 0);
   EXPECT_EQ(Connect().ReadReply().status, 0);
+}
+
+TEST_F(HttpServerTest, ARequestThatMakesProgressOutlastsTheTimeout) {
+  Start({.min_progress_bytes = 1}, Seconds(2));
+  const TestHttpClient client = Connect();
+  client.Send("POST /echo HTTP/1.1\r\nContent-Length: 25\r\n\r\n");
+  for (int i = 0; i < 25; ++i) {
+    std::this_thread::sleep_for(Milliseconds(100));
+    client.Send("x");
+  }
+  EXPECT_EQ(client.ReadReply().status, 200);
 }
 
 }  // namespace
