@@ -24,6 +24,13 @@ groups:
         annotations:
           summary: "Regions have fewer replicas than configured"
           runbook: docs/operations/alerts.md#rutileunderreplicated
+      - alert: RutileSinglePointOfFailure
+        expr: max by (domain) (rutile_survives_loss) == 0 and max by (domain) (rutile_failure_domains) > 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster may not survive the loss of one {{ $labels.domain }}; see rutile status"
+          runbook: docs/operations/alerts.md#rutilesinglepointoffailure
       - alert: RutileOperationStuck
         expr: max(rutile_health_problems{kind="operation_stuck"}) > 0
         for: 5m

@@ -30,16 +30,22 @@ set(extended_cases
     test_settings.Ranges.test_settings_at_their_lower_bounds_work_and_can_be_unset
     test_sizes.Sizes.test_values_of_any_size_are_scanned
     test_upgrade
-    test_watch.Transactions.test_sums_hold_through_splits_merges_leader_transfers_and_kills)
+    test_watch.Transactions.test_sums_hold_through_splits_merges_leader_transfers_and_kills
+    test_zones.Layouts.test_a_cluster_that_grows_zone_by_zone)
 set(soak_cases
     test_job_contract.Replacement
+    test_join.Together.test_eighteen_named_nodes_join_one
+    test_join.Together.test_eighteen_nodes_join_three
     test_kept.Kept.test_on_a_disk_that_it_fills_by_itself
     test_links.AllFaults
     test_request_limits.LargestRequests.test_every_method_answers_its_largest_requests
     test_rules.Partitions
     test_scenarios.Scenarios.test_all_files_play
     test_slow_link.Clients
-    test_slow_link.Nodes)
+    test_slow_link.Nodes
+    test_zones.Layouts.test_a_node_without_a_zone_is_reported_and_does_not_stop_the_spreading
+    test_zones.Layouts.test_five_replicas_leave_no_majority_in_one_zone
+    test_zones.Layouts.test_voters_return_to_a_zone_that_was_down)
 
 # With all features on, a file runs in soak unless it is listed here.
 set(default_with_features drill)

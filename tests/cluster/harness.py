@@ -159,7 +159,8 @@ class Node:
 
     def command(self):
         status = ('--status-listen', f'{self.host}:{self.status_port}') if self.status_port else ()
-        return [self.program or binary, 'serve', '--name', self.name, '--data', self.directory,
+        name = () if self.name is None else ('--name', self.name)
+        return [self.program or binary, 'serve', *name, '--data', self.directory,
                 '--listen', self.listen, *status, *enabled.node_flags, *self.flags]
 
     def start(self):

@@ -1,6 +1,7 @@
 """Nodes join a cluster that runs, are drained and removed, and restart one after the other under load."""
 import json
 import os
+import signal
 import subprocess
 import time
 
@@ -152,3 +153,33 @@ class Join(ClusterTest):
         result = json.loads(load.communicate(timeout=harness.PATIENCE_SECONDS)[0])
         self.assertEqual(result['errors'], 0, result)
         self.assertGreater(result['operations'], 5000)
+
+
+class Together(ClusterTest):
+    def join_together(self, founders, names):
+        """Starts all nodes at once. The cluster chooses the names that are None."""
+        nodes = [self.node(f'new{number}', '--join', founders[number % len(founders)].address, name=name)
+                 for number, name in enumerate(names)]
+        # The requests queue up, so they overlap however slowly the processes start.
+        for founder in founders:
+            founder.process.send_signal(signal.SIGSTOP)
+        for node in nodes:
+            node.start()
+        wait_until('the nodes to start', lambda: all(os.path.exists(node.directory) for node in nodes))
+        for founder in founders:
+            founder.process.send_signal(signal.SIGCONT)
+        for node in nodes:
+            node.await_serving()
+        wait_until('a healthy cluster', lambda: run('status', at=endpoints(founders)).returncode == 0)
+        listed = json.loads(run('node', 'list', '--json', at=endpoints(founders)).stdout)['nodes']
+        self.assertCountEqual([one['address'] for one in listed], [node.address for node in founders + nodes])
+        self.assertEqual(len({one['name'] for one in listed}), len(listed))
+
+    def test_nodes_that_join_at_once_get_different_names(self):
+        self.join_together([self.serving()], [None] * 3)
+
+    def test_eighteen_nodes_join_three(self):
+        self.join_together(self.serving_cluster(), [None] * 18)
+
+    def test_eighteen_named_nodes_join_one(self):
+        self.join_together([self.serving()], [f'm{number}' for number in range(18)])

@@ -25,6 +25,8 @@ TROUBLE = {
     'RutileKeysUnavailable': {'rutile_health_problems{instance="a",kind="keys_unrouted"}': '1x150',
                               'rutile_health_problems{instance="a",kind="region_unavailable"}': '0x150'},
     'RutileUnderReplicated': {'rutile_health_problems{kind="under_replicated"}': '1x150'},
+    'RutileSinglePointOfFailure': {'rutile_survives_loss{domain="zone"}': '0x150',
+                                   'rutile_failure_domains{domain="zone"}': '3x150'},
     'RutileOperationStuck': {'rutile_health_problems{kind="operation_stuck"}': '1x150'},
     'RutileNodeNotReady': {'rutile_ready': '0x150'},
     'RutileNodeDown': {'up{job="rutile"}': '0x150'},

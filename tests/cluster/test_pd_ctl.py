@@ -29,7 +29,6 @@ OPERATORS = {
 
 # A command, its request, and what its error must say.
 UNSUPPORTED = [
-    ('store label 1 rack=a', 'POST store/1/label', 'rutile serve --zone'),
     ('store weight 1 2 2', 'POST store/1/weight', 'no equivalent'),
     ('store limit', 'GET stores/limit', 'no equivalent'),
     ('store limit 1 5', 'POST store/1/limit', 'no equivalent'),
@@ -140,6 +139,15 @@ class Commands:
                          ['zone-n1', 'zone-n2', 'zone-n3'])
         labeled = self.ctl('label store zone zone-n2', 'GET labels/stores?name=zone&value=zone-n2')
         self.assertEqual([store['store']['id'] for store in labeled['stores']], [2])
+        for command, request, body, keys in (
+                ('rack=a disk=b', 'POST store/1/label', {'rack': 'a', 'disk': 'b'}, ['disk', 'rack', 'zone']),
+                ('disk --delete', 'DELETE store/1/label', 'disk', ['rack', 'zone']),
+                ('zone=z --rewrite', 'POST store/1/label?force=true', {'zone': 'z'}, ['zone'])):
+            self.ctl('store label 1 ' + command, request, body)
+            self.assertEqual([label['key'] for label in self.ctl('store 1', 'GET store/1')['store']['labels']], keys)
+        self.fails('store label 1 disk --delete', 'DELETE store/1/label', 'does not exist', 'disk')
+        self.fails('store label 1 engine=tiflash', 'POST store/1/label', 'TiFlash', {'engine': 'tiflash'})
+        self.fails('store label 9 a=b', 'POST store/9/label', 'not found', {'a': 'b'})
 
         for node in self.nodes[1:]:  # The second request goes to a follower.
             self.lead_placement(node)

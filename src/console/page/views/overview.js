@@ -37,9 +37,9 @@ function summary({ nodes, regions, replicas, bytes, moves }, loads) {
     tile("Data", format.bytes(bytes), link(format.plural(moves, "move"), "operations")));
 }
 
-// With fewer than three nodes or zones, no layout survives a loss, so that is no reason to warn.
+// A cluster with a single node or zone is not expected to survive its loss.
 function survival({ levels }) {
-  const isAtRisk = levels.some((level) => !level.survives && level.domains >= 3);
+  const isAtRisk = levels.some((level) => !level.survives && level.domains > 1);
   const tone = levels.every((level) => level.survives) ? "good" : isAtRisk ? "warn" : "";
   return notice(tone, levels.map((level) => `${format.sentence(level.summary)}.`).join(" "));
 }
