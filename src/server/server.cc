@@ -386,15 +386,16 @@ void Server::Impl::StartChecks() {
   }
   directory_.CheckEncryption(name(), node_->placement(), node_->problems());
   directory_.WatchDeletedFiles(options_, name());
-  peer_finder_ = std::make_unique<PeerFinder>(
-      PeerFinder::Deps{.placement = node_->placement(),
-                       .query = NewMemberQuery(membership_->identity(), options_),
-                       .seeds = membership_->Seeds(options_),
-                       .connect = ClientConnect(),
-                       .on_removed = membership_->RemovalCallback(),
-                       .executor = threads_.operations(),
-                       .clock = clock_,
-                       .logger = logger_});
+  peer_finder_ = std::make_unique<PeerFinder>(PeerFinder::Deps{
+      .placement = node_->placement(),
+      .query = NewMemberQuery(membership_->identity(), options_),
+      .seeds = membership_->Seeds(options_),
+      .connect = ClientConnect(),
+      .on_removed = membership_->RemovalCallback(),
+      .on_unlisted = [this](const placement::Member& member) { peers_->SetAddresses({member}); },
+      .executor = threads_.operations(),
+      .clock = clock_,
+      .logger = logger_});
   peer_finder_->Start();
 }
 

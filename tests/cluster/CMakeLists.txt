@@ -21,6 +21,7 @@ set(extended_cases
     test_job_contract.OtherCommands.test_none_succeeds_on_a_rebuilt_cluster_or_changes_it
     test_join.Join.test_a_node_on_its_own_becomes_a_cluster
     test_join.Join.test_a_rolling_restart_shows_clients_no_error
+    test_join.Together.test_a_node_follows_a_placement_leader_that_joined_after_it
     test_kept.Kept.test_by_a_node_whose_disk_is_filled_while_it_starts
     test_pods.Pods.test_lost_volumes_cost_no_data
     test_recover.Recover.test_one_of_three_goes_on_and_gets_company

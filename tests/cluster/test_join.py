@@ -8,6 +8,7 @@ import time
 import harness
 from features import without
 from harness import ClusterTest, endpoints, run, wait_until
+from test_statistics import request
 from wire import call, fields, message
 
 AHEAD_SECONDS = 3600
@@ -183,3 +184,15 @@ class Together(ClusterTest):
 
     def test_eighteen_named_nodes_join_one(self):
         self.join_together([self.serving()], [f'm{number}' for number in range(18)])
+
+    def test_a_node_follows_a_placement_leader_that_joined_after_it(self):
+        first = self.serving()
+        early = self.serving('n2', '--join', first.address, name='n2')
+        early.kill()
+        for name in 'n3', 'n4':
+            self.serving(name, '--join', first.address, name=name)
+        first.kill()  # This drops the messages that it has queued for n2.
+        first.start().await_serving()
+        wait_until('n3 to lead placement', lambda: request(first, 'POST', '/pd/api/v1/leader/transfer/n3')[0] == 200)
+        early.start()
+        wait_until('n2 to know the leader', lambda: (early.status() or {}).get('placement_leader'))

@@ -41,6 +41,10 @@ void PeerFinder::Poll() {
   }
   for (const JoinResponse& response : responses) HandleResponse(response, stores);
   if (is_removed_) return deps_.on_removed();
+  for (const placement::StoreInfo& sender : deps_.placement.store_tracker().Reporters()) {
+    if (deps_.placement.FindNode(sender.id)) continue;
+    deps_.on_unlisted({.store = sender.id, .name = sender.name, .address = sender.address});
+  }
 
   if (std::ranges::none_of(stores, IsDisconnected)) {
     backoff_.Reset();

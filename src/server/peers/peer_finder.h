@@ -25,6 +25,9 @@ namespace rutile::server {
 // own address. What it reports about others is a hint, which is queried in the next round. So it is
 // enough that the nodes can be connected through the addresses that any of them were given.
 //
+// It also finds nodes that have joined since this one last heard from placement. One of them may
+// now lead placement, and cannot send the new list of members until this node can reply.
+//
 // Not thread-safe: after Start() it runs on the executor.
 class PeerFinder {
  public:
@@ -34,6 +37,8 @@ class PeerFinder {
     std::set<std::string> seeds;
     client::Connect connect;
     std::function<void()> on_removed;  // Runs at most once, if a peer says this node was removed.
+    // Receives, repeatedly, each node that sends heartbeats but is not a known member yet.
+    std::function<void(const placement::Member&)> on_unlisted;
     Executor& executor;
     const Clock& clock;
     Logger& logger;
