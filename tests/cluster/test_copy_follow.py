@@ -7,6 +7,7 @@ import test_copy_command
 import wire
 from followers import Background, Bank, commit, destroy_range, split_accounts, total
 from harness import await_ingestion, run, wait_until
+from test_br_routes import DAY, now, post
 from test_copy_command import rows
 
 
@@ -164,6 +165,9 @@ class Raw(FollowTest):
     def test_without_history_it_compares_again_after_a_gap(self):
         self.start_pair()
         self.write(self.source, rows(300))
+        # TTLs do not follow a TSO that is ahead.
+        reset = {'tso': str(now(self.nodes[:1]) + DAY // 2)}
+        self.assertEqual(post(self.nodes[0], 'admin/reset-ts', reset)[0], 200)
         copy = self.follow()
         self.assertIn('raw-history', copy.errors())
         self.change_source()

@@ -1,5 +1,6 @@
 #include "placement/tso/clock_sync.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
@@ -31,7 +32,7 @@ void ClockSync::FollowLeader(const StoreHeartbeat& heartbeat, Instant now) {
   const std::uint64_t ms = heartbeat.leader_time->ms;
   const std::optional<MajorityTime> majority = wall_clocks_.Read(nodes_, now).Majority();
   const bool is_confirmed =
-      majority && majority->IsPrecise() && std::abs(majority->Excess(ms)) <= kFarMs;
+      majority && ms <= majority->earliest_ms + kFarMs && majority->latest_ms <= ms + kFarMs;
   // A leader of an earlier release may have taken the time from its own clock alone.
   if (heartbeat.cluster_ms == 0 && !is_confirmed) return;
   // The leader has stepped back to the majority's time, so this is not just a delayed heartbeat.
