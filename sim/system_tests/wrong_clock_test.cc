@@ -173,9 +173,15 @@ TEST_F(WrongClock, TtlRequestsAreRetriedUntilTheTimeIsKnown) {
   Restart();
   ASSERT_TRUE(Put(600));
   Jump(0, kYear);
-  Restart(1);
-  cluster_->Start(1);
-  ASSERT_TRUE(world_->RunUntil([&] { return Raw() != nullptr; }, Seconds(10)));
+  // The user region must elect its leader while placement still waits for the third clock.
+  const auto is_known = [this](std::size_t i) {
+    return cluster_->node(i)->cluster_clock().IsWallTimeKnown();
+  };
+  for (int attempt = 0; attempt < 10 && (is_known(0) || is_known(1)); ++attempt) {
+    Restart(0);
+    for (const std::size_t i : {0U, 1U}) cluster_->Start(i);
+    ASSERT_TRUE(world_->RunUntil([&] { return Raw() != nullptr; }, Seconds(10)));
+  }
   EXPECT_EQ(Get(), "retry");
   EXPECT_FALSE(Put(600));
   EXPECT_TRUE(Put(0));

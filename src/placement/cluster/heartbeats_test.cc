@@ -45,12 +45,12 @@ class HeartbeatsTest : public PlacementFixture {
 };
 
 TEST_F(HeartbeatsTest, StoreHeartbeatsPrecedeRegionReports) {
-  clock_sync_.Establish(ManualClock::kStartMs);
   heartbeats_.Broadcast();
   EXPECT_EQ(TakeSent(), "2:2 3:2 2:1 3:1");
 }
 
 TEST_F(HeartbeatsTest, NodeReceivesItsOwnHeartbeats) {
+  clock_sync_.Establish(ManualClock::kStartMs);
   heartbeats_.Broadcast();
   EXPECT_EQ(regions_.FindRoute("key")->leader->id, PeerId(21));
   const StoreHeartbeat own = stores_.Stores(/*with_tombstones=*/false).at(0).heartbeat;
