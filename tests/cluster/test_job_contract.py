@@ -470,7 +470,9 @@ class Replacement(ContractTest):
     def test_a_range_deletion_does_too(self):
         old = self.serving('old')
         self.assert_ok(run('node', 'replicas', '1', at=old.address))
-        new = self.serving('new', '--join', old.address, name='n2')
+        new, last = (self.serving(name, '--join', old.address, name=name) for name in ('n2', 'n3'))
+        # A suspended command learns nothing, so placement must already list the new members.
+        wait_until('three members', lambda: last.address.encode() in wire.call(old.address, '/pdpb.PD/GetMembers', b''))
         pairs = {b'k%02d' % i: b'v' for i in range(16)}
         wire.split_at(old.address, [key.decode() for key in pairs])
 
