@@ -212,7 +212,7 @@ class Commands(RuleTest):
     @without('keyspaces')
     def test_mistakes_are_explained(self):
         self.start()
-        self.assert_ok(run('txn', stdin='put k v\ncommit\n', at=self.at.address))
+        self.assert_ok(run('txn', stdin='put k v\n', at=self.at.address))
         for line, code, words in (
                 ('set r', 2, '--prefix'), ('set pd --all', 2, 'name'), ('set r --all --on =a', 2, 'KEY=VALUE'),
                 ('set r --keyspace DEFAULT', 2, 'v1'), ('set r --all --on disk', 1, 'any store'),

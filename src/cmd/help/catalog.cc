@@ -153,8 +153,7 @@ constexpr CatalogEntry kPlaceholders[] = {
      "check-trace config history html in out scenario script state svg tidb tls-ca "
      "tls-cert tls-key trace"},
     {"KEY", "key prefix to-prefix start end"},
-    {"LABEL", "isolate"},
-    {"LABEL,...", "on leader-on learners-on spread"},
+    {"LABEL", "isolate on leader-on learners-on spread"},
     {"NAME", "name keyspace from-keyspace to-keyspace into-keyspace s3-region s3-profile"},
     {"URL", "s3-endpoint"},
 };

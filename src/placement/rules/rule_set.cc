@@ -1,6 +1,8 @@
 #include "placement/rules/rule_set.h"
 
 #include <algorithm>
+#include <map>
+#include <mutex>
 #include <set>
 #include <tuple>
 
@@ -27,7 +29,40 @@ std::string RuleRecordKey(const LabelRule& rule) {
   return codec::PlacementKey(std::string(kLabelRuleRecords) + rule.id);
 }
 
+std::string_view CommonPrefixOf(const KeyRange& range) {
+  return {range.lower.begin(), std::ranges::mismatch(range.lower, range.upper).in1};
+}
+
 }  // namespace
+
+// Finds the rules of one snapshot that may overlap a range. All keys of a range have the common
+// prefix of its bounds, so two ranges overlap only if one of those prefixes begins with the other.
+//
+// The first search builds it, so applying a patch does not pay for it. Thread-safe.
+class RuleSet::KeyIndex {
+ public:
+  explicit KeyIndex(Items<Rule> rules) : rules_(std::move(rules)) {}
+
+  void VisitCandidates(std::string_view prefix, const auto& visit) {
+    std::call_once(built_, [this] {
+      rules_.VisitAll(
+          [this](const Rule& rule) { by_prefix_[CommonPrefixOf(rule.range)].push_back(&rule); });
+    });
+    for (std::size_t length = 0; length < prefix.size(); ++length) {
+      const auto found = by_prefix_.find(prefix.substr(0, length));
+      if (found != by_prefix_.end()) std::ranges::for_each(found->second, visit);
+    }
+    for (auto at = by_prefix_.lower_bound(prefix);
+         at != by_prefix_.end() && at->first.starts_with(prefix); ++at) {
+      std::ranges::for_each(at->second, visit);
+    }
+  }
+
+ private:
+  const Items<Rule> rules_;
+  std::once_flag built_;
+  std::map<std::string_view, std::vector<const Rule*>> by_prefix_;
+};
 
 struct RuleSet::Cache {
   Mutex mutex;
@@ -70,6 +105,23 @@ const Rule* RuleSet::FindRule(std::string_view group, std::string_view id) const
   return rules_.Find(RuleName(group, id)).get();
 }
 
+std::vector<const Rule*> RuleSet::FindOverlapping(const KeyRange& range) const {
+  std::vector<const Rule*> found;
+  const auto add = [&](const Rule* rule) {
+    if (!rule->range.upper.empty() && rule->range.upper <= range.lower) return;
+    if (range.upper.empty() || rule->range.lower < range.upper) found.push_back(rule);
+  };
+  const std::string_view prefix = CommonPrefixOf(range);
+  const bool uses_index = index_ != nullptr && !prefix.empty();
+  (uses_index ? unindexed_ : rules_).VisitAll([&add](const Rule& rule) { add(&rule); });
+  if (!uses_index) return found;
+  index_->VisitCandidates(prefix, add);
+  std::erase_if(found,
+                [this](const Rule* rule) { return FindRule(rule->group, rule->id) != rule; });
+  std::ranges::sort(found, {}, [](const Rule* rule) { return ByName::Key(*rule); });
+  return found;
+}
+
 std::vector<const Rule*> RuleSet::RulesOverlapping(const KeyRange& range) const {
   // The rules arrive by group and id, so the position of a group's first rule stands for its id.
   using Order = std::tuple<std::int64_t, std::size_t, std::int64_t>;
@@ -77,15 +129,13 @@ std::vector<const Rule*> RuleSet::RulesOverlapping(const KeyRange& range) const 
   std::vector<Entry> found;
   RuleGroup group;
   std::size_t first = 0;
-  rules_.VisitAll([&](const Rule& rule) {
-    if (!rule.range.upper.empty() && rule.range.upper <= range.lower) return;
-    if (!range.upper.empty() && range.upper <= rule.range.lower) return;
-    if (rule.group != group.id) {
-      group = Group(rule.group);
+  for (const Rule* rule : FindOverlapping(range)) {
+    if (rule->group != group.id) {
+      group = Group(rule->group);
       first = found.size();
     }
-    found.emplace_back(Order(group.index, first, rule.index), &rule);
-  });
+    found.emplace_back(Order(group.index, first, rule->index), rule);
+  }
   std::ranges::stable_sort(found, {}, &Entry::first);
   std::vector<const Rule*> rules(found.size());
   std::ranges::transform(found, rules.begin(), &Entry::second);
@@ -147,6 +197,7 @@ void RuleSet::Apply(const RulePatch& patch, engine::WriteBatch* changes) {
     changes->Put(engine::ColumnFamily::kMeta, codec::PlacementKey(kRuleRevisionRecord),
                  codec::EncodeFields(revision_));
   }
+  const std::size_t old_size = rules_.size();
   for (const std::string& group : patch.cleared_groups) {
     for (const Rule* rule : RulesOfGroup(group)) Erase(rules_, ByName::Key(*rule), changes);
   }
@@ -158,9 +209,19 @@ void RuleSet::Apply(const RulePatch& patch, engine::WriteBatch* changes) {
       Put(groups_, group, changes);
     }
   }
+  changes_since_index_ += old_size - rules_.size() + patch.rules.size();
   for (const Rule& rule : patch.rules) Put(rules_, rule, changes);
   for (const std::string& id : patch.deleted_label_rules) Erase(labels_, id, changes);
   for (const LabelRule& rule : patch.label_rules) Put(labels_, rule, changes);
+
+  constexpr std::size_t kMaxUnindexedChanges = 512;
+  if (changes_since_index_ > kMaxUnindexedChanges) {
+    index_ = std::make_shared<KeyIndex>(rules_);
+    unindexed_ = {};
+    changes_since_index_ = 0;
+  } else if (index_ != nullptr) {
+    for (const Rule& rule : patch.rules) unindexed_.Insert(rules_.Find(ByName::Key(rule)));
+  }
 }
 
 bool RuleSet::Load(std::string_view name, std::string_view value) {

@@ -68,6 +68,10 @@ class RuleSet {
   template <class T>
   using Items = PersistentSet<T, ByName>;
   struct Cache;
+  class KeyIndex;
+
+  // Returns the rules that overlap `range`, by group and id.
+  std::vector<const Rule*> FindOverlapping(const KeyRange& range) const;
 
   template <class T>
   void Put(Items<T>& items, T item, engine::WriteBatch* changes);
@@ -79,6 +83,10 @@ class RuleSet {
   Items<LabelRule> labels_;
   std::uint64_t revision_ = 0;
   std::size_t bytes_ = 0;
+  // Unless the index is null, each rule is in it or in `unindexed_`. Both may have obsolete rules.
+  std::shared_ptr<KeyIndex> index_;
+  Items<Rule> unindexed_;
+  std::size_t changes_since_index_ = 0;
   std::shared_ptr<Cache> cache_;  // Copies share it until they change.
 };
 

@@ -141,6 +141,26 @@ TEST_F(RulesTest, RandomPatchesAreCheckedCompiledAndStoredLikeASimpleModel) {
   EXPECT_EQ(loaded.Policies(3)->policies, Compiled()->policies);
 }
 
+TEST_F(RulesTest, ASearchByKeysFindsWhatAScanFinds) {
+  SeededRandom random(1);
+  const auto new_range = [&random] {
+    const std::string lower = fmt::format("{:b}", random.Below(64));
+    const std::string upper = fmt::format("{:b}", random.Below(64));
+    return KeyRange{lower, lower < upper ? upper : lower + "1"};
+  };
+  RuleSet set;
+  for (int step = 0; step < 2000; ++step) {
+    set.Apply({.deleted_rules = {{"g", std::to_string(random.Below(400))}},
+               .rules = {NewRule("g", std::to_string(random.Below(400)), new_range(), 1)}},
+              nullptr);
+    if (step % 10 != 0) continue;
+    const KeyRange range = new_range();
+    std::vector<const Rule*> expected = set.RulesOverlapping({});
+    std::erase_if(expected, [&](const Rule* rule) { return range.Intersect(rule->range).empty(); });
+    ASSERT_EQ(set.RulesOverlapping(range), expected) << step;
+  }
+}
+
 TEST_F(RulesTest, TheDefaultRuleAndTheReplicationFactorAreOneSetting) {
   Rule base = DefaultRule();
   base.replicas = {.count = 5, .location_labels = {"Region", "rack"}};
