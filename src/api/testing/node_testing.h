@@ -109,6 +109,10 @@ class TestNode {
       return route && route->leader;
     };
     while (!routed()) std::this_thread::yield();
+    // The first bound follows the start of the history, whose write takes an etcd revision.
+    while (!cluster_clock().IsWallTimeKnown() || placement().View()->timestamp_bound_ms == 0) {
+      std::this_thread::yield();
+    }
   }
 
  private:
