@@ -62,8 +62,6 @@ std::vector<ReasonedOperator> PlanOperators(const ClusterInfo& cluster,
     const std::string& end = cluster.regions[i].region.end_key;
     if (boundaries.contains(end) || cluster.rules->Find(end).start_key == end)
       planner.KeepEndKey(i);
-    if (cluster.rules->Find(cluster.regions[i].region.start_key).denies_scheduling)
-      planner.Pause(i);
   }
   std::vector<ReasonedOperator> ops;
   for (const Operator& op : planner.Repair()) ops.emplace_back(op, ExplainRepair(op, cluster.view));
@@ -73,6 +71,11 @@ std::vector<ReasonedOperator> PlanOperators(const ClusterInfo& cluster,
   const bool moves_replicas = !temporary.PausesReplicaBalance();
   const bool moves_leaders = !temporary.PausesLeaderBalance();
   if (moves_replicas) add(planner.Spread(), "zone balance");
+  // Unlike a pause, this attribute lasts, so it must not keep a region from spreading.
+  for (std::uint32_t i = 0; i < cluster.regions.size(); ++i) {
+    if (cluster.rules->Find(cluster.regions[i].region.start_key).denies_scheduling)
+      planner.Pause(i);
+  }
   if (moves_replicas && moves_leaders) add(planner.Colocate(), "affinity group");
   add(planner.Merge(static_cast<std::uint32_t>(max_merged_bytes >> 20)), "merge");
   add(planner.Scatter(), "scatter");
@@ -236,7 +239,9 @@ void Balancer::DispatchOperators(const placement::State& state) {
   const Fitter fitter(cluster.view);
   for (const auto& [region, move] : state.moves) {
     const std::optional<Route> route = deps_.placement.regions().FindRoute(region);
-    if (route) nodes.wanted_voters = fitter.DemandOf(cluster.ViewOf(*route).policy).wanted_voters;
+    const Demand& demand = fitter.DemandOf(route ? cluster.ViewOf(*route).policy : 0);
+    nodes.wanted_voters = demand.wanted_voters;
+    nodes.prefers_leaders = demand.prefers_leaders;
     // A region without a route was merged into another one.
     bool is_done = !route && tenure_.length() > kLeaderWarmup;
     if (const auto op = route ? NextStep(*route, move, nodes, &is_done) : std::nullopt) {

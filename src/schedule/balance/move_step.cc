@@ -68,6 +68,9 @@ std::optional<OperatorStep> NextStep(const Route& route, const Move& move,
   if (from != nullptr && IsStillNeeded(region, *from, move.to, nodes)) from = nullptr;
   if (from != nullptr && from->id == leader->id) {
     op.leader = OtherVoter(region, from->id, nodes.live);
+    if (nodes.prefers_leaders && to != nullptr && nodes.live.contains(to->store)) {
+      op.leader = is_learner ? PeerId() : to->id;
+    }
     if (op.leader == PeerId() && !is_learner) op.leader = OtherVoter(region, from->id, nodes.up);
     if (op.leader != PeerId()) {
       op.changes.clear();

@@ -17,6 +17,7 @@ struct UsableStores {
   std::set<StoreId> expected = {};  // The stores that may keep a new replica, even if disconnected.
   std::set<StoreId> up = {};        // The stores that have not been declared down.
   std::size_t wanted_voters = 0;    // See Demand::wanted_voters.
+  bool prefers_leaders = false;     // A leader then hands over to the voter that replaces it.
 };
 
 // Returns the next step of `move`. Returns nullopt if the region has no leader or is in a joint

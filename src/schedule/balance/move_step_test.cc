@@ -67,6 +67,12 @@ TEST_F(MoveStepTest, AMoveCanEndWithALearner) {
   EXPECT_EQ(Next(move, {1, 2}, {4}), "done");
 }
 
+TEST_F(MoveStepTest, ALeaderThatARuleHasChosenHandsOverToItsSuccessor) {
+  stores_.prefers_leaders = true;
+  EXPECT_EQ(Next(ReplaceBy4(1), {1, 2, 3}, {4}), "promote 4");
+  EXPECT_EQ(Next(ReplaceBy4(1), {1, 4, 2, 3}), "transfer to 4");
+}
+
 TEST_F(MoveStepTest, AMoveOnlyAddsIfTheRegionHasLostAVoterMeanwhile) {
   for (const std::uint64_t from : {1u, 2u}) {
     EXPECT_EQ(Next(ReplaceBy4(from), {1, 2}, {3, 4}), "promote 4");

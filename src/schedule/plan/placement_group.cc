@@ -66,13 +66,16 @@ class VoterChoice {
       } else if (Stays(*node)) {
         voters_.insert(peer.id == leader ? voters_.begin() : voters_.end(), index);
         may_rearrange_ &= node->state == State::kUp && !node->has_missed_heartbeats;
+      } else if (node->state == State::kDown) {
+        ++down_voters_;
       }
     }
   }
 
   // Returns fewer than `wanted` voters only if they survive more, and none if learners are lacking.
   Voters Choose(std::size_t wanted) const {
-    const std::size_t count = std::max(wanted, voters_.size());
+    const std::size_t count =
+        std::max(wanted, voters_.size() + std::min(down_voters_, learners_.size()));
     if (voters_.size() + learners_.size() < count) return {};
     Voters best = Extend(voters_, count);
     for (const std::size_t size : {count, std::size_t{5}, std::size_t{3}}) {
@@ -121,6 +124,7 @@ class VoterChoice {
   const BoundPolicy policy_{view_.policies.front(), view_.stores};
   Voters voters_;  // The voters that stay, starting with the leader.
   Voters learners_;
+  std::size_t down_voters_ = 0;
   bool may_rearrange_ = true;  // A voter gives way to a better one only while all are running.
 };
 

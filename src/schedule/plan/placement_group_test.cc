@@ -147,6 +147,15 @@ TEST_F(PlacementGroup, ReturnsToAZoneAfterItsOutage) {
   EXPECT_EQ(Voters(), Stores({1, 2, 3}));
 }
 
+TEST_F(PlacementGroup, DownVotersAreReplacedAlthoughFewerNodesRemain) {
+  Bootstrap(5);
+  Join(6);
+  Join(7);
+  Node(2).state = Node(3).state = State::kDown;
+  Settle();
+  EXPECT_EQ(Voters(), Stores({1, 4, 5, 6, 7}));
+}
+
 TEST_F(PlacementGroup, DownVoterStaysUntilItCanBeReplaced) {
   Bootstrap(3);
   Node(2).state = State::kDown;

@@ -33,6 +33,26 @@ constexpr std::size_t kMaxRemovals = 256;
 // One pass moves this many leaders off a store for the sake of their rules.
 constexpr std::size_t kMaxRuleTransfers = 512;
 
+// Remembers the layouts for which a search has found no operator. During an outage, most regions
+// may share a few of them.
+class FruitlessLayouts {
+ public:
+  template <class Search>
+  std::optional<RuleChecker::Choice> SearchOnce(ClusterView::Region region, const Search& search) {
+    std::sort(region.stores.begin(), region.stores.begin() + region.voters);
+    const Layout layout(region.policy, region.spans_rules, region.voters, region.count,
+                        region.stores);
+    if (layouts_.contains(layout)) return std::nullopt;
+    const std::optional<RuleChecker::Choice> choice = search();
+    if (!choice) layouts_.insert(layout);
+    return choice;
+  }
+
+ private:
+  using Layout = std::tuple<std::uint32_t, bool, int, int, decltype(ClusterView::Region::stores)>;
+  std::set<Layout> layouts_;
+};
+
 double SumOfSquares(const std::vector<double>& values) {
   double sum = 0;
   for (const double value : values) sum += value * value;
@@ -174,9 +194,12 @@ std::vector<Operator> Planner::Repair() {
   // of the repairs.
   std::ranges::make_heap(repairs, std::greater());
   std::vector<Operator> ops;
+  FruitlessLayouts fruitless;
   for (std::size_t waiting = 0; !repairs.empty() && waiting < kMaxWaiting; repairs.pop_back()) {
     std::ranges::pop_heap(repairs, std::greater());
-    const auto choice = RuleChecker(checker_, std::get<2>(repairs.back())).Repair();
+    const std::uint32_t i = std::get<2>(repairs.back());
+    const auto choice =
+        fruitless.SearchOnce(view_.regions[i], [&] { return RuleChecker(checker_, i).Repair(); });
     if (choice && !Start(*choice, &ops)) ++waiting;
   }
   return ops;
@@ -230,10 +253,12 @@ double Planner::MeanLeaders() const {
 std::vector<Operator> Planner::Spread() {
   std::vector<Operator> ops;
   std::size_t waiting = 0;
+  FruitlessLayouts fruitless;
   for (const std::uint32_t i : spread_candidates_) {
     if (waiting == kMaxWaiting) break;
     if (is_paused_[i] != 0 || has_operator_[i] != 0 || view_.regions[i].is_changing) continue;
-    const auto choice = RuleChecker(checker_, i).Spread();
+    const auto choice =
+        fruitless.SearchOnce(view_.regions[i], [&] { return RuleChecker(checker_, i).Spread(); });
     if (choice && !Start(*choice, &ops)) ++waiting;
   }
   return ops;
