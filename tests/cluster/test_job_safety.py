@@ -98,7 +98,7 @@ class Copies(FollowTest):
             process = self.suspended_copy()
             process.send_signal(how)
             self.finish(process)
-            for others in ({b'z': b'other'}, {b'z': None, b'row02999': b'other'}):
+            for others in ({b'z': b'other'}, {b'z': None, b'row00000': b'other', b'row02999': b'other'}):
                 self.write(self.destination, others)
                 for flags in ((), ('--follow',))[:len(others)]:
                     self.assert_error(self.copy(*flags), 1, 'something else has written', '--overwrite')
@@ -110,20 +110,20 @@ class Copies(FollowTest):
         self.start_pair()
         copies = {}
         for self.keys in ('raw', 'txn'):
-            self.write(self.source, {b'k': b'old'})
+            self.write(self.source, {b'k': b'old', b'l': b'old'})
             copies[self.keys] = self.follow('--timeout', '3s', '--overwrite')
         self.nodes[0].kill()
         for self.keys in copies:
             state = pathlib.Path(self.path(self.keys + '.state'))
             wait_until('the checksum', lambda: '\ndestination ' in state.read_text())
-            self.write(self.destination, {b'k': b'new'})
+            self.write(self.destination, {b'k': b'new', b'l': None})
         self.nodes[0].start().await_listening()
         for self.keys, copy in copies.items():
             for result in (copy.finish(), self.copy('--follow')):
                 self.assert_error(result, 1, 'something else has written', '--overwrite')
             self.assertEqual(self.read(self.destination), {b'k': b'new'})
             self.cut_over(self.follow('--overwrite'))
-            self.assertEqual(self.read(self.destination), {b'k': b'old'})
+            self.assertEqual(self.read(self.destination), {b'k': b'old', b'l': b'old'})
 
     def test_an_incomplete_copy_is_not_reversed(self):
         self.start_pair()

@@ -89,7 +89,14 @@ Result<Page> ClusterSide::Read(const KeyRange& range, client::PageSize* size) {
   }
 }
 
+void ClusterSide::NoteTtls(const std::vector<Pair>& pairs) {
+  for (const Pair& pair : pairs) {
+    if (pair.ttl.seconds != 0) has_seen_ttl_ = true;
+  }
+}
+
 Status ClusterSide::Write(Changes changes) {
+  NoteTtls(changes.puts);
   Status status = Apply(changes);
   if (!status.ok()) settled_at_ = cluster_->Now() + cluster_->timeout();
   return status;

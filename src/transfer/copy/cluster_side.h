@@ -39,6 +39,8 @@ class ClusterSide : public Side {
   Status Write(Changes changes) final;
   // Returns false if a write has failed recently, because it may still be applied.
   bool IsSettled() const { return cluster_->Now() >= settled_at_.load(); }
+  // Returns whether a key with a TTL has been read or written here.
+  bool has_seen_ttl() const { return has_seen_ttl_; }
   // Returns those of the sorted `keys` that exist, with their values. REQUIRES: there is no
   // keyspace.
   using Values = std::map<std::string, std::string>;
@@ -78,6 +80,7 @@ class ClusterSide : public Side {
 
   ClusterSide(Connection connection, codec::KeyMode mode);
 
+  void NoteTtls(const std::vector<Pair>& pairs);
   virtual Status Apply(const Changes& changes) = 0;
   // These two work on the first region of `range`, and store the part that they covered in `part`.
   virtual Result<KvPairs> ScanRegion(const KeyRange& range, std::uint32_t limit, bool keys_only,
@@ -106,6 +109,7 @@ class ClusterSide : public Side {
   const client::KeyCodec key_codec_;
   std::function<Status()> write_guard_;
   std::atomic<Instant> settled_at_ = Instant();
+  std::atomic<bool> has_seen_ttl_ = false;
 };
 
 template <class Response, class Request, class SetBounds>

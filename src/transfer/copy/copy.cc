@@ -51,7 +51,8 @@ class Run {
     if (is_resumable && status.code() == Code::kAlreadyExists) return status;
     if (!status.ok() && is_resumable && session_.ownership->lost().ok() &&
         !client::IsOtherCluster(status)) {
-      if (session_.RecordDestination(options_, &state_)) static_cast<void>(Save());
+      if (!options_.overwrites && session_.RecordDestination(options_, &state_))
+        static_cast<void>(Save());
       return Status(status.code(), std::string(status.message()) +
                                        "; run the same command again to resume the copy");
     }
@@ -113,6 +114,9 @@ class Run {
   void Continue(const State& earlier) {
     state_.segments = earlier.segments;
     if (earlier.OnlyAdds(options_.is_raw) && !options_.overwrites) state_.destination = Checksum();
+    if (!earlier.destination || !options_.overwrites) return;
+    // The flag is new, and what it should discard may be in the finished segments too.
+    for (Segment& segment : state_.segments) segment.next = segment.range.lower;
   }
 
   // Takes over an unfinished run if possible, and returns whether it did.
@@ -239,6 +243,7 @@ class Run {
     if (file_ == nullptr) return {};
     if (!session_.ownership->is_claimed()) session_.SetPhase(kIncompletePhase);
     RUTILE_RETURN_IF_ERROR(session_.Claim(options_));
+    if (!state_.segments.empty()) state_.first_expiry = session_.ExpirySoFar();
     return plan_ != nullptr ? plan_->save(state_) : file_->Save(EncodeState(state_));
   }
 

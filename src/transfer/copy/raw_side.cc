@@ -139,6 +139,7 @@ Result<Page> RawSide::Read(const KeyRange& range, client::PageSize* size) {
   for (std::size_t i = 0; i < scanned.size(); ++i) {
     if (is_gone[i] == 0) page.pairs.push_back(std::move(scanned[i]));
   }
+  NoteTtls(page.pairs);
   return page;
 }
 

@@ -186,7 +186,6 @@ bool Session::RecordDestination(const Options& options, State* state) const {
     return false;
   }
   options.work.on_note("recording the destination's checksum, to notice other writers later");
-  if (options.is_raw) state->first_expiry = options.work.process->WallMillis() / 1000;
   const auto checksum = destination->ComputeChecksum(options.range);
   if (checksum.ok()) state->destination = checksum.value();
   return state->destination.has_value();

@@ -35,6 +35,10 @@ struct Session {
   bool RecordDestination(const Options& options, State* state) const;
   // Fails if the destination no longer has the checksum in `state`, and the copy may not overwrite.
   Status CheckDestinationIsUnchanged(const Options& options, const State& state) const;
+  // Returns State::first_expiry for a copy that is under way: any key with a TTL may have expired.
+  std::uint64_t ExpirySoFar() const {
+    return destination->has_seen_ttl() || (earlier && earlier->first_expiry != 0) ? 1 : 0;
+  }
   void SetPhase(const char* phase) const {
     ownership->Update([phase](JobRecord& record) { record.set_checkpoint(phase); });
   }

@@ -52,13 +52,14 @@ class Follower final : private Replicator::Host {
     recorder = nullptr;
     RecordPhase();
     if (!state_ || !state_->follow || status.code() == Code::kOutOfRange) barrier_.Release();
+    const bool is_following = state_ && state_->follow && state_->segments.empty();
+    // From a checkpoint, the next run writes only the keys that the source has changed.
+    const bool will_compare = state_ && (!is_following || (state_->timestamp == 0 && !status.ok()));
+    if (will_compare && !options_.overwrites) RecordDestination();
     if (!process_.CheckStop().ok()) {
-      // From a checkpoint, the next run writes only the keys that the source has changed.
-      if (state_ && (state_->timestamp == 0 || !state_->segments.empty())) RecordDestination();
       return Status(Code::kFailedPrecondition,
                     "paused; run the same command again to resume the copy");
     }
-    const bool is_following = state_ && state_->follow && state_->segments.empty();
     if (!stop_deadline_ || !is_following || !(status.ok() || job::IsTransient(status)))
       return status;
     State stopped = *state_;
@@ -404,6 +405,7 @@ class Follower final : private Replicator::Host {
 
   Status Save(State state) {
     state_ = std::move(state);
+    state_->first_expiry = session_.ExpirySoFar();
     Publish();
     RUTILE_RETURN_IF_ERROR(session_.file->Save(EncodeState(*state_)));
     saved_at_ = process_.Now();
