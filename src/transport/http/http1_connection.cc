@@ -34,7 +34,10 @@ Http1Connection::~Http1Connection() {
 
 void Http1Connection::Start(Callbacks callbacks) {
   callbacks_ = std::move(callbacks);
-  parser_.AllowLargeBody(callbacks_.admit_large_body);
+  parser_.AllowLargeBody([this](HttpRequest* request, std::uint64_t bytes) {
+    DescribeClient(request);
+    return callbacks_.admit_large_body(request, bytes);
+  });
   watch_ = loop_.Watch(socket_.fd, this);
   EnterStateWithTimeout(State::kReading, limits_.request_timeout);
   Parse(std::exchange(socket_.received, {}));
@@ -122,15 +125,19 @@ void Http1Connection::Parse(std::string_view bytes) {
     return Write();
   }
   HttpRequest request = parser_.TakeRequest();
-  request.peer = socket_.peer;
-  if (socket_.tls != nullptr) {
-    request.certificate = socket_.tls->peer_common_name();
-    request.is_tls = true;
-    request.lacks_required_certificate = socket_.tls->lacks_required_certificate();
-  }
+  DescribeClient(&request);
   is_head_ = request.method == "HEAD";
   state_ = State::kHandling;
   callbacks_.on_request(std::move(request));
+}
+
+void Http1Connection::DescribeClient(HttpRequest* request) const {
+  request->peer = socket_.peer;
+  if (socket_.tls != nullptr) {
+    request->certificate = socket_.tls->peer_common_name();
+    request->is_tls = true;
+    request->lacks_required_certificate = socket_.tls->lacks_required_certificate();
+  }
 }
 
 void Http1Connection::Queue(std::string_view bytes) {

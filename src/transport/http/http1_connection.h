@@ -58,6 +58,8 @@ class Http1Connection final : public posix::EventLoop::Watcher,
   // Appends `bytes` to the output, encrypted if necessary.
   void Queue(std::string_view bytes);
   void Write();
+  // Fills in the address and the certificate of the client.
+  void DescribeClient(HttpRequest* request) const;
   // Enters `state`, and times the client out if it makes no progress there for `timeout`.
   void EnterStateWithTimeout(State state, Duration timeout);
 

@@ -129,6 +129,9 @@ std::optional<HttpResponse> HttpServer::AdmitLargeBody(HttpRequest* request,
   if (bytes > limit) {
     return HttpMessage(413, fmt::format("the request's body exceeds the limit of {} bytes", limit));
   }
+  if (service_.authenticate) {
+    if (auto rejection = service_.authenticate(*request)) return rejection;
+  }
   if (!large_bodies_->TryAcquire(1)) {
     return HttpMessage(503, "too many large requests are in progress; try again later");
   }

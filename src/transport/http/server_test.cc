@@ -41,6 +41,10 @@ class HttpServerTest : public ::testing::Test {
   void Start(HttpLimits limits = {}, Duration request_timeout = Seconds(3600)) {
     limits.request_timeout = request_timeout;
     HttpService service;
+    service.authenticate = [](const HttpRequest& request) -> std::optional<HttpResponse> {
+      if (request.Header("authorization") == "wrong") return HttpMessage(401, "unknown token");
+      return std::nullopt;
+    };
     const auto add = [&service](const char* method, const char* path, RouteCost cost,
                                 HttpHandler handler) {
       service.router.Add(
@@ -155,6 +159,8 @@ TEST_F(HttpServerTest, LargeBodiesNeedTheirRouteAndAFreeSlot) {
   EXPECT_EQ(
       Connect().Exchange(head + "Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n").status,
       413);
+  EXPECT_EQ(Connect().Exchange(head + "Authorization: wrong\r\nContent-Length: 4\r\n\r\n").status,
+            401);
   const TestHttpClient slow = Connect();
   slow.Send(head + "Expect: 100-continue\r\nContent-Length: 4\r\n\r\n");
   EXPECT_THAT(slow.ReadSome(), HasSubstr("100 Continue"));
