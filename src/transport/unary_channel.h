@@ -31,7 +31,7 @@ class UnaryChannel {
   virtual void Call(std::string method, std::string request, Duration timeout, Callback done) = 0;
 
   // Returns the total time that the channel has spent on large transfers that made progress. Such
-  // time does not count toward the timeout of any call, because calls queue behind each other.
+  // time does not count toward the timeout of a call that takes part in them or waits for them.
   virtual Duration transfer_time() const { return {}; }
 };
 

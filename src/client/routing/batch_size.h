@@ -29,7 +29,7 @@ class BatchSize {
       const auto rate = static_cast<std::size_t>(static_cast<double>(bytes) / ToSeconds(elapsed));
       bytes_ = std::clamp(rate, kMinBytes, kMaxBytes);
     } else if (bytes >= write_bytes() / 2) {
-      bytes_ = std::min(read_bytes(), kMaxBytes / 4) * 4;
+      bytes_ = std::min(write_bytes(), kMaxBytes / 4) * 4;
     }
   }
 

@@ -119,22 +119,25 @@ void RegionRequestSender::Send(const std::shared_ptr<RequestState>& state, const
   Channel& channel = connections().To(address);
   std::string request = state->encode(route, state->leader_only);
   const std::size_t sent = request.size();
-  channel.Call(state->spec.method, std::move(request), timeout,
-               [self = Self(), state, route, &channel, now, sent, before = channel.transfer_time()](
-                   Status status, const std::string& bytes) {
-                 const Duration elapsed = self->clock().Now() - now;
-                 const Duration transfer = std::min(channel.transfer_time() - before, elapsed);
-                 if (transfer > Duration()) PostponeDeadline(*state, transfer);
-                 if (!status.ok()) return self->OnSendFailed(state, route, std::move(status));
-                 self->batch_size_.OnCall(sent + bytes.size(), elapsed, transfer);
-                 errorpb::Error error;
-                 if (state->decode(bytes, route, &error)) return;
-                 if (auto final = self->OnRegionError(*state, route, error)) {
-                   return state->fail(std::move(*final), route);
-                 }
-                 state->last_region_error = error.message();
-                 self->Retry(state, Status(Code::kUnavailable, error.message()));
-               });
+  channel.Call(
+      state->spec.method, std::move(request), timeout,
+      [self = Self(), state, route, &channel, now, sent, timeout, before = channel.transfer_time()](
+          Status status, const std::string& bytes) {
+        const Duration elapsed = self->clock().Now() - now;
+        // An attempt that has timed out has spent its timeout on something else.
+        const Duration waited = status.code() == Code::kDeadlineExceeded ? timeout : Duration();
+        const Duration transfer = std::min(channel.transfer_time() - before, elapsed - waited);
+        if (transfer > Duration()) PostponeDeadline(*state, transfer);
+        if (!status.ok()) return self->OnSendFailed(state, route, std::move(status));
+        self->batch_size_.OnCall(sent + bytes.size(), elapsed, transfer);
+        errorpb::Error error;
+        if (state->decode(bytes, route, &error)) return;
+        if (auto final = self->OnRegionError(*state, route, error)) {
+          return state->fail(std::move(*final), route);
+        }
+        state->last_region_error = error.message();
+        self->Retry(state, Status(Code::kUnavailable, error.message()));
+      });
 }
 
 void RegionRequestSender::OnSendFailed(const std::shared_ptr<RequestState>& state,

@@ -165,13 +165,13 @@ TEST_P(CallTest, DeadlineAndStopDoNotWaitForTheHandler) {
       [&held](const RawGetRequest&, RawGetResponse*, Done done) { held.Put(std::move(done)); });
   Serve(std::move(methods));
   RawGetResponse response;
-  EXPECT_EQ(Get("a", &response, Milliseconds(20)).code(), Code::kDeadlineExceeded);
-  std::optional<Done> late(held.Take());
-
   Inbox<Status> ended;
   channel_->CallMessage(kRawGet, RawGetRequest(), &response, Seconds(60),
                         [&ended](Status status) { ended.Put(std::move(status)); });
   std::optional<Done> stopped(held.Take());
+  EXPECT_EQ(Get("a", &response, Milliseconds(20)).code(), Code::kDeadlineExceeded);
+  std::optional<Done> late(held.Take());
+
   server_->Stop(Duration::zero());
   EXPECT_EQ(ended.Take().code(), Code::kUnavailable);
   // Completing an abandoned call is harmless, even after the server is destroyed.

@@ -106,6 +106,10 @@ class Forwarder::NodeConnection final : public transport::H2Connection {
 
  private:
   void OnGoAway() override { is_closing_ = true; }
+  void OnTransfer(Duration time) override {
+    ForEachStream(
+        [time](transport::H2Stream& call) { static_cast<ForwardedCall&>(call).OnTransfer(time); });
+  }
   void OnConnected() override { was_connected_ = true; }
   void OnLost(const Status& /*why*/) override {
     is_closing_ = true;

@@ -40,6 +40,10 @@ class ForwardedCall final : public transport::H2Stream {
   void FinishRequest();
   // Called when the stream to the target node is open.
   void OnOpened();
+  // Passes the progress of the connection to the target node on to the client.
+  void OnTransfer(Duration time) {
+    if (const auto client = client_.lock()) client->ReportProgress(time);
+  }
   // Ends the client's call with an error, because the target node did not provide a status.
   void FailCall(const Status& why);
 

@@ -34,8 +34,9 @@ constexpr std::string_view kStoreCallPrefix = "/tikvpb.Tikv/";
 constexpr std::string_view kPeerStream = "/rutile.Node/Peer";
 // A response up to this size is never dropped under overload.
 constexpr std::size_t kSmallResponseBytes = std::size_t{4} << 10;
-// A larger request may take long to replicate over a slow link.
-constexpr std::size_t kSmallRequestBytes = std::size_t{4} << 10;
+// This bounds the replication time that is reported for a request, because the node's transfers may
+// have nothing to do with it.
+constexpr Duration kMaxReplicationTimePerByte = Microseconds(250);
 constexpr Duration kReplicationReportInterval = Milliseconds(200);
 
 Status TooManyRequestBytes() {
@@ -142,7 +143,8 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
     }
     if (timeout > Duration() && method.apply_timeout != nullptr)
       method.apply_timeout(request, timeout);
-    if (bytes.size() > kSmallRequestBytes) replication_reports_ = connection_.ReportReplication();
+    if (bytes.size() > transport::kSmallMessageBytes)
+      replication_reports_ = connection_.ReportReplication(bytes.size());
     response_ = method.response->New(&arena_);
     observer_.Begin(path);
     open_calls_->Add();
@@ -651,11 +653,14 @@ void ServerConnection::StopCalls(bool abandon) {
       [abandon](transport::H2Stream& stream) { static_cast<ServerStream&>(stream).Stop(abandon); });
 }
 
-std::shared_ptr<void> ServerConnection::ReportReplication() {
+std::shared_ptr<void> ServerConnection::ReportReplication(std::size_t request_bytes) {
   if (reported_replication_ == nullptr) {
     reported_replication_ = std::make_shared<Duration>(shared_.options.replication_time());
+    replication_budget_ = {};
     ScheduleReplicationReport();
   }
+  const Duration more = kMaxReplicationTimePerByte * static_cast<Duration::rep>(request_bytes);
+  replication_budget_ = std::min<Duration>(replication_budget_ + more, Seconds(3600));
   return reported_replication_;
 }
 
@@ -665,7 +670,9 @@ void ServerConnection::ScheduleReplicationReport() {
     if (self == nullptr || !self->is_open()) return;
     if (self->reported_replication_.use_count() == 1) return self->reported_replication_.reset();
     const Duration total = self->shared_.options.replication_time();
-    const Duration time = total - std::exchange(*self->reported_replication_, total);
+    const Duration time = std::min(total - std::exchange(*self->reported_replication_, total),
+                                   self->replication_budget_);
+    self->replication_budget_ -= time;
     if (time > Duration()) self->ReportProgress(time);
     self->ScheduleReplicationReport();
   });

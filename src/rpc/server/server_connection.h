@@ -106,7 +106,7 @@ class ServerConnection final : public transport::H2Connection {
   // Runs the call of `stream` later, when CanRunCall() allows it.
   void Defer(std::weak_ptr<ServerStream> stream) { deferred_.push_back(std::move(stream)); }
   // Reports the node's replication time to the client as long as the result is held.
-  std::shared_ptr<void> ReportReplication();
+  std::shared_ptr<void> ReportReplication(std::size_t request_bytes);
 
  private:
   void ScheduleReplicationReport();
@@ -124,6 +124,7 @@ class ServerConnection final : public transport::H2Connection {
   // The replication time at the last report. The large calls in progress share it, and it is null
   // unless a report is scheduled.
   std::shared_ptr<Duration> reported_replication_;
+  Duration replication_budget_ = {};  // How much more time those calls can account for.
   // The socket has moved to the HTTP server, together with its slot in the connection limit.
   bool is_released_ = false;
 };

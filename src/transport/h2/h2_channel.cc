@@ -27,6 +27,9 @@ namespace {
 
 // A channel keeps connecting to an unresponsive server for this long after its last call.
 constexpr Duration kProbeTime = Seconds(60);
+// A small request and the headers of its response overtake other transfers, which therefore delay
+// them only by what is already buffered.
+constexpr Duration kMaxBufferDelay = Seconds(5);
 // The bounds of the backoff after a failed connection attempt.
 constexpr Duration kBackoffMin = Milliseconds(100);
 constexpr Duration kBackoffMax = Seconds(1);
@@ -66,6 +69,7 @@ class ClientCall : public H2Stream {
   virtual void OnTransfer(Duration /*time*/) {}
 
  protected:
+  bool has_headers() const { return http_status_ != 0; }
   bool has_status() const { return grpc_status_.has_value(); }
   // Returns the server's status, or the reason why there is none.
   Status FinalStatus(const Status& lost) const {
@@ -118,6 +122,7 @@ class ClientUnary final : public ClientCall {
               Completion completion)
       : ClientCall(std::move(path), std::move(what), timeout),
         began_(Now()),
+        is_large_(framed.size() > kSmallMessageBytes),
         request_(std::move(framed)),
         completion_(std::move(completion)) {}
   // The call is still incomplete here only if the loop has discarded it.
@@ -125,6 +130,8 @@ class ClientUnary final : public ClientCall {
 
   Instant deadline() const { return began_ + timeout() + transfer_time_; }
   void OnTransfer(Duration time) override {
+    const bool is_involved = is_large_ || !has_sent_all() || has_headers();
+    if (!is_involved && transfer_time_ >= kMaxBufferDelay) return;
     // Concurrent transfers can report more time than has passed.
     transfer_time_ = std::min(transfer_time_ + time, Now() - began_);
   }
@@ -166,6 +173,7 @@ class ClientUnary final : public ClientCall {
   }
 
   const Instant began_;
+  const bool is_large_;
   Duration transfer_time_ = {};  // It does not count toward the timeout.
   std::string request_;
   Completion completion_;  // Null once it has been called.
@@ -331,7 +339,9 @@ void Core::Start(std::shared_ptr<ClientCall> call) {
   if (!call->is_pending()) return;
   call->SetCore(shared_from_this());
   if (!connecting_ && connection_ != nullptr && connection_->is_open()) {
-    connection_->Request(address_, call->path(), call->timeout(),
+    // Other servers would enforce the timeout during a transfer. An expired call is reset anyway.
+    const Duration timeout = connection_->is_peer_rutile() ? call->timeout() : Duration();
+    connection_->Request(address_, call->path(), timeout,
                          options_.metadata ? options_.metadata() : metadata_, call);
     if (call->is_open()) call->OnOpened();
     return;

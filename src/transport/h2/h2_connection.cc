@@ -29,8 +29,7 @@ constexpr int kReadsPerEvent = 4;
 // kMaxResponseDelay; see Decode().
 constexpr std::size_t kDecodeBytes = 512;
 constexpr Duration kMaxResponseDelay = Microseconds(150);
-// Output of up to kSmallOutputBytes overtakes that of other streams if there is a backlog.
-constexpr std::size_t kSmallOutputBytes = 4u << 10;
+// Output of up to kSmallMessageBytes overtakes that of other streams if there is a backlog.
 constexpr std::size_t kBacklogBytes = 64u << 10;
 // ClearBuffer() frees a buffer whose capacity is larger than this.
 constexpr std::size_t kMaxRetainedBytes = 16u << 10;
@@ -97,7 +96,7 @@ struct H2Callbacks {
                           void* user_data) {
     auto* stream = static_cast<H2Stream*>(source->ptr);
     H2Connection& connection = Connection(user_data);
-    if (connection.yielding_ && stream->unsent() > kSmallOutputBytes) {
+    if (connection.yielding_ && stream->unsent() > kSmallMessageBytes) {
       connection.yielding_->push_back(id);
       return NGHTTP2_ERR_DEFERRED;
     }
@@ -318,7 +317,7 @@ void H2Stream::Write(std::string framed) {
     out_ += framed;
   }
   connection_->AddUnsent(bytes);
-  if (connection_->unsent_ > kBacklogBytes && unsent() <= kSmallOutputBytes &&
+  if (connection_->unsent_ > kBacklogBytes && unsent() <= kSmallMessageBytes &&
       !connection_->yielding_) {
     connection_->yielding_.emplace();
   }
@@ -393,6 +392,10 @@ void H2Stream::SendHttpResponse(int status, const Metadata& metadata, std::strin
   responded_ = true;
   const nghttp2_data_provider provider{{.ptr = this}, H2Callbacks::ReadBody};
   nghttp2_submit_response(connection_->session_, id_, headers.data(), headers.size(), &provider);
+}
+
+void H2Stream::ReportProgress(Duration time) {
+  if (is_open()) connection_->ReportProgress(time);
 }
 
 void H2Stream::Reset() {

@@ -29,6 +29,9 @@ namespace rutile::transport {
 
 class H2Connection;
 
+// A message of up to this size is quick to transfer on any link.
+inline constexpr std::size_t kSmallMessageBytes = std::size_t{4} << 10;
+
 // One HTTP/2 stream that carries a gRPC call: messages with a five-byte prefix, and a status in the
 // trailers (doc/PROTOCOL-HTTP2.md in github.com/grpc/grpc). Client and server calls derive from it.
 //
@@ -58,6 +61,8 @@ class H2Stream : public MessageReader::Sink, public std::enable_shared_from_this
   void SendHttpResponse(int status, const Metadata& metadata, std::string body);
   // On a server, sends the response headers. Call it once, before Write().
   void StartResponse();
+  // See H2Connection::ReportProgress().
+  void ReportProgress(Duration time);
   // Discards queued data in both directions and sends RST_STREAM.
   void Reset();
   // While reading is paused, no message is delivered, and flow control slows the peer down.
@@ -183,6 +188,7 @@ class H2Connection : public posix::EventLoop::Watcher,
   std::size_t unsent() const { return unsent_; }
   // Returns whether the connection was closed because the peer was silent.
   bool has_timed_out() const { return keepalive_.has_timed_out(); }
+  bool is_peer_rutile() const { return peer_kind_ == PeerKind::kRutile; }
   // Returns the remote address.
   const std::string& peer() const { return peer_; }
   // See TlsSession::peer_common_name().
