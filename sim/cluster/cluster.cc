@@ -78,7 +78,7 @@ Cluster::Cluster(World& world, Options options)
           options_.replicas, options_.name)),
       network_(world, options_.network),
       processes_(options_.machines.size()) {
-  network_.SetUrgent(node::PeerRouter::IsUrgent);
+  network_.SetLanes(node::PeerRouter::LaneOf);
   for (std::size_t i = 0; i < size(); ++i) {
     Process& process = processes_[i];
     process.machine = std::make_unique<Machine>(world_, network_, store(i), options_.machines[i]);

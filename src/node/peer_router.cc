@@ -5,7 +5,7 @@
 #include "base/diagnostics/probe.h"
 #include "codec/fields.h"
 #include "node/health/health.h"
-#include "store/message_urgency.h"
+#include "store/message_lane.h"
 
 namespace rutile::node {
 namespace {
@@ -85,12 +85,12 @@ StoreId PeerRouter::NextHop(Kind kind, StoreId to, std::string* message) {
   return to;
 }
 
-bool PeerRouter::IsUrgent(std::string_view message) {
-  if (!message.starts_with(kPacketPrefix)) return store::IsUrgent(message);
+Lane PeerRouter::LaneOf(std::string_view message) {
+  if (!message.starts_with(kPacketPrefix)) return store::LaneOf(message);
   codec::FieldReader reader(codec::Reader(message.substr(kPacketPrefix.size())).Bytes());
   Packet packet;
   reader(packet.kind, packet.origin, packet.target, packet.process);
-  return packet.kind != Kind::kMessage || store::IsUrgent(reader.rest());
+  return packet.kind == Kind::kMessage ? store::LaneOf(reader.rest()) : Lane::kUrgent;
 }
 
 void PeerRouter::Send(StoreId to, std::string message) {

@@ -17,6 +17,7 @@
 #include "base/mutex.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "env/lane.h"
 #include "placement/cluster/membership.h"
 
 namespace rutile::node {
@@ -57,8 +58,8 @@ class PeerRouter final : public Transport {
   // Reports the nodes that have reached this one only through a proxy for several seconds.
   std::vector<Problem> Problems() const;
 
-  // Like store::IsUrgent(), but judges a forwarded message by its content.
-  static bool IsUrgent(std::string_view message);
+  // Like store::LaneOf(), but judges a forwarded message by its content.
+  static Lane LaneOf(std::string_view message);
 
   void Start(Receiver receiver) override;
   void Send(StoreId to, std::string message) override;

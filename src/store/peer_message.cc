@@ -8,7 +8,7 @@
 
 #include "codec/fields.h"
 #include "codec/integers.h"
-#include "store/message_urgency.h"
+#include "store/message_lane.h"
 
 namespace rutile::store {
 namespace {
@@ -328,16 +328,19 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
   return codec::EncodeTagged(kind, heartbeat);
 }
 
-bool IsUrgent(std::string_view message) {
+Lane LaneOf(std::string_view message) {
   constexpr std::size_t kMaxUrgentBytes = std::size_t{16} << 10;
-  if (message.size() > kMaxUrgentBytes) return false;
   codec::Reader reader(message);
   const auto kind = static_cast<MessageKind>(reader.Fixed8());
-  if (kind != MessageKind::kRaft && kind != MessageKind::kRaftWithPromise) return true;
-  if (RegionId(reader.Varint()) == kPlacementRegion) return true;
+  if (kind != MessageKind::kRaft && kind != MessageKind::kRaftWithPromise) {
+    return message.size() > kMaxUrgentBytes ? Lane::kNormal : Lane::kUrgent;
+  }
+  const RegionId region(reader.Varint());
   if (kind == MessageKind::kRaftWithPromise) reader.Varint();
   const auto type = static_cast<raft::MessageType>(reader.Fixed8());
-  return type != raft::MessageType::kAppend && type != raft::MessageType::kAppendReply;
+  const bool is_log = type == raft::MessageType::kAppend || type == raft::MessageType::kAppendReply;
+  if (!is_log) return Lane::kUrgent;
+  return region == kPlacementRegion ? Lane::kPlacement : Lane::kNormal;
 }
 
 Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory) {

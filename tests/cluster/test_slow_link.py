@@ -6,12 +6,13 @@ import pathlib
 import random
 import subprocess
 import sys
+import time
 
 import harness
 from features import without
 from harness import endpoints, run, wait_until
 from s3_mock import SECRET, MockAws
-from test_backup import BackupTest
+from test_backup import BackupTest, Repeating
 
 UNSHARE = ['unshare', '--map-root-user', '--net']
 SHAPE = ('PATH=$PATH:/usr/sbin; ip link set lo up mtu 1500; '
@@ -82,11 +83,15 @@ class Nodes(BackupTest):
         nodes = self.serving_cluster()
         harness.await_ingestion(nodes)
         nodes[2].kill()
-        self.put(endpoints(nodes), pairs(5000, 1000), '--timeout', '60s')
+        self.put(endpoints(nodes), pairs(2500, 1000), '--timeout', '60s')
         applied = user_replica(harness.await_leader(nodes[:2]))['applied']
-        limit_link(2)
+        limit_link(1)
+        writer = Repeating(lambda i: time.sleep(0.5) or run('put', 'other', str(i), at=endpoints(nodes[:2])))
+        self.addCleanup(writer.end)
         nodes[2].start()
         wait_until('the follower to catch up', lambda: user_replica(nodes[2]).get('applied', 0) >= applied)
+        self.assertNotIn('stale copy', nodes[2].output())
+        self.assertIsNone(writer.failed)
 
     @without('tiny-regions', 'keyspaces')
     @isolated

@@ -71,7 +71,7 @@ void SimNetwork::Send(const Path& path, std::string message, bool is_bulk) {
   }
   if (options.bytes_per_second == 0 && !link.is_sending) return Propagate(path, std::move(message));
   link.queued_bytes += message.size();
-  const std::size_t lane = is_bulk ? kBulkLane : (is_urgent_(message) ? kUrgentLane : 0);
+  const auto lane = static_cast<std::size_t>(is_bulk ? Lane::kBulk : lane_of_(message));
   link.unsent[lane].push_back({.message = std::move(message), .queued_at = world_.Now()});
   if (!link.is_sending) SendPacket(path, 0);
 }
@@ -93,7 +93,7 @@ void SimNetwork::SendPacket(const Path& path, std::size_t turn) {
   if (rate > 0) {
     span += Seconds(static_cast<std::int64_t>(bytes)) / static_cast<std::int64_t>(rate);
   }
-  if (turn == kBulkLane) link.bulk_time += span;
+  if (static_cast<Lane>(turn) == Lane::kBulk) link.bulk_time += span;
   world_.After(span, [this, path, turn, &link, cuts = link.cuts] {
     std::list<UnsentMessage>& queue = link.unsent[turn];
     if (link.cuts == cuts && queue.front().sent_bytes == queue.front().message.size()) {

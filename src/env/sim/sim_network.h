@@ -15,6 +15,7 @@
 #include "base/random.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "env/lane.h"
 #include "env/sim/world.h"
 
 namespace rutile::sim {
@@ -58,8 +59,8 @@ class SimNetwork {
 
   void SetLink(StoreId from, StoreId to, const LinkOptions& options);
   void SetAllLinks(const LinkOptions& options);
-  // Selects the messages that have a lane of their own on a link with limited bandwidth.
-  void SetUrgent(bool (*is_urgent)(std::string_view message)) { is_urgent_ = is_urgent; }
+  // Divides the messages among the lanes of a link with limited bandwidth.
+  void SetLanes(ChooseLane lane_of) { lane_of_ = lane_of; }
 
   // Drops the link's messages in flight, and all later ones until Heal().
   void Cut(StoreId from, StoreId to);
@@ -81,9 +82,6 @@ class SimNetwork {
   const Counts& counts() const { return counts_; }
 
  private:
-  // The lanes of a link share its bandwidth. Lane 0 has the ordinary messages.
-  static constexpr std::size_t kBulkLane = 1, kUrgentLane = 2, kLanes = 3;
-
   class SimTransport;
   using Path = std::pair<StoreId, StoreId>;  // The sender and the receiver.
   struct InFlightMessage {
@@ -124,7 +122,7 @@ class SimNetwork {
   std::map<Path, Link> links_;
   std::map<StoreId, SimTransport*> transports_;
   Counts counts_;
-  bool (*is_urgent_)(std::string_view) = [](std::string_view) { return false; };
+  ChooseLane lane_of_ = [](std::string_view) { return Lane::kNormal; };
 };
 
 }  // namespace rutile::sim

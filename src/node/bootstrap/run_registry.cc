@@ -10,7 +10,7 @@ namespace rutile::node {
 namespace {
 
 constexpr CheckedFile kRunsFile{.name = "RUNS", .magic = "rutile-runs\n"};
-// A store has two streams to each other store, so its introductions can overtake each other.
+// A store has several streams to each other store, so its introductions can overtake each other.
 constexpr std::uint64_t kMaxReordering = 5;
 // This exceeds the number of nodes that can ever have joined a cluster.
 constexpr std::size_t kMaxRememberedStores = 10'000;

@@ -26,7 +26,7 @@ constexpr Duration kLogInterval = Seconds(60);
 constexpr int kFailuresBeforeLogging = 5;
 // The number of stores for which the log rate limit keeps state. It is far more than a cluster has.
 constexpr std::size_t kMaxLoggedStores = 1024;
-// A batch of this size opens the urgent lane. It takes a quarter of a second at 1 Mbit/s.
+// A batch of this size counts as a backlog. It takes a quarter of a second at 1 Mbit/s.
 constexpr std::size_t kLargeBatchBytes = std::size_t{32} << 10;
 
 void IncrementCounter(std::atomic<std::uint64_t>& counter, std::uint64_t by = 1) {
@@ -69,13 +69,13 @@ struct PeerTransport::Shared {
   const PeerTransportOptions options;
   const Clock& clock;
   // The settings of one class of traffic: bulk data, or everything else.
-  struct Lane {
+  struct LaneOptions {
     Executor* executor = nullptr;
     ChannelFactory connect = {};
     std::size_t batch_bytes = 0;
   };
-  const Lane normal;
-  Lane bulk;  // Constant once `peers` has an entry.
+  const LaneOptions normal;
+  LaneOptions bulk;  // Constant once `peers` has an entry.
 
   Receiver receiver;                 // Set before `started`, and constant afterward.
   std::atomic<bool> started{false};  // Publishes `receiver`, with release and acquire ordering.
@@ -131,29 +131,33 @@ class PeerTransport::CallbackScope {
 //   2. A stream's callbacks are ignored unless it is the current stream (see generation_).
 class PeerTransport::Peer {
  public:
-  // Only a normal lane has an `urgent` lane.
-  Peer(std::shared_ptr<Shared> shared, StoreId id, bool is_bulk, std::shared_ptr<Peer> urgent)
+  Peer(std::shared_ptr<Shared> shared, StoreId id, Lane lane)
       : shared_(std::move(shared)),
-        lane_(is_bulk ? shared_->bulk : shared_->normal),
+        lane_(lane == Lane::kBulk ? shared_->bulk : shared_->normal),
         id_(id),
-        urgent_(std::move(urgent)) {}
+        kind_(lane) {
+    if (lane != Lane::kNormal) return;
+    for (const Lane side : {Lane::kUrgent, Lane::kPlacement}) {
+      side_lanes_[side] = std::make_shared<Peer>(shared_, id, side);
+    }
+  }
 
   // Returns the lane that `message` takes in place of `peer`.
   static const std::shared_ptr<Peer>& LaneFor(const std::shared_ptr<Peer>& peer,
                                               std::string_view message) {
-    const bool overtakes = peer->had_backlog_ && peer->shared_->options.is_urgent(message);
-    return overtakes ? peer->urgent_ : peer;
+    const Lane lane = peer->had_backlog_ ? peer->shared_->options.lane_of(message) : Lane::kNormal;
+    return lane == Lane::kNormal ? peer : peer->side_lanes_.at(lane);
   }
   Duration transfer_time() const { return Duration(transfer_time_.load()); }
   void OnTransfer(Duration time) {
     transfer_time_ += time.count();
-    if (urgent_ == nullptr) return;
+    if (kind_ != Lane::kNormal) return;
     had_backlog_ = true;
     shared_->replication_time += time.count();
   }
 
   void SetAddress(std::string address) {
-    if (urgent_ != nullptr) urgent_->SetAddress(address);
+    for (const auto& [kind, side] : side_lanes_) side->SetAddress(address);
     MutexLock lock(mutex_);
     address_ = std::move(address);
   }
@@ -178,10 +182,13 @@ class PeerTransport::Peer {
   std::optional<PeerBatch> TakeBatch() REQUIRES(mutex_);
 
   const std::shared_ptr<Shared> shared_;
-  const Shared::Lane& lane_;
+  const Shared::LaneOptions& lane_;
   const StoreId id_;
-  const std::shared_ptr<Peer> urgent_;
-  std::atomic<bool> had_backlog_ = false;  // Invariant: it is false if urgent_ is null.
+  const Lane kind_;
+  // Only a normal lane has side lanes, which it uses once it has had a backlog. The map is
+  // constant.
+  std::map<Lane, std::shared_ptr<Peer>> side_lanes_;
+  std::atomic<bool> had_backlog_ = false;
   std::atomic<Duration::rep> transfer_time_ = 0;
 
   Mutex mutex_;
@@ -325,10 +332,17 @@ std::optional<PeerBatch> PeerTransport::Peer::TakeBatch() {
   batch.set_to_store(id_.value());
   batch.set_election_timeout_ms(
       static_cast<std::uint32_t>(ToMilliseconds(shared_->options.election_timeout)));
-  if (auto introduction = shared_->options.introduction();
+  const bool is_large = queued_bytes_ >= kLargeBatchBytes;
+  if (is_large && kind_ == Lane::kNormal) had_backlog_ = true;
+  // An introduction that a slow link has delayed looks like that of a stale copy. So it never
+  // shares a batch with much data, and only the lane of the heartbeats repeats it.
+  const bool introduces = sent_introduction_ == nullptr || kind_ == Lane::kUrgent ||
+                          (kind_ == Lane::kNormal && !had_backlog_);
+  if (auto introduction = introduces ? shared_->options.introduction() : nullptr;
       introduction != nullptr && introduction != sent_introduction_) {
     batch.set_introduction(*introduction);
     sent_introduction_ = std::move(introduction);
+    if (is_large) return batch;
   }
   std::size_t bytes = 0;
   while (!queue_.empty() && (bytes == 0 || bytes + queue_.front().size() <= lane_.batch_bytes)) {
@@ -337,7 +351,6 @@ std::optional<PeerBatch> PeerTransport::Peer::TakeBatch() {
     queue_.pop_front();
   }
   queued_bytes_ -= bytes;
-  if (bytes >= kLargeBatchBytes && urgent_ != nullptr) had_backlog_ = true;
   IncrementCounter(shared_->counters.batches);
   IncrementCounter(shared_->counters.sent, static_cast<std::uint64_t>(batch.messages_size()));
   return batch;
@@ -435,7 +448,7 @@ void PeerTransport::Peer::OnBackoffExpired(const std::shared_ptr<Peer>& peer) {
 }
 
 void PeerTransport::Peer::Stop() {
-  if (urgent_ != nullptr) urgent_->Stop();
+  for (const auto& [kind, side] : side_lanes_) side->Stop();
   std::unique_ptr<transport::Channel> channel;
   std::shared_ptr<transport::StreamSender> sender;
   {
@@ -485,8 +498,7 @@ void PeerTransport::SetAddress(StoreId store, std::string address) {
       MutexLock lock(shared_->mutex);
       std::shared_ptr<Peer>& known = shared_->peers[{store, is_bulk}];
       if (known == nullptr) {
-        auto urgent = is_bulk ? nullptr : std::make_shared<Peer>(shared_, store, false, nullptr);
-        known = std::make_shared<Peer>(shared_, store, is_bulk, std::move(urgent));
+        known = std::make_shared<Peer>(shared_, store, is_bulk ? Lane::kBulk : Lane::kNormal);
       }
       peer = known;
     }

@@ -12,6 +12,7 @@
 #include "base/random.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "env/lane.h"
 #include "rpc/dispatch/methods.h"
 #include "transport/channel.h"
 
@@ -49,8 +50,8 @@ struct PeerTransportOptions {
       [](ClusterId, const std::string&) {};
   // Called when the node at a store's address has rejected this node's messages.
   std::function<void(StoreId by)> on_refused = [](StoreId) {};
-  // Selects the messages that must not wait behind large ones. It runs on any thread.
-  bool (*is_urgent)(std::string_view message) = [](std::string_view) { return false; };
+  // Chooses the lane of a message once the normal lane has had a backlog. It runs on any thread.
+  ChooseLane lane_of = [](std::string_view) { return Lane::kNormal; };
   // Logs a message for the operator. It runs on any thread and must not block.
   std::function<void(std::string_view line)> log = [](std::string_view) {};
 };
@@ -61,7 +62,7 @@ struct PeerTransportOptions {
 // everything else. Each lane is a stream on its own connection, which the first message opens.
 // Messages that are sent during one executor task, or while a write is in progress, are batched.
 //
-// Once the normal lane has had a backlog, urgent messages take a third lane. Otherwise heartbeats
+// Once the normal lane has had a backlog, it is divided into three. Otherwise heartbeats
 // would wait behind appends on a slow link, and the leader would be deposed for being busy.
 //
 // When a stream breaks, its queued messages are dropped: Raft's own retries are cheaper than

@@ -59,7 +59,10 @@ class Node {
                                         : Status();
                            },
                        .on_refused = [this](StoreId by) { refused_by_.Put(by); },
-                       .is_urgent = [](std::string_view message) { return message == "urgent"; },
+                       .lane_of =
+                           [](std::string_view message) {
+                             return message == "urgent" ? Lane::kUrgent : Lane::kNormal;
+                           },
                        .log = [this](std::string_view line) { logged_.Put(std::string(line)); }},
                    clock_, executor_, std::make_unique<SeededRandom>(id),
                    [](const std::string& address) { return NewChannel(address); }) {
@@ -146,6 +149,23 @@ TEST(PeerTransport, AnIntroductionIsSentWhenItChangesAndItsRejectionEndsTheStrea
   EXPECT_EQ(b.admitted_.Take(), "current");
   EXPECT_EQ(b.admitted_.Take(), "stale");
   EXPECT_EQ(b.transport_.counters().received, 2u);
+}
+
+TEST(PeerTransport, NoIntroductionWaitsForALargeMessage) {
+  Node a(1, 9);
+  Node b(2, 9);
+  b.Listen();
+  a.transport_.SetAddress(StoreId(2), b.address());
+  const auto send = [&](const char* introduction, const std::string& message) {
+    a.introduction_ = std::make_shared<const std::string>(introduction);
+    a.transport_.Send(StoreId(2), message);
+    EXPECT_EQ(b.received_.Take(), "1:" + message);
+  };
+  send("first", std::string(100'000, 'x'));
+  send("second", std::string(100'000, 'x'));
+  send("third", "urgent");
+  EXPECT_EQ(b.admitted_.Take(), "first");
+  EXPECT_EQ(b.admitted_.Take(), "third");
 }
 
 TEST(PeerTransport, LargeMessagesArriveWhole) {

@@ -45,7 +45,7 @@ PeerNetwork::PeerNetwork(const Options& options, const Deps& deps) {
   peer.cluster = options.identity.cluster;
   peer.self = options.identity.store;
   peer.log = [&logger = deps.logger](std::string_view line) { RUTILE_LOG(logger, kWarn, line); };
-  peer.is_urgent = node::PeerRouter::IsUrgent;
+  peer.lane_of = node::PeerRouter::LaneOf;
   peer.election_timeout = options.election_timeout;
   peer.on_election_timeout = [this](StoreId from, Duration timeout) {
     lease_guard_->ObservePeer(from, timeout);
