@@ -118,7 +118,6 @@ Result<placement::ChangeRules> PlanRuleUpdate(const CurrentRules& current, RuleP
 // Returns false if another change has come first.
 Result<bool> CommitRuleUpdate(placement::Placement& placement, const CurrentRules& current,
                               const placement::ChangeRules& change) {
-  if (change.patch.empty() && !change.put) return true;
   RUTILE_ASSIGN_OR_RETURN(const std::string result, change.patch.empty()
                                                         ? AwaitCommand(placement, *change.put)
                                                         : AwaitCommand(placement, change));
@@ -171,6 +170,7 @@ Result<HttpResponse> UpdateRules(node::Node& node, Guard* guard, const HttpReque
     RUTILE_ASSIGN_OR_RETURN(
         const placement::ChangeRules change,
         PlanRuleUpdate(current, std::move(patch), std::move(scheduling), !effect.empty()));
+    if (change.patch.empty() && !change.put) return HttpMessage(200, "There is nothing to change.");
     RUTILE_ASSIGN_OR_RETURN(const bool is_done, CommitRuleUpdate(placement, current, change));
     if (!is_done) continue;
     if (!effect.empty()) {
