@@ -70,17 +70,19 @@ class LinksTest(ClusterTest):
 
 
 class Links(LinksTest):
+    def separate_leaders(self):
+        """Returns the leaders of placement and of the keys if they differ, and otherwise moves one."""
+        one, other = self.placement_leader(), await_leader(self.nodes)
+        if one is not other:
+            return one, other
+        follower = next(node for node in self.nodes if node is not one)
+        region = region_of(self.at, 'key')['region']
+        peer = next(replica['peer'] for replica in follower.status()['replicas'] if replica['region'] == region)
+        run('region', 'transfer-leader', str(region), str(peer), at=self.at)
+
     def test_a_broken_link_stops_nothing_and_is_reported(self):
         self.start(has_firewall=True)
-
-        def separate_leaders():
-            one, other = self.placement_leader(), await_leader(self.nodes)
-            if one is not other:
-                return one, other
-            follower = next(node for node in self.nodes if node is not one)
-            peer = next(replica['peer'] for replica in follower.status()['replicas'] if replica['region'] == 2)
-            run('region', 'transfer-leader', '2', str(peer), at=self.at)
-        one, other = wait_until('leaders on two nodes', separate_leaders)
+        one, other = wait_until('leaders on two nodes', self.separate_leaders)
         self.firewall.blocked = {(one, other), (other, one)}
         self.use_features(one)
         complete(one, 'settings')  # The node calls the other one through the third.
@@ -95,9 +97,12 @@ class Links(LinksTest):
 
     def test_a_client_reaches_a_leader_through_another_node(self):
         self.start(has_firewall=True)
-        self.firewall.blocked = {(None, await_leader(self.nodes))}
+        _, leader = wait_until('leaders on two nodes', self.separate_leaders)
+        self.firewall.blocked = {(None, leader)}
+        watch = Background(self, 'watch', '--txn', '--initial', 'key', '--endpoint', self.at, *FOREVER)
         self.assert_ok(run('txn', *FOREVER, at=self.at, stdin='put key forwarded\n'))
-        self.watch.await_line('forwarded')
+        for one in self.watch, watch:
+            one.await_line('forwarded')
 
     def test_no_command_waits_for_a_frozen_first_endpoint(self):
         self.start(has_firewall=False)

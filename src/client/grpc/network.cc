@@ -1,6 +1,7 @@
 #include "client/grpc/network.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "env/posix/descriptor.h"
@@ -11,6 +12,35 @@
 #include "transport/h2/routed_channel.h"
 
 namespace rutile::client {
+namespace {
+
+// Passes on the events of a client's stream, and calls `on_lost` if its connection may have failed.
+class LossReporter final : public transport::StreamHandler {
+ public:
+  LossReporter(std::unique_ptr<StreamHandler> inner, std::function<void()> on_lost)
+      : inner_(std::move(inner)), on_lost_(std::move(on_lost)) {}
+
+  void OnMessage(const transport::Message& message) override { inner_->OnMessage(message); }
+  bool wants_input() const override { return inner_->wants_input(); }
+  void OnDrained() override { inner_->OnDrained(); }
+  void OnTransfer(Duration time) override { inner_->OnTransfer(time); }
+  void OnClosed(const Status& status) override {
+    if (status.code() == Code::kIoError || status.code() == Code::kUnavailable) on_lost_();
+    inner_->OnClosed(status);
+  }
+
+ private:
+  const std::unique_ptr<StreamHandler> inner_;
+  const std::function<void()> on_lost_;
+};
+
+class ClosedStream final : public transport::StreamSender {
+ public:
+  std::size_t Send(const transport::Message& /*message*/) override { return 0; }
+  void Finish(Status /*status*/) override {}
+};
+
+}  // namespace
 
 using transport::TlsContext;
 
@@ -52,14 +82,6 @@ WatchEnvironment Network::Environment(TxnClientOptions options) {
          .on_unreachable = [this, address] { proxies_.Check(address); }},
         loop_, ChannelOptionsFor(/*names_cluster=*/true));
   };
-  // Each stream has its own connection, which closes when the stream ends.
-  const auto open_stream = [this](const std::string& address, const std::string& method,
-                                  const transport::Message& received,
-                                  std::unique_ptr<transport::StreamHandler> handler) {
-    return transport::NewChannelVia(proxies_.Find(address), address, loop_,
-                                    ChannelOptionsFor(/*names_cluster=*/true))
-        ->OpenStream(method, received, std::move(handler));
-  };
   const auto create_file = []() -> Result<TemporaryFile> {
     std::uint64_t free_bytes = 0;
     RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<File> file, posix::CreateUnnamedFile(&free_bytes));
@@ -67,11 +89,26 @@ WatchEnvironment Network::Environment(TxnClientOptions options) {
   };
   return {.cluster = std::move(options),
           .connect = connect,
-          .open_stream = open_stream,
+          .open_stream = std::bind_front(&Network::NewStream, this),
           .clock = clock_,
           .random = random_,
           .executor = executor_,
           .create_temporary_file = create_file};
+}
+
+std::shared_ptr<transport::StreamSender> Network::NewStream(
+    const std::string& address, const std::string& method, const transport::Message& received,
+    std::unique_ptr<transport::StreamHandler> handler) {
+  // Another direct attempt would take longer to fail than the search for a proxy takes.
+  if (proxies_.IsSearching(address)) {
+    handler->OnClosed(Status(Code::kIoError, "the last connection to it has failed"));
+    return std::make_shared<ClosedStream>();
+  }
+  const auto channel = transport::NewChannelVia(proxies_.Find(address), address, loop_,
+                                                ChannelOptionsFor(/*names_cluster=*/true));
+  const auto on_lost = [this, address] { proxies_.Check(address); };
+  return channel->OpenStream(method, received,
+                             std::make_unique<LossReporter>(std::move(handler), on_lost));
 }
 
 std::unique_ptr<transport::Channel> Network::NewChannel(const std::string& address,

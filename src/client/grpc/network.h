@@ -34,6 +34,10 @@ class Network {
  private:
   explicit Network(const ClientOptions& options);
   transport::ChannelOptions ChannelOptionsFor(bool names_cluster);
+  // Each stream has its own connection, which closes when the stream ends.
+  std::shared_ptr<transport::StreamSender> NewStream(
+      const std::string& address, const std::string& method, const transport::Message& received,
+      std::unique_ptr<transport::StreamHandler> handler);
   std::string ReadTlsFiles() const;
   void PollCredentials();
   // Returns whether it has switched to new credentials.

@@ -40,6 +40,12 @@ void ProxyFinder::Check(const std::string& address) {
       });
 }
 
+bool ProxyFinder::IsSearching(const std::string& address) {
+  MutexLock lock(mutex_);
+  const Path& path = paths_[address];
+  return !path.proxy && path.next_check == Instant::max();
+}
+
 void ProxyFinder::ProbeProxy(const std::string& address) {
   std::vector<std::string> others = cluster_.members();
   std::erase(others, address);

@@ -34,6 +34,8 @@ class ProxyFinder {
   Proxy Find(const std::string& address);
   // Probes the paths to `address`, unless that has just been done.
   void Check(const std::string& address);
+  // Returns whether `address` has no proxy, and a check is running.
+  bool IsSearching(const std::string& address);
 
  private:
   struct Path {
