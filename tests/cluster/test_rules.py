@@ -209,6 +209,13 @@ class Commands(RuleTest):
         wait_until('the outer rule', lambda: self.layout(few) == ('d', 'bcd', 'a'))
         self.assert_ok(run('get', 'hot:1', at=endpoints(self.nodes)), 'v\n')
 
+    def test_a_node_that_two_rules_need_together_cannot_be_removed(self):
+        self.start_zones('aabc')
+        self.send('POST', BUNDLES, [bundle(100, {'role': 'leader', **on('zone', 'a')}, on('zone', 'a'), {})])
+        wait_until('the table', lambda: self.state(100) == 'REPLICATED')
+        self.assertIn('placement rule TiDB_DDL_100', self.send('DELETE', 'store/1', status=400))
+        self.send('DELETE', 'store/4')
+
     @without('keyspaces')
     def test_mistakes_are_explained(self):
         self.start()
@@ -219,7 +226,8 @@ class Commands(RuleTest):
                 ('set r --prefix k', 1, '--txn'), ('remove r', 1, 'no rule r'), ('remove pd', 2, 'default')):
             with self.subTest(line):
                 self.assert_error(self.rule(line), code, words)
-        self.assert_ok(self.rule('set r --all --dry-run'))
+        planned = self.assert_ok(self.rule('set r --all --isolate host --dry-run'))
+        self.assertIn('across zone,host, at most one per host', planned.stdout)
         self.assertEqual(self.names(), ['pd/default'])
         self.assert_ok(self.rule('set r --prefix k --txn'), 'set rule r for [k, l): 3 voters\n')
         wait_until('the split', lambda: wire.memcomparable('l') in wire.boundaries(self.at.address))

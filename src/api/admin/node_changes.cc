@@ -10,10 +10,11 @@
 #include <vector>
 
 #include "base/printable.h"
-#include "base/text.h"
 #include "node/health/health_monitor.h"
 #include "placement/cluster/replacement.h"
 #include "placement/rules/policy_map.h"
+#include "schedule/balance/cluster_info.h"
+#include "schedule/plan/fitter.h"
 
 namespace rutile::rpc {
 namespace {
@@ -42,35 +43,33 @@ const StoreStatus* FindStore(const std::vector<StoreStatus>& stores,
   return by_id == stores.end() ? nullptr : &*by_id;
 }
 
-// Returns how many replicas of `rule` these stores can hold.
-std::size_t CapacityFor(const placement::ReplicaRule& rule,
-                        const std::vector<const StoreStatus*>& stores) {
-  std::set<std::string> domains;
-  for (const StoreStatus* store : stores) {
-    if (!rule.Matches(store->labels)) continue;
-    std::string domain = rule.isolation_level.empty() ? ToString(store->info.id) : "";
-    for (const std::string& key : rule.location_labels) {
-      domain += "\n" + AsciiLower(placement::LabelValue(store->labels, key));
-      if (key == rule.isolation_level) break;
-    }
-    domains.insert(std::move(domain));
+// Returns the name of a rule that `others` cannot fill, if `node` can serve it or has a replica
+// that could then not leave. Otherwise the result is empty.
+std::string FindRuleInNeed(const Placement& placement, const StoreStatus& node,
+                           const std::set<StoreId>& others) {
+  using State = schedule::ClusterView::Store::State;
+  schedule::ClusterInfo cluster =
+      schedule::BuildClusterInfo(placement, kMaxLiveHeartbeatAge, /*unreported_age=*/{});
+  for (const auto& [id, index] : cluster.store_indexes) {
+    cluster.view.stores[index].state = others.contains(id) ? State::kUp : State::kDecommissioning;
   }
-  return domains.size();
-}
-
-// Returns the name of a rule that `node` can serve and `others` cannot fill, or an empty string.
-std::string FindRuleInNeed(const placement::PolicyMap& rules, const StoreStatus& node,
-                           const std::vector<const StoreStatus*>& others) {
-  std::set<std::uint32_t> used;
-  for (const placement::PolicyMap::Range& range : rules.ranges) used.insert(range.policy);
-  for (const std::uint32_t index : used) {
-    const placement::Policy& policy = rules.policies[index];
-    std::size_t replicas = 0;
-    for (const placement::ReplicaRule& rule : policy) replicas += rule.count;
-    for (std::size_t i = 0; i < policy.size(); ++i) {
-      const bool is_short =
-          others.size() < replicas || CapacityFor(policy[i], others) < policy[i].count;
-      if (is_short && policy[i].Matches(node.labels)) return rules.names[index][i];
+  std::set<std::uint32_t> used, held;
+  for (const placement::PolicyMap::Range& range : cluster.rules->ranges) used.insert(range.policy);
+  for (std::size_t i = 0; i < cluster.regions.size(); ++i) {
+    if (cluster.regions[i].region.PeerOn(node.info.id) != nullptr)
+      held.insert(cluster.view.regions[i].policy);
+  }
+  const schedule::Fitter fitter(cluster.view);
+  for (const std::uint32_t policy : used) {
+    const schedule::Demand& demand = fitter.DemandOf(policy);
+    const bool is_stuck =
+        held.contains(policy) &&
+        (demand.wanted_voters < demand.voters || others.size() < demand.voters + demand.learners);
+    for (std::size_t i = 0; i < demand.missing.size(); ++i) {
+      if (demand.missing[i] > 0 &&
+          (is_stuck || cluster.rules->policies[policy][i].Matches(node.labels))) {
+        return cluster.rules->names[policy][i];
+      }
     }
   }
   return {};
@@ -79,12 +78,12 @@ std::string FindRuleInNeed(const placement::PolicyMap& rules, const StoreStatus&
 // Returns why `node` cannot enter `state`, or an empty string if it can.
 std::string CheckStateChange(const Placement& placement, const std::vector<StoreStatus>& stores,
                              const StoreStatus& node, StoreState state) {
-  std::vector<const StoreStatus*> others;
+  std::set<StoreId> others;
   for (const StoreStatus& other : stores) {
     const bool is_live = other.heartbeat_age && *other.heartbeat_age <= kMaxLiveHeartbeatAge;
     const bool is_starting = other.state == StoreState::kPreparing && !other.heartbeat_age;
     if (other.info.id != node.info.id && IsServing(other.state) && (is_live || is_starting)) {
-      others.push_back(&other);
+      others.insert(other.info.id);
     }
   }
   if (state == StoreState::kDraining && others.empty()) {
@@ -96,7 +95,7 @@ std::string CheckStateChange(const Placement& placement, const std::vector<Store
   }
   const std::uint64_t replicas = placement.replicas();
   if (state != StoreState::kDecommissioning) return {};
-  const std::string rule = FindRuleInNeed(*PoliciesOf(*placement.View(), replicas), node, others);
+  const std::string rule = FindRuleInNeed(placement, node, others);
   if (rule.empty()) return {};
   if (others.size() >= replicas) {
     return fmt::format(

@@ -91,7 +91,13 @@ Result<RuleJson> PlanRuleReplicas(const RuleFlags& flags, ClientSession& session
   const std::size_t voters =
       flags.replicas != 0 ? flags.replicas : config.value("max-replicas", 3U);
   const std::size_t leaders = flags.leader_on.empty() ? 0 : 1;
-  const bool only_isolates = flags.spread.empty() && !flags.isolate.empty();
+  RuleWords spread = flags.spread;
+  if (spread.empty() && !flags.isolate.empty()) {
+    // An isolation level needs the rule's own location labels, which then are not inherited.
+    const std::string inherited = config.value("location-labels", "");
+    spread = CLI::detail::split(inherited.empty() ? "zone" : inherited, ',');
+    if (std::ranges::count(spread, flags.isolate) == 0) spread.push_back(flags.isolate);
+  }
   RuleJson rules = RuleJson::array();
   const auto add = [&](const char* role, std::size_t count, const RuleJson& constraints) {
     if (count == 0) return;
@@ -99,7 +105,7 @@ Result<RuleJson> PlanRuleReplicas(const RuleFlags& flags, ClientSession& session
                      {"count", count},
                      {"index", rules.size()},
                      {"label_constraints", constraints},
-                     {"location_labels", only_isolates ? RuleWords{flags.isolate} : flags.spread},
+                     {"location_labels", spread},
                      {"isolation_level", flags.isolate}});
   };
   add("leader", leaders, leader_on);
