@@ -109,7 +109,7 @@ StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
     heartbeat.load = load_;
     heartbeat.is_stopping = is_stopping_;
   }
-  if (deps_.clock_sync.is_established()) {
+  if (deps_.clock_sync.IsTrusted()) {
     heartbeat.cluster_ms = deps_.clock.WallMillis();
     if (const std::optional<Term> term = deps_.group.LeaderTerm()) {
       heartbeat.leader_time = {.term = *term, .ms = heartbeat.cluster_ms};

@@ -5,11 +5,27 @@
 #include <utility>
 
 namespace rutile::placement {
+namespace {
+
+// Neither network delay nor an ordinary skew explains a larger difference between two times.
+constexpr std::int64_t kFarMs = 10'000;
+
+}  // namespace
 
 void ClockSync::SetCluster(std::vector<StoreId> nodes, bool is_held) {
   MutexLock lock(mutex_);
   nodes_ = std::move(nodes);
   is_held_ = is_held;
+  // A wrong time has been stepped back by then, and the cluster must not wait for a majority
+  // forever.
+  constexpr int kMaxUntrustedTicks = 10 + ClusterClock::kStepBackDelayMs / 1000;
+  const Instant now = clock_.Now();
+  if (now > trusted_until_.load() && ++untrusted_ticks_ <= kMaxUntrustedTicks) {
+    const std::optional<MajorityTime> majority = wall_clocks_.Read(nodes_, now).Majority();
+    if (!majority || majority->Excess(clock_.WallMillis()) > 6 * kFarMs) return;
+  }
+  untrusted_ticks_ = 0;
+  trusted_until_ = nodes_.size() > 1 ? now + Seconds(20) : Instant::max();
 }
 
 void ClockSync::OnHeartbeat(const StoreHeartbeat& heartbeat, bool is_own, Instant now) {
@@ -28,7 +44,6 @@ void ClockSync::OnHeartbeat(const StoreHeartbeat& heartbeat, bool is_own, Instan
 }
 
 void ClockSync::FollowLeader(const StoreHeartbeat& heartbeat, Instant now) {
-  constexpr std::int64_t kFarMs = 10'000;
   const std::uint64_t ms = heartbeat.leader_time->ms;
   const std::optional<MajorityTime> majority = wall_clocks_.Read(nodes_, now).Majority();
   const bool is_confirmed =

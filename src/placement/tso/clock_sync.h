@@ -27,7 +27,7 @@ class ClockSync {
   // `clock` must outlive the object.
   explicit ClockSync(ClusterClock& clock) : clock_(clock) {}
 
-  // Sets the nodes whose clocks count, and codec::ClockErrors::is_held.
+  // Sets the nodes whose clocks count, and codec::ClockErrors::is_held. It is called every second.
   void SetCluster(std::vector<StoreId> nodes, bool is_held);
 
   // Records the times in a store heartbeat that arrived at `now`.
@@ -35,6 +35,10 @@ class ClockSync {
 
   ClockReadings Read() const;
   bool is_established() const { return is_established_; }
+  // Returns whether the time may be announced and used for timestamps. A machine that resumes from
+  // a suspend may misjudge how long it slept, so its time then needs the majority's confirmation
+  // again.
+  bool IsTrusted() const { return is_established_ && clock_.Now() <= trusted_until_.load(); }
 
   // The leader adjusts the time with these. Establish() returns false, and does nothing, if the
   // time has arrived from another node first.
@@ -61,6 +65,8 @@ class ClockSync {
   bool is_held_ GUARDED_BY(mutex_) = false;
   // True once the clock has a time that goes back to a placement leader's decision.
   std::atomic<bool> is_established_ = false;
+  std::atomic<Instant> trusted_until_ = Instant::max();
+  int untrusted_ticks_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace rutile::placement

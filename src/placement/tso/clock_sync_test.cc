@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "placement/testing/placement_fixture.h"
+#include "placement/tso/timekeeper.h"
 
 namespace rutile::placement {
 namespace {
@@ -32,6 +33,27 @@ TEST_F(ClockSyncTest, StartingNodeTakesTheTimeFromAnyNodeThatHasIt) {
   clock_sync_.OnHeartbeat({.store = StoreId(3), .cluster_ms = 5000}, false, clock_.Now());
   EXPECT_FALSE(clock_sync_.Establish(kStartMs));
   EXPECT_EQ(clock_.ExpirySeconds(), 5U);
+}
+
+TEST_F(ClockSyncTest, TimeNeedsAMajorityAgainAfterASuspend) {
+  const auto is_trusted_if_others_show = [this](std::uint64_t ms) {
+    for (const StoreId store : {StoreId(2), StoreId(3)}) {
+      clock_sync_.OnHeartbeat({.store = store, .wall_ms = ms}, false, clock_.Now());
+    }
+    clock_sync_.SetCluster({StoreId(1), StoreId(2), StoreId(3)}, /*is_held=*/false);
+    return clock_sync_.IsTrusted();
+  };
+  clock_sync_.Establish(kStartMs);
+  EXPECT_TRUE(is_trusted_if_others_show(kStartMs));
+  machine_clock_.Advance(Seconds(3600));
+  EXPECT_FALSE(clock_sync_.IsTrusted());
+  EXPECT_FALSE(is_trusted_if_others_show(kStartMs));
+  EXPECT_TRUE(is_trusted_if_others_show(kStartMs + 3'600'000));
+}
+
+TEST_F(ClockSyncTest, ClockJustBelowTheSavedTimeOutvotesALaterOne) {
+  const ClockReadings clocks{.wall_ms = {kStartMs - 15'000, kStartMs + 3'600'000}, .nodes = 3};
+  EXPECT_EQ(ChooseStartTime(clocks, kStartMs, /*is_held=*/false), kStartMs);
 }
 
 TEST_F(ClockSyncTest, LeaderOfAnEarlierReleaseNeedsAMajority) {

@@ -62,7 +62,9 @@ std::uint64_t ChooseStartTime(const ClockReadings& clocks, std::uint64_t saved_m
   const std::uint64_t max_downtime_ms = is_held ? 120'000 : 86'400'000;
   const std::uint64_t confirmed_ms = majority ? majority->earliest_ms : 0;
   for (const std::uint64_t ms : clocks.wall_ms) {
-    if (ms < confirmed_ms || ms + kMaxHeldStepMs < saved_ms) continue;
+    if (ms < confirmed_ms || ms + kMaxSlewedMs < saved_ms) continue;
+    if (ms + kMaxHeldStepMs < saved_ms)
+      break;  // The saved time can be this far ahead of a good clock.
     if (saved_ms == 0 || ms <= saved_ms + max_downtime_ms) return ms;
   }
   return std::max(saved_ms, confirmed_ms);
@@ -119,12 +121,12 @@ void Timekeeper::Lead() {
   const ClockReadings clocks = deps_.sync.Read();
   if (!deps_.sync.is_established() && !Establish(*state, clocks)) return;
   if (const std::optional<MajorityTime> majority = clocks.Majority()) {
-    ObserveError(*state, *majority);
+    if (deps_.sync.IsTrusted()) ObserveError(*state, *majority);
     Steer(*state, *majority, /*is_alone=*/clocks.nodes == 1);
   } else {
     tenure_.step_ticks = 0;
   }
-  Replicate(*state);
+  if (deps_.sync.IsTrusted()) Replicate(*state);
   HandOverIfSkewed();
 }
 

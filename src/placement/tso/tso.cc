@@ -32,7 +32,7 @@ void Tso::GetTimestamps(std::uint32_t count, TimestampDone done) {
   leadership_.Confirm([this, count, done = std::move(done)](
                           const Result<Leadership::Confirmation>& leader) mutable {
     if (!leader.ok()) return done(leader.status());
-    if (!clock_sync_.is_established()) {  // The Timekeeper needs a few seconds at most.
+    if (!clock_sync_.IsTrusted()) {  // This lasts only a limited time on a leader.
       return executor_.PostAfter(Milliseconds(10), [this, count, done = std::move(done)]() mutable {
         GetTimestamps(count, std::move(done));
       });

@@ -31,6 +31,8 @@ std::optional<MajorityTime> ClockReadings::Majority() const {
 
 void WallClocks::Record(StoreId store, std::uint64_t wall_ms, Instant now) {
   std::deque<Sample>& samples = samples_[store];
+  // The monotonic clock may have jumped since the earlier samples.
+  if (!samples.empty() && samples.back().at + kMaxSampleAge < now) samples.clear();
   samples.push_back({.at = now, .offset_ms = static_cast<std::int64_t>(wall_ms) - Millis(now)});
   if (samples.size() > kMaxSamples) samples.pop_front();
 }
