@@ -14,6 +14,7 @@
 #include "api/etcd/etcd_service.h"
 #include "api/pd/placement_call.h"
 #include "api/pd/tso_stream.h"
+#include "placement/tso/timestamp_lead.h"
 #include "proto/pdpb.pb.h"
 
 namespace rutile::rpc {
@@ -30,13 +31,18 @@ void FillMember(const placement::Member& member, const std::string& scheme, pdpb
 }
 
 // Returns the time from which the stores' last heartbeats are counted back. BR skips a store whose
-// last heartbeat seems old by its own clock, and the cluster time lags for long after the wall
-// clocks were set forward. So this node's wall clock counts if it is ahead.
-std::uint64_t HeartbeatClockMillis(const std::vector<placement::StoreStatus>& stores, StoreId self,
+// last heartbeat seems old by its own clock, and a held cluster time may lag. So this node's wall
+// clock counts if it is ahead, except while the TSO has a lead: job::ExpiryClock then needs the
+// cluster time itself.
+std::uint64_t HeartbeatClockMillis(const std::vector<placement::StoreStatus>& stores,
+                                   const placement::Placement& placement,
                                    const Clock& cluster_clock) {
   std::uint64_t now_ms = cluster_clock.WallMillis();
+  if (placement::ReadTimestampLead(*placement.View()->settings).ToPhysical(now_ms) > now_ms)
+    return now_ms;
   for (const placement::StoreStatus& store : stores) {
-    if (store.info.id == self) now_ms = std::max(now_ms, store.heartbeat.wall_ms);
+    if (store.info.id != placement.self() || store.clock_skew) continue;
+    now_ms = std::max(now_ms, store.heartbeat.wall_ms);
   }
   return now_ms;
 }
@@ -279,7 +285,7 @@ void RegisterStores(const PlacementCalls& pd, const Clock& clock) {
         const auto stores = placement.Stores(/*with_tombstones=*/true);
         for (const placement::StoreStatus& store : stores) {
           if (store.info.id.value() != request.store_id()) continue;
-          FillStore(store, HeartbeatClockMillis(stores, placement.self(), clock),
+          FillStore(store, HeartbeatClockMillis(stores, placement, clock),
                     response->mutable_store());
           return done();
         }
@@ -292,7 +298,7 @@ void RegisterStores(const PlacementCalls& pd, const Clock& clock) {
       "GetAllStores", [&placement, &clock](const auto& request, auto* response) {
         const bool with_tombstones = !request.exclude_tombstone_stores();
         const auto stores = placement.Stores(with_tombstones);
-        const std::uint64_t now_ms = HeartbeatClockMillis(stores, placement.self(), clock);
+        const std::uint64_t now_ms = HeartbeatClockMillis(stores, placement, clock);
         for (const placement::StoreStatus& store : stores) {
           FillStore(store, now_ms, response->add_stores());
         }

@@ -1,5 +1,6 @@
 // Implements `rutile watch`, which prints the changes of keys. See docs/watch.md.
 
+#include <fmt/core.h>
 #include <poll.h>
 #include <signal.h>
 #include <unistd.h>
@@ -106,9 +107,14 @@ Status BoundWatch(WatchFlags& flags, client::Client& client) {
 Status CheckWatchTime(const ClientFlags& flags, const std::string& text, std::uint64_t timestamp) {
   if (text.find(':') == std::string::npos) return {};
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
-  RUTILE_ASSIGN_OR_RETURN(const codec::ClockErrors errors, backup::FetchClockErrors(*session));
+  const Result<codec::ClockErrors> errors = backup::FetchClockErrors(*session);
+  if (!errors.ok()) {
+    PrintWarning(fmt::format("cannot check whether the clocks were right at {}: {}", text,
+                             errors.status().message()));
+    return {};
+  }
   const auto doubt =
-      backup::FindTimeDoubt(errors, client::PhysicalMillis(client::Timestamp(timestamp)));
+      backup::FindTimeDoubt(errors.value(), client::PhysicalMillis(client::Timestamp(timestamp)));
   if (doubt) PrintWarning(doubt->text + "; a timestamp is always exact");
   return {};
 }

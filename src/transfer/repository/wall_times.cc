@@ -17,7 +17,9 @@ constexpr std::int64_t kMaxElectionLeadMs = 10'000;
 Result<codec::ClockErrors> FetchClockErrors(job::Cluster& cluster) {
   const auto found = cluster.ListMetadata(codec::ClockErrors::kKey);
   const Code code = found.status().code();
-  if (code == Code::kUnavailable || code == Code::kDeadlineExceeded) return found.status();
+  if (code == Code::kUnavailable || code == Code::kDeadlineExceeded || code == Code::kIoError ||
+      client::IsDenial(found.status()))
+    return found.status();
   codec::ClockErrors errors;
   if (found.ok() && !found.value().empty())
     errors = codec::ClockErrors::Decode(found.value().front().value());

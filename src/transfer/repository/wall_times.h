@@ -11,7 +11,7 @@
 namespace rutile::backup {
 
 // Returns the cluster's record, with the offset of this machine's clock as of the last
-// GetTimestamp(). It has no periods if the cluster keeps none, or if the user may not read them.
+// GetTimestamp(). It has no periods if the cluster keeps none.
 Result<codec::ClockErrors> FetchClockErrors(job::Cluster& cluster);
 
 // A reason to distrust a wall-clock time.
