@@ -63,7 +63,8 @@ class WrongClock : public ::testing::Test {
   placement::Placement& Placement() { return *cluster_->AnyPlacement(); }
   std::size_t Leader() { return Placement().self().value() - 1; }
   Status Accept() {
-    return Await<Status>([this](const auto& done) { Placement().timekeeper().Accept(done); });
+    return Await<Status>(
+        [this](const auto& done) { cluster_->node(0)->placement().AcceptClock(done); });
   }
   bool AsksToAccept() {
     const auto problems = Placement().timekeeper().Problems();

@@ -191,11 +191,26 @@ void Placement::CurrentView(ViewDone done) {
   });
 }
 
+void Placement::AcceptClock(UniqueFunction<void(Status)> done) {
+  relay_.Forward({.kind = LeaderRequest::Kind::kAcceptClock},
+                 [done = std::move(done)](LeaderResponse response) mutable {
+                   if (response.outcome == LeaderResponse::Outcome::kRejected)
+                     return done(Status(Code::kFailedPrecondition, response.body));
+                   done(ToResult(std::move(response)).status());
+                 });
+}
+
 void Placement::Serve(const LeaderRequest& request, LeaderRelay::Done done) {
   switch (request.kind) {
     case LeaderRequest::Kind::kExecute: return proposer_.Serve(request.payload, std::move(done));
     case LeaderRequest::Kind::kRenewLease:
     case LeaderRequest::Kind::kLeaseTime: return lessor_.Serve(request, std::move(done));
+    case LeaderRequest::Kind::kAcceptClock:
+      return timekeeper_->Accept([done = std::move(done)](const Status& status) mutable {
+        using enum LeaderResponse::Outcome;
+        const auto failure = status.code() == Code::kUnavailable ? kRetryable : kRejected;
+        done({.outcome = status.ok() ? kDone : failure, .body = std::string(status.message())});
+      });
   }
   done({.outcome = LeaderResponse::Outcome::kRejected,
         .body = "unknown request kind; the sender may run a newer version"});

@@ -117,6 +117,9 @@ class Placement {
     proposer_.NewIds(count, std::move(done));
   }
 
+  // Has the leader run Timekeeper::Accept().
+  void AcceptClock(UniqueFunction<void(Status)> done);
+
  private:
   class StoreAdapter;
 

@@ -1,5 +1,5 @@
-// PD's route that raises the TSO. BR calls it before a restore, because restored rows keep their
-// timestamps and would be invisible below them.
+// The routes that move the TSO and the cluster time. BR raises the TSO before a restore, because
+// restored rows keep their timestamps and would be invisible below them.
 
 #include <cstdint>
 #include <functional>
@@ -43,9 +43,19 @@ Result<HttpResponse> ResetTs(node::Node& node, const HttpRequest& request) {
   return HttpMessage(200, "The timestamp oracle is raised.");
 }
 
+Result<HttpResponse> AcceptWallClock(node::Node& node, const HttpRequest& /*request*/) {
+  RUTILE_RETURN_IF_ERROR(AwaitStatus(
+      [&](UniqueFunction<void(Status)> done) { node.placement().AcceptClock(std::move(done)); }));
+  RUTILE_EVENT(node.regions().logger(), kWarn, kSetting, "cluster time set to the wall clock",
+               "requested", {"through", node.identity().name});
+  return HttpMessage(200, "The cluster time is set to the wall clock.");
+}
+
 }  // namespace
 
 void AddPdTimestampRoutes(PdApi& api, node::Node& node) {
+  api.OperatorChange("POST", "admin/accept-clock",
+                     std::bind_front(AcceptWallClock, std::ref(node)));
   api.OperatorChange("POST", "admin/reset-ts", std::bind_front(ResetTs, std::ref(node)));
 }
 

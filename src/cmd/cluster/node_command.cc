@@ -21,9 +21,7 @@
 #include "cmd/commands.h"
 #include "cmd/pd_http.h"
 #include "node/health/health_json.h"
-#include "placement/tso/timekeeper.h"
 #include "proto/rutile/node.pb.h"
-#include "proto/rutile/operator.pb.h"
 
 namespace rutile::cmd {
 namespace {
@@ -324,10 +322,7 @@ Result<int> List(NodeFlags flags) {
 }
 
 Status AcceptClock(const NodeFlags& /*flags*/, ClientSession& session) {
-  SetSettingRequest request;
-  request.set_name(placement::Timekeeper::kAcceptRequest);
-  request.set_value("true");
-  return session.CallPlacement<OperatorDone>("/rutile.Operator/SetSetting", request).status();
+  return CallPdHttp(session, "POST", "admin/accept-clock", "{}").status();
 }
 
 placement::Labels LabelsOfListed(const Json& node) {

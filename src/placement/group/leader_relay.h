@@ -32,6 +32,8 @@ struct LeaderRequest {
     kRenewLease = 2,
     // Like kRenewLease, but only returns the remaining time.
     kLeaseTime = 3,
+    // It calls Timekeeper::Accept(). The payload and the response are empty.
+    kAcceptClock = 4,
   };
   Kind kind = Kind::kExecute;
   std::string payload = {};

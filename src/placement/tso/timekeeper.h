@@ -28,9 +28,6 @@ std::uint64_t ChooseStartTime(const ClockReadings& clocks, std::uint64_t saved_m
 // Tick() runs on the executor. The other methods are thread-safe.
 class Timekeeper {
  public:
-  // Setting this name with /rutile.Operator/SetSetting calls Accept(), and stores nothing.
-  static constexpr char kAcceptRequest[] = "accept-clock";
-
   // The references must outlive the object and the tasks that it posts.
   struct Deps {
     RaftGroup& group;

@@ -10,7 +10,6 @@
 #include "codec/crc32c.h"
 #include "codec/integers.h"
 #include "placement/change_setting.h"
-#include "placement/tso/timekeeper.h"
 #include "proto/rutile/operator.pb.h"
 
 namespace rutile::server {
@@ -44,16 +43,6 @@ void ReportSettingChange(const SetSettingRequest& request, const std::optional<s
                {"from", before.value_or(kUnset)},
                {"to", request.has_value() ? request.value() : kUnset},
                {"by", rpc::Guard::UserOf(caller)});
-}
-
-void AcceptClock(placement::Placement& placement, Logger& logger, rpc::Done done) {
-  placement.timekeeper().Accept([&logger, done = std::move(done)](const Status& status) mutable {
-    if (status.ok()) {
-      RUTILE_EVENT(logger, kWarn, kSetting, "cluster time set to the wall clock", "requested",
-                   {"by", rpc::Guard::UserOf(done.caller().get())});
-    }
-    done(status);
-  });
 }
 
 // Returns the cluster version that the setting needs in order to have its new value.
@@ -221,9 +210,6 @@ void NodeSettings::Register(placement::Placement& placement, rpc::Methods* metho
   methods->Handle<SetSettingRequest, OperatorDone>(
       "/rutile.Operator/SetSetting",
       [this, &placement](const SetSettingRequest& request, OperatorDone*, rpc::Done done) {
-        if (request.name() == placement::Timekeeper::kAcceptRequest && request.has_value()) {
-          return AcceptClock(placement, deps_.logger, std::move(done));
-        }
         const auto before = std::make_shared<std::optional<std::string>>();
         const auto change =
             [this, request, before, has_secret = HasPresentedSecret(done)](
