@@ -73,6 +73,7 @@ class Views(ClusterTest):
                 ('nodes', 'tbody tr', 'serving'),  # The leader of the hot key may show that warning instead.
                 ('heatmap', 'heat-map', f'{MARKUP}hot'),
                 ('charts', 'line-chart', 'Write latency, p99', 'ms', 'n3'),
+                ('overview', '.notice', 'Survives the loss of any one node'),
                 ('overview', '.tiles', '3 of 3')):
             with self.subTest(view=view):
                 window.show(view)

@@ -92,6 +92,14 @@ class Labels(ZonesTest):
         self.await_labels(nodes[1], zone='b')
         self.await_labels(nodes[2], zone='c')
 
+    def test_a_node_that_a_rule_needs_is_not_removed(self):
+        self.found('ab', founders=('--replicas', '1'))
+        wait_until('the rule', lambda: self.rutile('rule', 'set', 'pinned', '--all', '--on', 'zone=b').returncode == 0)
+        self.assert_error(self.rutile('node', 'remove', 'n2'), 1, 'placement rule', 'pinned')
+        self.assert_ok(self.rutile('node', 'label', 'n2', 'zone=a'))
+        self.await_status('cannot be satisfied')
+        self.await_status('health:   healthy, 1 warning')
+
 
 class Layouts(ZonesTest):
     def placement_zones(self):

@@ -159,7 +159,7 @@ TEST_F(PdRoutesTest, MalformedParametersAreRejected) {
 // TiDB treats a 404 as success.
 TEST_F(PdRoutesTest, UnsupportedChangesFailWith400) {
   for (const std::string route : {"v1/config", "v1/config/rule", "v1/config/rule_group",
-                                  "v1/config/schedule", "v1/schedulers", "v1/store/1/label"}) {
+                                  "v1/config/schedule", "v1/schedulers", "v1/store/1/weight"}) {
     EXPECT_EQ(Send("POST", "api/" + route, "{}").status, 400) << route;
   }
   EXPECT_EQ(Send("DELETE", "api/v1/members/name/n1").status, 400);

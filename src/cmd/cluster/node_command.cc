@@ -468,8 +468,10 @@ void AddCanStop(CLI::App& node, const std::shared_ptr<NodeFlags>& flags, int* ex
   command->add_option("--zone", flags->zones, "Add the nodes in this zone")
       ->option_text("NAME")
       ->allow_extra_args(false);
-  command->add_option("--label", flags->labels, "Add the nodes that have all of these labels")
-      ->option_text("KEY=VALUE,...")
+  command
+      ->add_option("--label", flags->labels,
+                   "Add the nodes that have all of these comma-separated labels")
+      ->option_text("KEY=VALUE")
       ->allow_extra_args(false);
   command
       ->add_option("--wait-seconds", flags->wait_seconds,
