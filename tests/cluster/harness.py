@@ -310,6 +310,7 @@ class ClusterTest(unittest.TestCase):
     """A test with a directory of its own, and processes that end with it."""
 
     needs_disk = False  # If set, the directory is not under `scratch_root`, which may be in memory.
+    hosts: tuple[str, ...] = ('127.0.0.1',)  # The nodes' certificate is valid for these.
     _all_nodes = ()
 
     def setUp(self):
@@ -325,7 +326,7 @@ class ClusterTest(unittest.TestCase):
             names -= getattr(owner, 'features_off', set())
         keys = tempfile.TemporaryDirectory(prefix='rutile-cluster-keys-')
         self.addCleanup(keys.cleanup)
-        chosen = features.Features(names, keys.name)
+        chosen = features.Features(names, keys.name, self.hosts)
         self.enterContext(mock.patch.dict(globals(), enabled=chosen))
         self.enterContext(mock.patch.dict(os.environ, chosen.environment, RUTILE_TEST_FEATURES=','.join(names)))
 

@@ -6,9 +6,9 @@ import time
 
 import features
 import harness
-from firewall import Firewall
 from followers import Background, commit_enough_for_an_sst, region_of
 from harness import ClusterTest, await_ingestion, await_leader, endpoints, run, wait_until
+from namespaces import Bridge, in_namespace
 from test_console_api import complete
 
 # A command that waits for an unreachable node until its timeout exceeds the test's patience.
@@ -16,9 +16,11 @@ FOREVER = ('--timeout-ms', '3600000')
 
 
 class LinksTest(ClusterTest):
-    def start(self, has_firewall):
-        self.nodes = self.cluster('--raw-history', 'true')
-        self.firewall = self.enterContext(Firewall(self.nodes)) if has_firewall else None
+    hosts = Bridge.HOSTS
+
+    def start(self):
+        self.bridge = Bridge(self)
+        self.nodes = harness.Cluster(self.scratch, '--raw-history', 'true', new_node=self.bridge.node).nodes
         for node in self.nodes:
             node.start()
         await_ingestion(self.nodes)
@@ -80,32 +82,35 @@ class Links(LinksTest):
         peer = next(replica['peer'] for replica in follower.status()['replicas'] if replica['region'] == region)
         run('region', 'transfer-leader', str(region), str(peer), at=self.at)
 
+    @in_namespace(Bridge.SETUP)
     def test_a_broken_link_stops_nothing_and_is_reported(self):
-        self.start(has_firewall=True)
+        self.start()
         one, other = wait_until('leaders on two nodes', self.separate_leaders)
-        self.firewall.blocked = {(one, other), (other, one)}
+        self.bridge.cut((one, other), (other, one))
         self.use_features(one)
         complete(one, 'settings')  # The node calls the other one through the third.
 
         def reports_both_directions():
             problems = json.loads(run('status', '--json', at=self.at).stdout)['problems']
             return all(f'node {to.name} receives nothing from {source.name} directly' in str(problems)
-                       for source, to in self.firewall.blocked)
+                       for source, to in ((one, other), (other, one)))
         wait_until('status to report the link', reports_both_directions)
-        self.firewall.blocked = set()
+        self.bridge.heal()
         self.await_health()
 
+    @in_namespace(Bridge.SETUP)
     def test_a_client_reaches_a_leader_through_another_node(self):
-        self.start(has_firewall=True)
+        self.start()
         _, leader = wait_until('leaders on two nodes', self.separate_leaders)
-        self.firewall.blocked = {(None, leader)}
+        self.bridge.cut((None, leader))
         watch = Background(self, 'watch', '--txn', '--initial', 'key', '--endpoint', self.at, *FOREVER)
         self.assert_ok(run('txn', *FOREVER, at=self.at, stdin='put key forwarded\n'))
         for one in self.watch, watch:
             one.await_line('forwarded')
 
+    @in_namespace(Bridge.SETUP)
     def test_no_command_waits_for_a_frozen_first_endpoint(self):
-        self.start(has_firewall=False)
+        self.start()
         leader = await_leader(self.nodes)
         leader.process.send_signal(signal.SIGSTOP)
         self.use_features(leader)
@@ -118,23 +123,27 @@ class AllFaults(LinksTest):
         seconds = self.use_features(first, all_commands=True)
         print(f'{fault}: ' + ', '.join(f'{command} {took:.1f} s' for command, took in seconds.items()), flush=True)
 
+    @in_namespace(Bridge.SETUP)
     def test_each_link(self):
-        self.start(has_firewall=True)
+        self.start()
         for one, other in itertools.combinations(self.nodes, 2):
             for blocked in {(one, other)}, {(other, one)}, {(one, other), (other, one)}:
-                self.firewall.blocked = blocked
+                self.bridge.cut(*blocked)
                 self.report(' and '.join(f'{source.name} to {to.name}' for source, to in blocked), one)
-                self.firewall.blocked = set()
+                self.bridge.heal()
                 self.await_health()
 
+    @in_namespace(Bridge.SETUP)
     def test_each_link_of_a_client(self):
-        self.start(has_firewall=True)
+        self.start()
         for node in self.nodes:
-            self.firewall.blocked = {(None, node)}
+            self.bridge.cut((None, node))
             self.report(f'client to {node.name}', node)
+            self.bridge.heal()
 
+    @in_namespace(Bridge.SETUP)
     def test_each_frozen_node(self):
-        self.start(has_firewall=False)
+        self.start()
         for node in self.nodes:
             node.process.send_signal(signal.SIGSTOP)
             self.report(f'{node.name} frozen', node)

@@ -1,40 +1,25 @@
 """Transfers that take longer than their timeouts, on a loopback interface whose bandwidth all connections share."""
 import base64
-import functools
 import os
 import pathlib
 import random
 import subprocess
-import sys
 import time
 
 import harness
 from features import without
 from harness import endpoints, run, wait_until
+from namespaces import in_namespace
 from s3_mock import SECRET, MockAws
 from test_backup import BackupTest, Repeating
 
-UNSHARE = ['unshare', '--map-root-user', '--net']
 SHAPE = ('PATH=$PATH:/usr/sbin; ip link set lo up mtu 1500; '
          'tc qdisc replace dev lo root tbf rate {}mbit burst 16k latency 100ms')
 FAST = 10_000
 # The default of the jobs is a minute, which only much more data would exceed.
 BRIEF = ('--timeout', '5s')
 
-
-def isolated(test):
-    """Runs the test in a network namespace of its own."""
-    @functools.wraps(test)
-    def wrapper(self):
-        if 'RUTILE_TEST_IN_NAMESPACES' in os.environ:
-            limit_link(FAST)
-            return test(self)
-        if subprocess.run([*UNSHARE, 'sh', '-ec', SHAPE.format(FAST)], capture_output=True).returncode:
-            self.skipTest('this user may not make namespaces and limit their bandwidth')
-        self.assert_ok(subprocess.run(
-            [*UNSHARE, sys.executable, pathlib.Path(__file__).with_name('run.py'), harness.binary, self.id()],
-            env={**os.environ, 'RUTILE_TEST_IN_NAMESPACES': '1'}, capture_output=True, text=True))
-    return wrapper
+isolated = in_namespace(SHAPE.format(FAST))
 
 
 def limit_link(mbit):
