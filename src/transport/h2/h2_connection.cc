@@ -38,7 +38,7 @@ constexpr Duration kMinKeepAliveCheckDelay = Milliseconds(100);
 // The keepalive limits while a client waits for a Rutile node. Other gRPC servers treat such
 // frequent pings as an attack.
 constexpr Duration kNodePingInterval = Milliseconds(500);
-constexpr Duration kNodePingTimeout = Seconds(2);
+constexpr Duration kNodePingTimeout = Milliseconds(1500);
 // A ping gets this many round trips on top of its timeout, for retransmissions on a congested link.
 constexpr int kPingRoundTrips = 8;
 // Rutile identifies itself with this setting, which other implementations ignore.
