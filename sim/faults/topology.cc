@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "base/printable.h"
 #include "codec/memcomparable.h"
 #include "placement/rules/rule_change.h"
+#include "placement/rules/rule_set.h"
 
 namespace rutile::sim {
 namespace {
@@ -199,9 +201,14 @@ bool Topology::ReconcileRules(placement::Placement& placement) const {
                              .replicas = bundle.rules[i]});
     }
   }
-  const auto change = PrepareRuleChange(*placement.View(), placement.replicas(), std::move(patch));
+  const std::shared_ptr<const placement::State> state = placement.View();
+  std::vector<placement::Rule> stored;
+  for (const placement::Rule* rule : placement::RuleSet::Of(*state).RulesOverlapping({})) {
+    if (!rule->is_default()) stored.push_back(*rule);
+  }
+  if (std::ranges::is_permutation(stored, patch.rules)) return true;
+  const auto change = PrepareRuleChange(*state, placement.replicas(), std::move(patch));
   RUTILE_CHECK(change.ok(), change.status().ToString());
-  if (change.value().patch.empty()) return true;
   placement.Execute(change.value(), [](const Result<std::string>&) {});
   return false;
 }
