@@ -132,7 +132,7 @@ class ClientNetwork::NodeChannel final : public client::Channel {
   // A ping lives until the node has handled it or has died.
   using Ping = std::weak_ptr<bool>;
   static constexpr Duration kPingInterval = Milliseconds(500);
-  static constexpr Duration kPingTimeout = Seconds(2);
+  static constexpr Duration kPingTimeout = Milliseconds(1500);
 
   // Pings the node while `call` waits, and fails the call if the node is frozen, as H2Channel does.
   static void KeepAlive(ClientNetwork& network, std::size_t node,
