@@ -41,6 +41,8 @@ void ReplicaCreator::OnMessageForAbsentPeer(StoreId from, Replica* current, Raft
       RUTILE_SOMETIMES(true, "store: a message arrives for a peer that a later one has replaced");
       return deps_.membership.Reply(from, region, sender);
     }
+    // A deposed leader may add a peer here without ever having heard of the current one.
+    if (envelope.message.term < current->lease_state().term) return;
     // A group has one peer on a store at a time, so a sender that knows a later peer has applied
     // the removal of the current one. The sender will repeat its message.
     RUTILE_SOMETIMES(true, "store: a message for a later peer retires the current one");

@@ -48,6 +48,20 @@ TEST_F(ReplicaCreatorTest, OnlyAMessageForALaterPeerRetiresTheCurrentOne) {
   EXPECT_TRUE(current->lease_state().is_retired);
 }
 
+TEST_F(ReplicaCreatorTest, APeerThatADeposedLeaderAddsRetiresNothing) {
+  const Region region = MakeRegion(5, "a", "d");
+  Start({region});
+  const std::shared_ptr<Replica> current = registry_.Find(region.id);
+  current->OnMessage(kOther, Heartbeat(region, PeerId(51)).message);
+  Settle();
+  ASSERT_EQ(current->lease_state().term, Term(5));
+  RaftEnvelope stale = Heartbeat(region, PeerId(54));
+  stale.message.term = Term(4);
+  creator_.OnMessageForAbsentPeer(kOther, current.get(), stale);
+  Settle();
+  EXPECT_FALSE(current->lease_state().is_retired);
+}
+
 TEST_F(ReplicaCreatorTest, ARecreatedReplicaIsEmptyAndKeepsItsTerm) {
   const Region region = MakeRegion(5, "a", "d");
   Start({region});
