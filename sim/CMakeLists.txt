@@ -162,7 +162,7 @@ rutile_test(scenarios
 # The slow cases of these two binaries run in later tiers. In the first, the tests sim_seeds and sim_scenarios run the
 # same seeds and scenarios through the faster `rutile` binary.
 set(slow_cases Simulation.*:Membership.*AtEveryStep:Seeds/Balance.*)
-set(slowest_cases Simulation.SwarmOfFaults:Seeds/Balance.SplitRegionsAreScattered*)
+set(slowest_cases Zones.Thirty*:Simulation.SwarmOfFaults:Seeds/Balance.SplitRegionsAreScattered*)
 foreach(repetition RANGE 2 7)
   string(APPEND slowest_cases :Seeds/*/${repetition})
 endforeach()
