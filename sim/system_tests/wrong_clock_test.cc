@@ -28,8 +28,9 @@ class WrongClock : public ::testing::Test {
     options.machines.resize(nodes);
     cluster_.emplace(*world_, options);
   }
-  // Restarts the cluster with only its first `count` nodes.
-  void Restart(std::size_t count = SIZE_MAX, Duration downtime = {}) {
+  // Restarts the cluster with only its first `count` nodes. Without any downtime, heartbeats
+  // that are in flight would pass on the time.
+  void Restart(std::size_t count = SIZE_MAX, Duration downtime = Seconds(2)) {
     for (std::size_t i = 0; i < cluster_->size(); ++i) cluster_->CutPower(i);
     world_->RunFor(downtime);
     for (std::size_t i = 0; i < std::min(count, cluster_->size()); ++i) cluster_->Start(i);
