@@ -104,6 +104,9 @@ Result<RegionAdmin::View> RegionAdmin::FetchView() {
                    return replica["region"].get<std::uint64_t>() == region_.value();
                  });
     }
+    // One of these forwards the calls if this machine cannot reach the leader.
+    if (!named.empty())
+      session_.environment().cluster.known->SetMembers({named.begin(), named.end()});
     to_query.clear();
     std::ranges::set_difference(named, queried, std::back_inserter(to_query));
   }
