@@ -96,6 +96,14 @@ std::size_t BoundPolicy::CountSurvivedLevels(std::span<const StoreIndex> voters)
   }));
 }
 
+bool BoundPolicy::MayBeTrapped(std::span<const StoreIndex> voters) const {
+  if (rules_.size() < 2 || levels_.empty()) return false;
+  const auto domain = [this](StoreIndex store) { return WidestDomainOf(store); };
+  return std::ranges::any_of(voters, [&](StoreIndex store) {
+    return 2 * std::ranges::count(voters, domain(store), domain) >= std::ssize(voters);
+  });
+}
+
 bool RuleAssignment::Add(ClusterView::StoreIndex store, RuleMask rules) {
   if (count_ == members_.size()) return false;
   members_[count_++] = {

@@ -36,6 +36,12 @@ class BoundPolicy {
   double IsolationOf(std::span<const StoreIndex> stores) const;
   // Returns for how many location labels a majority of `voters` outlasts any one domain.
   std::size_t CountSurvivedLevels(std::span<const StoreIndex> voters) const;
+  // Returns whether `voters` depend on one of the widest domains, and several rules compete for the
+  // stores. A better layout may then be two moves away.
+  bool MayBeTrapped(std::span<const StoreIndex> voters) const;
+  std::uint32_t WidestDomainOf(StoreIndex store) const {
+    return levels_.empty() ? 0 : levels_.front()[store];
+  }
 
  private:
   // Numbers the failure domain of each store. It is odd if the store has the domain's last label.

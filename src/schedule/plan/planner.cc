@@ -130,7 +130,9 @@ void Planner::ScanRegions() {
     if (region.count > 0) loads_[region.leader_store()].leaders += LeaderWeightOf(i);
     mib += size * region.count;
     replicas += region.count;
-    if (fit.isolation < demand.best_isolation) spread_candidates_.push_back(i);
+    if (fit.isolation < demand.best_isolation || fit.learners < demand.learners ||
+        fitter_.PolicyAt(region.policy).MayBeTrapped(region.voter_stores()))
+      spread_candidates_.push_back(i);
     if (region.spans_rules || fit.voters < demand.wanted_voters) is_pinned_[i] = 1;
     if (is_healthy) continue;
     repair_candidates_.push_back(i);

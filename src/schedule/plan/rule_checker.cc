@@ -5,10 +5,10 @@
 
 namespace rutile::schedule {
 
-RuleChecker::RuleChecker(const Deps& deps, std::uint32_t region)
+RuleChecker::RuleChecker(const Deps& deps, std::uint32_t index, const ClusterView::Region& region)
     : deps_(deps),
-      index_(region),
-      region_(deps.view.regions[region]),
+      index_(index),
+      region_(region),
       demand_(deps.fitter.DemandOf(region_.policy)),
       fit_(deps.fitter.Score(region_)) {}
 
@@ -85,9 +85,64 @@ std::optional<RuleChecker::Choice> RuleChecker::RemoveOrphan() const {
 
 std::optional<RuleChecker::Choice> RuleChecker::Spread() const {
   const bool is_repaired = fit_.voters == region_.voters && fit_.voters >= demand_.wanted_voters;
-  if (!is_repaired || fit_.isolation >= demand_.best_isolation || region_.spans_rules ||
-      !AreVotersLive())
-    return std::nullopt;
+  if (!is_repaired || region_.spans_rules || !AreVotersLive()) return std::nullopt;
+  if (fit_.isolation < demand_.best_isolation) {
+    if (const std::optional<Choice> choice = MoveVoterApart()) return choice;
+  }
+  const BoundPolicy& policy = deps_.fitter.PolicyAt(region_.policy);
+  const bool lacks_learner = fit_.learners < demand_.learners && demand_.IsSatisfiable();
+  if (!lacks_learner && !policy.MayBeTrapped(region_.voter_stores())) return std::nullopt;
+  // The search is expensive, and the rules may confine thousands of regions to one zone.
+  Shape shape(region_.policy, {});
+  for (std::size_t i = 0; i < region_.count; ++i) {
+    const StoreIndex store = region_.stores[i];
+    shape.second.emplace(i < region_.voters, policy.RulesFor(store), policy.WidestDomainOf(store));
+  }
+  if (deps_.dead_ends.contains(shape)) return std::nullopt;
+  std::optional<Choice> choice = Improve();
+  if (!choice) choice = MakeWay();
+  if (!choice) deps_.dead_ends.insert(std::move(shape));
+  return choice;
+}
+
+std::optional<RuleChecker::Choice> RuleChecker::Improve() const {
+  const std::optional<Choice> choice = FillLearner(ClusterView::kNoStore);
+  return choice ? choice : MoveVoterApart();
+}
+
+std::optional<RuleChecker::Choice> RuleChecker::MakeWay() const {
+  std::optional<Choice> best;
+  const auto consider = [&](const Operator& op, bool must_wait) {
+    const ClusterView::Region moved = After(region_, op);
+    const RuleChecker next(deps_, index_, moved);
+    const bool keeps_fit =
+        next.fit_.filled() == fit_.filled() && next.fit_.isolation >= fit_.isolation;
+    if (keeps_fit && next.Improve()) Try(op, must_wait, &best);
+  };
+  // A learner that serves no rule must not be copied to another store.
+  const std::size_t movable =
+      region_.count == fit_.voters + fit_.learners ? region_.count : region_.voters;
+  const auto is_taken = [this](StoreIndex store) { return region_.IsOn(store); };
+  for (const TargetClass& targets : deps_.targets) {
+    const bool must_wait = std::ranges::all_of(targets.open, is_taken);
+    const std::vector<StoreIndex>& stores = must_wait ? targets.stores : targets.open;
+    const auto to = std::ranges::find_if_not(stores, is_taken);
+    for (std::size_t i = 0; to != stores.end() && i < movable && !best; ++i) {
+      const auto kind = i < region_.voters ? Operator::Kind::kReplace : Operator::Kind::kAddLearner;
+      consider({.kind = kind, .from = region_.stores[i], .to = *to}, must_wait);
+    }
+    for (const StoreIndex learner : region_.replicas().first(movable).subspan(region_.voters)) {
+      if (best || std::ranges::count(targets.stores, learner) == 0) continue;
+      for (const StoreIndex voter : region_.voter_stores()) {
+        consider({.kind = Operator::Kind::kDemote, .from = voter, .to = learner},
+                 /*must_wait=*/false);
+      }
+    }
+  }
+  return best;
+}
+
+std::optional<RuleChecker::Choice> RuleChecker::MoveVoterApart() const {
   std::optional<Choice> best;
   for (const Operator::Kind kind : {Operator::Kind::kReplace, Operator::Kind::kDemote}) {
     for (const StoreIndex from : region_.voter_stores()) TryTargets(kind, from, &best);

@@ -92,6 +92,16 @@ TEST_F(Rules, AStoreWithoutALabelRanksBetweenANewZoneAndAUsedOne) {
   EXPECT_EQ(Settle(), "abc");
 }
 
+TEST_F(Rules, AReplicaMakesWayIfTheBestLayoutIsTwoMovesAway) {
+  Start("accba", 3, {In("", 3), In("ab", 1, Role::kLearner)});
+  region() = After(region(), {.kind = Operator::Kind::kAddLearner, .to = 3});
+  EXPECT_EQ(Settle(), "abc+a");
+
+  Start("abcd", 1, {In("ab", 1), In("a", 1, Role::kLearner), In("bc", 1, Role::kLearner)});
+  region() = After(region(), {.kind = Operator::Kind::kAddLearner, .to = 1});
+  EXPECT_EQ(Settle(), "b+ac");
+}
+
 TEST_F(Rules, TheFirstLabeledStoresAttractNothing) {
   Start("????ab", 3, {In("", 3)});
   EXPECT_EQ(Settle(), "???");
