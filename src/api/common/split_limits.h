@@ -1,7 +1,5 @@
 #pragma once
 
-#include <fmt/core.h>
-
 #include <cstddef>
 #include <string>
 
@@ -17,9 +15,9 @@ inline constexpr std::size_t kMaxSplitKeyBytes = std::size_t{64} << 10;
 
 inline Status CheckRegionCount(std::size_t regions) {
   if (regions <= kMaxRegionsPerRequest) return {};
-  return Status(Code::kInvalidArgument,
-                fmt::format("the request names {} split keys or regions, the limit is {}", regions,
-                            kMaxRegionsPerRequest));
+  return Status(Code::kInvalidArgument, "the request names " + std::to_string(regions) +
+                                            " split keys or regions, the limit is " +
+                                            std::to_string(kMaxRegionsPerRequest));
 }
 
 // `keys` is a sized range of strings.
@@ -28,8 +26,9 @@ Status CheckSplitKeys(const Keys& keys) {
   RUTILE_RETURN_IF_ERROR(CheckRegionCount(static_cast<std::size_t>(keys.size())));
   for (const std::string& key : keys) {
     if (key.size() <= kMaxSplitKeyBytes) continue;
-    return Status(Code::kInvalidArgument, fmt::format("a split key has {} bytes, the limit is {}",
-                                                      key.size(), kMaxSplitKeyBytes));
+    return Status(Code::kInvalidArgument, "a split key has " + std::to_string(key.size()) +
+                                              " bytes, the limit is " +
+                                              std::to_string(kMaxSplitKeyBytes));
   }
   return {};
 }

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <fmt/core.h>
-
 #include <memory>
 #include <string>
 #include <utility>
@@ -20,8 +18,8 @@ namespace rutile::rpc {
 // know the id yet.
 inline Status CheckCluster(std::uint64_t requested, ClusterId actual) {
   if (requested == 0 || requested == actual.value()) return {};
-  return Status(Code::kFailedPrecondition,
-                fmt::format("mismatch cluster id, need {} but got {}", actual.value(), requested));
+  return Status(Code::kFailedPrecondition, "mismatch cluster id, need " + ToString(actual) +
+                                               " but got " + std::to_string(requested));
 }
 
 // PD reports a rejected request in the response header, not as a gRPC error.

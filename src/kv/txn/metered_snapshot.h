@@ -1,7 +1,5 @@
 #pragma once
 
-#include <fmt/core.h>
-
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -41,9 +39,9 @@ class MeteredSnapshot final : public engine::Snapshot {
     std::size_t& used = is_lock ? lock_bytes_ : value_bytes_;
     used += found.value()->size();
     if (used <= limit) return found;
-    return Status(Code::kInvalidArgument,
-                  fmt::format("the request reads more than {} bytes of {}; send fewer keys at once",
-                              limit, is_lock ? "locks" : "values"));
+    return Status(Code::kInvalidArgument, "the request reads more than " + std::to_string(limit) +
+                                              " bytes of " + (is_lock ? "locks" : "values") +
+                                              "; send fewer keys at once");
   }
   std::unique_ptr<engine::Iterator> NewIterator(engine::ColumnFamily family,
                                                 engine::Bounds bounds) const override {

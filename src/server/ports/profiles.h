@@ -1,7 +1,5 @@
 #pragma once
 
-#include <fmt/core.h>
-
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -32,7 +30,7 @@ class Profile {
 
  private:
   Profile(Kind kind, int file) : kind_(kind), file_(file) {}
-  std::string Path() const { return fmt::format("/proc/self/fd/{}", file_); }
+  std::string Path() const { return "/proc/self/fd/" + std::to_string(file_); }
   void Stop();
 
   const Kind kind_;
