@@ -8,7 +8,8 @@ from test_backup import BackupTest
 
 class WrongClock(BackupTest):
     def test_a_jump_waits_to_be_accepted_and_a_restore_names_it(self):
-        libraries = glob.glob('/usr/lib*/faketime/libfaketimeMT.so.1') + glob.glob('/usr/lib/*/faketime/libfaketimeMT.so.1')
+        name = 'faketime/libfaketimeMT.so.1'
+        libraries = glob.glob(f'/usr/lib*/{name}') + glob.glob(f'/usr/lib/*/{name}')
         if not libraries:
             self.skipTest('no libfaketime')
         node = self.serving()
