@@ -13,7 +13,7 @@ namespace {
 // For this long, a snapshot is assumed to be no smaller than the last one that did not fit.
 constexpr Duration kSizeEstimateLifetime = Seconds(600);
 // Only its sender knows whether a silent transfer is queued on a slow link. So the transfer is kept
-// for this long, unless another peer offers a snapshot of the region.
+// for this long, unless another transfer of the region is offered.
 constexpr Duration kAbandonedAfter = Seconds(600);
 
 }  // namespace
@@ -197,7 +197,8 @@ Status SnapshotReceiver::Forget(RegionId region) {
 void SnapshotReceiver::DropTimedOut(const SnapshotChunk& arrived) {
   const Instant now = clock_.Now();
   for (auto it = transfers_.begin(); it != transfers_.end();) {
-    const bool has_rival = it->first == arrived.region && it->second.from != arrived.from;
+    const bool has_rival = it->first == arrived.region && (it->second.from != arrived.from ||
+                                                           it->second.number != arrived.transfer);
     const Duration timeout = has_rival ? options_.snapshot_timeout : kAbandonedAfter;
     if (now - it->second.last_progress > timeout && it->second.last_progress != Instant()) {
       RUTILE_SOMETIMES(true, "store: an incoming snapshot times out");

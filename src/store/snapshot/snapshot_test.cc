@@ -430,6 +430,14 @@ TEST_F(SnapshotTest, ATimedOutSenderIsReplacedByAnother) {
   EXPECT_THAT(Files(), ElementsAre("7-40-3"));
 }
 
+TEST_F(SnapshotTest, ARestartedSenderWithLowerNumbersReplacesItsTimedOutTransfer) {
+  Connect();
+  EXPECT_FALSE(Deliver(MakeChunk(5, 0, false)).refused);
+  Run(options_.snapshot_timeout + Seconds(1));
+  EXPECT_FALSE(Deliver(MakeChunk(2, 0, true)).refused);
+  EXPECT_THAT(complete_, SizeIs(1));
+}
+
 TEST_F(SnapshotTest, ADiskErrorRejectsTheTransferAndLeavesNoFiles) {
   Connect();
   for (const auto operation :
