@@ -113,6 +113,16 @@ TEST_F(Zones, RegionsFollowOverlappingRules) {
   EXPECT_EQ(Play({{1, led}, {2, copied}}).link_faults, 2u);
 }
 
+TEST_F(Zones, ARuleSendsNoLeaderToAFrozenNode) {
+  SetNodes("12345", 3);
+  options_.cluster.balance.plan_interval = Milliseconds(500);
+  options_.drills = {.links = 4};
+  const placement::LabelConstraint last{.key = "zone", .values = {"z5"}};
+  const RuleBundle led{
+      .rules = {{.role = Role::kLeader, .count = 1, .constraints = {last}}, {.count = 2}}};
+  EXPECT_EQ(Play({{1, led}}).link_faults, 8u);
+}
+
 TEST_F(Zones, AnUnsatisfiableRuleRemovesNoReplica) {
   SetNodes("1231", 3);
   options_.drills = {.unsatisfiable_rule = true};

@@ -44,6 +44,12 @@ constexpr Duration kLeaderWarmup = Seconds(20);
 // heartbeat is from a current leader.
 constexpr Duration kStaleRouteMargin = Seconds(2);
 
+// A leader rejects writes while it waits for its successor, so leadership is not transferred to a
+// store that may be frozen.
+bool HasMissedHeartbeats(const placement::StoreStatus& store) {
+  return store.heartbeat_age.value_or(Duration::max()) > Seconds(2);
+}
+
 using ReasonedOperator = std::pair<Operator, std::string_view>;
 
 // Runs one planning pass under the rules and limits that clients have stored in `etcd`.
@@ -224,13 +230,15 @@ void Balancer::Execute(const placement::Command& command) {
 
 void Balancer::DispatchOperators(const placement::State& state) {
   UsableStores nodes;
+  std::set<StoreId> silent;
   fencing_stores_.clear();
   for (const placement::StoreStatus& store : deps_.placement.Stores()) {
     if (store.heartbeat.accepts_fenced_steps) fencing_stores_.insert(store.info.id);
     const bool stays = !IsDown(store) && store.state != placement::StoreState::kDecommissioning;
+    if (HasMissedHeartbeats(store)) silent.insert(store.info.id);
     if (!IsDown(store)) nodes.up.insert(store.info.id);
     if (store.heartbeat.disk != store::DiskCondition::kHealthy) continue;
-    if (IsServing(store.state) && HeartbeatAgeOf(store) <= kDisconnectedAfter)
+    if (IsServing(store.state) && !IsDown(store) && !HasMissedHeartbeats(store))
       nodes.live.insert(store.info.id);
     if (stays) nodes.expected.insert(store.info.id);
   }
@@ -245,7 +253,8 @@ void Balancer::DispatchOperators(const placement::State& state) {
     // A region without a route was merged into another one.
     bool is_done = !route && tenure_.length() > kLeaderWarmup;
     if (const auto op = route ? NextStep(*route, move, nodes, &is_done) : std::nullopt) {
-      Send(*route, *op);
+      const store::Peer* successor = route->region.FindPeer(op->leader);
+      if (successor == nullptr || !silent.contains(successor->store)) Send(*route, *op);
     } else if (is_done) {
       Execute(placement::EndMove{region});
     }
@@ -284,8 +293,7 @@ void Balancer::CheckPlacementGroup() {
                      .labels = store.labels,
                      .has_unhealthy_disk = store.heartbeat.disk != store::DiskCondition::kHealthy,
                      .avoids_leading = store.clock_skew || !IsServing(store.state),
-                     .has_missed_heartbeats =
-                         store.heartbeat_age.value_or(Duration::max()) > kStaleRouteMargin});
+                     .has_missed_heartbeats = HasMissedHeartbeats(store)});
   }
   const auto rules = PoliciesOf(*deps_.placement.View(), deps_.placement.replicas());
   std::optional<GroupStep> step = NextGroupStep(*replica->region, replica->self, nodes,
@@ -470,6 +478,7 @@ void Balancer::Plan(const placement::State& state) {
     if (op.kind == Operator::Kind::kMerge) {
       step.merge_into = cluster.regions[op.region + 1].region.id;
     } else if (op.kind == Operator::Kind::kLead) {
+      if (HasMissedHeartbeats(cluster.stores[op.to])) continue;
       step.leader = route.region.PeerOn(cluster.stores[op.to].info.id)->id;
     } else {
       BeginMove(op, reason, cluster);

@@ -136,7 +136,8 @@ GroupStep StepToVoters(const store::Region& group, PeerId leader,
   std::set<StoreId> kept;
   const GroupNode* successor = nullptr;
   const auto rank = [](const GroupNode& node) {
-    return std::tuple(node.state, node.has_unhealthy_disk, node.avoids_leading);
+    return std::tuple(node.state, node.has_missed_heartbeats, node.has_unhealthy_disk,
+                      node.avoids_leading);
   };
   for (const ClusterView::StoreIndex index : chosen) {
     const GroupNode& node = nodes[index];
