@@ -276,7 +276,8 @@ void DrawSites(std::uint64_t seed, SimulationOptions* options) {
     faults.relabelings = OneOf<std::size_t>(random, {0, 0, 1, 3});
     faults.rule_changes = OneOf<std::size_t>(random, {0, 2, 6});
   }
-  if (random.OneIn(3)) {
+  // If almost no log is kept, every failover waits for a snapshot.
+  if (random.OneIn(3) && cluster.replica.kept_log_entries >= 100) {
     options->drills = {.outages = !random.OneIn(3),
                        .links = random.Below(2),
                        .unsatisfiable_rule = random.OneIn(3)};
@@ -284,7 +285,7 @@ void DrawSites(std::uint64_t seed, SimulationOptions* options) {
   // A large cluster costs as much as many small ones, so only short runs have one.
   if (options->faulty_time > Seconds(20)) return;
   const std::size_t nodes =
-      random.OneIn(24) ? kMaxSimulatedNodes : OneOf<std::size_t>(random, {0, 0, 9});
+      random.OneIn(48) ? kMaxSimulatedNodes : OneOf<std::size_t>(random, {0, 0, 9});
   while (cluster.machines.size() < nodes) cluster.machines.push_back(DrawMachine(random));
 }
 

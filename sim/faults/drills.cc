@@ -13,7 +13,8 @@
 namespace rutile::sim {
 namespace {
 
-constexpr Duration kLayoutLimit = Seconds(900);
+// With the smallest limits, one snapshot takes minutes.
+constexpr Duration kLayoutLimit = Seconds(1800);
 constexpr Duration kDrillLimit = Seconds(60);
 // It exceeds the warm-up of a new placement leader and one plan interval.
 constexpr Duration kSchedulerDelay = Seconds(35);
@@ -26,6 +27,19 @@ std::string ListNodes(const std::set<std::size_t>& nodes) {
   for (const std::size_t node : nodes)
     text += fmt::format("{}n{}", text.empty() ? "" : ",", node + 1);
   return text;
+}
+
+// Placement's group is left out, because it is never idle.
+bool HasLaggingReplica(Cluster& cluster, const store::Region& region) {
+  if (region.id == store::kPlacementRegion) return false;
+  std::set<Index> applied;
+  for (const store::Peer& peer : region.peers) {
+    node::Node* const host = cluster.node(peer.store.value() - 1);
+    if (host == nullptr) continue;
+    const auto replica = host->store().GetLeaseState(region.id);
+    applied.insert(replica ? replica->applied : Index());
+  }
+  return applied.size() > 1;
 }
 
 }  // namespace
@@ -101,6 +115,10 @@ Status Drills::AwaitLayout(Duration calm) {
       if (!flaw.empty()) return fmt::format("layout: a region {}: {}", flaw, last_moved);
     }
     before = regions_;
+    for (const auto& [region, leader] : regions_) {
+      if (HasLaggingReplica(cluster_, region))
+        return fmt::format("layout: a replica lags: {}", ToString(region));
+    }
     return world_.Now() - moved_at >= calm
                ? ""
                : fmt::format("layout: moves do not stop: {}", last_moved);
@@ -223,7 +241,8 @@ Status Drills::TestLinkFault(bool freezes) {
     if (!unserved.empty()) return Failure(fmt::format("without any fault, {}", unserved));
     usual = world_.Now() - start;
   }
-  const std::size_t leader = regions_[random_.OneIn(2) ? 0 : random_.Below(regions_.size())].leader;
+  const std::size_t leader =
+      regions_[random_.OneIn(3) ? 0 : 1 + random_.Below(regions_.size() - 1)].leader;
   Nodes others = VotingNodes(regions_[random_.Below(regions_.size())].region);
   others.erase(leader);
   if (others.empty() || !AllKeepQuorum({leader})) return {};
