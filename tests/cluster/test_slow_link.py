@@ -50,6 +50,14 @@ class Replication(BackupTest):
 
 
 class Nodes(BackupTest):
+    @isolated
+    def test_many_small_pairs_with_a_ttl_are_written(self):
+        at = endpoints(self.serving_cluster())
+        self.put(at, pairs(1, 4), '--timeout', '60s')
+        limit_link(1)
+        self.put(at, pairs(200, 3000, 'k{:05}\t{}\t9000\n'), '--ttl', '--format', 'escaped')
+        self.assertTrue(self.raw_keys(at) == pairs(200, 3000))
+
     @without('tiny-regions', 'keyspaces')
     @isolated
     def test_a_bulk_load_causes_no_election(self):

@@ -26,10 +26,12 @@ Status BulkJob::ReportProgress() {
 
 Status BulkJob::CallForEach(std::size_t count,
                             const std::function<void(std::size_t, RawClient::StatusDone)>& start) {
-  constexpr std::size_t kMaxConcurrentCalls = 128;
-  for (std::size_t begin = 0; begin < count; begin += kMaxConcurrentCalls) {
+  // Many small calls time out behind each other on a slow link, so a round aims at about a second.
+  constexpr std::size_t kMinConcurrentCalls = 8, kMaxConcurrentCalls = 128;
+  for (std::size_t begin = 0, calls = kMinConcurrentCalls; begin < count;) {
+    const Instant began = process_.Now();
     RUTILE_RETURN_IF_ERROR(process_.CheckStop());
-    std::vector<Status> results(std::min(kMaxConcurrentCalls, count - begin));
+    std::vector<Status> results(std::min(calls, count - begin));
     std::atomic<std::size_t> pending = results.size();
     process_.Await<bool>([&](const auto& done) {
       for (std::size_t i = 0; i < results.size(); ++i) {
@@ -40,6 +42,9 @@ Status BulkJob::CallForEach(std::size_t count,
       }
     });
     for (Status& result : results) RUTILE_RETURN_IF_ERROR(std::move(result));
+    begin += results.size();
+    const bool was_slow = process_.Now() - began > Seconds(1);
+    calls = std::clamp(was_slow ? calls / 2 : calls * 2, kMinConcurrentCalls, kMaxConcurrentCalls);
   }
   return {};
 }
