@@ -56,8 +56,9 @@ Status CheckRange(const RawRange& range, bool reverse) {
 // The settings of a RawRangeScanner.
 struct RawScanMode {
   bool reverse = false;
-  bool is_encoded = false;  // Stored keys are memcomparable-encoded.
-  std::uint64_t now_seconds = 0;
+  bool is_encoded = false;        // Stored keys are memcomparable-encoded.
+  std::uint64_t now_seconds = 0;  // Zero means that the time is unknown.
+  bool includes_expired = false;
 };
 
 Status MalformedRawKey(std::string_view stored) {
@@ -179,8 +180,9 @@ class RawRangeScanner {
       if (is_transactional) return Step();
     }
     RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(stored));
-    if (raw.expires_at != 0 && mode_.now_seconds == 0) return UnknownTimeError();
-    if (raw.IsLive(mode_.now_seconds)) {
+    const bool may_expire = raw.expires_at != 0 && !mode_.includes_expired;
+    if (may_expire && mode_.now_seconds == 0) return UnknownTimeError();
+    if (!may_expire || raw.IsLive(mode_.now_seconds)) {
       const std::string_view key = codec::UserKey(engine_key);
       if (mode_.is_encoded && !decoder_.Decode(key)) return MalformedRawKey(key);
       visit(mode_.is_encoded ? decoder_.decoded() : key, raw.value);
@@ -522,9 +524,8 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
   }
 
   void ReadBatch() {
-    // At time zero no value has expired, so expired ones are deleted too.
     RawRangeScanner scanner({{rest_.lower, rest_.upper}}, UINT64_MAX,
-                            {.is_encoded = raw_.IsEncoded()});
+                            {.is_encoded = raw_.IsEncoded(), .includes_expired = true});
     raw_.Read<Batch>(
         header_,
         [self = shared_from_this()](RawReply<Batch> reply) { self->OnRead(std::move(reply)); },
