@@ -19,7 +19,7 @@ WITHOUT_JSON = {
         'node drain', 'node remove', 'node replace', 'node resume', 'node replicas'),
     'it is a server': ('serve', 'playground'),
     'it is a shell': ('txn',),
-    'its result is its exit code': ('config check',),
+    'its result is its exit code': ('config check', 'node accept-clock'),
     'its result is a file': ('debug-bundle',),
     'it prints a text in another language': ('tidb-sql', 'completion', 'man', 'help'),
     'it prints a report that a person must judge': ('recover', 'sim'),
