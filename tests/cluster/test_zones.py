@@ -78,6 +78,10 @@ class Labels(ZonesTest):
         both = self.rutile('node', 'can-stop', 'n1', '--label', 'zone=c', '--json')
         self.assertEqual((both.returncode, json.loads(both.stdout)['stops']), (4, {'regions': 1, 'placement': True}))
 
+        wait_until('the labels of n2 to be stored', lambda: any(
+            'node labels changed' in line and '[store=2]' in line
+            for node in nodes for line in node.output().splitlines()))
+
         # The commands know of the loss before the other nodes do.
         nodes[1].kill()
         refusal = self.rutile('node', 'can-stop', 'n1')

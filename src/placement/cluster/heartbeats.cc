@@ -34,6 +34,12 @@ void Heartbeats::SendRound(bool is_regular) {
     HandleRegionReport(payload);
     SendToOthers(payload);
   }
+  if (!is_regular || !deps_.group.IsLeader()) return;
+  // A store may have gone down before its labels could be stored.
+  const std::shared_ptr<const State> state = deps_.group.View();
+  for (const StoreStatus& store : deps_.stores.Stores(/*with_tombstones=*/false)) {
+    if (!state->store_labels.contains(store.info.id)) RegisterLabels(store.heartbeat);
+  }
 }
 
 std::vector<store::LeaseState> Heartbeats::SelectRegions(bool is_regular) {

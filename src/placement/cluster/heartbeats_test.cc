@@ -99,6 +99,16 @@ TEST_F(HeartbeatsTest, LeaderStoresLabelsOnceTheClusterVersionAllowsIt) {
   EXPECT_EQ(count_proposals(), 0U);
 }
 
+TEST_F(HeartbeatsTest, LeaderStoresTheLastKnownLabelsOfAStoreThatIsDown) {
+  heartbeats_.OnReport(Encode(StoreHeartbeat{.store = StoreId(2), .labels = {{"zone", "b"}}}));
+  group_.Apply(PutStore{InfoOf(2)});
+  group_.Apply(RaiseClusterVersion{cluster_version::kStoreLabels});
+  heartbeats_.Broadcast();
+  executor_.RunAll();
+  group_.CommitAll();
+  EXPECT_EQ(FormatLabels(group_.View()->LabelsOf(StoreId(2)).effective), "zone=b");
+}
+
 TEST_F(HeartbeatsTest, ReportOfATombstoneIsAnsweredWithARemovalNotice) {
   group_.Apply(SetStoreState{StoreId(3), StoreState::kTombstone});
   heartbeats_.OnReport(EncodeRegionReports(InfoOf(3), {}).at(0));
