@@ -69,6 +69,9 @@ class Cluster {
     // Whether nodes write a disk probe file every second, as in production. These writes consume
     // some of the injected disk faults.
     bool probes_disks = false;
+    // Whether nodes route around broken links, as in production. Without that, a cut link stays cut
+    // for Raft, as it does when no third node can help.
+    bool has_detours = true;
     LogLevel log_level = LogLevel::kWarn;
     std::function<void(const std::string&)> log = {};  // Receives the log lines of all nodes.
     std::string name = "sim";                          // The cluster id is derived from it.
@@ -76,9 +79,6 @@ class Cluster {
     std::function<void(node::Node&, rpc::Methods*)> register_calls = {};
     // The labels that each node starts with. Nodes beyond the end of the list have none.
     std::vector<placement::Labels> labels = {};
-    // Whether nodes route around broken links, as in production. Without that, a cut link stays cut
-    // for Raft, as it does when no third node can help.
-    bool has_detours = true;
   };
 
   Cluster(World& world, Options options);

@@ -67,7 +67,8 @@ std::string DescribeRule(const placement::ReplicaRule& rule) {
 std::string ZoneName(std::uint64_t number) { return fmt::format("z{}", number); }
 
 std::vector<placement::Labels> EvenZones(std::size_t zones) {
-  std::vector<placement::Labels> labels(zones == 0 ? 0 : kMaxSimulatedNodes);
+  if (zones == 0) return {};
+  std::vector<placement::Labels> labels(kMaxSimulatedNodes);
   for (std::size_t i = 0; i < labels.size(); ++i) {
     labels[i]["zone"] = ZoneName(1 + i % zones);
     labels[i]["rack"] = i / zones % 2 == 0 ? "r1" : "r2";

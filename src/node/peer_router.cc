@@ -36,7 +36,7 @@ enum class PeerRouter::Kind : std::uint8_t {
 };
 
 struct PeerRouter::Packet {
-  Kind kind = {};
+  Kind kind = Kind::kProbe;
   StoreId origin = {};
   StoreId target = {};
   std::uint64_t process = 0;
