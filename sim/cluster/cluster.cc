@@ -15,6 +15,7 @@
 #include "engine/memory/memory_engine.h"
 #include "node/bootstrap/identity.h"
 #include "node/peer_router.h"
+#include "placement/tso/timekeeper.h"
 #include "recovery/service.h"
 #include "rpc/dispatch/methods.h"
 #include "sim/cluster/observed_engine.h"
@@ -57,7 +58,8 @@ struct Cluster::Services {
     store.Register(&methods);
     rpc::RegisterImportService(node.store(), node.imports(), {.cluster = node.cluster().id},
                                &methods);
-    rpc::RegisterPlacementService(node.placement(), node.cluster_clock(), &methods);
+    rpc::RegisterPlacementService(node.placement(), node.placement().timekeeper().trusted_clock(),
+                                  &methods);
     rpc::RegisterChangeDataService(
         {.feeds = node.feeds(), .store = node.store(), .config = {.cluster = node.cluster().id}},
         &methods);

@@ -10,8 +10,10 @@
 #include <utility>
 #include <variant>
 
+#include "placement/command.h"
 #include "placement/tso/timekeeper.h"
 #include "sim/cluster/cluster.h"
+#include "sim/faults/recovery_operator.h"
 #include "store/store.h"
 
 namespace rutile::sim {
@@ -41,8 +43,7 @@ class WrongClock : public ::testing::Test {
     world_->RunUntil(
         [this] {
           for (std::size_t i = 0; i < cluster_->size(); ++i) {
-            if (!cluster_->is_up(i) || !cluster_->node(i)->cluster_clock().IsWallTimeKnown())
-              continue;
+            if (!cluster_->is_up(i) || !KnowsTime(i)) continue;
             max_error_ = std::max(max_error_, Error(i));
           }
           return false;
@@ -50,6 +51,20 @@ class WrongClock : public ::testing::Test {
         Seconds(15));
   }
   void Jump(std::size_t node, std::int64_t ms) { cluster_->machine(node).clock().JumpWall(ms); }
+  bool KnowsTime(std::size_t node) {
+    return cluster_->node(node)->placement().timekeeper().trusted_clock().IsWallTimeKnown();
+  }
+  // Suspends a machine briefly, after which all its clocks claim that an hour has passed.
+  void Oversleep(std::size_t node) {
+    Machine& machine = cluster_->machine(node);
+    machine.Pause();
+    world_->RunFor(Milliseconds(20));
+    machine.clock().SetDrift(kHour * 100'000);
+    world_->RunFor(Milliseconds(10));
+    machine.clock().SetDrift(0);
+    Jump(node, kHour);
+    machine.Resume();
+  }
   void JumpAll(std::int64_t ms) {
     for (std::size_t i = 0; i < cluster_->size(); ++i) Jump(i, ms);
   }
@@ -176,10 +191,7 @@ TEST_F(WrongClock, TtlRequestsAreRetriedUntilTheTimeIsKnown) {
   ASSERT_TRUE(Put(600));
   Jump(0, kYear);
   // The user region must elect its leader while placement still waits for the third clock.
-  const auto is_known = [this](std::size_t i) {
-    return cluster_->node(i)->cluster_clock().IsWallTimeKnown();
-  };
-  for (int attempt = 0; attempt < 10 && (is_known(0) || is_known(1)); ++attempt) {
+  for (int attempt = 0; attempt < 10 && (KnowsTime(0) || KnowsTime(1)); ++attempt) {
     Restart(0);
     for (const std::size_t i : {0U, 1U}) cluster_->Start(i);
     ASSERT_TRUE(world_->RunUntil([&] { return Raw() != nullptr; }, Seconds(10)));
@@ -188,6 +200,55 @@ TEST_F(WrongClock, TtlRequestsAreRetriedUntilTheTimeIsKnown) {
   EXPECT_FALSE(Put(600));
   EXPECT_TRUE(Put(0));
   EXPECT_EQ(Get(), "v");
+}
+
+TEST_F(WrongClock, JumpOfOneMonotonicClockExpiresNothing) {
+  for (const bool leads_placement : {false, true}) {
+    Build(3);
+    Restart();
+    ASSERT_TRUE(Put(600));
+    const placement::EtcdCommand grant(placement::GrantLease{.id = 7, .ttl_seconds = 600});
+    Placement().Execute(grant, [](const Result<std::string>&) {});
+    world_->RunFor(Seconds(2));
+    std::size_t node = Leader();
+    while (!leads_placement && &cluster_->node(node)->raw() != Raw()) node = (node + 1) % 3;
+    Oversleep(node);
+    // This would replace the key if it seemed expired.
+    Raw()->CompareAndSwap({.region = store::kFirstUserRegion}, {.key = "k", .value = "stolen"},
+                          [](const auto&) {});
+    EXPECT_NE(Get(), "expired");
+    Settle();
+    EXPECT_TRUE(KnowsTime(node));
+    EXPECT_EQ(Get(), "v");
+    EXPECT_NE(Placement().View()->etcd.FindLease(7), nullptr);
+    EXPECT_THAT(TimestampError(), Near(0));
+  }
+  EXPECT_THAT(max_error_, Near(0));
+}
+
+TEST_F(WrongClock, NodeThatHearsNoOtherNeverTrustsAJump) {
+  Build(3);
+  Restart();
+  for (const std::size_t i : {1U, 2U}) cluster_->CutPower(i);
+  Settle();
+  Oversleep(0);
+  EXPECT_FALSE(world_->RunUntil([this] { return KnowsTime(0); }, Seconds(60)));
+}
+
+TEST_F(WrongClock, UnsafeRecoveryDoesNotFollowTheSurvivorsClock) {
+  Build(3);
+  Restart();
+  ASSERT_TRUE(Put(600));
+  Settle();
+  Jump(0, kYear);
+  Restart(1);
+  RecoveryOperator recovery(*world_, *cluster_);
+  const Status status = recovery.Run({.nodes = {1, 2}});
+  ASSERT_TRUE(status.ok()) << status.ToString();
+  Settle();
+  EXPECT_EQ(Get(), "v");
+  EXPECT_THAT(TimestampError(), Near(0, 120'000));
+  EXPECT_TRUE(AsksToAccept());
 }
 
 TEST_F(WrongClock, TimeFromASlowClockDoesNotCutLaterTtlsShort) {

@@ -232,8 +232,9 @@ void Node::OpenServices(const Environment& environment) {
   kv::TimestampedWrites* const writes = changes_->timestamped_writes.get();
   txn_ = std::make_unique<kv::TxnKv>(*store_, environment.requests, options_.txn, Timestamps(),
                                      writes);
-  raw_ = std::make_unique<kv::RawKv>(*store_, cluster_clock_, options_.raw, options_.identity.api,
-                                     writes, &txn_->scheduler());
+  raw_ =
+      std::make_unique<kv::RawKv>(*store_, placement_->timekeeper().trusted_clock(), options_.raw,
+                                  options_.identity.api, writes, &txn_->scheduler());
   Executor* const reads = environment.executors.reads;
   raw_snapshots_ = std::make_unique<kv::RawSnapshots>(
       kv::RawSnapshots::Options{.is_encoded = options_.identity.api == codec::ApiVersion::kV2},
@@ -241,7 +242,7 @@ void Node::OpenServices(const Environment& environment) {
                              .engine = *engine_,
                              .writes = raw_->hold(),
                              .executor = reads != nullptr ? *reads : background_,
-                             .clock = cluster_clock_,
+                             .clock = placement_->timekeeper().trusted_clock(),
                              .timestamped_writes = writes});
   OpenFeeds(environment);
 }
@@ -277,20 +278,22 @@ void Node::OpenFeeds(const Environment& environment) {
   const auto is_supported = [this] { return changes_->timestamped_writes->is_supported(); };
   changes_->feeds = std::make_unique<feed::Feeds>(
       feed::Options{.memory_bytes = options_.feed_memory_bytes},
-      feed::Feeds::Deps{.store = *store_,
-                        .engine = *engine_,
-                        .taps = *changes_->taps,
-                        .concurrency = txn_->concurrency(),
-                        .statuses = txn_->statuses(),
-                        .timestamped_writes = *changes_->timestamped_writes,
-                        .executor = executor != nullptr ? *executor : background_,
-                        .logger = environment.logger,
-                        .timestamps = Timestamps(),
-                        .safe_point = safe_point,
-                        .is_supported = is_supported,
-                        .keeps_raw_history = [this] { return raw_->keeps_history(); },
-                        .now_seconds = [this] { return cluster_clock_.ExpirySeconds(); },
-                        .are_raw_keys_encoded = options_.identity.api == codec::ApiVersion::kV2});
+      feed::Feeds::Deps{
+          .store = *store_,
+          .engine = *engine_,
+          .taps = *changes_->taps,
+          .concurrency = txn_->concurrency(),
+          .statuses = txn_->statuses(),
+          .timestamped_writes = *changes_->timestamped_writes,
+          .executor = executor != nullptr ? *executor : background_,
+          .logger = environment.logger,
+          .timestamps = Timestamps(),
+          .safe_point = safe_point,
+          .is_supported = is_supported,
+          .keeps_raw_history = [this] { return raw_->keeps_history(); },
+          .now_seconds =
+              [this] { return placement_->timekeeper().trusted_clock().ExpirySeconds(); },
+          .are_raw_keys_encoded = options_.identity.api == codec::ApiVersion::kV2});
 }
 
 feed::Feeds& Node::feeds() { return *changes_->feeds; }
@@ -314,7 +317,7 @@ Status Node::OpenImports(const Environment& environment, std::uint64_t process) 
                         .executors = std::move(executors),
                         .all_nodes_ingest_ssts = all_nodes_ingest_ssts,
                         .random = process,
-                        .ttl_clock = &cluster_clock_,
+                        .ttl_clock = &placement_->timekeeper().trusted_clock(),
                         .timestamped_writes = changes_->timestamped_writes.get()});
   return imports_->Open();
 }
@@ -331,7 +334,7 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
                                 .background = background_,
                                 .requests = environment.requests,
                                 .clock = clock_,
-                                .cluster_clock = cluster_clock_,
+                                .cluster_clock = placement_->timekeeper().trusted_clock(),
                                 .logger = environment.logger,
                                 .problems = problems_,
                                 .requests_so_far = environment.requests_so_far,

@@ -227,7 +227,7 @@ void Placement::OnMaintenanceTimer() {
   control_.PostAfter(kMaintenanceInterval, [this] { OnMaintenanceTimer(); });
   watchers_.Tick(clock_.Now(), /*has_leader=*/Leader().has_value());
   if (membership_.NotifyChanges()) PersistReplicationFactor();
-  lessor_.RevokeExpired();
+  if (clock_sync_.IsTrusted()) lessor_.RevokeExpired();
 }
 
 void Placement::PersistReplicationFactor() {

@@ -19,7 +19,7 @@ using store::Region;
 // one for each region that is split off, and a new region takes one id for itself and each peer.
 constexpr std::uint64_t kVersionMargin = 1'000'000;
 constexpr std::uint64_t kIdMargin = 100'000'000;
-// Placement moves the cluster's clock forward when its timestamps are further ahead than this.
+// Timestamps that are further ahead of the cluster time than this get a placement::TimestampLead.
 constexpr std::uint64_t kTimestampMarginMs = 30'000;
 
 // A replica on a survivor.

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "placement/tso/timekeeper.h"
 #include "placement/tso/timestamp_lead.h"
 #include "proto/rutile/recovery.pb.h"
 #include "recovery/survey.h"
@@ -132,8 +133,8 @@ void HandleSurvey(node::Node& node, Duration uptime, SurveyRequest::Detail detai
   // Read this before listing the replicas, so that zero means the list reflects every step.
   out->set_pending_steps(unsafe_recovery.pending());
   out->set_next_id(state->next_id);
-  const std::uint64_t physical_ms =
-      placement::ReadTimestampLead(*state->settings).ToPhysical(node.cluster_clock().WallMillis());
+  const std::uint64_t physical_ms = placement::ReadTimestampLead(*state->settings)
+                                        .ToPhysical(node.placement().timekeeper().RecoveryMillis());
   out->set_clock_ms(std::max(physical_ms, state->timestamp_bound_ms));
   if (detail == SurveyRequest::NODES) return done();
   AddKnownRegions(node, out);

@@ -295,7 +295,8 @@ void RawKv::Reject(const store::RequestHeader& header, Status reason, RawDone<T>
 }
 
 std::uint64_t RawKv::ExpiryOf(std::uint64_t ttl_seconds) const {
-  return ttl_seconds == 0 ? 0 : ExpiryAfter(NowSeconds(), ttl_seconds);
+  // NowSeconds() may have become zero since the caller checked that the time is known.
+  return ttl_seconds == 0 ? 0 : ExpiryAfter(clock_.WallMillis() / 1000, ttl_seconds);
 }
 
 void RawKv::Get(const store::RequestHeader& header, std::string key,
@@ -356,6 +357,11 @@ template <class T>
 void RawKv::Propose(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
                     RawDone<T> done, std::shared_ptr<const std::vector<KeyRange>> fence) {
   store::Command command{.now_seconds = NowSeconds(), .mutations = std::move(mutations)};
+  // The machine may have been suspended since the request was admitted.
+  if (command.mutations.front().kind == store::Mutation::Kind::kCompareAndSwap &&
+      (command.now_seconds == 0 || !clock_.IsWallTimeKnown())) {
+    return Reject(header, UnknownTimeError(), std::move(done));
+  }
   store::WriteDone reply = [done = std::move(done)](store::WriteOutcome outcome) mutable {
     if (auto* error = std::get_if<store::RegionError>(&outcome)) return done(std::move(*error));
     if constexpr (std::is_same_v<T, Done>) {

@@ -22,7 +22,7 @@ void ClockSync::SetCluster(std::vector<StoreId> nodes, bool is_held) {
   const Instant now = clock_.Now();
   if (now > trusted_until_.load() && ++untrusted_ticks_ <= kMaxUntrustedTicks) {
     const std::optional<MajorityTime> majority = wall_clocks_.Read(nodes_, now).Majority();
-    if (!majority || majority->Excess(clock_.WallMillis()) > 6 * kFarMs) return;
+    if (!majority || majority->Excess(clock_.WallMillis()) > kFarMs) return;
   }
   untrusted_ticks_ = 0;
   trusted_until_ = nodes_.size() > 1 ? now + Seconds(20) : Instant::max();
@@ -54,7 +54,11 @@ void ClockSync::FollowLeader(const StoreHeartbeat& heartbeat, Instant now) {
   const bool has_stepped_back = is_confirmed &&
                                 majority->Excess(clock_.WallMillis()) > 2 * kFarMs &&
                                 clock_.WallMillis() > clock_.MachineWallMillis() + kFarMs;
-  if (!is_established_ || has_stepped_back) return Adopt(ms);
+  // The heartbeats that were queued during a suspend have all arrived after this many ticks.
+  constexpr int kTicksToDrain = 3;
+  const bool has_overslept = is_confirmed && untrusted_ticks_ >= kTicksToDrain &&
+                             majority->Excess(clock_.WallMillis()) > kFarMs;
+  if (!is_established_ || has_stepped_back || has_overslept) return Adopt(ms);
   clock_.Follow(ms);
 }
 

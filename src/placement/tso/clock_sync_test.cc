@@ -51,6 +51,23 @@ TEST_F(ClockSyncTest, TimeNeedsAMajorityAgainAfterASuspend) {
   EXPECT_TRUE(is_trusted_if_others_show(kStartMs + 3'600'000));
 }
 
+TEST_F(ClockSyncTest, NothingExpiresUntilAJumpOfAllLocalClocksIsUndone) {
+  const TrustedClock trusted(clock_, clock_sync_);
+  const auto tick = [&] {
+    clock_sync_.OnHeartbeat({.store = StoreId(3), .wall_ms = kStartMs}, false, clock_.Now());
+    ReceiveLeaderTime(1, kStartMs);
+    clock_sync_.SetCluster({StoreId(1), StoreId(2), StoreId(3)}, /*is_held=*/false);
+    return trusted.ExpirySeconds();
+  };
+  EXPECT_EQ(tick(), kStartMs / 1000);
+  for (const Duration jump : {Seconds(25), Seconds(3600)}) {
+    machine_clock_.Advance(jump);
+    EXPECT_EQ(trusted.ExpirySeconds(), 0U);
+    for (int i = 0; i < 3; ++i) EXPECT_EQ(tick(), 0U);
+    EXPECT_EQ(tick(), kStartMs / 1000);
+  }
+}
+
 TEST_F(ClockSyncTest, ClockJustBelowTheSavedTimeOutvotesALaterOne) {
   const ClockReadings clocks{.wall_ms = {kStartMs - 15'000, kStartMs + 3'600'000}, .nodes = 3};
   EXPECT_EQ(ChooseStartTime(clocks, kStartMs, /*is_held=*/false), kStartMs);

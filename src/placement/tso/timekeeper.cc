@@ -33,6 +33,12 @@ std::uint64_t BelowBound(std::uint64_t bound_ms) {
   return bound_ms - std::min(bound_ms, TimestampOracle::kWindowMs);
 }
 
+// Returns the last cluster time that was replicated, or zero.
+std::uint64_t SavedClusterMillis(const State& state) {
+  return BelowBound(
+      ReadTimestampLead(*state.settings).BoundInClusterTime(state.timestamp_bound_ms));
+}
+
 // Without a TimestampLead, timestamps would stand still after a step back.
 bool CanStepBack(const State& state) {
   return state.cluster_version >= cluster_version::kIngestion;
@@ -70,7 +76,19 @@ std::uint64_t ChooseStartTime(const ClockReadings& clocks, std::uint64_t saved_m
   return std::max(saved_ms, confirmed_ms);
 }
 
-Timekeeper::Timekeeper(Deps deps) : deps_(std::move(deps)), started_(deps_.clock.Now()) {}
+Timekeeper::Timekeeper(Deps deps)
+    : deps_(std::move(deps)),
+      trusted_clock_(deps_.clock, deps_.sync),
+      known_at_(deps_.clock.Now()) {}
+
+std::uint64_t Timekeeper::RecoveryMillis() const {
+  if (trusted_clock_.IsWallTimeKnown()) return trusted_clock_.WallMillis();
+  const std::shared_ptr<const State> state = deps_.group.View();
+  ClockReadings clocks = deps_.sync.Read();
+  if (clocks.wall_ms.empty()) clocks.wall_ms.push_back(deps_.clock.MachineWallMillis());
+  clocks.nodes = clocks.wall_ms.size();
+  return ChooseStartTime(clocks, SavedClusterMillis(*state), ReadClockErrors(*state).is_held);
+}
 
 void Timekeeper::Start() {
   deps_.executor.Post([this] { OnTimer(); });
@@ -86,10 +104,15 @@ void Timekeeper::OnTimer() {
 void Timekeeper::Tick() {
   std::vector<StoreId> nodes;
   for (const Member& node : deps_.membership.nodes()) nodes.push_back(node.store);
-  deps_.sync.SetCluster(std::move(nodes), ReadClockErrors(*deps_.group.View()).is_held);
-  if (deps_.clock.IsWallTimeKnown()) {
+  // The wait for a confirmation must not run out on a node that hears no other clock.
+  const bool is_cut_off = deps_.sync.is_established() && !deps_.sync.IsTrusted() &&
+                          !deps_.group.IsLeader() && deps_.sync.Read().wall_ms.size() < 2;
+  if (!is_cut_off)
+    deps_.sync.SetCluster(std::move(nodes), ReadClockErrors(*deps_.group.View()).is_held);
+  if (trusted_clock_.IsWallTimeKnown()) {
+    known_at_ = deps_.clock.Now();
     problems_.Clear(kTimeUnknown);
-  } else if (deps_.clock.Now() - started_ > Seconds(10)) {
+  } else if (deps_.clock.Now() - known_at_ > Seconds(10)) {
     problems_.Set(kTimeUnknown,
                   {.kind = kTimeUnknown,
                    .severity = Problem::Severity::kWarning,
@@ -131,8 +154,7 @@ void Timekeeper::Lead() {
 }
 
 bool Timekeeper::Establish(const State& state, const ClockReadings& clocks) {
-  const std::uint64_t saved_ms =
-      BelowBound(ReadTimestampLead(*state.settings).BoundInClusterTime(state.timestamp_bound_ms));
+  const std::uint64_t saved_ms = SavedClusterMillis(state);
   const std::optional<MajorityTime> majority = clocks.Majority();
   const bool is_agreed = majority && majority->IsPrecise();
   // A new cluster waits longer, because it has no saved time that rules out a wrong clock.
@@ -183,7 +205,10 @@ void Timekeeper::Steer(const State& state, const MajorityTime& majority, bool is
   } else {
     problems_.Clear(kTimeOff);
   }
-  const bool needs_step = ahead_ms < -WallClocks::kMaxSkewMs || (is_far && CanStepBack(state));
+  // Nothing has used a time that is not trusted, so it need not slew.
+  const bool has_overslept = ahead_ms > kMaxHeldStepMs && !deps_.sync.IsTrusted();
+  const bool needs_step =
+      ahead_ms < -WallClocks::kMaxSkewMs || has_overslept || (is_far && CanStepBack(state));
   tenure_.step_ticks = needs_step && !is_held ? tenure_.step_ticks + 1 : 0;
   if (is_held && is_far) return;
   const std::uint64_t target_ms = now_ms - static_cast<std::uint64_t>(ahead_ms);
@@ -215,7 +240,9 @@ void Timekeeper::Replicate(const State& state) {
 void Timekeeper::HandOverIfSkewed() {
   // A transfer that fails interrupts placement, so attempts are some ticks apart.
   constexpr int kFirstAttempt = 2, kTicksPerAttempt = 10;
+  // After a jump of the monotonic clock, a new term also restarts the TTLs of the etcd leases.
   const bool is_skewed =
+      !deps_.sync.IsTrusted() ||
       deps_.sync.SkewOf(deps_.membership.self().id, deps_.clock.Now()).has_value();
   tenure_.skewed_ticks = is_skewed ? tenure_.skewed_ticks + 1 : 0;
   if (tenure_.skewed_ticks % kTicksPerAttempt != kFirstAttempt) return;

@@ -17,6 +17,27 @@ namespace rutile::placement {
 // or zero. Without a majority that agrees, the result errs toward the past, where nothing expires.
 std::uint64_t ChooseStartTime(const ClockReadings& clocks, std::uint64_t saved_ms, bool is_held);
 
+// The cluster time for decisions that last, such as whether a key or a safe point has expired.
+//
+// It shows the ClusterClock, but becomes unknown again while ClockSync distrusts that clock after a
+// suspend. So a caller must not assume that a time which it has found known stays known.
+//
+// Thread-safe.
+class TrustedClock final : public Clock {
+ public:
+  TrustedClock(const ClusterClock& clock, const ClockSync& sync) : clock_(clock), sync_(sync) {}
+
+  Instant Now() const override { return clock_.Now(); }
+  std::uint64_t WallMillis() const override { return clock_.WallMillis(); }
+  bool IsWallTimeKnown() const override {
+    return sync_.is_established() ? sync_.IsTrusted() : clock_.IsWallTimeKnown();
+  }
+
+ private:
+  const ClusterClock& clock_;
+  const ClockSync& sync_;
+};
+
 // Decides the cluster time on the placement leader; docs/design/placement.md has the rules.
 //
 // It establishes the time when all nodes have restarted, and then steers it toward the
@@ -52,6 +73,11 @@ class Timekeeper {
   // leads, and with kFailedPrecondition unless a majority of the clocks agrees.
   void Accept(UniqueFunction<void(Status)> done);
 
+  const Clock& trusted_clock() const { return trusted_clock_; }
+  // Returns the cluster time for unsafe recovery. If it is unknown, the result is the time with
+  // which the reachable nodes would start as a cluster of their own.
+  std::uint64_t RecoveryMillis() const;
+
   std::vector<Problem> Problems() const { return problems_.All(); }
 
  private:
@@ -80,7 +106,8 @@ class Timekeeper {
   Status AcceptNow();
 
   const Deps deps_;
-  const Instant started_;
+  const TrustedClock trusted_clock_;
+  Instant known_at_;  // The last tick at which the time was known, or else the start.
   ProblemRegistry problems_;
   Tenure tenure_;
   bool is_confirming_ = false;

@@ -454,6 +454,7 @@ void Balancer::ReportStuck(std::vector<Problem> problems) {
 }
 
 void Balancer::Plan(const placement::State& state) {
+  if (!deps_.clock.IsWallTimeKnown()) return;  // Pauses may seem expired, and stores down.
   needs_plan_ = false;
   if (state.replicas == 0) return;  // The replication factor has not been set yet.
   ClusterInfo cluster = BuildClusterInfo(deps_.placement, options_.max_down_time,

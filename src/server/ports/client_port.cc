@@ -14,6 +14,7 @@
 #include "api/tikv/import_service.h"
 #include "client/routing/region_admin_client.h"
 #include "env/posix/posix_clock.h"
+#include "placement/tso/timekeeper.h"
 #include "recovery/service.h"
 #include "rpc/server/h2_server.h"
 #include "rpc/server/health.h"
@@ -97,8 +98,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
 void ClientPort::CreatePdServices(rpc::Methods* methods) {
   node::Node& node = deps_.node;
   rpc::RegisterResourceGroups(methods, &deps_.telemetry.unsupported_calls());
-  rpc::RegisterPlacementService(node.placement(), node.cluster_clock(), methods,
-                                deps_.security.has_tls() ? "https" : "http",
+  rpc::RegisterPlacementService(node.placement(), node.placement().timekeeper().trusted_clock(),
+                                methods, deps_.security.has_tls() ? "https" : "http",
                                 &deps_.telemetry.calls().tso_time());
   rpc::RegisterStatisticsCalls(node, threads_.diagnostics(), methods);
   // To split a region, the node calls its leader as any client would, even if it is that leader.

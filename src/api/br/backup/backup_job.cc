@@ -14,6 +14,7 @@
 #include "base/exceptions.h"
 #include "crypto/digest.h"
 #include "kv/gc/safe_point.h"
+#include "placement/tso/timekeeper.h"
 
 namespace rutile::br {
 namespace {
@@ -100,8 +101,8 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
     if (const auto* status = std::get_if<Status>(&admission_)) return GiveUp(*status);
     const BackupSpec& spec = job_->spec_;
     snapshot_ = node_.engine().GetSnapshot();
-    scanner_ =
-        RangeScanner::Create(*snapshot_, spec, range_.keys, node_.cluster_clock().ExpirySeconds());
+    scanner_ = RangeScanner::Create(*snapshot_, spec, range_.keys,
+                                    node_.placement().timekeeper().trusted_clock().ExpirySeconds());
     if (!IsReplicaUnchanged()) return GiveUp(store::StaleCommand{});
     if (!spec.raw) {
       if (const Status status = CheckVersionsAndFindLocks(); !status.ok()) return GiveUp(status);
