@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "base/text.h"
+#include "placement/tso/timekeeper.h"
 #include "rpc/server/guard.h"
 
 namespace rutile::rpc {
@@ -121,6 +122,13 @@ Result<std::uint64_t> AwaitNewId(placement::Placement& placement) {
       [&](auto done) { placement.NewIds(1, std::move(done)); });
 }
 
+Result<std::uint64_t> AwaitClusterMillis(placement::Placement& placement) {
+  const Clock& clock = placement.timekeeper().trusted_clock();
+  if (!AwaitCondition("", [&clock] { return clock.IsWallTimeKnown(); }).ok())
+    return UnknownTimeError();
+  return clock.WallMillis();
+}
+
 Result<std::string> AwaitCommand(placement::Placement& placement,
                                  const placement::Command& command) {
   return AwaitOutcome<Result<std::string>>(
@@ -136,7 +144,7 @@ Result<bool> AwaitValueUpdate(
     placement::Placement& placement, const std::string& key,
     const std::function<Result<ValueUpdate>(const placement::EtcdStore&)>& update) {
   // Updates set and drop pauses by the cluster time.
-  if (!placement.clock().IsWallTimeKnown()) return UnknownTimeError();
+  RUTILE_RETURN_IF_ERROR(AwaitClusterMillis(placement).status());
   // Each lost race means that another request has succeeded.
   constexpr int kMaxAttempts = 64;
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {

@@ -106,6 +106,8 @@ Status AwaitStatus(const std::function<void(UniqueFunction<void(Status)>)>& star
 Status AwaitClusterVersion(placement::Placement& placement, std::uint64_t version);
 // Polls `condition` until it holds. The error says that `what` has not happened.
 Status AwaitCondition(std::string_view what, const std::function<bool()>& condition);
+// Returns the cluster time once this node can rely on it.
+Result<std::uint64_t> AwaitClusterMillis(placement::Placement& placement);
 Result<std::string> AwaitCommand(placement::Placement& placement,
                                  const placement::Command& command);
 Result<std::uint64_t> AwaitNewId(placement::Placement& placement);

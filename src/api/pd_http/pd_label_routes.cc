@@ -94,8 +94,9 @@ using LabelParser = Result<LabelRulePatch> (*)(std::string_view body, std::uint6
 
 Result<HttpResponse> SetLabelRules(LabelParser parse, Guard* guard, StoreCaller& stores,
                                    const HttpRequest& request) {
-  RUTILE_ASSIGN_OR_RETURN(const LabelRulePatch patch,
-                          parse(request.body, stores.node().cluster_clock().WallMillis()));
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now_ms,
+                          AwaitClusterMillis(stores.node().placement()));
+  RUTILE_ASSIGN_OR_RETURN(const LabelRulePatch patch, parse(request.body, now_ms));
   if (guard != nullptr && !patch.isolations.empty()) {
     if (auto denial = AuthorizeHttp(*guard, request, "/pdpb.PD/SplitRegions"))
       return *std::move(denial);

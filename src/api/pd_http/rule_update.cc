@@ -135,7 +135,8 @@ Result<bool> CommitRuleUpdate(placement::Placement& placement, const CurrentRule
 
 Result<CurrentRules> ReadCurrentRules(node::Node& node) {
   RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
-  const std::uint64_t now_ms = node.cluster_clock().WallMillis();
+  // An update drops the label rules that have expired by this time.
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now_ms, AwaitClusterMillis(node.placement()));
   CurrentRules current{.state = state,
                        .now_ms = now_ms,
                        .replicas = node.placement().replicas(),
