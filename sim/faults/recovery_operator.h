@@ -47,6 +47,7 @@ class RecoveryOperator final : private recovery::Environment {
                                            const std::string& method, const std::string& request,
                                            Duration timeout) override;
   Instant Now() override { return network_.clock().Now(); }
+  std::uint64_t WallMillis() override { return network_.clock().WallMillis(); }
   Status Sleep(Duration duration) override;
   void Print(const std::string& line) override { output_ += line + "\n"; }
 

@@ -251,6 +251,17 @@ TEST_F(WrongClock, UnsafeRecoveryDoesNotFollowTheSurvivorsClock) {
   EXPECT_TRUE(AsksToAccept());
 }
 
+TEST_F(WrongClock, UnsafeRecoveryAfterLongDowntimeRepeatsNoTimestamp) {
+  Build(3);
+  Restart();
+  Restart(1, Milliseconds(48 * kHour));
+  RecoveryOperator recovery(*world_, *cluster_);
+  const Status status = recovery.Run({.nodes = {1, 2}});
+  ASSERT_TRUE(status.ok()) << status.ToString();
+  Settle();
+  EXPECT_THAT(TimestampError(), Near(0, 120'000));
+}
+
 TEST_F(WrongClock, TimeFromASlowClockDoesNotCutLaterTtlsShort) {
   Build(3);
   Restart();

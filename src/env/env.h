@@ -28,8 +28,8 @@ class Clock {
   // Returns milliseconds since the Unix epoch. The value may jump in either direction. Use it for
   // the physical part of TSO timestamps, for key TTLs and for display, but never for a timeout.
   virtual std::uint64_t WallMillis() const = 0;
-  // Returns false while WallMillis() is only fit for display, because a starting node has not
-  // learned the cluster time yet. Once true, it stays true.
+  // Returns false while WallMillis() is only fit for display, because the node has not learned
+  // the cluster time since it started or resumed.
   virtual bool IsWallTimeKnown() const { return true; }
   // Returns the Unix time up to which keys have expired. It is zero while the time is unknown.
   std::uint64_t ExpirySeconds() const { return IsWallTimeKnown() ? WallMillis() / 1000 : 0; }

@@ -22,6 +22,7 @@ class Environment {
                                                    const std::string& request,
                                                    Duration timeout) = 0;
   virtual Instant Now() = 0;
+  virtual std::uint64_t WallMillis() = 0;
   // Waits for `duration`. Returning an error aborts the recovery with that error.
   virtual Status Sleep(Duration duration) = 0;
   // Shows a line to the operator immediately.

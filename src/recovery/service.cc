@@ -121,8 +121,9 @@ void Probe(node::Node& node, RegionId region, SurveyResponse::Replica* out,
   });
 }
 
-void HandleSurvey(node::Node& node, Duration uptime, SurveyRequest::Detail detail,
+void HandleSurvey(node::Node& node, Duration uptime, const SurveyRequest& request,
                   SurveyResponse* out, rpc::Done done) {
+  const SurveyRequest::Detail detail = request.detail();
   store::UnsafeRecovery& unsafe_recovery = node.store().unsafe_recovery();
   const std::shared_ptr<const placement::State> state = node.placement().View();
   out->set_cluster_id(node.identity().cluster.value());
@@ -133,8 +134,9 @@ void HandleSurvey(node::Node& node, Duration uptime, SurveyRequest::Detail detai
   // Read this before listing the replicas, so that zero means the list reflects every step.
   out->set_pending_steps(unsafe_recovery.pending());
   out->set_next_id(state->next_id);
-  const std::uint64_t physical_ms = placement::ReadTimestampLead(*state->settings)
-                                        .ToPhysical(node.placement().timekeeper().RecoveryMillis());
+  const std::uint64_t physical_ms =
+      placement::ReadTimestampLead(*state->settings)
+          .ToPhysical(node.placement().timekeeper().RecoveryMillis(request.wall_ms()));
   out->set_clock_ms(std::max(physical_ms, state->timestamp_bound_ms));
   if (detail == SurveyRequest::NODES) return done();
   AddKnownRegions(node, out);
@@ -280,7 +282,7 @@ void RegisterRecoveryCalls(node::Node& node, rpc::Methods* methods) {
   methods->Handle<SurveyRequest, SurveyResponse>(
       kSurveyMethod, [&node, started = node.store().clock().Now()](
                          const SurveyRequest& request, SurveyResponse* response, rpc::Done done) {
-        HandleSurvey(node, node.store().clock().Now() - started, request.detail(), response,
+        HandleSurvey(node, node.store().clock().Now() - started, request, response,
                      std::move(done));
       });
   methods->Handle<RecoveryStepRequest, RecoveryStepResponse>(

@@ -17,9 +17,10 @@ constexpr Duration kDiscoveryTimeout = Seconds(3);
 constexpr Duration kSurvivorTimeout = Seconds(30);
 constexpr Duration kDiscoveryInterval = Milliseconds(500);
 
-std::string EncodeSurveyRequest(SurveyRequest::Detail detail) {
+std::string EncodeSurveyRequest(Environment& environment, SurveyRequest::Detail detail) {
   SurveyRequest request;
   request.set_detail(detail);
+  request.set_wall_ms(environment.WallMillis());
   return request.SerializeAsString();
 }
 
@@ -60,7 +61,8 @@ Result<std::vector<NodeSurvey>> Survivors::Discover(const Options& options) {
 Status Survivors::QueryNodes(const std::vector<std::string>& addresses, bool are_endpoints,
                              std::vector<NodeSurvey>* responses) {
   const std::vector<Result<std::string>> results = environment_.CallAll(
-      addresses, kSurveyMethod, EncodeSurveyRequest(SurveyRequest::NODES), kDiscoveryTimeout);
+      addresses, kSurveyMethod, EncodeSurveyRequest(environment_, SurveyRequest::NODES),
+      kDiscoveryTimeout);
   Status failure;
   for (std::size_t i = 0; i < results.size(); ++i) {
     Result<NodeSurvey> survey =
@@ -98,8 +100,8 @@ Result<std::vector<NodeSurvey>> Survivors::Survey(SurveyRequest::Detail detail) 
   for (const NodeRecord& node : members) {
     addresses.push_back(addresses_.try_emplace(node.store, node.address).first->second);
   }
-  const std::vector<Result<std::string>> results =
-      environment_.CallAll(addresses, kSurveyMethod, EncodeSurveyRequest(detail), kSurvivorTimeout);
+  const std::vector<Result<std::string>> results = environment_.CallAll(
+      addresses, kSurveyMethod, EncodeSurveyRequest(environment_, detail), kSurvivorTimeout);
   std::vector<NodeSurvey> surveys;
   Status failure;
   for (std::size_t i = 0; i < results.size(); ++i) {

@@ -28,6 +28,7 @@ class RecoverEnvironment final : public recovery::Environment {
     return session_.CallAll(addresses, method, request, timeout);
   }
   Instant Now() override { return session_.Now(); }
+  std::uint64_t WallMillis() override { return session_.process().WallMillis(); }
   Status Sleep(Duration duration) override { return session_.process().Sleep(duration); }
   void Print(const std::string& line) override { PrintNow(line); }
 

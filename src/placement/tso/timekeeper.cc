@@ -81,13 +81,17 @@ Timekeeper::Timekeeper(Deps deps)
       trusted_clock_(deps_.clock, deps_.sync),
       known_at_(deps_.clock.Now()) {}
 
-std::uint64_t Timekeeper::RecoveryMillis() const {
+std::uint64_t Timekeeper::RecoveryMillis(std::uint64_t operator_ms) const {
   if (trusted_clock_.IsWallTimeKnown()) return trusted_clock_.WallMillis();
   const std::shared_ptr<const State> state = deps_.group.View();
   ClockReadings clocks = deps_.sync.Read();
-  if (clocks.wall_ms.empty()) clocks.wall_ms.push_back(deps_.clock.MachineWallMillis());
+  const std::uint64_t own_ms = deps_.clock.MachineWallMillis();
+  if (clocks.wall_ms.empty()) clocks.wall_ms.push_back(own_ms);
   clocks.nodes = clocks.wall_ms.size();
-  return ChooseStartTime(clocks, SavedClusterMillis(*state), ReadClockErrors(*state).is_held);
+  // The lost nodes may have granted timestamps for as long as this one was down.
+  return std::max(
+      ChooseStartTime(clocks, SavedClusterMillis(*state), ReadClockErrors(*state).is_held),
+      operator_ms == 0 ? own_ms : std::min(own_ms, operator_ms));
 }
 
 void Timekeeper::Start() {

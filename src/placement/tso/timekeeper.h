@@ -75,8 +75,9 @@ class Timekeeper {
 
   const Clock& trusted_clock() const { return trusted_clock_; }
   // Returns the cluster time for unsafe recovery. If it is unknown, the result is the time with
-  // which the reachable nodes would start as a cluster of their own.
-  std::uint64_t RecoveryMillis() const;
+  // which the reachable nodes would start as a cluster of their own, or a later one that both this
+  // machine and the operator's have reached. `operator_ms` is zero if that clock is unknown.
+  std::uint64_t RecoveryMillis(std::uint64_t operator_ms) const;
 
   std::vector<Problem> Problems() const { return problems_.All(); }
 
