@@ -65,9 +65,19 @@ std::uint64_t ClusterIdIn(const Result<std::string>& response) {
                                                                     : 0;
 }
 
+// A node that knows no placement leader may be cut off from the majority.
+enum class Standing : std::uint8_t { kKnowsLeader, kResponds, kSilent };
+
+Standing StandingOf(const Result<std::string>& response) {
+  if (!response.ok()) return Standing::kSilent;
+  pdpb::GetMembersResponse members;
+  return members.ParseFromString(response.value()) && members.has_leader() ? Standing::kKnowsLeader
+                                                                           : Standing::kResponds;
+}
+
 struct ProbedEndpoints {
   std::uint64_t cluster = 0;  // It is zero if no endpoint has told it.
-  std::vector<std::string> responsive_first = {};
+  std::vector<std::string> best_first = {};
 };
 
 Result<ProbedEndpoints> ProbeEndpoints(ClientFlags flags, const std::string& flag) {
@@ -82,9 +92,9 @@ Result<ProbedEndpoints> ProbeEndpoints(ClientFlags flags, const std::string& fla
     return CannotConnect(endpoints, responses, flag);
   }
   ProbedEndpoints probed;
-  for (const bool is_responsive : {true, false}) {
+  for (const Standing standing : {Standing::kKnowsLeader, Standing::kResponds, Standing::kSilent}) {
     for (std::size_t i = 0; i < responses.size(); ++i) {
-      if (responses[i].ok() == is_responsive) probed.responsive_first.push_back(endpoints[i]);
+      if (StandingOf(responses[i]) == standing) probed.best_first.push_back(endpoints[i]);
     }
   }
   std::map<std::uint64_t, std::string> by_cluster;
@@ -185,12 +195,12 @@ Result<std::unique_ptr<ClientSession>> ClientSession::Open(const ClientFlags& fl
   if (flags.tls.empty()) {
     RUTILE_RETURN_IF_ERROR(RejectHttps("--endpoint", flags.endpoints, "--tls-ca"));
   }
-  ProbedEndpoints probed{.responsive_first = flags.EndpointList()};
+  ProbedEndpoints probed{.best_first = flags.EndpointList()};
   if (!flags.allows_mixed_clusters) {
     RUTILE_ASSIGN_OR_RETURN(probed, ProbeEndpoints(flags, "--endpoint"));
   }
   client::ClientOptions options = flags.ToOptions();
-  options.endpoints = probed.responsive_first;
+  options.endpoints = probed.best_first;
   if (!flags.keyspace.empty()) options.txn.api = codec::ApiVersion::kV2;
   RUTILE_ASSIGN_OR_RETURN(auto environment, job::ThisProcess().Connect(options));
   environment->cluster.known->Accept(probed.cluster);

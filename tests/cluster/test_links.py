@@ -95,6 +95,11 @@ class Links(LinksTest):
             return all(f'node {to.name} receives nothing from {source.name} directly' in str(problems)
                        for source, to in ((one, other), (other, one)))
         wait_until('status to report the link', reports_both_directions)
+
+        third = next(node for node in self.nodes if node not in (one, other))
+        self.bridge.cut((one, other), (other, one), (one, third), (third, one))
+        wait_until('the majority to answer for a first endpoint that is cut off',
+                   lambda: run('rule', 'list', at=endpoints([one, other, third])).returncode == 0)
         self.bridge.heal()
         self.await_health()
 
