@@ -151,7 +151,7 @@ rutile_test(jobs
   DEPS api_admin sim transfer)
 
 rutile_test(majority_loss
-  SOURCES system_tests/majority_loss_test.cc
+  SOURCES system_tests/learners_test.cc system_tests/majority_loss_test.cc
   DEPS base client codec engine recovery sim)
 
 # Runs the scenario files in tests/scenarios.

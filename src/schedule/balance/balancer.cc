@@ -12,6 +12,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "placement/rules/policy_map.h"
+#include "schedule/balance/learner_check.h"
 #include "schedule/balance/move_step.h"
 #include "schedule/balance/operator_events.h"
 #include "schedule/balance/stuck_operations.h"
@@ -48,6 +49,16 @@ constexpr Duration kStaleRouteMargin = Seconds(2);
 // store that may be frozen.
 bool HasMissedHeartbeats(const placement::StoreStatus& store) {
   return store.heartbeat_age.value_or(Duration::max()) > Seconds(2);
+}
+
+bool HasData(const std::optional<store::LeaseState>& replica, PeerId peer) {
+  return replica && replica->self == peer && replica->has_consistent_data &&
+         !replica->region->IsUninitialized();
+}
+
+void Deliver(Balancer& local, store::Store& store, StoreId to, const std::string& payload) {
+  if (to == store.id()) return local.OnOperatorStep(payload);
+  store.SendDatagram(to, {.channel = Balancer::kChannel, .payload = payload});
 }
 
 using ReasonedOperator = std::pair<Operator, std::string_view>;
@@ -100,6 +111,21 @@ void Balancer::Start() {
 }
 
 void Balancer::OnOperatorStep(std::string_view payload) {
+  if (std::optional<LearnerCheck> check = DecodeLearnerCheck(payload)) {
+    if (const StoreId asker = std::exchange(check->reply_to, StoreId()); !asker.IsZero()) {
+      if (!HasData(deps_.store.GetLeaseState(check->region), check->peer)) return;
+      return Deliver(*this, deps_.store, asker, Encode(*check));
+    }
+    return deps_.executor.Post([this, region = check->region, peer = check->peer] {
+      const std::shared_ptr<const placement::State> state = deps_.placement.View();
+      const std::optional<Route> route = deps_.placement.regions().FindRoute(region);
+      const auto move = state->moves.find(region);
+      if (tenure_.term().IsZero() || move == state->moves.end() || !route || !route->leader) return;
+      if (AwaitedLearner(route->region, move->second) != peer) return;
+      const std::optional<OperatorStep> step = StepAfterLearnerCheck(route->region, move->second);
+      step ? Send(*route, *step) : Execute(placement::EndMove{region});
+    });
+  }
   const std::optional<OperatorStep> op = DecodeOperatorStep(payload);
   if (!op) return;
   // Every node has a replica of placement's group, and so knows its term.
@@ -257,15 +283,18 @@ void Balancer::DispatchOperators(const placement::State& state) {
       if (successor == nullptr || !silent.contains(successor->store)) Send(*route, *op);
     } else if (is_done) {
       Execute(placement::EndMove{region});
+    } else if (route) {
+      const LearnerCheck check{.region = region,
+                               .peer = AwaitedLearner(route->region, move),
+                               .reply_to = deps_.store.id()};
+      if (!check.peer.IsZero()) Deliver(*this, deps_.store, move.to, Encode(check));
     }
   }
 }
 
 void Balancer::Send(const Route& route, OperatorStep op) {
   if (fencing_stores_.contains(route.leader->store)) op.placement_term = tenure_.term();
-  const std::string payload = Encode(op);
-  if (route.leader->store == deps_.placement.self()) return OnOperatorStep(payload);
-  deps_.store.SendDatagram(route.leader->store, {.channel = kChannel, .payload = payload});
+  Deliver(*this, deps_.store, route.leader->store, Encode(op));
 }
 
 // --- Placement's own group.

@@ -43,9 +43,7 @@ std::optional<OperatorStep> NextStep(const Route& route, const Move& move,
   if (region.joint || leader == nullptr) return std::nullopt;
   const store::Peer* from = move.from == StoreId() ? nullptr : region.PeerOn(move.from);
   const store::Peer* to = move.to == StoreId() ? nullptr : region.PeerOn(move.to);
-  // This is true if the target has yet to be promoted.
-  const bool is_learner = to != nullptr && to->role != store::PeerRole::kVoter &&
-                          move.kind != placement::OperatorKind::kAddLearner;
+  const bool is_learner = to != nullptr && to->role != store::PeerRole::kVoter;
   const bool demotes = move.kind == placement::OperatorKind::kDemote;
   if (demotes && from != nullptr && from->role != store::PeerRole::kVoter) from = nullptr;
   // The target store is unusable, so the move is canceled and its learner removed. A later plan
@@ -64,6 +62,7 @@ std::optional<OperatorStep> NextStep(const Route& route, const Move& move,
     op.changes = {{StepKind::kAddLearner, {.id = move.peer, .store = move.to}}};
     return op;
   }
+  if (!AwaitedLearner(region, move).IsZero()) return std::nullopt;
   if (is_learner) op.changes.push_back({StepKind::kPromote, {.id = to->id}});
   if (from != nullptr && IsStillNeeded(region, *from, move.to, nodes)) from = nullptr;
   if (from != nullptr && from->id == leader->id) {
@@ -86,6 +85,20 @@ std::optional<OperatorStep> NextStep(const Route& route, const Move& move,
   *is_done = op.changes.empty();
   if (*is_done) return std::nullopt;
   return op;
+}
+
+PeerId AwaitedLearner(const store::Region& region, const Move& move) {
+  const store::Peer* to = region.PeerOn(move.to);
+  if (move.kind != placement::OperatorKind::kAddLearner || to == nullptr) return {};
+  return to->role == store::PeerRole::kLearner ? to->id : PeerId();
+}
+
+std::optional<OperatorStep> StepAfterLearnerCheck(const store::Region& region, const Move& move) {
+  const store::Peer* from = region.PeerOn(move.from);
+  if (from == nullptr || from->role != store::PeerRole::kLearner) return std::nullopt;
+  return OperatorStep{.region = region.id,
+                      .epoch = region.epoch,
+                      .changes = {{StepKind::kRemove, {.id = from->id}}}};
 }
 
 }  // namespace rutile::schedule

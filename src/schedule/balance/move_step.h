@@ -22,10 +22,19 @@ struct UsableStores {
 
 // Returns the next step of `move`. Returns nullopt if the region has no leader or is in a joint
 // configuration, or if the move is finished or canceled; in the last two cases it sets `*is_done`.
+// It also returns nullopt while AwaitedLearner() is on a usable store.
 //
 // The region may have lost voters since the move was planned. No step removes a voter on a store
 // that is up if that leaves the region under-replicated. Such a move only adds its new replica.
 std::optional<OperatorStep> NextStep(const placement::Route& route, const placement::Move& move,
                                      const UsableStores& nodes, bool* is_done);
+
+// Returns the peer that a kAddLearner move has added, or zero. No promotion proves that this peer
+// has its data, so the move waits for a LearnerCheck.
+PeerId AwaitedLearner(const store::Region& region, const placement::Move& move);
+// Returns the step that follows the confirmation of AwaitedLearner(), or nullopt if the move is
+// finished.
+std::optional<OperatorStep> StepAfterLearnerCheck(const store::Region& region,
+                                                  const placement::Move& move);
 
 }  // namespace rutile::schedule

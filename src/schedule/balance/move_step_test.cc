@@ -63,8 +63,11 @@ TEST_F(MoveStepTest, AMoveCanEndWithALearner) {
   EXPECT_EQ(Next(move, {1, 2, 4}, {3}), "done");
   move.kind = placement::OperatorKind::kAddLearner;
   EXPECT_EQ(Next(move, {1, 2}, {3}), "learner 4 on store 4");
-  EXPECT_EQ(Next(move, {1, 2}, {3, 4}), "remove 3");
-  EXPECT_EQ(Next(move, {1, 2}, {4}), "done");
+  EXPECT_EQ(Next(move, {1, 2}, {3, 4}), "wait");
+  EXPECT_EQ(Next(move, {1, 2}, {4}), "wait");
+  stores_.expected.erase(StoreId(4));
+  EXPECT_EQ(Next(move, {1, 2}, {3, 4}), "remove 4");
+  EXPECT_EQ(Next(move, {1, 2}, {3}), "done");
 }
 
 TEST_F(MoveStepTest, ALeaderThatARuleHasChosenHandsOverToItsSuccessor) {

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "schedule/balance/learner_check.h"
+
 namespace rutile::schedule {
 namespace {
 
@@ -27,6 +29,14 @@ TEST(OperatorStep, ThePlacementTermSelectsTheSecondFormat) {
   step.placement_term = Term(7);
   EXPECT_EQ(Encode(step), std::string("\x02\x07\x09\x03\x04\x00\x00", 7));
   EXPECT_EQ(DecodeOperatorStep(Encode(step)), step);
+}
+
+TEST(OperatorStep, ALearnerCheckIsTheThirdFormatOfTheChannel) {
+  const LearnerCheck check{.region = RegionId(9), .peer = PeerId(7), .reply_to = StoreId(2)};
+  EXPECT_EQ(Encode(check), "\x03\x09\x07\x02");
+  EXPECT_EQ(DecodeLearnerCheck(Encode(check)), check);
+  EXPECT_FALSE(DecodeOperatorStep(Encode(check)));
+  EXPECT_FALSE(DecodeLearnerCheck(Encode(OperatorStep())));
 }
 
 // Earlier releases can therefore still decode all steps without a merge.

@@ -71,6 +71,9 @@ ReplicationState ReplicationStateOf(const placement::Placement& placement, Durat
                        placement.regions().ScanRoutes(range.lower, range.upper, 0));
   const Planner planner(cluster.view, cluster.in_progress);
   bool is_done = !cluster.regions.empty();
+  // A new learner is a member before it has its data.
+  is_done &=
+      std::ranges::count(cluster.in_progress, Operator::Kind::kAddLearner, &Operator::kind) == 0;
   std::string_view covered = range.lower;
   for (std::uint32_t i = 0; i < cluster.regions.size(); ++i) {
     const ClusterView::Region& region = cluster.view.regions[i];
