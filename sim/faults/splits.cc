@@ -4,6 +4,7 @@
 
 #include "codec/keys.h"
 #include "kv/split_keys.h"
+#include "schedule/region/merge_condition.h"
 #include "store/store.h"
 
 namespace rutile::sim {
@@ -32,9 +33,11 @@ void Splits::ScheduleNext() {
 void Splits::Merge(std::size_t node) {
   if (!cluster_.is_up(node)) return;
   node::Node& running = *cluster_.node(node);
+  const auto state = running.placement().View();
   for (const store::LeaseState& source : running.store().ListLeaderLeaseStates()) {
     for (const store::LeaseState& target : running.store().ListLeaseStates()) {
-      if (!CanMerge(*source.region, *target.region) || random_.OneIn(3)) continue;
+      if (!schedule::MayProposeMerge(*state, *source.region, *target.region) || random_.OneIn(3))
+        continue;
       running.merger().StartMerge(source.region->id, target.region->id);
     }
   }

@@ -94,5 +94,27 @@ TEST_F(RuleLearners, TheOldOneStaysUntilTheNewOneHasItsData) {
   EXPECT_FALSE(HasPeerOn(3));
 }
 
+TEST_F(RuleLearners, RegionsMergeOnceTheirLearnersShareAStore) {
+  const placement::Route whole = Routes().at(0);
+  cluster_.node(whole.leader.value().store.value() - 1)
+      ->splitter()
+      .Split({.region = whole.region.id, .epoch = whole.region.epoch},
+             {codec::EncodeMemcomparable("m")}, [](const store::SplitOutcome&) {});
+  ASSERT_TRUE(Await([this] { return Routes().size() == 2; }));
+  const RegionId source = Routes().at(0).region.id;
+  MoveLearnerToLastNode(source);
+  ASSERT_TRUE(Await([this] { return !HasPeerOn(3); }));
+  ASSERT_TRUE(Await([this] { return Routes().size() == 1; }));
+  world_.RunFor(Seconds(5));
+  const store::Region merged = Routes().at(0).region;
+  EXPECT_EQ(merged.last_merge_source, source);
+  EXPECT_EQ(merged.peers.size(), 4u);
+  for (const store::Peer& peer : merged.peers) {
+    const store::Store& host = cluster_.node(peer.store.value() - 1)->store();
+    EXPECT_EQ(host.GetLeaseState(merged.id).value().region->start_key, "");
+    EXPECT_FALSE(host.GetLeaseState(source));
+  }
+}
+
 }  // namespace
 }  // namespace rutile::sim

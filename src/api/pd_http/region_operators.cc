@@ -12,6 +12,7 @@
 #include "placement/rules/policy_map.h"
 #include "proto/rutile/node.pb.h"
 #include "schedule/balance/operator_events.h"
+#include "schedule/region/merge_condition.h"
 #include "store/admin/merge.h"
 
 namespace rutile::rpc {
@@ -195,10 +196,10 @@ Status MergeTwoRegions(StoreCaller& stores, const placement::Route& source, Regi
         "a placement rule or a table attribute needs the boundary between the regions; remove it "
         "first");
   }
-  if (!CanMerge(from, target.region)) {
+  if (!schedule::MayProposeMerge(*node.placement().View(), from, target.region)) {
     return CannotRun(
-        "the regions must have their replicas on the same stores, and no change in progress; move "
-        "them with transfer-peer first");
+        "the regions must have their replicas on the same stores, no learners except those of a "
+        "rule, and no change in progress; move them with transfer-peer first");
   }
   const std::uint64_t max_bytes = schedule::Balancer::MaxMergedBytes(region_bytes);
   const placement::RegionDirectory& directory = stores.placement().regions();

@@ -64,7 +64,7 @@ class Planner {
   // Moves voters to better failure domains. No other move lowers a region's Fit, so this
   // terminates.
   std::vector<Operator> Spread();
-  // Moves the voters and then the leader of each region in an affinity group to the stores of the
+  // Moves the replicas and then the leader of each region in an affinity group to the stores of the
   // group's anchor. No move goes to an unhealthy store or lowers a region's Fit.
   std::vector<Operator> Colocate();
   // Merges adjacent regions if one is small and together they have at most `max_mib`. If they are

@@ -17,6 +17,10 @@ constexpr std::size_t kMaxScattered = 1024;
 // Limits the operators of one Colocate() call.
 constexpr std::size_t kMaxColocated = 256;
 
+bool HasStore(std::span<const ClusterView::StoreIndex> stores, ClusterView::StoreIndex store) {
+  return std::ranges::count(stores, store) > 0;
+}
+
 }  // namespace
 
 bool Planner::IsIdle(std::uint32_t index) const {
@@ -29,11 +33,26 @@ bool Planner::IsIdle(std::uint32_t index) const {
 
 std::optional<Operator> Planner::MoveToward(std::uint32_t index, std::uint32_t neighbor) const {
   const ClusterView::Region &region = view_.regions[index], &other = view_.regions[neighbor];
+  const auto is_allowed = [&](const Operator& op) {
+    if (!CanTakeReplica(op.to) || loads_[op.to].mib_in >= limits_.mib) return false;
+    const Fit fit = fitter_.Score(After(region, op));
+    return fit.voters == region.voters && fit >= fitter_.Score(region);
+  };
   for (const StoreIndex from : region.voter_stores()) {
     for (const StoreIndex to : other.voter_stores()) {
-      if (other.IsOn(from) || region.IsOn(to) || !fitter_.AllowsMove(region, from, to)) continue;
-      if (!CanTakeReplica(to) || loads_[to].mib_in >= limits_.mib) continue;
-      return Operator{.kind = Operator::Kind::kReplace, .region = index, .from = from, .to = to};
+      if (HasStore(other.voter_stores(), from) || HasStore(region.voter_stores(), to)) continue;
+      // A learner on the target store trades roles with the voter.
+      Operator op{.kind = Operator::Kind::kReplace, .region = index, .from = from, .to = to};
+      if (region.IsOn(to)) op.kind = Operator::Kind::kDemote;
+      if (is_allowed(op)) return op;
+    }
+  }
+  for (const StoreIndex from : region.learner_stores()) {
+    for (const StoreIndex to : other.learner_stores()) {
+      if (HasStore(other.learner_stores(), from) || region.IsOn(to)) continue;
+      const Operator op{
+          .kind = Operator::Kind::kAddLearner, .region = index, .from = from, .to = to};
+      if (is_allowed(op)) return op;
     }
   }
   return std::nullopt;
@@ -42,7 +61,7 @@ std::optional<Operator> Planner::MoveToward(std::uint32_t index, std::uint32_t n
 std::optional<Operator> Planner::TransferToward(std::uint32_t index, std::uint32_t neighbor) const {
   const ClusterView::Region& region = view_.regions[index];
   const StoreIndex from = region.leader_store(), to = view_.regions[neighbor].leader_store();
-  const bool votes = std::ranges::count(region.voter_stores(), to) > 0;
+  const bool votes = HasStore(region.voter_stores(), to);
   if (from == to || !votes || !IsLive(from) || !CanLead(to)) return std::nullopt;
   if (fitter_.LeaderRank(region, to) < fitter_.LeaderRank(region, from)) return std::nullopt;
   return Operator{.kind = Operator::Kind::kLead, .region = index, .from = from, .to = to};
@@ -94,7 +113,6 @@ std::vector<Operator> Planner::Merge(std::uint32_t max_mib) {
     const ClusterView::Region &source = view_.regions[left], &target = view_.regions[right];
     if (!source.may_merge || !target.may_merge || source.size_mib + target.size_mib > max_mib)
       continue;
-    if (source.count > source.voters || target.count > target.voters) continue;
     if (is_paused_[left] != 0 || is_paused_[right] != 0) continue;
     if (AnchorOf(left) != AnchorOf(right) || kept_end_keys_.contains(left)) continue;
     if (std::min(source.size_mib, target.size_mib) > max_mib / kSmallDivisor) continue;
@@ -102,7 +120,8 @@ std::vector<Operator> Planner::Merge(std::uint32_t max_mib) {
     ++next;
     is_pinned_[left] = is_pinned_[right] = 1;
     if (ops.size() == limits_.merges || !IsIdle(left) || !IsIdle(right)) continue;
-    if (std::ranges::is_permutation(source.replicas(), target.replicas())) {
+    if (std::ranges::is_permutation(source.voter_stores(), target.voter_stores()) &&
+        std::ranges::is_permutation(source.learner_stores(), target.learner_stores())) {
       ops.push_back({.kind = Operator::Kind::kMerge, .region = left});
       has_operator_[left] = has_operator_[right] = 1;
     } else if (AnchorOf(left)) {

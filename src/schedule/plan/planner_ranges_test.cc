@@ -69,6 +69,24 @@ TEST_F(PlannedMerges, TheSmallerOneMovesToTheOther) {
   EXPECT_EQ(ops[0].to, 2);
 }
 
+TEST_F(PlannedMerges, TheLearnersOfARuleMoveToTheSameStoresFirst) {
+  SetRegionSizes({100, 1});
+  for (ClusterView::Region& region : view_.regions) {
+    region = After(region, {.kind = Operator::Kind::kAddLearner, .to = 3});
+  }
+  EXPECT_THAT(Sources(), IsEmpty());
+  view_.policies[0].push_back({.role = placement::ReplicaRule::Role::kLearner, .count = 1});
+  using Stores = decltype(ClusterView::Region::stores);
+  for (const Stores& stores : {Stores{0, 1, 2, 4}, Stores{3, 1, 2, 0}, Stores{3, 4, 5, 1}}) {
+    view_.regions[1].stores = stores;
+    for (int step = 0; step < 4 && Sources().empty(); ++step) {
+      view_.regions[1] = After(view_.regions[1], Planner(view_, {}).Merge(kMaxMib).at(0));
+    }
+    EXPECT_THAT(Sources(), ElementsAre(0));
+    EXPECT_EQ(view_.regions[1].stores[3], 3);
+  }
+}
+
 TEST_F(PlannedMerges, APausedRegionDoesNotMerge) {
   SetRegionSizes({0, 0, 0, 0});
   Planner planner(view_, {});

@@ -8,6 +8,7 @@
 #include "base/diagnostics/probe.h"
 #include "kv/lock/lock_handover.h"
 #include "kv/split_keys.h"
+#include "schedule/region/merge_condition.h"
 #include "store/disk/disk_monitor.h"
 #include "store/store.h"
 
@@ -51,7 +52,8 @@ void RegionMerger::StartMerge(RegionId source, RegionId target, std::uint64_t ma
     if (deps_.placement.View()->cluster_version < placement::cluster_version::kManyRegions) return;
     const std::optional<store::LeaseState> from = deps_.store.GetLeaseState(source),
                                            to = deps_.store.GetLeaseState(target);
-    if (!from || !to || !from->is_leader || !CanMerge(*from->region, *to->region)) return;
+    if (!from || !to || !from->is_leader) return;
+    if (!MayProposeMerge(*deps_.placement.View(), *from->region, *to->region)) return;
     if (!IsDiskHealthy() || !deps_.disks.AreHealthy(*from->region)) return;
     // The sizes that the planner has used are several seconds old and rounded down.
     const std::uint64_t bytes = kv::ApproximateRegionSize(deps_.engine, *from->region) +

@@ -10,10 +10,10 @@ namespace {
 
 constexpr std::uint8_t kMergeFormat = 3;  // Formats 1 and 2 are client commands and splits.
 
-bool HasVotersOnStoresOf(const Region& region, const Region& other) {
+bool HasPeersLike(const Region& region, const Region& other) {
   return std::ranges::all_of(other.peers, [&](const Peer& peer) {
     const Peer* own = region.PeerOn(peer.store);
-    return own != nullptr && own->role == PeerRole::kVoter;
+    return own != nullptr && own->role == peer.role;
   });
 }
 
@@ -43,8 +43,8 @@ Result<MergeCommand> DecodeMerge(std::string_view bytes) {
 
 bool CanMerge(const Region& source, const Region& target) {
   return !source.end_key.empty() && source.end_key == target.start_key && !source.pending_merge &&
-         !target.pending_merge && !source.joint && !target.joint &&
-         HasVotersOnStoresOf(source, target) && HasVotersOnStoresOf(target, source);
+         !target.pending_merge && !source.joint && !target.joint && HasPeersLike(source, target) &&
+         HasPeersLike(target, source);
 }
 
 std::optional<Region> RegionAfter(const Region& region, const MergeCommand& command) {

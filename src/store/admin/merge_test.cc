@@ -30,7 +30,7 @@ class MergeRules : public ::testing::Test {
   Region merged_ = After(target_, Kind::kCommit, frozen_);
 };
 
-TEST_F(MergeRules, OnlyNeighborsWithVotersOnTheSameStoresMerge) {
+TEST_F(MergeRules, OnlyNeighborsWithTheSameRolesOnTheSameStoresMerge) {
   EXPECT_TRUE(CanMerge(source_, target_));
   EXPECT_FALSE(CanMerge(frozen_, target_));
   // The unbounded end key does not adjoin the empty start key.
@@ -38,6 +38,12 @@ TEST_F(MergeRules, OnlyNeighborsWithVotersOnTheSameStoresMerge) {
   Region other = target_;
   other.peers.push_back({PeerId(6), StoreId(2), PeerRole::kLearner});
   EXPECT_FALSE(CanMerge(source_, other));
+  Region source = source_;
+  source.peers.push_back({PeerId(7), StoreId(2), PeerRole::kVoter});
+  EXPECT_FALSE(CanMerge(source, other));
+  source.peers.back().role = PeerRole::kLearner;
+  EXPECT_TRUE(CanMerge(source, other));
+  EXPECT_FALSE(CanMerge(source, target_));
   other = target_;
   other.start_key = "n";
   EXPECT_FALSE(CanMerge(source_, other));
