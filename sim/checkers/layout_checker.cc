@@ -32,6 +32,12 @@ std::size_t CountReplicas(const placement::Policy& policy, bool with_learners) {
   return count;
 }
 
+// A second learner may need more moves than the scheduler looks ahead.
+bool HasSeveralLearners(const placement::Policy& policy) {
+  return CountReplicas(policy, /*with_learners=*/true) >
+         CountReplicas(policy, /*with_learners=*/false) + 1;
+}
+
 // Finds distinct nodes for all replicas of a policy, by backtracking.
 class LayoutSearch {
  public:
@@ -68,7 +74,6 @@ class LayoutSearch {
     return false;
   }
 
- private:
   static bool Suits(const Candidate& node, const placement::ReplicaRule& rule) {
     const bool has_role = !node.role || node.role == rule.role ||
                           (rule.role == ReplicaRole::kVoter && node.role != ReplicaRole::kLearner);
@@ -77,6 +82,7 @@ class LayoutSearch {
            });
   }
 
+ private:
   static bool AreIsolated(const Candidate& a, const Candidate& b,
                           const placement::ReplicaRule& rule) {
     for (const std::string& key : rule.location_labels) {
@@ -153,9 +159,10 @@ bool LayoutChecker::IsPossible(const placement::Policy& policy, bool must_surviv
   return known->second;
 }
 
-bool LayoutChecker::AreRulesSatisfiable() {
+bool LayoutChecker::AreRulesGuaranteed() {
   return std::ranges::all_of(Boundaries(), [this](const std::string& key) {
-    return IsPossible(PolicyAt(key), /*must_survive=*/false);
+    const placement::Policy policy = PolicyAt(key);
+    return !HasSeveralLearners(policy) && IsPossible(policy, /*must_survive=*/false);
   });
 }
 
@@ -176,14 +183,37 @@ bool LayoutChecker::Follows(const LedRegion& led, const placement::Policy& polic
   return LayoutSearch(policy, std::move(replicas), /*must_survive=*/false).Fill();
 }
 
+bool LayoutChecker::MustSurvive(const store::Region& region, placement::Policy policy) {
+  // Zones count only once half of the suitable nodes have one.
+  int balance = 0;
+  for (const auto& node : options_.nodes) {
+    const LayoutSearch::Candidate candidate{.labels = node.second};
+    const auto suits = [&](const auto& rule) { return LayoutSearch::Suits(candidate, rule); };
+    if (std::ranges::any_of(policy, suits)) balance += ZoneOf(node.second).empty() ? -1 : 1;
+  }
+  if (balance < 0) return false;
+  if (policy.size() == 1) return IsPossible(policy, /*must_survive=*/true);
+  for (const placement::ReplicaRule& rule : policy) {
+    if (!rule.isolation_level.empty() && rule.isolation_level != placement::kZoneLabel)
+      return false;
+  }
+  std::erase_if(policy, [](const auto& rule) { return rule.role == ReplicaRole::kLearner; });
+  return std::ranges::any_of(options_.nodes, [&](const auto& spare) {
+    if (region.PeerOn(StoreId(spare.first + 1)) != nullptr) return false;
+    std::vector<LayoutSearch::Candidate> nodes = {{.labels = spare.second}};
+    for (const std::size_t voter : VotingNodes(region)) {
+      nodes.push_back({.labels = options_.nodes.at(voter)});
+    }
+    return LayoutSearch(policy, std::move(nodes), /*must_survive=*/true).Fill();
+  });
+}
+
 std::string LayoutChecker::CheckZones(const store::Region& region,
                                       const placement::Policy& policy) {
   std::map<std::string, std::set<std::size_t>> zones;
   for (const auto& [node, labels] : options_.nodes) zones[ZoneOf(labels)].insert(node);
-  // Zones count only once half of the nodes have one.
-  if (2 * zones[""].size() > options_.nodes.size()) return {};
   for (const auto& [zone, nodes] : zones) {
-    if (KeepsQuorum(region, nodes) || !IsPossible(policy, /*must_survive=*/true)) continue;
+    if (KeepsQuorum(region, nodes) || !MustSurvive(region, policy)) continue;
     return fmt::format("needlessly depends on the zone '{}'", zone);
   }
   return {};

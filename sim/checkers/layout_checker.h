@@ -36,7 +36,7 @@ std::set<std::size_t> VotingNodes(const store::Region& region);
 bool KeepsQuorum(const store::Region& region, const std::set<std::size_t>& stopped);
 
 // Judges where the replicas of a region are. They must follow the placement rules if the nodes
-// allow that, and survive the loss of any zone if some layout within the rules would.
+// allow that, and survive the loss of any zone where docs/design/placement.md guarantees it.
 //
 // It shares no logic with the scheduler: it computes no score, and searches all assignments of
 // nodes to rules instead. Not thread-safe.
@@ -53,13 +53,16 @@ class LayoutChecker {
 
   // Returns what is wrong with a user region or placement's group, or an empty string.
   std::string Check(const LedRegion& led);
-  bool AreRulesSatisfiable();
+  // Returns whether the scheduler is certain to satisfy all rules on these nodes.
+  bool AreRulesGuaranteed();
 
  private:
   std::set<std::string> Boundaries() const;
   placement::Policy PolicyAt(const std::string& key) const;
   bool IsPossible(const placement::Policy& policy, bool must_survive);
   bool Follows(const LedRegion& led, const placement::Policy& policy) const;
+  // With one rule, any layout that survives a zone counts. With several, it must be one move away.
+  bool MustSurvive(const store::Region& region, placement::Policy policy);
   std::string CheckZones(const store::Region& region, const placement::Policy& policy);
 
   const Options options_;

@@ -30,6 +30,21 @@ TEST(LayoutChecker, RequiresZoneSurvivalOnlyWhereItIsPossible) {
   EXPECT_EQ(JudgeLayout("aaabca", "lffffo", five, store::kPlacementRegion), at_risk);
 }
 
+TEST(LayoutChecker, RequiresOfSeveralRulesOnlyWhatTheSchedulerGuarantees) {
+  RuleBundle several{.rules = {{.count = 1}, {.count = 2}}};
+  EXPECT_NE(JudgeLayout("aaabc", "lff--", {.rules = {{.count = 3}}}), "");
+  EXPECT_EQ(JudgeLayout("aaabc", "lff--", several), "");
+  EXPECT_NE(JudgeLayout("aaabc", "lf-f-", several), "");
+
+  LayoutChecker::Options options;
+  for (std::size_t i = 0; i < 5; ++i) options.nodes[i]["zone"] = "a";
+  for (const bool is_guaranteed : {true, false}) {
+    several.rules.push_back({.role = placement::ReplicaRule::Role::kLearner, .count = 1});
+    options.bundles[1] = several;
+    EXPECT_EQ(LayoutChecker(options).AreRulesGuaranteed(), is_guaranteed);
+  }
+}
+
 TEST(LayoutChecker, ChecksRolesCountsAndBoundaries) {
   using Role = placement::ReplicaRule::Role;
   RuleBundle bundle{

@@ -132,7 +132,7 @@ void Topology::SetBundle(std::int64_t index, const RuleBundle& bundle) {
 void Topology::DeleteUnsatisfiable(const std::set<std::size_t>& absent) {
   for (const auto& [index, bundle] : std::exchange(bundles_, {})) {
     bundles_[index] = bundle;
-    if (!LayoutChecker(Expectation(absent)).AreRulesSatisfiable()) SetBundle(index, {});
+    if (!LayoutChecker(Expectation(absent)).AreRulesGuaranteed()) SetBundle(index, {});
   }
 }
 
