@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "codec/memcomparable.h"
+#include "node/health/health_monitor.h"
 #include "schedule/balance/rule_status.h"
 #include "sim/cluster/cluster.h"
 #include "sim/faults/topology.h"
@@ -114,6 +115,19 @@ TEST_F(RuleLearners, RegionsMergeOnceTheirLearnersShareAStore) {
     EXPECT_EQ(host.GetLeaseState(merged.id).value().region->start_key, "");
     EXPECT_FALSE(host.GetLeaseState(source));
   }
+}
+
+TEST_F(RuleLearners, AMissingOneIsReported) {
+  const auto is_reported = [this] {
+    const node::Health health = cluster_.node(0)->health().Evaluate();
+    return health.Has(node::problem_kind::kUnderReplicated);
+  };
+  EXPECT_TRUE(Await([&] { return !is_reported(); }));
+  cluster_.CutPower(3);
+  ASSERT_TRUE(Await([this] { return !HasPeerOn(3); }));
+  EXPECT_TRUE(Await(is_reported));
+  PlaceLearner({"z5"});
+  EXPECT_TRUE(Await([&] { return !is_reported(); }));
 }
 
 }  // namespace

@@ -223,6 +223,7 @@ class ProblemCollector {
       for (const auto& [layout, regions] : input_.survey->layouts)
         counts.insert(WantedReplicas(input_, layout));
       for (const std::uint64_t wanted : counts) CheckReplication(*input_.survey, wanted);
+      CheckLearners(input_.survey->lacking_learners);
     }
     for (const auto& [store, node] : nodes_.members()) {
       const HealthReport* report = nodes_.FreshReport(store);
@@ -431,6 +432,13 @@ class ProblemCollector {
         fmt::format("{}only {}{} of {} replicas", RegionsHave(under_replicated), min_up,
                     max_up > min_up ? fmt::format(" to {}", max_up) : "", wanted),
         std::move(action));
+  }
+
+  void CheckLearners(const RegionSample& lacking) {
+    if (lacking.count == 0) return;
+    Add(problem_kind::kUnderReplicated,
+        fmt::format("{}fewer learners than the placement rules ask for", RegionsHave(lacking)),
+        "wait until they are created; if this lasts, add nodes or check `rutile rule list`");
   }
 
   // A node that is not ready always makes the cluster unhealthy. It is mentioned unless another

@@ -132,8 +132,10 @@ void HealthMonitor::SurveyRoutes(std::size_t limit) {
   const auto rules = PoliciesOf(*deps_.placement.View(), deps_.placement.replicas());
   for (const placement::Route& route : routes) {
     const std::string& key = route.region.start_key;
+    const std::uint32_t policy = rules->Find(key).policy;
+    if (route.leader) survey_.CheckLearners(route.region, rules->policies[policy]);
     survey_.AddRoute(route, deps_.store.GetLeaseState(route.region.id), now,
-                     rules->Find(key).policy == 0 ? 0 : WantedVoters(*rules, key));
+                     policy == 0 ? 0 : WantedVoters(*rules, key));
   }
   cursor_->routes_from.reset();
   if (routes.size() == limit && !routes.back().region.end_key.empty()) {

@@ -128,6 +128,19 @@ void RegionSurvey::AddRoute(const placement::Route& route,
   if (!matches) AddDefect(Finding::Kind::kStaleRoute, self_, region.id, now, now);
 }
 
+void RegionSurvey::CheckLearners(const store::Region& region, const placement::Policy& policy) {
+  std::size_t voters = 0, learners = 0;
+  for (const placement::ReplicaRule& rule : policy) {
+    (rule.role == placement::ReplicaRule::Role::kLearner ? learners : voters) += rule.count;
+  }
+  // A surplus voter counts as a learner, because it is a copy too and may be about to be demoted.
+  const auto voting = static_cast<std::size_t>(
+      std::ranges::count_if(region.peers, [](const store::Peer& peer) { return WillVote(&peer); }));
+  if (region.peers.size() < std::min(voting, voters) + learners) {
+    result_.lacking_learners.Add(region.id);
+  }
+}
+
 void RegionSurvey::AddMissingPlacement(Instant now) {
   AddDefect(Finding::Kind::kMissing, self_, store::kPlacementRegion, now, now);
 }

@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "node/health/health_report.h"
 #include "placement/cluster/route_table.h"
+#include "placement/rules/policy.h"
 #include "store/read/read_delegate.h"
 #include "store/replica/replica_status.h"
 
@@ -33,6 +34,7 @@ struct RegionLayout {
 struct SurveyResult {
   std::vector<Finding> findings = {};
   std::map<RegionLayout, RegionSample> layouts = {};  // The routed regions, grouped by layout.
+  RegionSample lacking_learners = {};
   // The number of key ranges that no leader has reported, and the first of them.
   std::uint64_t unrouted_ranges = 0;
   std::string unrouted_start = {};
@@ -62,6 +64,8 @@ class RegionSurvey {
   // store, if the store has a replica. See RegionLayout for `wanted`.
   void AddRoute(const placement::Route& route, const std::optional<store::LeaseState>& lease,
                 Instant now, std::uint64_t wanted = 0);
+  // Records the region if it lacks a learner that `policy` asks for.
+  void CheckLearners(const store::Region& region, const placement::Policy& policy);
   // Reports that this store has no data of the placement group.
   void AddMissingPlacement(Instant now);
   SurveyResult FinishPass();
