@@ -122,6 +122,25 @@ TEST_F(ControlTest, ANodeReportsAStalledDiskInItsHeartbeats) {
   EXPECT_EQ(PlacementOn(0).Stores()[2].heartbeat.disk, store::DiskCondition::kHealthy);
 }
 
+// Compiling the rules of thousands of partitions occupies that executor on all nodes at once.
+TEST_F(ControlTest, ABusyControlExecutorCausesNoElection) {
+  const auto terms = [this] {
+    return std::vector{LeaseStateOn(0).term, LeaseStateOn(0, store::kPlacementRegion).term};
+  };
+  const std::vector<Term> before = terms();
+  for (int phase = 0; phase < 10; ++phase) {
+    const bool is_busy = phase % 2 == 0;
+    for (std::size_t i = 0; i < cluster_.size(); ++i) {
+      for (const auto& executor : cluster_.machine(i).executors()) {
+        if (executor->name() == "control") is_busy ? executor->Pause() : executor->Resume();
+      }
+    }
+    world_.RunFor(Milliseconds(is_busy ? 2000 : 200));
+  }
+  world_.RunFor(Seconds(3));
+  EXPECT_EQ(terms(), before);
+}
+
 TEST(ControlGuardTest, ReportsTasksThatUseTheEngineOrTheDisk) {
   World world(1);
   SimClock clock(world, {});
