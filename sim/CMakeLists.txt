@@ -133,6 +133,7 @@ rutile_test(sim
     system_tests/health_test.cc
     system_tests/hot_ranges_test.cc
     system_tests/join_test.cc
+    system_tests/learners_test.cc
     system_tests/membership_test.cc
     system_tests/range_deletion_test.cc
     system_tests/reset_timestamp_test.cc
@@ -151,7 +152,7 @@ rutile_test(jobs
   DEPS api_admin sim transfer)
 
 rutile_test(majority_loss
-  SOURCES system_tests/learners_test.cc system_tests/majority_loss_test.cc
+  SOURCES system_tests/majority_loss_test.cc
   DEPS base client codec engine recovery sim)
 
 # Runs the scenario files in tests/scenarios.
