@@ -274,8 +274,10 @@ void Simulation::RunRecoveryPhase() {
 // A node cannot be decommissioned while the rules leave no other place for its replicas.
 void Simulation::DeleteUnsatisfiableRules() {
   std::set<std::size_t> absent = nemesis_.lost();
+  // Without the balancer no node gets a replica, and status would report the missing ones forever.
+  const bool moves_replicas = options_.cluster.balance.plan_interval != Duration();
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
-    if (turnover_.IsLeaving(i)) absent.insert(i);
+    if (!moves_replicas || turnover_.IsLeaving(i)) absent.insert(i);
   }
   nemesis_.topology().DeleteUnsatisfiable(absent);
 }
