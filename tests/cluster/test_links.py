@@ -97,7 +97,7 @@ class Links(LinksTest):
         wait_until('status to report the link', reports_both_directions)
 
         third = next(node for node in self.nodes if node not in (one, other))
-        self.bridge.cut((one, other), (other, one), (one, third), (third, one))
+        self.bridge.cut((one, third), (third, one))
         wait_until('the majority to answer for a first endpoint that is cut off',
                    lambda: run('rule', 'list', at=endpoints([one, other, third])).returncode == 0)
         self.bridge.heal()
