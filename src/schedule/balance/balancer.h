@@ -67,7 +67,7 @@ class Balancer {
 
   void Start();
   // Executes an encoded OperatorStep. It is ignored if it is stale or this node does not lead the
-  // region.
+  // region. It also handles a LearnerCheck, which shares the channel.
   void OnOperatorStep(std::string_view payload);
   // From now on, transfers this node's leaders to other stores as soon as those can take them.
   void StartEvictingLeaders();

@@ -39,7 +39,7 @@ std::string EncodeMerge(const MergeCommand& command);
 bool IsMerge(RegionId region, std::string_view payload);
 Result<MergeCommand> DecodeMerge(std::string_view bytes);
 
-// Returns whether `target` is the right neighbor of `source`, all peers of both are voters on the
+// Returns whether `target` is the right neighbor of `source`, both have the same roles on the
 // same stores, and neither is already merging or in a joint configuration.
 bool CanMerge(const Region& source, const Region& target);
 // Returns the descriptor after `command`, or nullopt if the command has no effect. A command that
