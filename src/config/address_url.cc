@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "base/trim.h"
 
 namespace rutile {
@@ -30,6 +31,12 @@ std::string ReplaceUrls(std::string_view list) {
     replaced += list[end];
     list.remove_prefix(end + 1);
   }
+}
+
+std::vector<std::string> SplitAddressList(std::string_view list) {
+  std::vector<std::string> addresses;
+  while (!list.empty()) addresses.emplace_back(Trim(TakeField(&list, ',')));
+  return addresses;
 }
 
 Status RejectHttps(std::string_view flag, std::string_view list, std::string_view tls_flag) {

@@ -2,6 +2,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 
@@ -15,6 +16,9 @@ std::string_view AddressOfUrl(std::string_view text);
 // Replaces each URL in `list` by its host:port. The elements of `list` are separated by commas, and
 // each may start with "name=".
 std::string ReplaceUrls(std::string_view list);
+
+// Returns the comma-separated elements of `list` without the spaces around them.
+std::vector<std::string> SplitAddressList(std::string_view list);
 
 // Returns kInvalidArgument if `list`, the value of `flag`, has an https:// URL, because the
 // connection would not be encrypted. `tls_flag` is the flag that would enable TLS.

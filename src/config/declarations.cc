@@ -65,9 +65,10 @@ std::vector<Setting> ClusterSettings(ServerOptions& o) {
       {.name = "cluster", .field = &o.cluster, .placeholder = "NAME=ADDRESS,...",
        .help = "Initial members of the cluster as name=host:port,... (default: a single-node "
                "cluster)"},
-      {.name = "join", .field = &o.join, .visibility = kNodeSpecific, .placeholder = "ADDRESS",
-       .help = "Join an existing cluster through the node at this host:port. The cluster assigns "
-               "a name unless --name is given, and rebalances data onto this node"},
+      {.name = "join", .field = &o.join, .visibility = kNodeSpecific,
+       .placeholder = "ADDRESS,...",
+       .help = "Join an existing cluster through any of the nodes at host:port,... The cluster "
+               "assigns a name unless --name is given, and rebalances data onto this node"},
       {.name = "zone", .variable = "RUTILE_ZONE", .field = &o.zone, .placeholder = "NAME",
        .help = "Failure domain of this node; short for --label zone=NAME. A region's replicas are "
                "spread evenly over the zones"},

@@ -29,7 +29,7 @@ struct ServerOptions {
   std::string data = {};           // The data directory.
   std::string cluster = {};        // The initial members, or empty for a single node.
   std::string cluster_token = {};
-  std::string join = {};  // The host:port of any member of the cluster to join.
+  std::string join = {};  // The comma-separated addresses of members of the cluster to join.
   std::string zone = {};
   std::string label_list = {};
   placement::Labels labels = {};  // They are derived from `zone` and `label_list`.

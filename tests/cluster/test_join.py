@@ -2,6 +2,7 @@
 import json
 import os
 import signal
+import socket
 import subprocess
 import time
 
@@ -95,6 +96,17 @@ class Join(ClusterTest):
         self.assert_error(self.refusal(data='elsewhere'), 1, 'belongs to cluster')
         # Nothing of it has stayed.
         self.assertEqual(set(self.listed()), {'n1', 'n2', 'n3'})
+
+    def test_one_working_address_is_enough(self):
+        first = self.serving('first')
+        port = harness.free_port()
+        # A socket that is never read behaves like a frozen node.
+        with socket.create_server(('127.0.0.1', 0)) as frozen:
+            useless = [f'127.0.0.1:{one}' for one in (port, frozen.getsockname()[1], harness.free_port())]
+            new = self.node('new', '--join', ','.join([*useless, first.address]), name='n2', port=port)
+            new.start().await_serving()
+        self.assertIn('n2', self.listed(at=first.address))
+        self.assert_error(self.refused('--join', f'{first.address},,{new.address}'), 2, '--join')
 
     def test_a_node_that_joined_gets_no_made_up_identity(self):
         first = self.serving('first')

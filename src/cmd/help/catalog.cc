@@ -102,7 +102,7 @@ constexpr CatalogEntry kExamples[] = {
     {"scan", "--prefix user: --json"},
     {"serve", "--data /var/lib/rutile"},
     {"serve", "--name n1 --cluster n1=10.0.0.1:20160,n2=10.0.0.2:20160,n3=10.0.0.3:20160"},
-    {"serve", "--join 10.0.0.1:20160 --block-cache-size 8GiB"},
+    {"serve", "--join 10.0.0.1:20160,10.0.0.2:20160 --block-cache-size 8GiB"},
     {"sim", "--time 1m --jobs 2"},
     {"sim", "--seed 4711 --minimize"},
     {"status", ""},

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/printable.h"
+#include "config/address_url.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_files.h"
 #include "node/bootstrap/founding_record.h"
@@ -37,7 +38,7 @@ Status CloneError(const node::Identity& identity, const std::string& address) {
 std::set<std::string> WitnessAddresses(FileSystem& files, const node::Identity& identity,
                                        const ServerOptions& options) {
   std::set<std::string> addresses;
-  if (!options.join.empty()) addresses.insert(options.join);
+  for (const std::string& address : SplitAddressList(options.join)) addresses.insert(address);
   const Result<node::ClusterSpec> listed = node::ClusterSpec::Parse(options.cluster, "");
   if (listed.ok()) {
     for (const placement::Member& member : listed.value().members) addresses.insert(member.address);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -11,6 +12,7 @@
 #include "base/mutex.h"
 #include "client/await.h"
 #include "client/routing/placement_client.h"
+#include "config/address_url.h"
 #include "node/bootstrap/known_nodes.h"
 #include "server/bootstrap/loopback_check.h"
 #include "server/bootstrap/own_address.h"
@@ -75,11 +77,12 @@ std::vector<placement::Member> MembersIn(const JoinResponse& response) {
 }
 
 // Sends `query` to all `addresses` concurrently. Returns the first response from the query's own
-// cluster. If there is none, returns the response of another cluster at the address `join`, if any.
+// cluster. If there is none, returns the response of another cluster at an address in `join`, if
+// any.
 std::optional<JoinResponse> AskAnyMember(const client::Connect& connect,
                                          const std::set<std::string>& addresses,
-                                         const std::string& join, const JoinRequest& query,
-                                         Duration timeout) {
+                                         const std::vector<std::string>& join,
+                                         const JoinRequest& query, Duration timeout) {
   struct Round {
     Mutex mutex;
     std::size_t pending GUARDED_BY(mutex) = 0;
@@ -94,10 +97,11 @@ std::optional<JoinResponse> AskAnyMember(const client::Connect& connect,
   std::vector<std::unique_ptr<client::Channel>> channels;
   channels.reserve(addresses.size());
   for (const std::string& address : addresses) {
+    const bool is_join = std::ranges::count(join, address) > 0;
     channels.push_back(connect(address));
     channels.back()->Call(kJoinMethod, query.SerializeAsString(), timeout,
-                          [round, cluster = query.cluster_id(), is_join = address == join](
-                              const Status& status, const std::string& bytes) {
+                          [round, cluster = query.cluster_id(), is_join](const Status& status,
+                                                                         const std::string& bytes) {
                             JoinResponse reply;
                             const bool is_valid = status.ok() && reply.ParseFromString(bytes);
                             const bool is_own = is_valid && reply.cluster_id() == cluster;
@@ -117,16 +121,21 @@ std::optional<JoinResponse> AskAnyMember(const client::Connect& connect,
   return round->reply;
 }
 
+// Returns the addresses in --join except for the node's own, so that all nodes can share one list.
+Result<std::vector<std::string>> OtherJoinAddresses(const ServerOptions& options) {
+  std::vector<std::string> addresses = SplitAddressList(options.join);
+  std::erase(addresses, options.advertise);
+  if (!addresses.empty()) return addresses;
+  return Status(Code::kInvalidArgument, "--join " + options.join +
+                                            ": this is the new node's own address; name one "
+                                            "that is in the cluster, or choose another --listen");
+}
+
 }  // namespace
 
 Result<OwnCluster> Joiner::Begin() {
   RUTILE_RETURN_IF_ERROR(node::CheckIsEmpty(finder_.files));
   RUTILE_RETURN_IF_ERROR(CompleteJoinAddresses(&options_));
-  if (options_.advertise == options_.join) {
-    return Status(Code::kInvalidArgument, "--join " + options_.join +
-                                              ": this is the new node's own address; name one "
-                                              "that is in the cluster, or choose another --listen");
-  }
   RUTILE_RETURN_IF_ERROR(CheckJoinIsRoutable(options_, {}));
   RUTILE_ASSIGN_OR_RETURN(const JoinResponse offer, RequestJoin({}));
   RUTILE_RETURN_IF_ERROR(CheckJoinIsRoutable(options_, MembersIn(offer)));
@@ -179,44 +188,48 @@ void Joiner::ExplainWait(const Status& why) {
 }
 
 Result<JoinResponse> Joiner::RetryUntilDecided(const node::Identity& identity) {
-  int hang_ups = 0;  // Counts consecutive closed connections.
-  std::string last_reason;
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> addresses, OtherJoinAddresses(options_));
+  std::map<std::string, int> hang_ups;  // Counts the consecutive closed connections of an address.
+  std::map<std::string, std::string> last_reasons;
   for (Duration waited{0};; waited += kJoinRetryInterval) {
-    Result<JoinResponse> reply = TryJoin(identity);
+    const std::string& address = addresses[failed_attempts_ % addresses.size()];
+    Result<JoinResponse> reply = TryJoin(address, identity);
     if (client::IsDenial(reply.status())) {  // This node's secret is not the cluster's.
-      return reply.status().WithContext("--join " + options_.join);
+      return reply.status().WithContext("--join " + address);
     }
     if (reply.ok() && !reply.value().try_again()) {
       const JoinResponse& response = reply.value();
       if (!response.error().empty()) {
-        return Status(Code::kFailedPrecondition,
-                      "--join " + options_.join + ": " + response.error());
+        return Status(Code::kFailedPrecondition, "--join " + address + ": " + response.error());
       }
       if (!response.warning().empty()) {
-        RUTILE_LOG(finder_.logger, kWarn, response.warning(), {"join", options_.join});
+        RUTILE_LOG(finder_.logger, kWarn, response.warning(), {"join", address});
       }
       return reply;
     }
     const std::string reason = reply.ok() ? reply.value().error() : "";
     Status why = reply.ok() ? Status(Code::kUnavailable, reason) : reply.status();
-    why = std::move(why).WithContext("--join " + options_.join);
-    hang_ups = !reply.ok() && SuggestsTlsMismatch(why) ? hang_ups + 1 : 0;
-    if (hang_ups == kMaxHangUps) return TlsMismatchError(why, !options_.tls.empty());
-    const bool is_new_reason = std::exchange(last_reason, reason) != reason;
+    why = std::move(why).WithContext("--join " + address);
+    ++failed_attempts_;
+    if (reply.ok()) hang_ups.clear();  // A response proves that the TLS settings match.
+    int& closed = hang_ups[address];
+    closed = !reply.ok() && SuggestsTlsMismatch(why) ? closed + 1 : 0;
+    if (closed == kMaxHangUps) return TlsMismatchError(why, !options_.tls.empty());
+    const bool is_new_reason = std::exchange(last_reasons[address], reason) != reason;
     if (is_new_reason || waited % kJoinReminderInterval == Duration(0)) {
-      RUTILE_LOG(finder_.logger, kWarn, "cannot join the cluster yet; retrying",
-                 {"join", options_.join}, {"error", why.ToString()});
+      RUTILE_LOG(finder_.logger, kWarn, "cannot join the cluster yet; retrying", {"join", address},
+                 {"error", why.ToString()});
     }
     ExplainWait(why);
     if (!finder_.pause(kJoinRetryInterval)) return why;
   }
 }
 
-Result<JoinResponse> Joiner::TryJoin(const node::Identity& identity) {
+Result<JoinResponse> Joiner::TryJoin(const std::string& address, const node::Identity& identity) {
   JoinRequest request = NewJoinRequest(identity, options_);
   request.set_address(options_.advertise);
   request.set_needs_unencrypted_cluster(NeedsUnencryptedCluster(finder_.files, options_));
-  RUTILE_ASSIGN_OR_RETURN(JoinResponse reply, Call(options_.join, request, kJoinTimeout));
+  RUTILE_ASSIGN_OR_RETURN(JoinResponse reply, Call(address, request, kJoinTimeout));
   // A directory with data never replaces another one.
   if (reply.conflicts().empty() || !node::CheckIsEmpty(finder_.files).ok()) return reply;
   for (const KnownNode& store : reply.conflicts()) {
@@ -226,7 +239,7 @@ Result<JoinResponse> Joiner::TryJoin(const node::Identity& identity) {
     }
     request.add_replaces(store.store_id());
   }
-  return Call(options_.join, request, kJoinTimeout);
+  return Call(address, request, kJoinTimeout);
 }
 
 Status Joiner::CheckIsGone(const KnownNode& store, std::uint64_t cluster) const {
@@ -285,15 +298,16 @@ Status CheckMayStart(const ClusterFinder& finder, const OwnCluster& own,
   for (const placement::Member& member : own.cluster.members) {
     if (addresses.size() < kMaxAsked) addresses.insert(member.address);
   }
-  if (!options.join.empty()) addresses.insert(options.join);
+  for (const std::string& address : SplitAddressList(options.join)) addresses.insert(address);
   addresses.erase(options.advertise);
 
   JoinRequest query = NewMemberQuery(own.identity, options);
   const bool needs_unencrypted = NeedsUnencryptedCluster(finder.files, options);
   query.set_needs_unencrypted_cluster(needs_unencrypted);
   // A restart waits less, because a running node also finds out that it was removed.
-  const std::optional<JoinResponse> reply = AskAnyMember(
-      finder.connect, addresses, options.join, query, needs_unencrypted ? Seconds(3) : Seconds(1));
+  const std::optional<JoinResponse> reply =
+      AskAnyMember(finder.connect, addresses, SplitAddressList(options.join), query,
+                   needs_unencrypted ? Seconds(3) : Seconds(1));
   if (!reply) return {};
   if (reply->is_removed()) return RemovedNodeError(own.identity);
   if (reply->error().empty() || (options.join.empty() && !needs_unencrypted)) return {};

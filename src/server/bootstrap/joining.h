@@ -35,7 +35,7 @@ class Joiner {
   // Listens on the node's ports, if possible, and reports `why` to callers.
   void ExplainWait(const Status& why);
   // Sends the request once, and again as a replacement if it collides with stores that are gone.
-  Result<JoinResponse> TryJoin(const node::Identity& identity);
+  Result<JoinResponse> TryJoin(const std::string& address, const node::Identity& identity);
   // Returns an error if the process of `store` still exists.
   Status CheckIsGone(const KnownNode& store, std::uint64_t cluster) const;
   Result<JoinResponse> Call(const std::string& address, JoinRequest request,
@@ -43,6 +43,8 @@ class Joiner {
 
   const ClusterFinder& finder_;
   ServerOptions& options_;
+  // Each failed attempt moves on to the next address, so one that has worked is used again.
+  std::size_t failed_attempts_ = 0;
   // Tells callers what the node waits for. It exists only while RequestJoin() retries.
   std::unique_ptr<rpc::WaitingServer> waiting_;
 };

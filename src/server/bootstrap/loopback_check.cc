@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/host_port.h"
+#include "config/address_url.h"
 #include "env/posix/posix_files.h"
 #include "node/bootstrap/cluster_spec.h"
 #include "node/bootstrap/known_nodes.h"
@@ -23,7 +24,9 @@ std::optional<std::string> FindRemotePeer(const ServerOptions& options,
     const Result<transport::ResolvedHost> host = transport::ResolveHost(address);
     return host.ok() ? !host.value().is_local : unknown == UnknownNames::kAreRemote;
   };
-  if (is_remote(options.join)) return options.join;
+  for (const std::string& address : SplitAddressList(options.join)) {
+    if (is_remote(address)) return address;
+  }
   for (const placement::Member& member : members) {
     if (member.name != options.name && is_remote(member.address)) return member.address;
   }

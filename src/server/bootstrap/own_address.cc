@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/host_port.h"
+#include "config/address_url.h"
 #include "transport/h2/listen_address.h"
 
 namespace rutile::server {
@@ -38,6 +39,16 @@ bool ListensOnAdvertisedAddress(const ServerOptions& options) {
          listen.value().port == advertise.value().port && IsLocalIpAddress(advertise.value());
 }
 
+// Returns the local IP address that reaches the first routable address in `list`.
+Result<std::string> FindSourceAddressToAny(const std::string& list) {
+  Result<std::string> host = Status(Code::kInvalidArgument, "--join has no address");
+  for (const std::string& address : SplitAddressList(list)) {
+    host = transport::FindSourceAddress(address);
+    if (host.ok()) break;
+  }
+  return host;
+}
+
 }  // namespace
 
 Status CompleteJoinAddresses(ServerOptions* options) {
@@ -47,7 +58,7 @@ Status CompleteJoinAddresses(ServerOptions* options) {
       RUTILE_ASSIGN_OR_RETURN(listen, ParseHostPort(options->listen));
     }
     if (listen.host.empty() || IsWildcardHost(listen.host)) {
-      RUTILE_ASSIGN_OR_RETURN(listen.host, transport::FindSourceAddress(options->join));
+      RUTILE_ASSIGN_OR_RETURN(listen.host, FindSourceAddressToAny(options->join));
     }
     options->advertise = JoinHostPort(listen.host, listen.port);
   }
@@ -68,7 +79,7 @@ void FollowListenAddress(FileSystem& files, ServerOptions* options) {
   if (options->listen.empty() || IsWildcardHost(now.host)) {
     now.host = before.host;
     if (IsIpAddress(before.host) && !IsLocalIpAddress(before) && !options->join.empty()) {
-      const Result<std::string> host = transport::FindSourceAddress(options->join);
+      const Result<std::string> host = FindSourceAddressToAny(options->join);
       if (host.ok()) now.host = host.value();
     }
   } else if (!IsIpAddress(before.host) && IsIpAddress(now.host)) {

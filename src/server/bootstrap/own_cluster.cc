@@ -105,8 +105,10 @@ Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* op
     RUTILE_RETURN_IF_ERROR(LoadFoundedClusterId(finder, identity.value(), &own.cluster));
     if (ReplacesFounder(identity.value(), own.cluster, *options)) {
       if (has_others) return FromKnownNodes(identity.value(), std::move(known).value(), options);
-      const std::vector<Member>& listed = own.cluster.members;
-      options->join = (listed.front().name == options->name ? listed[1] : listed[0]).address;
+      for (const Member& member : own.cluster.members) {
+        if (member.name == options->name) continue;
+        options->join.append(options->join.empty() ? "" : ",").append(member.address);
+      }
       return Joiner(finder, options).Resume(identity.value());
     }
   }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "config/address_url.h"
 #include "node/bootstrap/known_nodes.h"
 
 namespace rutile::server {
@@ -12,7 +13,7 @@ Membership::Membership(OwnCluster own, Deps deps)
 std::set<std::string> Membership::Seeds(const ServerOptions& options) const {
   std::set<std::string> seeds;
   for (const placement::Member& member : own_.cluster.members) seeds.insert(member.address);
-  if (!options.join.empty()) seeds.insert(options.join);
+  for (const std::string& address : SplitAddressList(options.join)) seeds.insert(address);
   seeds.erase(options.advertise);
   return seeds;
 }

@@ -160,7 +160,9 @@ Status CompleteServerOptions(const std::set<std::string>& chosen, ServerOptions&
                   "--join cannot be combined with --cluster, which creates a new cluster; a "
                   "joining node needs no member list");
   }
-  RUTILE_RETURN_IF_ERROR(CheckAddress("--join", server.join));
+  for (const std::string& address : SplitAddressList(server.join)) {
+    RUTILE_RETURN_IF_ERROR(ParseHostPort(address).status().WithContext("--join"));
+  }
   if (!server.join.empty() || (server.cluster.empty() && HasKnownPeers(server.data))) {
     if (!chosen.contains("name")) server.name.clear();
     if (server.advertise.empty()) return {};
@@ -183,7 +185,9 @@ Status CheckNodeNames(const ServerOptions& options) {
   RUTILE_RETURN_IF_ERROR(CheckPrintable("--zone", options.zone));
   RUTILE_RETURN_IF_ERROR(CheckPrintable("--listen", options.listen, kMaxAddressBytes));
   RUTILE_RETURN_IF_ERROR(CheckPrintable("--advertise", options.advertise, kMaxAddressBytes));
-  RUTILE_RETURN_IF_ERROR(CheckPrintable("--join", options.join, kMaxAddressBytes));
+  for (const std::string& address : SplitAddressList(options.join)) {
+    RUTILE_RETURN_IF_ERROR(CheckPrintable("--join", address, kMaxAddressBytes));
+  }
   return CheckPrintable("--status-listen", options.status_listen, kMaxAddressBytes);
 }
 
