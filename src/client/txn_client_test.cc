@@ -482,6 +482,17 @@ TEST_F(TxnClientTest, LocksOfALargeTransactionHaveALongerTtl) {
   EXPECT_LT(ttl, 8100u);
 }
 
+TEST_F(TxnClientTest, ALargeTransactionLocksItsPrimaryKeyFirst) {
+  auto transaction = BeginWriting({"a", "b"});
+  transaction->Put("c", std::string(2 << 20, 'x'));
+  stores_.replies["KvPrewrite"] = {ConnectionLost()};
+  EXPECT_EQ("committed", Commit(*transaction));
+  std::erase_if(stores_.calls,
+                [](const std::string& call) { return !call.starts_with("KvPrewrite"); });
+  EXPECT_THAT(stores_.calls,
+              ElementsAre("KvPrewrite a", "KvPrewrite a", "KvPrewrite b", "KvPrewrite c"));
+}
+
 TEST_F(TxnClientTest, ALostCommitIsRepeated) {
   stores_.replies["KvCommit"] = {ConnectionLost(), ConnectionLost()};
   EXPECT_EQ("committed", Commit(*BeginWriting({"a"})));

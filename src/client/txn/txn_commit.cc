@@ -59,8 +59,11 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
     if (held_ != nullptr && !held_->primary().empty()) primary_ = held_->primary();
     const TxnClientOptions& options = core_->txn_options();
     const auto mib = static_cast<Duration::rep>(bytes >> 20);
-    const Duration ttl =
-        std::min(options.lock_ttl + mib * options.lock_ttl_per_mib, options.lock_ttl_max);
+    // A lock ages while its prewrite is in transit. Only a measured link counts here.
+    const Duration transit =
+        Seconds(static_cast<std::int64_t>(bytes / core_->batch_size().read_bytes()));
+    const Duration ttl = std::min(
+        options.lock_ttl + std::max(mib * options.lock_ttl_per_mib, transit), options.lock_ttl_max);
     heartbeat_ = held_ != nullptr
                      ? held_->heartbeat()
                      : std::make_shared<TxnHeartbeat>(core_, start_ts_, args.began, ttl);
@@ -74,12 +77,20 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
                     writes_.size() <= options.batch_keys && bytes <= options.batch_bytes;
     // Each holder of a shared lock must commit it at a timestamp from the TSO.
     if (held_ != nullptr && !held_->shared().empty()) is_async_ = is_one_phase_ = false;
+    // Heartbeats need the primary lock. If it shared a slow link with all other keys, it would
+    // arrive expired, and any reader would roll the transaction back.
+    if (held_ == nullptr && !is_one_phase_ && bytes > core_->batch_size().write_bytes()) {
+      for (const auto& [key, write] : writes_) {
+        if (key != primary_) after_primary_.push_back(key);
+      }
+    }
   }
 
   void Start() {
     Keys keys;
     for (const auto& [key, write] : writes_) keys.push_back(key);
     pending_prewrites_ = keys.size();
+    if (!after_primary_.empty()) keys = {primary_};
     heartbeat_->Start();
     if (!is_async_ && !is_one_phase_) return Prewrite(std::move(keys));
     // A new timestamp as the lower bound orders this commit after all commits that have already
@@ -205,13 +216,14 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
     }
     if (std::ranges::find(keys, primary_) != keys.end()) heartbeat_->OnPrimaryLocked(primary_);
     pending_prewrites_ -= keys.size();
+    if (!after_primary_.empty()) return Prewrite(std::exchange(after_primary_, {}));
     if (pending_prewrites_ > 0) return;
     if (lock_keys_.empty()) return OnCommitted(start_ts_, {});
     if (is_async_) {
       RUTILE_SOMETIMES(true, "client: a transaction commits with async commit");
       return OnCommitted(async_commit_ts_, lock_keys_);
     }
-    commit_deadline_ = core_->NewDeadline();
+    *deadline_ = core_->NewDeadline();
     FetchCommitTs();
   }
 
@@ -259,7 +271,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
   // --- The commit phase.
 
   void FetchCommitTs() {
-    core_->GetTimestamp(commit_deadline_,
+    core_->GetTimestamp(*deadline_,
                         [self = shared_from_this()](const Result<Timestamp>& commit_ts) {
                           if (!commit_ts.ok()) return self->Fail(ErrorOf(commit_ts.status()));
                           self->CommitPrimary(commit_ts.value());
@@ -275,7 +287,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
     request.add_keys(primary_);
     core_->Send<kvrpcpb::CommitResponse>(
         {.method = "KvCommit",
-         .deadline = commit_deadline_,
+         .deadline = *deadline_,
          .has_unanswered_attempt = commit_unanswered_},
         primary_, std::move(request), [](const Route&, kvrpcpb::CommitRequest*) {},
         [self = shared_from_this(), commit_ts](const Result<kvrpcpb::CommitResponse>& reply,
@@ -312,7 +324,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
   // record.
   void OnPrimaryLockNotFound(const TxnError& error) {
     if (!*commit_unanswered_) return Fail(error);
-    core_->CheckSafePoint(start_ts_, commit_deadline_,
+    core_->CheckSafePoint(start_ts_, *deadline_,
                           [self = shared_from_this(), error](const Status& status) {
                             if (status.ok()) return self->Fail(error);
                             self->FailUndetermined(status.ToString());
@@ -391,7 +403,7 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
   const std::uint64_t source_;
   const Writes writes_;
   const std::shared_ptr<HeldLocks> held_;  // Null for an optimistic transaction.
-  const SharedDeadline deadline_;          // The deadline of the prewrite phase.
+  const SharedDeadline deadline_;          // The deadline of the current phase.
   std::string primary_;  // This and the next two fields are constant after construction.
   Keys lock_keys_;       // The keys whose prewrite creates a lock, sorted.
   std::shared_ptr<TxnHeartbeat> heartbeat_;
@@ -409,8 +421,8 @@ class TwoPhaseCommitter : public std::enable_shared_from_this<TwoPhaseCommitter>
       std::make_shared<std::atomic<bool>>(false);
   Timestamp async_commit_ts_;  // The highest min_commit_ts that the prewrites have returned.
   std::size_t pending_prewrites_ = 0;  // The number of keys that are not prewritten yet.
+  Keys after_primary_;                 // These keys are prewritten once the primary key is locked.
   Backoff backoff_ = core_->NewBackoff();
-  Instant commit_deadline_ = {};
   bool is_finished_ = false;
 };
 
