@@ -87,4 +87,5 @@ rutile_test(transfer
     repository/ranges_test.cc
     repository/wall_times_test.cc
     restore/rules_test.cc
+    restore/sst_target_test.cc
   DEPS transfer proto)

@@ -43,13 +43,13 @@ SstTarget::SstTarget(job::Cluster& cluster, std::size_t max_bytes)
 Result<std::size_t> SstTarget::Ingest(bool is_raw, std::span<const Row> rows) {
   constexpr std::size_t kDeclined = 0;
   if (IsPaused()) return kDeclined;
-  rows = RowsForSst(rows, /*end=*/"", max_bytes_);
+  rows = RowsForSst(rows, /*end=*/"", import_bytes_);
   if (rows.empty()) return kDeclined;
   for (int attempt = 0; attempt < kIngestAttempts; ++attempt) {
     const Result<client::Route> route = FindRoute(cluster_.ToRegionKey(is_raw, rows[0].key));
     if (route.status().code() == Code::kUnimplemented) break;
     RUTILE_RETURN_IF_ERROR(route.status());
-    rows = RowsForSst(rows, cluster_.Walk(is_raw, {}).Clip(route.value()).upper, max_bytes_);
+    rows = RowsForSst(rows, cluster_.Walk(is_raw, {}).Clip(route.value()).upper, import_bytes_);
     if (rows.empty()) return kDeclined;
     const Status status = StageAndIngest(route.value(), is_raw, rows);
     if (status.ok()) {
@@ -60,6 +60,12 @@ Result<std::size_t> SstTarget::Ingest(bool is_raw, std::span<const Row> rows) {
   }
   RecordOutcome(/*has_succeeded=*/false);
   return kDeclined;
+}
+
+std::size_t SstTarget::NextImportBytes(std::size_t bytes, Duration elapsed) {
+  constexpr std::size_t kTargetMillis = 30'000;
+  const auto millis = static_cast<std::size_t>(std::max<std::int64_t>(ToMilliseconds(elapsed), 1));
+  return std::clamp(bytes * kTargetMillis / millis, 2 * kMinIngestBytes, kMaxIngestBytes);
 }
 
 bool SstTarget::IsPaused() {
@@ -110,7 +116,9 @@ Status SstTarget::StageAndIngest(const client::Route& route, bool is_raw,
     pairs::Append({.key = row.key, .value = row.value, .time = is_raw ? row.expires_at : commit},
                   stage.mutable_pairs());
   }
+  const Instant began = clock_.Now();
   RUTILE_RETURN_IF_ERROR(Stage(route, stage));
+  import_bytes_ = std::min(max_bytes_, NextImportBytes(bytes, clock_.Now() - began));
   RUTILE_ASSIGN_OR_RETURN(
       const auto response,
       cluster_.SendToRegion<IngestStagedResponse>({.method = kIngestCall,

@@ -34,6 +34,10 @@ class SstTarget {
   // REQUIRES: `rows` is sorted and not empty.
   Result<std::size_t> Ingest(bool is_raw, std::span<const Row> rows);
 
+  // Returns the size of the next import after `bytes` have taken `elapsed` to stage. Imports shrink
+  // on a slow link, because the copy on a faster replica expires while it waits for the others.
+  static std::size_t NextImportBytes(std::size_t bytes, Duration elapsed);
+
  private:
   // Returns a route that the region's leader has confirmed, or kUnimplemented if the cluster cannot
   // ingest SSTs.
@@ -49,6 +53,7 @@ class SstTarget {
 
   job::Cluster& cluster_;
   const std::size_t max_bytes_;
+  std::atomic<std::size_t> import_bytes_ = max_bytes_;  // It never exceeds `max_bytes_`.
   const Clock& clock_ = cluster_;
   std::atomic<std::uint64_t> next_id_ = cluster_.process().NewSeed();
 
