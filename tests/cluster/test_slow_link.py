@@ -50,6 +50,17 @@ class Replication(BackupTest):
 
 
 class Nodes(BackupTest):
+    @without('tiny-regions')
+    @isolated
+    def test_small_writes_wait_behind_a_large_one(self):
+        at = endpoints(self.serving_cluster())
+        self.put(at, pairs(1, 4), '--timeout', '60s')
+        limit_link(2)
+        writer = Repeating(lambda i: time.sleep(0.5) or run('put', 'other', str(i), *BRIEF, at=at))
+        self.addCleanup(writer.end)
+        self.put(at, pairs(1, 3_000_000))
+        self.assertIsNone(writer.failed)
+
     @isolated
     def test_many_small_pairs_with_a_ttl_are_written(self):
         at = endpoints(self.serving_cluster())

@@ -143,7 +143,11 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
     }
     if (timeout > Duration() && method.apply_timeout != nullptr)
       method.apply_timeout(request, timeout);
-    if (bytes.size() > transport::kSmallMessageBytes)
+    // A small request may have to wait in its region's log behind a large one of any client.
+    may_wait_behind_others_ = connection_.is_peer_rutile() &&
+                              connection_.shared().requests->used_bytes() > 0 &&
+                              path.starts_with(kStoreCallPrefix);
+    if (bytes.size() > transport::kSmallMessageBytes || may_wait_behind_others_)
       replication_reports_ = connection_.ReportReplication(bytes.size());
     response_ = method.response->New(&arena_);
     observer_.Begin(path);
@@ -155,6 +159,12 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   }
 
   std::shared_ptr<const transport::Caller> caller() const override { return caller_; }
+
+  // Sends the response headers early, because a client limits the transfer time of a small call
+  // until they arrive. Call it on the loop.
+  void OnSlowReplication() {
+    if (may_wait_behind_others_ && stream_ != nullptr) stream_->StartResponse();
+  }
 
   void Complete(Status status) override {
     const std::shared_ptr<UnaryCall> keep_alive = std::move(self_);
@@ -243,6 +253,7 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   const std::size_t max_unsent_bytes_;
   RequestMemory::Charge request_charge_;
   std::shared_ptr<void> replication_reports_;
+  bool may_wait_behind_others_ = false;
   std::optional<QuotaCharge> response_charge_;
   std::shared_ptr<UnaryCall> self_;  // Keeps the call alive until Complete().
   Mutex mutex_;
@@ -294,6 +305,10 @@ class ServerStream final : public transport::H2Stream {
       : connection_(connection),
         shared_(connection.shared()),
         receive_charge_(connection.request_memory()) {}
+
+  void OnSlowReplication() {
+    if (unary_ != nullptr) unary_->OnSlowReplication();
+  }
 
   // Ends the call because the server is stopping: a streaming call always, and any other only if
   // `abandon` is set.
@@ -660,7 +675,10 @@ std::shared_ptr<void> ServerConnection::ReportReplication(std::size_t request_by
     ScheduleReplicationReport();
   }
   const Duration more = kMaxReplicationTimePerByte * static_cast<Duration::rep>(request_bytes);
-  replication_budget_ = std::min<Duration>(replication_budget_ + more, Seconds(3600));
+  const Duration all =
+      kMaxReplicationTimePerByte * static_cast<Duration::rep>(shared_.requests->used_bytes());
+  replication_budget_ =
+      std::min<Duration>(std::max(replication_budget_ + more, all), Seconds(3600));
   return reported_replication_;
 }
 
@@ -673,7 +691,12 @@ void ServerConnection::ScheduleReplicationReport() {
     const Duration time = std::min(total - std::exchange(*self->reported_replication_, total),
                                    self->replication_budget_);
     self->replication_budget_ -= time;
-    if (time > Duration()) self->ReportProgress(time);
+    if (time > Duration()) {
+      self->ForEachStream([](transport::H2Stream& stream) {
+        static_cast<ServerStream&>(stream).OnSlowReplication();
+      });
+      self->ReportProgress(time);
+    }
     self->ScheduleReplicationReport();
   });
 }

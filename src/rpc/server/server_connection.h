@@ -121,7 +121,7 @@ class ServerConnection final : public transport::H2Connection {
   const LostCallback on_lost_;
   const std::shared_ptr<RequestMemory> request_memory_;
   std::deque<std::weak_ptr<ServerStream>> deferred_;  // Oldest first.
-  // The replication time at the last report. The large calls in progress share it, and it is null
+  // The replication time at the last report. The calls that get reports share it, and it is null
   // unless a report is scheduled.
   std::shared_ptr<Duration> reported_replication_;
   Duration replication_budget_ = {};  // How much more time those calls can account for.

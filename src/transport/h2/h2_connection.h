@@ -59,7 +59,7 @@ class H2Stream : public MessageReader::Sink, public std::enable_shared_from_this
   void RejectWithHttpStatus(int status);
   // On a server, sends a plain HTTP response. Header names may be in any case.
   void SendHttpResponse(int status, const Metadata& metadata, std::string body);
-  // On a server, sends the response headers. Call it once, before Write().
+  // On a server, sends the response headers unless they were sent. Call it before Write().
   void StartResponse();
   // See H2Connection::ReportProgress().
   void ReportProgress(Duration time);
