@@ -33,6 +33,7 @@ enum class PeerRouter::Kind : std::uint8_t {
   kAccept = 3,
   kMessage = 4,
   kBulkMessage = 5,
+  kProgress = 6,  // A proxy reports its bulk transfer time to a store.
 };
 
 struct PeerRouter::Packet {
@@ -106,7 +107,8 @@ void PeerRouter::SendBulk(StoreId to, std::string message) {
 Duration PeerRouter::BulkTransferTime(StoreId to) const {
   const Link* const link = FindLink(to);
   const StoreId proxy = link == nullptr ? StoreId() : link->outbound_proxy.load();
-  return inner_.BulkTransferTime(proxy == StoreId() ? to : proxy);
+  if (link == nullptr || proxy == StoreId()) return inner_.BulkTransferTime(to);
+  return inner_.BulkTransferTime(proxy) + link->second_hop_time.load();
 }
 
 // --- Receiving.
@@ -138,6 +140,7 @@ void PeerRouter::OnPacket(StoreId from, std::string_view bytes) {
     case Kind::kProbe: return;
     case Kind::kRequest: return OnRequest(from, *origin);
     case Kind::kAccept: return OnAccept(from, *origin, packet);
+    case Kind::kProgress: return OnProgress(from, packet);
     case Kind::kMessage:
     case Kind::kBulkMessage: return Deliver(*origin, packet);
   }
@@ -152,6 +155,21 @@ void PeerRouter::Forward(const Packet& packet, std::string_view bytes) {
     if (!IsHeard(*target)) return;
   }
   inner_.Send(packet.target, std::string(bytes));
+  if (packet.kind != Kind::kRequest) return;
+  // A request passes at every tick of a detour, so the reports need no timer.
+  if (const auto millis = ToMilliseconds(inner_.BulkTransferTime(packet.origin)); millis > 0) {
+    const std::string body = codec::EncodeFields(packet.origin, static_cast<std::uint32_t>(millis));
+    inner_.Send(packet.target, EncodePacket(Kind::kProgress, packet.target, body));
+  }
+}
+
+void PeerRouter::OnProgress(StoreId from, const Packet& packet) {
+  StoreId store = {};
+  std::uint32_t millis = 0;
+  if (!codec::DecodeFields(packet.body, store, millis)) return;
+  Link* const link = FindLink(store);
+  if (link != nullptr && link->outbound_proxy.load() == from)
+    link->second_hop_time = Milliseconds(millis);
 }
 
 void PeerRouter::OnRequest(StoreId from, Link& origin) {

@@ -78,6 +78,8 @@ class PeerRouter final : public Transport {
     std::atomic<bool> has_sent = false;      // A message has left directly since the last tick.
     std::atomic<bool> has_received = false;  // A message has arrived directly since then.
     std::atomic<StoreId> outbound_proxy = StoreId();  // Zero means none.
+    // The bulk transfer time from the proxy to the store, as the proxy has last reported it.
+    std::atomic<Duration> second_hop_time = Duration();
 
     std::uint64_t heard_at = 0;      // When the last direct message arrived.
     std::uint64_t requested_at = 0;  // When the store last asked for a detour.
@@ -98,6 +100,7 @@ class PeerRouter final : public Transport {
   void Forward(const Packet& packet, std::string_view bytes);
   void OnRequest(StoreId from, Link& origin);
   void OnAccept(StoreId from, Link& origin, const Packet& packet);
+  void OnProgress(StoreId from, const Packet& packet);
   void Deliver(const Link& origin, const Packet& packet);
   void Tick();
   // Requests, renews or ends the detour from `link`'s store. `heard` has the possible proxies.

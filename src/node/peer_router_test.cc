@@ -94,6 +94,16 @@ TEST_F(PeerRouterTest, ReplacesAProxyThatFails) {
   EXPECT_TRUE(Reaches(2, 1));
 }
 
+TEST_F(PeerRouterTest, TheTransferTimeIncludesTheSecondHop) {
+  Cut(1, 2);
+  Cut(1, 3);
+  ASSERT_TRUE(Reaches(1, 2));
+  network_.SetLink(StoreId(4), StoreId(2), {.bytes_per_second = 10'000});
+  routers_[0].SendBulk(StoreId(2), std::string(100'000, 'x'));
+  world_.RunFor(Seconds(5));
+  EXPECT_NEAR(ToSeconds(routers_[0].BulkTransferTime(StoreId(2))), 5.0, 1.0);
+}
+
 TEST_F(PeerRouterTest, ANodeThatIsDownIsNotABrokenLink) {
   machines_[0].Kill();
   world_.RunFor(Seconds(10));
@@ -118,6 +128,9 @@ TEST_F(PeerRouterTest, GoldenPacketsAreDatagramsThatAnEarlierReleaseCanDecode) {
   EXPECT_EQ(routers_[0].FindProxy("host2"), std::nullopt);
   old().Send(StoreId(1), request);
   world_.RunFor(Milliseconds(10));
+  old().Send(StoreId(1), "\x04\x14\x06\x06\x05\x01\x45\x02\x64");
+  world_.RunFor(Milliseconds(10));
+  EXPECT_EQ(routers_[0].BulkTransferTime(StoreId(2)), Milliseconds(100));
   routers_[0].Send(StoreId(2), "m");
   routers_[0].SendBulk(StoreId(2), "m");
   world_.RunFor(Milliseconds(10));
