@@ -172,6 +172,40 @@ TEST_P(Balance, ThePlacementLeaderDiesWhileReplicasMove) {
   ExpectConverged();
 }
 
+TEST(BalanceWithAFrozenNode, NoMergeBlocksARegionUntilTheNodeResumes) {
+  World world(1);
+  Cluster::Options options;
+  options.machines.resize(kVoters);
+  options.replicas = kVoters;
+  options.balance = {.plan_interval = Seconds(1), .merge_after = Seconds(10)};
+  Cluster cluster(world, options);
+  for (std::size_t i = 0; i < kVoters; ++i) cluster.Start(i);
+  world.RunFor(Seconds(30));
+  std::size_t observer = 0;  // It leads placement, so planning continues during the freeze.
+  for (std::size_t i = 0; i < kVoters; ++i) {
+    for (const store::LeaseState& lease : cluster.node(i)->store().ListLeaderLeaseStates()) {
+      if (lease.region->id < store::kFirstUserRegion) {
+        observer = i;
+        continue;
+      }
+      cluster.node(i)->splitter().Split({.region = lease.region->id, .epoch = lease.region->epoch},
+                                        {codec::EncodeMemcomparable("m")},
+                                        [](const store::SplitOutcome&) {});
+    }
+  }
+  const auto is_merging = [&] {
+    return std::ranges::any_of(
+        cluster.node(observer)->store().ListLeaseStates(),
+        [](const store::LeaseState& lease) { return lease.region->pending_merge.has_value(); });
+  };
+  world.RunFor(Seconds(5));
+  Machine& frozen = cluster.machine((observer + 1) % kVoters);
+  frozen.Pause();
+  EXPECT_FALSE(world.RunUntil(is_merging, Seconds(20)));
+  frozen.Resume();
+  EXPECT_TRUE(world.RunUntil(is_merging, Seconds(120)));
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, Balance, ::testing::Range(std::uint64_t{1}, std::uint64_t{9}));
 
 }  // namespace

@@ -506,6 +506,11 @@ void Balancer::Plan(const placement::State& state) {
     const Route& route = cluster.regions[op.region];
     OperatorStep step{.region = route.region.id, .epoch = route.region.epoch};
     if (op.kind == Operator::Kind::kMerge) {
+      // The source would reject requests until the merge has timed out.
+      const auto is_silent = [&](ClusterView::StoreIndex store) {
+        return HasMissedHeartbeats(cluster.stores[store]);
+      };
+      if (std::ranges::any_of(cluster.view.regions[op.region].replicas(), is_silent)) continue;
       step.merge_into = cluster.regions[op.region + 1].region.id;
     } else if (op.kind == Operator::Kind::kLead) {
       if (HasMissedHeartbeats(cluster.stores[op.to])) continue;
