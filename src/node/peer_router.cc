@@ -274,6 +274,7 @@ std::vector<Problem> PeerRouter::Problems() const {
   MutexLock lock(mutex_);
   for (const auto& [store, link] : links_) {
     if (link.inbound_proxy == StoreId()) continue;
+    if (!members_.contains(store) || !members_.contains(link.inbound_proxy)) continue;
     if (ticks_ - link.first_accepted_at < kReportDetourTicks) continue;
     problems.push_back(
         {.kind = problem_kind::kLinkDown,

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "base/units.h"
 
 namespace rutile::node {
 namespace {
@@ -422,9 +423,9 @@ class ProblemCollector {
           "lower the number (`rutile {}`)",
           wanted, nodes_.staying(), wanted == input_.replicas ? "node replicas" : "rule");
     } else if (!down.empty()) {
-      action =
-          "start " + nodes_.Names(down) +
-          "; the replicas of a node that stays down are replaced if another node has free space";
+      action = "start " + nodes_.Names(down) +
+               "; the replicas of a node that stays down are replaced if another node has free "
+               "space and the placement rules allow it";
     } else if (!input_.unsatisfiable_rules.empty()) {
       action = input_.unsatisfiable_rules.front().action;
     }
@@ -528,10 +529,13 @@ void AddSurvival(const HealthInput& input, Health* health) {
       continue;
     warn({.kind = problem_kind::kDomainAtRisk,
           .what = level->Describe(),
-          .action = level->domains < kMinRedundantVoters
-                        ? fmt::format("add nodes in a third {}", key)
-                        : "wait until the replicas are spread; if this lasts, check the rules "
-                          "(`rutile rule list`) and the free space (`rutile node list`)"});
+          .action =
+              level->domains < kMinRedundantVoters
+                  ? fmt::format("add nodes in a third {}", key)
+                  : fmt::format("if replicas are moving, wait; otherwise look for a rule that has "
+                                "few voters, confines them or is not spread across {} (`rutile "
+                                "rule list`), and check the free space (`rutile node list`)",
+                                key)});
   }
 }
 
@@ -597,10 +601,14 @@ HealthProblem DescribeFinding(Finding::Kind kind, const RegionSample& regions,
 
 Problem ClockProblem(const std::string& node, Duration offset) {
   const std::int64_t tenths = (ToMilliseconds(std::chrono::abs(offset)) + 50) / 100;
+  const std::string amount = tenths < 1200 ? fmt::format("{}.{} s", tenths / 10, tenths % 10)
+                                           : FormatDuration(Seconds((tenths + 5) / 10));
   return {.kind = problem_kind::kClockOff,
-          .what = fmt::format("the clock of node {} is {}.{} s{} the others'", node, tenths / 10,
-                              tenths % 10, offset > Duration() ? " ahead of" : " behind"),
-          .action = "synchronize the clock, for example with NTP"};
+          .what = fmt::format("the clock of node {} is {}{} the others'", node, amount,
+                              offset > Duration() ? " ahead of" : " behind"),
+          .action =
+              "compare the clocks with a reliable source, and synchronize those that are wrong, "
+              "for example with NTP"};
 }
 
 }  // namespace rutile::node

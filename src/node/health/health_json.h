@@ -8,6 +8,10 @@
 
 namespace rutile::node {
 
+// The reason in "unreliable_nodes" for a node that has no other defect. The node does count toward
+// a quorum if the other ends of its broken links are stopped.
+inline constexpr char kHasBrokenLink[] = "has a broken link to another node";
+
 // Returns an object with `healthy`, `problems`, `warnings`, `ready`, `not_ready_reason` and
 // `survival`. docs/operations/status.md describes the fields.
 std::string HealthJson(const Health& health);

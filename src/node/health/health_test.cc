@@ -238,6 +238,7 @@ TEST_F(HealthTest, AnEarlierReleaseIsOnlyAWarningAndGetsTimeToSendItsLog) {
 TEST_F(HealthTest, JsonRoundTrip) {
   View(3).status.clock_skew = Milliseconds(-2500);
   EXPECT_THAT(Text(), HasSubstr("the clock of node n3 is 2.5 s behind"));
+  EXPECT_THAT(ClockProblem("n3", Seconds(3600)).what, HasSubstr("is 1h ahead"));
   Health sent = Evaluate();
   sent.wanted_replicas = 0;  // Only the evaluating node uses it, so the JSON leaves it out.
   EXPECT_EQ(ParseHealthJson(Text()), sent);
@@ -325,6 +326,17 @@ TEST_F(SurvivalTest, ANodeThatIsDownLeavesNoMargin) {
   EXPECT_EQ(Stop(1), "stops 1 region and placement");
   EXPECT_EQ(Stop(3), "stops nothing");
   EXPECT_EQ(Stop(4), "stops nothing");
+}
+
+TEST_F(SurvivalTest, EitherEndOfABrokenLinkCanStop) {
+  View(1).report->unheard = {StoreId(2)};
+  View(2).report->problems = {
+      {.kind = "link_down",
+       .what = "node n2 receives nothing from n1 directly, so n3 forwards its messages",
+       .action = "repair it"}};
+  EXPECT_EQ(Stop(1), "stops nothing");
+  EXPECT_EQ(Stop(2), "stops nothing");
+  EXPECT_EQ(Stop(3), "may stop 1 region and placement");
 }
 
 TEST_F(SurvivalTest, OnlyVotersThatAreKnownToWorkCount) {

@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "node/health/health.h"
+#include "node/health/health_json.h"
 
 namespace rutile::node {
 namespace {
@@ -25,6 +26,16 @@ const HealthReport* CurrentReportOf(const NodeHealthView& node) {
   const bool is_current = node.report && node.report_age && *node.report_age <= kMaxReportAge &&
                           node.status.heartbeat_age <= kMaxReliableHeartbeatAge;
   return is_current && !IsRemovedNode(node) ? &*node.report : nullptr;
+}
+
+// Returns the store that a problem of PeerRouter names as unheard, or zero if it is unknown.
+StoreId FindUnheardStore(const HealthInput& input, const Problem& problem) {
+  for (const NodeHealthView& node : input.nodes) {
+    const std::string words = fmt::format(" from {} directly", node.status.info.name);
+    if (!IsRemovedNode(node) && problem.what.find(words) != std::string::npos)
+      return node.status.info.id;
+  }
+  return {};
 }
 
 // Counts the Raft groups that lose their quorum with a set of nodes. Each query reads only the
@@ -46,7 +57,7 @@ class QuorumCounter {
     }
     for (const NodeHealthView& node : input.nodes) {
       if (const HealthReport* report = CurrentReportOf(node))
-        ReadReport(node.status.info.id, *report);
+        ReadReport(input, node.status.info.id, *report);
     }
     AddGroups(input.placement, {.placement = true});
     if (input.survey == nullptr) return;
@@ -57,6 +68,12 @@ class QuorumCounter {
   Condition ConditionOf(StoreId store) const {
     const auto found = conditions_.find(store);
     return found == conditions_.end() ? Condition{.defect = "is unknown"} : found->second;
+  }
+
+  // Returns whether `store` hears all running nodes directly, apart from those in `stopped`.
+  bool HasLinks(StoreId store, const std::set<StoreId>& stopped) const {
+    const auto found = unheard_.find(store);
+    return found == unheard_.end() || std::ranges::includes(stopped, found->second);
   }
 
   Outage Without(const std::set<StoreId>& stopped, const std::set<StoreId>& doubted) const {
@@ -102,17 +119,18 @@ class QuorumCounter {
     sum->placement |= extent.placement;
   }
 
-  void ReadReport(StoreId sender, const HealthReport& report) {
-    const auto doubt = [this](StoreId store, const char* defect) {
-      if (conditions_[store].defect == nullptr) conditions_[store].defect = defect;
-    };
+  void ReadReport(const HealthInput& input, StoreId sender, const HealthReport& report) {
     // A finding names only some of its regions, so it puts all replicas of the store in doubt.
-    for (const Finding& finding : report.findings)
-      doubt(finding.store, "has replicas that are not up to date");
-    const auto is_running = [this](StoreId store) { return ConditionOf(store).reports; };
-    if (std::ranges::any_of(report.unheard, is_running) ||
-        std::ranges::count(report.problems, problem_kind::kLinkDown, &Problem::kind) > 0) {
-      doubt(sender, "has a broken link to another node");
+    for (const Finding& finding : report.findings) {
+      Condition& condition = conditions_[finding.store];
+      if (condition.defect == nullptr) condition.defect = "has replicas that are not up to date";
+    }
+    for (const StoreId store : report.unheard) {
+      if (ConditionOf(store).reports) unheard_[sender].insert(store);
+    }
+    for (const Problem& problem : report.problems) {
+      if (problem.kind == problem_kind::kLinkDown)
+        unheard_[sender].insert(FindUnheardStore(input, problem));
     }
   }
 
@@ -127,7 +145,8 @@ class QuorumCounter {
   bool IsSafe(const RegionLayout& layout, const std::set<StoreId>& stopped,
               const std::set<StoreId>& doubted) const {
     const auto works = [&](StoreId id) {
-      return !stopped.contains(id) && !doubted.contains(id) && ConditionOf(id).defect == nullptr;
+      return !stopped.contains(id) && !doubted.contains(id) && ConditionOf(id).defect == nullptr &&
+             HasLinks(id, stopped);
     };
     // Only the leader knows whether the followers keep up.
     return ConditionOf(layout.leader).reports && HasMajority(layout.voters, works) &&
@@ -136,6 +155,7 @@ class QuorumCounter {
 
   const bool is_complete_;
   std::map<StoreId, Condition> conditions_;
+  std::map<StoreId, std::set<StoreId>> unheard_;  // The other ends of each store's broken links.
   std::vector<std::pair<const RegionLayout*, Outage::Extent>> groups_;
   // These two hold indexes of `groups_`.
   std::map<StoreId, std::vector<std::size_t>> by_store_;
@@ -199,7 +219,8 @@ std::string Survival::Level::Describe() const {
   if (losses.empty()) return "survives the loss of any one " + domain;
   std::string text = fmt::format("losing {} {}", losses[0].name, losses[0].outage.Describe());
   if (losses.size() > 1)
-    text += fmt::format(" ({} of {} {}s are needed)", losses.size(), domains, domain);
+    text +=
+        fmt::format(" ({} of {} {}s are single points of failure)", losses.size(), domains, domain);
   return text;
 }
 
@@ -224,6 +245,7 @@ Survival EvaluateSurvival(const HealthInput& input) {
     if (IsRemovedNode(node)) continue;
     const placement::StoreInfo& info = node.status.info;
     nodes.push_back({"node " + info.name, counter.Without({info.id}, {})});
+    if (!counter.HasLinks(info.id, {})) survival.unreliable[info.name] = kHasBrokenLink;
     if (const char* defect = counter.ConditionOf(info.id).defect)
       survival.unreliable[info.name] = defect;
   }

@@ -45,6 +45,15 @@ bool IsSmallCluster(const Demand& demand, const std::string& rule) {
   return demand.uses_all_stores && demand.wanted_voters < demand.voters && rule == "pd/default";
 }
 
+// Returns whether `rule` places a leader, and none of its stores can lead at present.
+bool LacksLeaderStore(const ClusterView& view, const placement::ReplicaRule& rule) {
+  return rule.role == placement::ReplicaRule::Role::kLeader &&
+         std::ranges::none_of(view.stores, [&rule](const ClusterView::Store& store) {
+           return store.state == ClusterView::Store::State::kUp && store.IsLive() &&
+                  !store.has_unhealthy_disk && rule.Matches(store.labels);
+         });
+}
+
 bool FollowsRules(const Fitter& fitter, const ClusterInfo& cluster,
                   const ClusterView::Region& region) {
   const Demand& demand = fitter.DemandOf(region.policy);
@@ -70,6 +79,9 @@ ReplicationState ReplicationStateOf(const placement::Placement& placement, Durat
       BuildClusterInfo(placement, max_down_time, /*unreported_age=*/{},
                        placement.regions().ScanRoutes(range.lower, range.upper, 0));
   const Planner planner(cluster.view, cluster.in_progress);
+  const auto lacks_leader = [&cluster](const auto& rule) {
+    return LacksLeaderStore(cluster.view, rule);
+  };
   bool is_done = !cluster.regions.empty();
   // A new learner is a member before it has its data.
   is_done &=
@@ -79,6 +91,9 @@ ReplicationState ReplicationStateOf(const placement::Placement& placement, Durat
     const ClusterView::Region& region = cluster.view.regions[i];
     is_done &= cluster.regions[i].region.start_key <= covered;
     covered = cluster.regions[i].region.end_key;
+    if (!region.spans_rules &&
+        std::ranges::any_of(cluster.rules->policies[region.policy], lacks_leader))
+      return ReplicationState::kPending;
     if (region.spans_rules || region.is_changing || planner.CanImprove(i)) {
       is_done = false;
     } else if (!FollowsRules(planner.fitter(), cluster, region)) {
@@ -101,16 +116,20 @@ std::vector<Problem> FindUnsatisfiableRules(const placement::Placement& placemen
     const Demand& demand = fitter.DemandOf(policy);
     for (std::size_t rule = 0; rule < demand.missing.size(); ++rule) {
       const std::string& name = cluster.rules->names[policy][rule];
-      if (demand.missing[rule] == 0 || IsSmallCluster(demand, name) ||
-          !reported.insert(name).second)
-        continue;
-      const std::size_t count = cluster.view.policies[policy][rule].count;
+      const placement::ReplicaRule& wanted = cluster.view.policies[policy][rule];
+      const bool lacks_stores = demand.missing[rule] > 0 && !IsSmallCluster(demand, name);
+      if (!lacks_stores && !LacksLeaderStore(cluster.view, wanted)) continue;
+      if (!reported.insert(name).second) continue;
+      const std::string reason =
+          lacks_stores ? fmt::format("there are suitable nodes for {} of its {} replicas",
+                                     wanted.count - demand.missing[rule], wanted.count)
+                       : "the nodes for its leader are drained, disconnected or unable to write";
       problems.push_back(
           {.kind = "rule_unsatisfiable",
-           .what = fmt::format("the placement rule {} cannot be satisfied: there are suitable "
-                               "nodes for {} of its {} replicas",
-                               Printable(name), count - demand.missing[rule], count),
-           .action = "add or label nodes, or change the rule; `rutile rule list` shows it"});
+           .what = fmt::format("the placement rule {} cannot be satisfied: {}", Printable(name),
+                               reason),
+           .action = fmt::format("{} nodes, or change the rule; `rutile rule list` shows it",
+                                 lacks_stores ? "add or label" : "resume or repair those")});
       if (problems.size() == kMaxReportedRules) return problems;
     }
   }

@@ -29,7 +29,8 @@ ReplicationState ReplicationStateOf(const placement::Placement& placement, Durat
                                     const KeyRange& range);
 
 // Returns a warning for each of the first few rules that the stores cannot satisfy, even if all
-// that are not down or being removed are running. It does not read the regions.
+// that are not down or being removed are running, or whose leader has no store at present. It does
+// not read the regions.
 std::vector<Problem> FindUnsatisfiableRules(const placement::Placement& placement,
                                             Duration max_down_time);
 
