@@ -26,6 +26,7 @@ rutile_library(cmd SOURCES
   cluster/region_key.cc
   cluster/region_list.cc
   cluster/rule_command.cc
+  cluster/rule_warnings.cc
   cluster/status.cc
   doctor/doctor.cc
   doctor/examine.cc

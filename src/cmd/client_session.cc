@@ -235,10 +235,12 @@ Result<std::string> ClientSession::CallAny(const std::string& method,
     } else if (!client::IsOtherCluster(error)) {
       error = response.status();
     }
-    std::ranges::rotate(addresses_, addresses_.begin() + 1);
+    SkipLastAddress();
   }
   return error;
 }
+
+void ClientSession::SkipLastAddress() { std::ranges::rotate(addresses_, addresses_.begin() + 1); }
 
 void ClientSession::AddNodeAddress(const std::string& address) {
   if (std::ranges::count(addresses_, address) == 0) addresses_.push_back(address);

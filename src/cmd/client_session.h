@@ -84,6 +84,8 @@ class ClientSession final : public job::Cluster {
                               const char* if_too_old, Duration patience = Duration::max());
   // Returns the address of the node that has answered the last CallAny().
   const std::string& last_address() const { return addresses_.front(); }
+  // Makes the next CallAny() try that node last.
+  void SkipLastAddress();
   // Lets CallAny() use `address` in addition to the endpoints.
   void AddNodeAddress(const std::string& address);
 

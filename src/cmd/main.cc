@@ -87,6 +87,8 @@ int ParseAndRun(CLI::App& app, const CommandInfo& root, const std::vector<std::s
     std::fputs(RenderHelp(*command).c_str(), stderr);
     return kExitUsage;
   }
+  if (is_group && std::ranges::count(rest, "--version") == 0)
+    return PrintAndFinish(RenderHelp(*command));
   if (const Status status = CheckFlags(found.value()); !status.ok()) return Fail(status);
   std::vector<std::string> reversed(rest.rbegin(), rest.rend());  // CLI11 reads from the back.
   reversed.insert(reversed.end(), path.rbegin(), path.rend());

@@ -8,8 +8,28 @@
 #include "base/json.h"
 #include "external_storage/s3/http.h"
 #include "proto/pdpb.pb.h"
+#include "proto/rutile/node.pb.h"
 
 namespace rutile::cmd {
+
+Status SelectUpgradedNode(ClientSession& session) {
+  StatusRequest request;
+  request.set_brief(true);
+  for (std::size_t left = session.flags().EndpointList().size(); left > 0; --left) {
+    const auto bytes = session.CallAny("/rutile.Node/Status", request, "is not a node", Seconds(1));
+    // The HTTP request may need fewer rights.
+    if (!bytes.ok()) return client::IsDenial(bytes.status()) ? Status() : bytes.status();
+    StatusResponse response;
+    if (response.ParseFromString(bytes.value())) {
+      const auto status = ParseJson<nlohmann::json>(response.json());
+      if (status.contains("health") && status["health"].contains("survival")) return {};
+    }
+    session.SkipLastAddress();
+  }
+  return Status(
+      Code::kUnimplemented,
+      "every endpoint that responds runs an earlier release; give an upgraded node as --endpoint");
+}
 
 Result<nlohmann::json> CallPdHttp(ClientSession& session, const std::string& method,
                                   const std::string& target, const std::string& body) {

@@ -88,13 +88,14 @@ class Accidents(ClusterTest):
                 ('put a 9', '', 'has a value of 1 bytes'), ('delete a', '', "delete the key 'a'"),
                 ('delete-range a c', '', "2 raw keys, from 'a' to 'b'"),
                 ('batch-put', 'a 9\nd 9\n', '2 pairs, 1 of them'), ('txn', 'put a 9\n', 'commit 1 writes'),
-                ('gc --life 90m', '', '1h30m ago'), ('node remove n1', '', 'remove n1'),
+                ('gc --life 90m', '', '1h30m ago'),
                 ('node replace n1 n2', '', 'remove n1'), ('node replicas 5', '', 'keep 5 replicas'),
                 (f'region remove-peer 2 {peer}', '', 'the voter on store'),
                 (f'region rebuild-peer 2 {peer} --json', '', '"dry_run":true'),
                 ('keyspace set-state DEFAULT DISABLED', '', 'to DISABLED'), ('config set gc-life 1m', '', 'to 60000'),
                 ('access remove-user ada', '', 'user ada'), ('access remove-role readers', '', '1 grants')):
             self.assertIn(words, self.ok(*line.split(), '--dry-run', stdin=stdin))
+        self.assert_error(run('node', 'remove', 'n1', '--dry-run', at=self.at), 1, 'only 0 other nodes')
         self.assertEqual(state(), before)
 
     def test_batch_put_resumes_only_with_the_same_input_and_cluster(self):

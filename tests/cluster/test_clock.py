@@ -27,6 +27,7 @@ class WrongClock(BackupTest):
         # libfaketime hangs with jemalloc, so the system's allocator comes first.
         restart({'LD_PRELOAD': f'{libraries[0]} libstdc++.so.6 libc.so.6', 'FAKETIME': '+36h',
                  'DONT_FAKE_MONOTONIC': '1', 'FAKETIME_FORCE_MONOTONIC_FIX': '0'})
+        self.assertIn('behind the wall clock', self.assert_ok(run('node', 'accept-clock', '--dry-run', at=at)).stdout)
         self.assert_ok(run('get', 'lease', at=at), 'v\n')
         self.assert_ok(run('node', 'accept-clock', at=at))
         self.assertEqual(run('get', 'lease', at=at).returncode, 1)

@@ -90,6 +90,7 @@ class Help(ClusterTest):
                             '--endpont h:1 get k': "'--endpoint'", 'get --rev k': "unknown flag '--rev'"}.items():
             self.assert_error(plain('__parse', *line.split()), 2, words, '--help')
         self.assertNotIn('did you mean', plain('frobnicate').stderr)
+        self.assert_ok(plain('region', '--help', '--endpoint', '127.0.0.1:1'), plain('region', '--help').stdout)
 
     def test_a_wrong_value_gets_a_hint(self):
         for line, words in {'events --kind ,': 'names none of election, ',

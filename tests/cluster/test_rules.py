@@ -208,26 +208,38 @@ class Commands(RuleTest):
         self.assert_ok(self.rule('remove few'))
         wait_until('the outer rule', lambda: self.layout(few) == ('d', 'bcd', 'a'))
         self.assert_ok(run('get', 'hot:1', at=endpoints(self.nodes)), 'v\n')
+        self.assert_ok(run('node', 'drain', 'n4', '--wait-seconds', '0', '--timeout', '100s', at=self.at.address))
+        wait_until('the warning', lambda: 'for its leader are drained' in run('status', at=self.at.address).stdout)
+        wait_until('the state', lambda: self.states().get('hot') == 'unsatisfied')
 
     def test_a_node_that_two_rules_need_together_cannot_be_removed(self):
         self.start_zones('aabc')
         self.send('POST', BUNDLES, [bundle(100, {'role': 'leader', **on('zone', 'a')}, on('zone', 'a'), {})])
         wait_until('the table', lambda: self.state(100) == 'REPLICATED')
         self.assertIn('placement rule TiDB_DDL_100', self.send('DELETE', 'store/1', status=400))
+        self.assert_error(self.rule('set r --all --on zone=A,zone=b,dsik!=ssd --dry-run'), 0,
+                          'no node has zone=A', 'the nodes with zone=a', 'no node has the label dsik')
+        self.assert_ok(run('node', 'remove', 'n4', '--dry-run', '--timeout', '100s', at=self.at.address))
         self.send('DELETE', 'store/4')
 
     @without('keyspaces')
     def test_mistakes_are_explained(self):
         self.start()
+        self.assert_error(self.rule('set raw --prefix a'), 0, 'warning: the prefix is raw')
+        self.assert_error(self.rule('set tie --prefix a --dry-run'), 0, 'rule tie overrides rule raw')
+        self.assert_error(self.rule('set raw --prefix a --txn --dry-run'), 0, 'merge-after')
+        self.assert_error(self.rule('remove raw'), 0, 'merge-after')
         self.assert_ok(run('txn', stdin='put k v\n', at=self.at.address))
         for line, code, words in (
                 ('set r', 2, '--prefix'), ('set pd --all', 2, 'name'), ('set r --all --on =a', 2, 'KEY=VALUE'),
-                ('set r --keyspace DEFAULT', 2, 'v1'), ('set r --all --on disk', 1, 'any store'),
+                ('set r --keyspace DEFAULT', 2, 'v1'), ('set r --all --on disk', 1, '3 voters on disk'),
+                ('set r --all --on disk --dry-run', 1, 'no node is suitable'), ('remove a/b', 1, 'no rule a/b'),
                 ('set r --prefix k', 1, '--txn'), ('remove r', 1, 'no rule r'), ('remove pd', 2, 'default')):
             with self.subTest(line):
                 self.assert_error(self.rule(line), code, words)
         planned = self.assert_ok(self.rule('set r --all --isolate host --dry-run'))
         self.assertIn('across zone,host, at most one per host', planned.stdout)
+        self.assertIn('no node has the label host', planned.stderr)
         self.assertEqual(self.names(), ['pd/default'])
         self.assert_ok(self.rule('set r --prefix k --txn'), 'set rule r for [k, l): 3 voters\n')
         wait_until('the split', lambda: wire.memcomparable('l') in wire.boundaries(self.at.address))
@@ -241,7 +253,8 @@ class Secured(RuleTest):
     def test_only_an_admin_places_a_keyspace(self):
         self.start()
         address = self.at.address
-        self.assert_ok(self.rule('set shop --keyspace DEFAULT --replicas 1'))
+        self.assert_ok(self.rule('set shop --keyspace DEFAULT --replicas 1'),
+                       'set rule shop for the keyspace with id 0: 1 voter\n')
         expected = {wire.memcomparable(f'{mode}\0\0{end}') for mode in 'rx' for end in '\0\1'}
         wait_until('the split', lambda: expected <= set(wire.boundaries(address)))
         self.assert_error(run('rule', 'set', 'r', '--prefix', 'k', '--txn', at=address), 2, '--keyspace')

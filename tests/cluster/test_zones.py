@@ -3,6 +3,7 @@ import json
 
 import harness
 from harness import Cluster, ClusterTest, run, wait_until
+from test_statistics import request
 
 
 class ZonesTest(ClusterTest):
@@ -62,6 +63,7 @@ class Labels(ZonesTest):
 
         self.assert_error(self.refused('--label', 'rack'), 2, 'KEY=VALUE')
         self.assert_error(self.refused('--label', 'zone=a', '--zone', 'b'), 2, 'different zones')
+        self.assert_error(self.rutile('node', 'label', 'n1', '--remove', 'nope'), 1, 'no label nope')
         self.assert_error(self.rutile('node', 'label', 'n9', 'a=b'), 1, 'no node n9')
         self.assert_error(self.rutile('node', 'can-stop', '--zone', 'x'), 1, 'no node has zone=x')
         self.assert_error(self.rutile('node', 'can-stop'), 2, '--zone')
@@ -97,9 +99,19 @@ class Labels(ZonesTest):
         self.await_labels(nodes[2], zone='c')
 
     def test_a_node_that_a_rule_needs_is_not_removed(self):
-        self.found('ab', founders=('--replicas', '1'))
+        nodes = self.found('ab', founders=('--replicas', '1'))
+        # Only one of the nodes has the transactional data that forbids a raw boundary.
+        self.assert_ok(self.rutile('txn', stdin='put k v\n'))
+        raw = json.dumps({'group_id': 'g', 'id': 'r', 'start_key': '74', 'role': 'voter', 'count': 1})
+        for node in nodes:
+            answer = wait_until(
+                'an answer', lambda: (got := request(node, 'POST', '/pd/api/v1/config/rule', raw))[0] < 503 and got)
+            self.assertIn('should be encoded', answer[1])
+
         wait_until('the rule', lambda: self.rutile('rule', 'set', 'pinned', '--all', '--on', 'zone=b').returncode == 0)
         self.assert_error(self.rutile('node', 'remove', 'n2'), 1, 'placement rule', 'pinned')
+        self.assert_error(self.rutile('node', 'remove', 'n2', '--dry-run'), 1, 'placement rule', 'pinned')
+        self.assert_error(self.rutile('node', 'replicas', '1'), 0, 'applies to no keys')
         self.assert_ok(self.rutile('node', 'label', 'n2', 'zone=a'))
         self.await_status('cannot be satisfied')
         self.await_status('health:   healthy, 1 warning')

@@ -186,6 +186,14 @@ void SetNodeState(Placement& placement, const std::string& node, StoreState stat
   });
 }
 
+std::string FindRemovalObstacle(const Placement& placement, const std::string& node) {
+  const std::vector<StoreStatus> stores = placement.Stores();
+  const StoreStatus* found = FindStore(stores, node);
+  if (found == nullptr) return "there is no node " + node;
+  if (SuccessorOf(placement, stores, *found) != nullptr) return {};
+  return CheckStateChange(placement, stores, *found, StoreState::kDecommissioning);
+}
+
 void SetReplicas(Placement& placement, std::uint64_t replicas, UniqueFunction<void(Status)> done) {
   constexpr std::uint64_t kMax = placement::kMaxReplicas;
   if (replicas == 0 || replicas > kMax) {

@@ -14,6 +14,8 @@ namespace rutile::rpc {
 // change is unsafe for the cluster, and kUnavailable if the caller should retry.
 void SetNodeState(placement::Placement& placement, const std::string& node,
                   placement::StoreState state, UniqueFunction<void(Status)> done);
+// Returns why SetNodeState() would not decommission `node`, or an empty string if it would.
+std::string FindRemovalObstacle(const placement::Placement& placement, const std::string& node);
 // Sets the number of replicas of every region. `done` receives kInvalidArgument if the number is
 // out of range, and kUnavailable if the caller should retry.
 void SetReplicas(placement::Placement& placement, std::uint64_t replicas,

@@ -74,11 +74,12 @@ Result<placement::RulePatch> EditDefaultRule(const ReplicationChange& change,
   return placement::RulePatch{.rules = {rule}};
 }
 
-Result<HttpResponse> SetReplicationConfig(node::Node& node, const HttpRequest& request) {
+Result<HttpResponse> SetReplicationConfig(StoreCaller& stores, const HttpRequest& request) {
+  node::Node& node = stores.node();
   constexpr char kSuccess[] = "The config is updated.";
   RUTILE_ASSIGN_OR_RETURN(const ReplicationChange change, ParseReplicationConfig(request.body));
   if (change.location_labels || change.isolation_level) {
-    return UpdateRules(node, /*guard=*/nullptr, request, kSuccess,
+    return UpdateRules(stores, /*guard=*/nullptr, request, kSuccess,
                        std::bind_front(EditDefaultRule, change));
   }
   if (change.replicas) {
@@ -90,23 +91,23 @@ Result<HttpResponse> SetReplicationConfig(node::Node& node, const HttpRequest& r
   return HttpMessage(200, kSuccess);
 }
 
-Result<HttpResponse> SetPdConfig(node::Node& node, Guard* guard, const HttpRequest& request) {
-  if (request.Param("ttlSecond")) return SetTemporaryConfig(node, request);
+Result<HttpResponse> SetPdConfig(Guard* guard, StoreCaller& stores, const HttpRequest& request) {
+  if (request.Param("ttlSecond")) return SetTemporaryConfig(stores.node(), request);
   if (guard != nullptr) {
     if (auto denial = AuthorizeHttp(*guard, request, kOperatorRights)) return *std::move(denial);
   }
-  return SetReplicationConfig(node, request);
+  return SetReplicationConfig(stores, request);
 }
 
 // FLASHBACK CLUSTER reads the merge limit, sets it to zero, and restores it at the end.
-Result<HttpResponse> SetScheduleConfig(node::Node& node, const HttpRequest& request) {
-  if (request.Param("ttlSecond")) return SetTemporaryConfig(node, request);
+Result<HttpResponse> SetScheduleConfig(StoreCaller& stores, const HttpRequest& request) {
+  if (request.Param("ttlSecond")) return SetTemporaryConfig(stores.node(), request);
   RUTILE_ASSIGN_OR_RETURN(const auto limit, ParseScheduleConfig(request.body));
   const auto edit = [&limit](const CurrentRules&, schedule::SchedulingRules* rules) {
     rules->merge_limit = limit;
     return placement::RulePatch();
   };
-  return UpdateRules(node, /*guard=*/nullptr, request, "The config is updated.", edit);
+  return UpdateRules(stores, /*guard=*/nullptr, request, "The config is updated.", edit);
 }
 
 ConfigJson PdConfig(node::Node& node, const PdApiOptions& options) {
@@ -163,7 +164,8 @@ HttpResponse GetTikvConfig(const node::Node& node, const PdApiOptions& options,
 
 }  // namespace
 
-void AddPdConfigRoutes(PdApi& api, node::Node& node) {
+void AddPdConfigRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
+  node::Node& node = stores->node();
   api.Get("config", [&node, options = api.options()](const HttpRequest&) {
     return HttpResponse{.body = DumpJson(PdConfig(node, options))};
   });
@@ -181,11 +183,9 @@ void AddPdConfigRoutes(PdApi& api, node::Node& node) {
                                                      RegionBytesOf(options))};
       });
   api.ClientChange("POST", "config", kRuleRights,
-                   std::bind_front(SetPdConfig, std::ref(node), api.options().guard));
-  api.ClientChange("POST", "config/schedule", kRuleRights,
-                   std::bind_front(SetScheduleConfig, std::ref(node)));
-  api.OperatorChange("POST", "config/replicate",
-                     std::bind_front(SetReplicationConfig, std::ref(node)));
+                   WithStores(stores, std::bind_front(SetPdConfig, api.options().guard)));
+  api.ClientChange("POST", "config/schedule", kRuleRights, WithStores(stores, SetScheduleConfig));
+  api.OperatorChange("POST", "config/replicate", WithStores(stores, SetReplicationConfig));
   api.Reject("POST", "/config", "Rutile does not support TiKV's settings; use `rutile config set`");
 }
 

@@ -78,7 +78,7 @@ Result<HttpResponse> PatchLabelRules(Guard* guard, StoreCaller& stores, const Ht
   }
   RUTILE_ASSIGN_OR_RETURN(
       HttpResponse response,
-      UpdateRules(stores.node(), guard, request, "Update region label rules successfully.",
+      UpdateRules(stores, guard, request, "Update region label rules successfully.",
                   std::bind_front(ApplyLabelRulePatch, std::cref(patch))));
   if (response.status != 200) return response;
   for (const std::string& key : boundaries) {

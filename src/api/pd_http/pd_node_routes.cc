@@ -239,11 +239,20 @@ Result<HttpResponse> GetOutage(node::Node& node, const HttpRequest& request) {
   return HttpResponse{.body = OutageJson(node.health().PredictOutage(stopped, doubted))};
 }
 
+// This route is Rutile's own, and serves `rutile node remove --dry-run`.
+Result<HttpResponse> GetRemovable(placement::Placement& placement, const HttpRequest& request) {
+  RUTILE_RETURN_IF_ERROR(AwaitCurrentState(placement).status());
+  const std::string obstacle = FindRemovalObstacle(placement, request.captures[0]);
+  return obstacle.empty() ? HttpMessage(200, "The store can be removed.")
+                          : HttpMessage(400, obstacle);
+}
+
 void AddStoreRoutes(PdApi& api, node::Node& node) {
   placement::Placement& placement = node.placement();
   api.Get("stores", [&node](const HttpRequest& request) { return ListStores(node, request); });
   api.Get("stores/check", std::bind_front(ListStoresByStateName, std::ref(node)));
   api.Get("stores/outage", std::bind_front(GetOutage, std::ref(node)));
+  api.GetBlocking("store/{}/removable", std::bind_front(GetRemovable, std::ref(placement)));
   api.Get("store/{}", [&node](const HttpRequest& request) -> Result<HttpResponse> {
     RUTILE_ASSIGN_OR_RETURN(const StoreId id, ParseStoreId(request.captures[0]));
     for (const StoreStatus& store : node.placement().Stores(/*with_tombstones=*/true)) {

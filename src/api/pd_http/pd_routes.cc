@@ -82,8 +82,8 @@ HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   }
   PdApi api(service.router, options);
   AddClusterRoutes(api, node);
-  AddPdConfigRoutes(api, node);
   const auto stores = std::make_shared<StoreCaller>(node, options.connect);
+  AddPdConfigRoutes(api, stores);
   AddPdNodeRoutes(api, stores);
   AddPdOperatorRoutes(api, stores);
   AddPdSafePointRoutes(api, node);

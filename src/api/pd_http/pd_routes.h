@@ -35,7 +35,7 @@ void AddPdOperatorRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores)
 void AddPdSafePointRoutes(PdApi& api, node::Node& node);
 void AddPdTimestampRoutes(PdApi& api, node::Node& node);
 void AddPdPauseRoutes(PdApi& api, node::Node& node);
-void AddPdConfigRoutes(PdApi& api, node::Node& node);
+void AddPdConfigRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdRegionCheckRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdHotRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);

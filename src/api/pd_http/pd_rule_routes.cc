@@ -175,15 +175,16 @@ void AddRuleQueries(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   add("config/placement-rule", &RuleQuery::Bundles);
 }
 
-void AddRuleChanges(PdApi& api, node::Node& node) {
-  const auto add = [&node](PdApi& to, const char* method, const char* pattern,
-                           Result<RulePatch> (RuleRequest::*plan)() const, const char* action) {
+void AddRuleChanges(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
+  const auto add = [&stores](PdApi& to, const char* method, const char* pattern,
+                             Result<RulePatch> (RuleRequest::*plan)() const, const char* action) {
     Guard* const guard = to.options().guard;
-    to.ClientChange(method, pattern, kRuleRights, [=, &node](const HttpRequest& request) {
+    to.ClientChange(method, pattern, kRuleRights, [=](const HttpRequest& request) {
       const auto edit = [&](const CurrentRules& current, schedule::SchedulingRules*) {
         return (RuleRequest{request, current.rules}.*plan)();
       };
-      return UpdateRules(node, guard, request, std::string(action) + " successfully.", edit);
+      return UpdateRules(*stores, guard, request, std::string(action) + " successfully.", edit,
+                         request.Param("dry_run").has_value());
     });
   };
   PdApi large = api.WithLargeBodies();
@@ -203,7 +204,7 @@ void AddRuleChanges(PdApi& api, node::Node& node) {
 
 void AddPdRuleRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   AddRuleQueries(api, stores);
-  AddRuleChanges(api, stores->node());
+  AddRuleChanges(api, stores);
 }
 
 }  // namespace rutile::rpc

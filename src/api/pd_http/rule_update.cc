@@ -3,15 +3,16 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "api/pd_http/statistics_calls.h"
 #include "base/diagnostics/event.h"
 #include "base/hex.h"
 #include "codec/memcomparable.h"
-#include "kv/split_keys.h"
 #include "node/health/health_monitor.h"
 #include "placement/rules/rule_change.h"
 
@@ -42,19 +43,42 @@ std::string FindEffectOnRegions(const placement::RuleSet& rules, const RulePatch
   return {};
 }
 
+// Returns whether the cluster has keyspaces or transactional data. Some replica of every region
+// must answer to rule that out.
+Result<bool> NeedsEncodedBoundaries(StoreCaller& stores) {
+  if (stores.node().identity().api == codec::ApiVersion::kV2) return true;
+  std::map<StoreId, RegionStatisticsRequest> requests;
+  for (const StoreId store : stores.StoresWithStatistics())
+    requests[store].add_keys_of(kAnyTransactionalKey);
+  const auto responses =
+      stores.Call(kGetRegionsCall, requests, kStatisticsTimeout, LocalRegionStatistics);
+  for (const auto& [store, response] : responses) {
+    const auto count = response.keys().find(kAnyTransactionalKey);
+    if (count != response.keys().end() && count->second != 0) return true;
+  }
+  const auto has_answered = [&](const store::Peer& peer) { return responses.contains(peer.store); };
+  for (const placement::Route& route : stores.placement().regions().ScanRoutes("", "", 0)) {
+    if (std::ranges::any_of(route.region.peers, has_answered)) continue;
+    return Status(Code::kUnavailable,
+                  fmt::format("a raw boundary needs a cluster without transactional data, and no "
+                              "node of region {} answers; see `rutile status`",
+                              route.region.id.value()));
+  }
+  return false;
+}
+
 // A boundary must not separate the versions of a key, and the clients must be able to decode it.
-Status CheckRuleBoundaries(const node::Node& node, const RulePatch& patch) {
+Status CheckRuleBoundaries(StoreCaller& stores, const RulePatch& patch) {
   std::optional<bool> needs_encoding;
-  const auto check = [&](const KeyRange& range) {
+  const auto check = [&](const KeyRange& range) -> Status {
     for (const std::string* key : {&range.lower, &range.upper}) {
       std::string_view rest = *key;
       const bool has_encoded_prefix = codec::DecodeMemcomparable(&rest).has_value();
       if (rest.empty()) continue;
       if (!needs_encoding) {
-        needs_encoding = node.identity().api == codec::ApiVersion::kV2 ||
-                         kv::NeedsEncodedSplitKeys(*node.engine().GetSnapshot());
+        RUTILE_ASSIGN_OR_RETURN(needs_encoding, NeedsEncodedBoundaries(stores));
       }
-      if (!has_encoded_prefix && !*needs_encoding) continue;
+      if (!has_encoded_prefix && needs_encoding == false) continue;
       return Status(
           Code::kInvalidArgument,
           fmt::format("the key {:.200} should be encoded as one memcomparable string, because "
@@ -146,10 +170,11 @@ Result<CurrentRules> ReadCurrentRules(node::Node& node) {
   return current;
 }
 
-Result<HttpResponse> UpdateRules(node::Node& node, Guard* guard, const HttpRequest& request,
-                                 std::string_view success, const RuleEdit& edit) {
+Result<HttpResponse> UpdateRules(StoreCaller& stores, Guard* guard, const HttpRequest& request,
+                                 std::string_view success, const RuleEdit& edit, bool is_dry_run) {
   // Each lost race means that another request has succeeded.
   constexpr int kMaxAttempts = 64;
+  node::Node& node = stores.node();
   placement::Placement& placement = node.placement();
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     RUTILE_ASSIGN_OR_RETURN(const CurrentRules current, ReadCurrentRules(node));
@@ -165,13 +190,14 @@ Result<HttpResponse> UpdateRules(node::Node& node, Guard* guard, const HttpReque
       }
       RUTILE_RETURN_IF_ERROR(
           AwaitClusterVersion(placement, placement::cluster_version::kPlacementRules));
-      RUTILE_RETURN_IF_ERROR(CheckRuleBoundaries(node, patch));
+      RUTILE_RETURN_IF_ERROR(CheckRuleBoundaries(stores, patch));
       RUTILE_RETURN_IF_ERROR(CheckRulesMatchStores(placement, patch));
     }
     RUTILE_ASSIGN_OR_RETURN(
         const placement::ChangeRules change,
         PlanRuleUpdate(current, std::move(patch), std::move(scheduling), !effect.empty()));
     if (change.patch.empty() && !change.put) return HttpMessage(200, "There is nothing to change.");
+    if (is_dry_run) return HttpMessage(200, "The change is valid, and was not made.");
     RUTILE_ASSIGN_OR_RETURN(const bool is_done, CommitRuleUpdate(placement, current, change));
     if (!is_done) continue;
     if (!effect.empty()) {

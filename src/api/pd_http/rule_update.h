@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "api/pd_http/pd_api.h"
+#include "api/pd_http/store_caller.h"
 #include "node/node.h"
 #include "placement/rules/rule_set.h"
 #include "schedule/plan/scheduling_rules.h"
@@ -30,8 +31,9 @@ using RuleEdit =
     std::function<Result<placement::RulePatch>(const CurrentRules&, schedule::SchedulingRules*)>;
 
 // Applies `edit` atomically, and responds with `success`. Unless `guard` is null, an edit that can
-// move or split regions needs the rights of `rutile node`.
-Result<HttpResponse> UpdateRules(node::Node& node, Guard* guard, const HttpRequest& request,
-                                 std::string_view success, const RuleEdit& edit);
+// move or split regions needs the rights of `rutile node`. A dry run only validates it.
+Result<HttpResponse> UpdateRules(StoreCaller& stores, Guard* guard, const HttpRequest& request,
+                                 std::string_view success, const RuleEdit& edit,
+                                 bool is_dry_run = false);
 
 }  // namespace rutile::rpc

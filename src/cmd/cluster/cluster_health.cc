@@ -217,6 +217,10 @@ Result<ClusterHealth> FetchHealth(ClientSession& session, node::StatusScope scop
   }
 }
 
+bool IsInDoubt(const Json& unreliable_nodes, const std::string& name) {
+  return unreliable_nodes.contains(name) && unreliable_nodes[name] != node::kHasBrokenLink;
+}
+
 Json SurvivalOf(const ClusterHealth& cluster) {
   const auto health_of = [](const MemberResponse& member) {
     return member.status.ok()
@@ -229,7 +233,8 @@ Json SurvivalOf(const ClusterHealth& cluster) {
   for (const MemberResponse& member : cluster.members) {
     if (health_of(member).value("ready", false)) continue;
     const char* const why = member.status.ok() ? "is not ready" : "does not answer";
-    if (!survival["unreliable_nodes"].emplace(member.name, why).second) continue;
+    if (IsInDoubt(survival["unreliable_nodes"], member.name)) continue;
+    survival["unreliable_nodes"][member.name] = why;
     for (Json& level : survival["levels"]) {
       if (!level.value("survives", false)) continue;
       level["survives"] = false;

@@ -36,6 +36,10 @@ Result<ClusterHealth> FetchHealth(ClientSession& session, node::StatusScope scop
 // are withdrawn if they rely on a node that has not responded, or that says that it is not ready.
 nlohmann::json SurvivalOf(const ClusterHealth& cluster);
 
+// Returns whether `unreliable_nodes` of a survival has a reason against the node `name` that holds
+// whichever nodes are stopped.
+bool IsInDoubt(const nlohmann::json& unreliable_nodes, const std::string& name);
+
 // Returns "what: action" for each warning, or for each problem that is not a warning.
 std::vector<std::string> DescribeWarnings(const node::Health& health);
 std::vector<std::string> DescribeProblems(const node::Health& health);

@@ -18,6 +18,7 @@
 #include "cmd/client_session.h"
 #include "cmd/cluster/cluster_health.h"
 #include "cmd/cluster/node_versions.h"
+#include "cmd/cluster/rule_warnings.h"
 #include "cmd/commands.h"
 #include "cmd/pd_http.h"
 #include "node/health/health_json.h"
@@ -186,6 +187,13 @@ Status Remove(const NodeFlags& flags, ClientSession& session) {
     RUTILE_ASSIGN_OR_RETURN(const Json cluster, FetchCluster(session));
     const Json* node = FindListedNode(cluster, flags.node);
     if (node == nullptr) return NoSuchNode(flags.node);
+    // A replacement that has yet to join would change the answer.
+    const bool has_all_nodes =
+        flags.replacement.empty() || FindListedNode(cluster, flags.replacement) != nullptr;
+    if (has_all_nodes && SelectUpgradedNode(session).ok()) {
+      const std::string target = fmt::format("store/{}/removable", (*node)["store_id"].dump());
+      RUTILE_RETURN_IF_ERROR(CallPdHttp(session, "GET", target).status());
+    }
     return PrintDryRun("remove " + flags.node + ", if other nodes can take its " +
                        DescribeReplicas(*node));
   }
@@ -196,12 +204,15 @@ Status Remove(const NodeFlags& flags, ClientSession& session) {
 Status SetReplicaCount(const NodeFlags& flags, ClientSession& session) {
   if (flags.is_dry_run) {
     RUTILE_ASSIGN_OR_RETURN(const Json cluster, FetchCluster(session));
+    WarnIfDefaultRuleIsOverridden(session);
     return PrintDryRun(fmt::format("keep {} replicas of each region instead of {}", flags.replicas,
                                    cluster["replicas"].dump()));
   }
   SetNodeRequest request;
   request.set_replicas(flags.replicas);
-  return SetNode(session, request);
+  RUTILE_RETURN_IF_ERROR(SetNode(session, request));
+  WarnIfDefaultRuleIsOverridden(session);
+  return {};
 }
 
 // Waits for the new node to join, then removes the old one.
@@ -321,7 +332,15 @@ Result<int> List(NodeFlags flags) {
   return ExitCodeOf(health);
 }
 
-Status AcceptClock(const NodeFlags& /*flags*/, ClientSession& session) {
+Status AcceptClock(const NodeFlags& flags, ClientSession& session) {
+  RUTILE_RETURN_IF_ERROR(SelectUpgradedNode(session));
+  RUTILE_ASSIGN_OR_RETURN(const ClusterHealth cluster, FetchHealth(session, {.is_brief = true}));
+  std::string offset = "no node reports that the cluster time differs from the wall clock";
+  for (const node::HealthProblem& one : cluster.health.problems) {
+    if (one.problem.kind == "cluster_time_off") offset = one.problem.what;
+  }
+  PrintNow(offset);
+  if (flags.is_dry_run) return PrintDryRun("set the cluster time to the wall clock");
   return CallPdHttp(session, "POST", "admin/accept-clock", "{}").status();
 }
 
@@ -341,6 +360,12 @@ Status LabelNode(const NodeFlags& flags, ClientSession& session) {
   const Json* named = FindListedNode(cluster, flags.node);
   if (named == nullptr && !flags.node.empty()) return NoSuchNode(flags.node);
   if (named != nullptr && !changes.empty()) {
+    for (const auto& [key, value] : changes) {
+      if (!value.empty() || LabelsOfListed(*named).contains(key)) continue;
+      return Status(Code::kNotFound, fmt::format("node {} has no label {}; see `rutile node label`",
+                                                 flags.node, key));
+    }
+    RUTILE_RETURN_IF_ERROR(SelectUpgradedNode(session));
     const std::string target = fmt::format("store/{}/label", (*named)["store_id"].dump());
     RUTILE_RETURN_IF_ERROR(CallPdHttp(session, "POST", target, DumpJson(Json(changes))).status());
   }
@@ -379,8 +404,8 @@ Result<std::set<std::string>> SelectNodes(const NodeFlags& flags, const Json& cl
     for (const Json& listed : cluster["nodes"]) {
       const node::InDomain match = node::IsInDomain(LabelsOfListed(listed), domain);
       const std::string name = listed["name"];
-      if (match == node::InDomain::kMaybe)
-        unreliable->emplace(name, "lacks a label, so it may belong to " + text);
+      if (match == node::InDomain::kMaybe && !IsInDoubt(*unreliable, name))
+        (*unreliable)[name] = "lacks a label, so it may belong to " + text;
       if (match != node::InDomain::kYes) continue;
       names.insert(name);
       is_found = true;
@@ -404,16 +429,11 @@ Result<Json> FetchOutage(const NodeFlags& flags, ClientSession& session,
   for (const Json& node : cluster["nodes"]) {
     const std::string name = node["name"];
     if (names.contains(name)) query.push_back("stop=" + node["store_id"].dump());
-    if (unreliable.contains(name)) query.push_back("doubt=" + node["store_id"].dump());
+    if (IsInDoubt(unreliable, name)) query.push_back("doubt=" + node["store_id"].dump());
   }
+  RUTILE_RETURN_IF_ERROR(SelectUpgradedNode(session));
   Result<Json> outage =
       CallPdHttp(session, "GET", fmt::format("stores/outage?{}", fmt::join(query, "&")));
-  if (outage.status().code() == Code::kNotFound) {
-    return Status(
-        Code::kUnimplemented,
-        fmt::format("the node at {} runs an earlier release; give an upgraded one as --endpoint",
-                    session.last_address()));
-  }
   if (outage.ok()) outage.value().update({{"nodes", names}, {"unreliable_nodes", unreliable}});
   return outage;
 }
@@ -526,10 +546,11 @@ void AddNode(CLI::App& app, int* exit_code) {
                         [](const NodeFlags& given, ClientSession& session) {
                           return SetState(session, given.node, SetNodeRequest::SERVING);
                         }));
-  add("accept-clock", "Set the cluster time to the nodes' wall clocks; keys expire accordingly",
-      AcceptClock);
+  CLI::App* clock =
+      add("accept-clock", "Set the cluster time to the nodes' wall clocks; keys expire accordingly",
+          AcceptClock);
   CLI::App* replicas = add("replicas", "Set the number of replicas per region", SetReplicaCount);
-  for (CLI::App* command : {node->get_subcommand("remove"), replace, replicas}) {
+  for (CLI::App* command : {node->get_subcommand("remove"), replace, replicas, clock}) {
     AddDryRun(*command, &flags->is_dry_run);
   }
   replicas

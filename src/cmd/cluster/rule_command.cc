@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -16,9 +17,11 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "cmd/cluster/region_key.h"
+#include "cmd/cluster/rule_warnings.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "cmd/pd_http.h"
+#include "codec/api_version.h"
 #include "codec/memcomparable.h"
 #include "external_storage/s3/http.h"
 #include "placement/cluster/move.h"
@@ -51,7 +54,8 @@ struct RuleFlags {
 };
 
 std::string BundleRoute(const std::string& name) {
-  return "config/placement-rule/" + external::s3::EncodePath(name);
+  return "config/placement-rule/" +
+         CLI::detail::find_and_replace(external::s3::EncodePath(name), "/", "%2F");
 }
 
 // Parses KEY=VALUE, KEY!=VALUE, KEY and !KEY, and adds them to `constraints`. Several values of one
@@ -173,6 +177,26 @@ std::string DescribeRuleReplicas(const RuleJson& rule) {
   return isolation.empty() ? text : fmt::format("{}, at most one per {}", text, isolation);
 }
 
+// Returns the id of the keyspace if each rule is for all of its raw or transactional keys.
+std::optional<std::uint32_t> FindWholeKeyspace(const RuleJson& bundle) {
+  const std::string start = FromHex(bundle["rules"].front().value("start_key", "")).value_or("");
+  if (start.size() < codec::kKeyspacePrefixBytes) return std::nullopt;
+  std::uint32_t id = 0;
+  for (std::size_t i = 1; i < codec::kKeyspacePrefixBytes; ++i)
+    id = id << 8U | static_cast<unsigned char>(start[i]);
+  for (const RuleJson& rule : bundle["rules"]) {
+    const auto covers = [&](codec::KeyMode mode) {
+      return FromHex(rule.value("start_key", "")) ==
+                 codec::EncodeMemcomparable(codec::KeyspacePrefix(mode, id)) &&
+             FromHex(rule.value("end_key", "")) ==
+                 codec::EncodeMemcomparable(codec::KeyspaceEnd(mode, id));
+    };
+    if (!covers(codec::KeyMode::kRaw) && !covers(codec::KeyMode::kTransactional))
+      return std::nullopt;
+  }
+  return id;
+}
+
 // Describes the first range of a bundle, because TiDB repeats a table's rules for each partition.
 std::string DescribeRuleBundle(const RuleJson& bundle) {
   const auto keys_of = [](const RuleJson& rule) {
@@ -192,8 +216,32 @@ std::string DescribeRuleBundle(const RuleJson& bundle) {
       first.first.empty() && first.second.empty()
           ? "all keys"
           : fmt::format("[{}, {})", DescribeRuleKey(first.first), DescribeRuleKey(first.second));
-  if (!others.empty()) keys += fmt::format(" and {} more", others.size());
+  if (const auto keyspace = FindWholeKeyspace(bundle); keyspace && others.size() == 1) {
+    keys = fmt::format("the keyspace with id {}", *keyspace);
+  } else if (!others.empty()) {
+    keys += fmt::format(" and {} more", others.size());
+  }
   return fmt::format("{}: {}", keys, fmt::join(replicas, " + "));
+}
+
+// Rephrases PD's errors, whose ids and hex keys the user has not written.
+Status ExplainRuleRejection(const Status& error, const RuleJson& bundle) {
+  const auto says = [&error](std::string_view words) {
+    return error.message().find(words) != std::string_view::npos;
+  };
+  if (says("should be encoded")) {
+    return Status(error.code(),
+                  "the cluster has transactional data, and its clients could not decode the region "
+                  "boundaries of a raw prefix; use --txn");
+  }
+  for (const RuleJson& rule : bundle["rules"]) {
+    if (!says("can not match") || !says(fmt::format("rule '{}'", rule.value("id", "")))) continue;
+    return Status(
+        error.code(),
+        fmt::format("no node is suitable for {}; `rutile node label` shows and sets the labels",
+                    DescribeRuleReplicas(rule)));
+  }
+  return error;
 }
 
 Status SetPlacementRule(const RuleFlags& flags, ClientSession& session) {
@@ -202,6 +250,7 @@ Status SetPlacementRule(const RuleFlags& flags, ClientSession& session) {
     return Status(Code::kInvalidArgument,
                   "a rule's name may not be pd, begin with TiDB_ or a dot, or contain a slash");
   }
+  RUTILE_RETURN_IF_ERROR(SelectUpgradedNode(session));
   RUTILE_ASSIGN_OR_RETURN(const RuleKeys keys, FindRuleKeys(flags, session));
   RUTILE_ASSIGN_OR_RETURN(const RuleJson rules, PlanRuleReplicas(flags, session));
   RuleJson bundle = {
@@ -216,14 +265,20 @@ Status SetPlacementRule(const RuleFlags& flags, ClientSession& session) {
   }
   const std::string effect =
       fmt::format("set rule {} for {}", flags.name, DescribeRuleBundle(bundle));
+  RUTILE_RETURN_IF_ERROR(WarnAboutUnknownLabels(session, bundle));
+  RUTILE_ASSIGN_OR_RETURN(const RuleJson existing,
+                          CallPdHttp(session, "GET", "config/placement-rule"));
+  const std::string route = BundleRoute(flags.name) + (flags.is_dry_run ? "?dry_run" : "");
+  const Result<RuleJson> stored = CallPdHttp(session, "POST", route, DumpJson(bundle));
+  if (!stored.ok()) return ExplainRuleRejection(stored.status(), bundle);
+  WarnAboutNewRule(bundle, existing);
   if (flags.is_dry_run) return PrintDryRun(effect, flags.as_json);
-  RUTILE_RETURN_IF_ERROR(
-      CallPdHttp(session, "POST", BundleRoute(flags.name), DumpJson(bundle)).status());
   flags.as_json ? PrintJson(bundle) : PrintLine(effect);
   return {};
 }
 
 Status ListPlacementRules(const RuleFlags& flags, ClientSession& session) {
+  RUTILE_RETURN_IF_ERROR(SelectUpgradedNode(session));
   RUTILE_ASSIGN_OR_RETURN(RuleJson bundles,
                           CallPdHttp(session, "GET", "config/placement-rule?state"));
   if (bundles.empty()) {
@@ -255,6 +310,7 @@ Status ListPlacementRules(const RuleFlags& flags, ClientSession& session) {
 }
 
 Status RemovePlacementRule(const RuleFlags& flags, ClientSession& session) {
+  RUTILE_RETURN_IF_ERROR(SelectUpgradedNode(session));
   RUTILE_ASSIGN_OR_RETURN(RuleJson bundle, CallPdHttp(session, "GET", BundleRoute(flags.name)));
   if (!bundle.is_object() || bundle["rules"].empty()) {
     return Status(Code::kNotFound, "there is no rule " + flags.name + "; see `rutile rule list`");
@@ -265,6 +321,7 @@ Status RemovePlacementRule(const RuleFlags& flags, ClientSession& session) {
                   "with `rutile rule set NAME --all`");
   }
   const std::string rule = fmt::format("rule {} for {}", flags.name, DescribeRuleBundle(bundle));
+  WarnAboutRemovedRule(bundle);
   if (flags.is_dry_run) return PrintDryRun("remove " + rule, flags.as_json);
   RUTILE_RETURN_IF_ERROR(CallPdHttp(session, "DELETE", BundleRoute(flags.name)).status());
   flags.as_json ? PrintJson(bundle) : PrintLine("removed " + rule);

@@ -169,6 +169,7 @@ Status CheckRuleCoverage(const RuleSet& rules, std::uint64_t replicas, const Key
         if (conflict.empty()) return;
         std::string text = fmt::format("{} for range {{{}, {}}}", conflict,
                                        ToUpperHex(segment.lower), ToUpperHex(segment.upper));
+        if (segment.lower.empty() && segment.upper.empty()) text += " (all keys)";
         for (const Rule* rule : in_force) {
           text += (rule == in_force.front() ? ", which would follow " : " and ") + rule->name();
         }
