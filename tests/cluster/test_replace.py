@@ -40,6 +40,7 @@ class Replace(ClusterTest):
     def test_a_founder_with_a_new_disk_is_replaced_by_its_usual_start_command(self):
         self.start()
         first, _, third = self.nodes
+        self.assert_ok(run('node', 'label', 'n3', 'disk=ssd', at=self.at))
         third.kill()
         self.assert_error(run('node', 'remove', 'n3', at=self.at), 1, 'rutile serve --name n3 --join')
         os.rename(third.directory, self.path('old-disk'))
@@ -55,6 +56,7 @@ class Replace(ClusterTest):
         self.assertEqual(len(stores), len(set(stores)), 'the successor is also shown as the old store')
         wait_until('the old store to be removed', lambda: set(self.stores()) == {'n1', 'n2', 'n3'})
         self.assertGreaterEqual(self.stores()['n3']['store_id'], 1000)
+        self.assertEqual(self.stores()['n3']['labels'], {'disk': 'ssd'})
         wait_until('health', lambda: run('status', at=self.at).returncode == 0)
 
         third.kill()

@@ -229,6 +229,7 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     for (const placement::StoreStatus& store : conflicts) replaced.insert(store.info.id);
     if (!replaced.empty()) {
       commands_ = placement::ReplacementCommands(info_, replaced);
+      for (const placement::StoreStatus& store : conflicts) InheritLabels(store.info);
       decommissions_first_ =
           placement_.View()->cluster_version < placement::cluster_version::kMoves;
       if (decommissions_first_) {
@@ -240,6 +241,16 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
       commands_ = {placement::AddStore{info_}};
     }
     return {};
+  }
+
+  // The labels that were changed at run time describe the machine, so they outlive its disk.
+  void InheritLabels(const placement::StoreInfo& old) {
+    const placement::StoreLabels labels = placement_.View()->LabelsOf(old.id);
+    if (old.address != info_.address || labels.effective == labels.configured) return;
+    commands_.emplace(commands_.begin(), placement::SetStoreLabels{.store = info_.id,
+                                                                   .configured = labels.configured,
+                                                                   .removes_all = true,
+                                                                   .changes = labels.effective});
   }
 
   // Tries names without a limit, because an attempt fails only if another node's has succeeded.
