@@ -76,8 +76,9 @@ TEST_F(PlannedMerges, TheLearnersOfARuleMoveToTheSameStoresFirst) {
   }
   EXPECT_THAT(Sources(), IsEmpty());
   view_.policies[0].push_back({.role = placement::ReplicaRule::Role::kLearner, .count = 1});
-  using Stores = decltype(ClusterView::Region::stores);
-  for (const Stores& stores : {Stores{0, 1, 2, 4}, Stores{3, 1, 2, 0}, Stores{3, 4, 5, 1}}) {
+  using ReplicaStores = decltype(ClusterView::Region::stores);
+  for (const ReplicaStores& stores :
+       {ReplicaStores{0, 1, 2, 4}, ReplicaStores{3, 1, 2, 0}, ReplicaStores{3, 4, 5, 1}}) {
     view_.regions[1].stores = stores;
     for (int step = 0; step < 4 && Sources().empty(); ++step) {
       view_.regions[1] = After(view_.regions[1], Planner(view_, {}).Merge(kMaxMib).at(0));
