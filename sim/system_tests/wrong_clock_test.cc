@@ -110,23 +110,24 @@ class WrongClock : public ::testing::Test {
   kv::RawKv* Raw() {
     for (std::size_t i = 0; i < cluster_->size(); ++i) {
       if (!cluster_->is_up(i)) continue;
-      const auto state = cluster_->node(i)->store().GetLeaseState(store::kFirstUserRegion);
+      const auto state = cluster_->node(i)->store().GetLeaseState(region_);
       if (state && state->is_leader) return &cluster_->node(i)->raw();
     }
     return nullptr;
   }
   bool Put(std::uint64_t ttl_seconds) {
     return Await<kv::RawReply<kv::Done>>([&](const auto& done) {
-             Raw()->Put({.region = store::kFirstUserRegion}, {{"k", "v", ttl_seconds}}, done);
+             Raw()->Put({.region = region_}, {{"k", "v", ttl_seconds}}, done);
            }).index() == 0;
   }
   std::string Get() {
     const auto reply = Await<kv::RawReply<std::optional<std::string>>>(
-        [&](const auto& done) { Raw()->Get({.region = store::kFirstUserRegion}, "k", done); });
+        [&](const auto& done) { Raw()->Get({.region = region_}, "k", done); });
     if (std::holds_alternative<store::RegionError>(reply)) return "retry";
     return std::get<0>(reply).value_or("expired");
   }
 
+  RegionId region_ = store::kFirstUserRegion;
   std::uint64_t seed_ = 0;
   std::int64_t max_error_ = 0;
   std::optional<World> world_;
@@ -214,8 +215,7 @@ TEST_F(WrongClock, JumpOfOneMonotonicClockExpiresNothing) {
     while (!leads_placement && &cluster_->node(node)->raw() != Raw()) node = (node + 1) % 3;
     Oversleep(node);
     // This would replace the key if it seemed expired.
-    Raw()->CompareAndSwap({.region = store::kFirstUserRegion}, {.key = "k", .value = "stolen"},
-                          [](const auto&) {});
+    Raw()->CompareAndSwap({.region = region_}, {.key = "k", .value = "stolen"}, [](const auto&) {});
     EXPECT_NE(Get(), "expired");
     Settle();
     EXPECT_TRUE(KnowsTime(node));
@@ -246,6 +246,9 @@ TEST_F(WrongClock, UnsafeRecoveryDoesNotFollowTheSurvivorsClock) {
   const Status status = recovery.Run({.nodes = {1, 2}});
   ASSERT_TRUE(status.ok()) << status.ToString();
   Settle();
+  region_ =
+      Placement().regions().ScanRoutes("", "", 1).at(0).region.id;  // Recovery gives a new id.
+  ASSERT_NE(Raw(), nullptr);
   EXPECT_EQ(Get(), "v");
   EXPECT_THAT(TimestampError(), Near(0, 120'000));
   EXPECT_TRUE(AsksToAccept());

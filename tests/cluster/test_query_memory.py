@@ -92,9 +92,13 @@ class QueryMemory(ClusterTest):
         return timestamp[1][0] << 18 | timestamp.get(2, [0])[0]
 
     def write(self, key, value):
-        """Commits in one phase, and returns whether that worked."""
-        return 4 in self.ask('/tikvpb.Tikv/KvPrewrite', (1, message(*self.region)), (2, message((2, key), (3, value))),
-                             (3, key), (4, self.now()), (5, 3000), (13, 1))
+        """Commits in one phase, and returns whether that worked. A new leader leaves a lock instead."""
+        context, start = (1, message(*self.region)), self.now()
+        if 4 in self.ask('/tikvpb.Tikv/KvPrewrite', context, (2, message((2, key), (3, value))), (3, key), (4, start),
+                         (5, 3000), (13, 1)):
+            return True
+        self.ask('/tikvpb.Tikv/KvBatchRollback', context, (2, start), (3, key))
+        return False
 
     def query(self, kind, request, *parts):
         return self.ask('/tikvpb.Tikv/Coprocessor', (1, message(*self.region)), (2, kind), (3, request),

@@ -170,8 +170,7 @@ TEST_F(RulesTest, TheDefaultRuleAndTheReplicationFactorAreOneSetting) {
   Execute(SetReplicas{6});
   EXPECT_EQ(PolicyAt("")[0].count, 6U);
   EXPECT_FALSE(CheckProposal(*machine_.View(), EncodeCommand(SetReplicas{7})).ok());
-  EXPECT_THAT(Change({.cleared_groups = {"pd"}}),
-              ::testing::HasSubstr("no rule for range {, } (all keys)"));
+  EXPECT_THAT(Change({.cleared_groups = {"pd"}}), ::testing::HasSubstr("no rule for range {, 61}"));
   ASSERT_EQ(Change({.cleared_groups = {"pd"}, .rules = {NewRule("x", "2", {}, 2)}}), "");
   EXPECT_EQ(PolicyAt("")[0].count, 2U);
   EXPECT_FALSE(CheckProposal(*machine_.View(), EncodeCommand(SetReplicas{3})).ok());
