@@ -170,9 +170,8 @@ void ClientFlags::AddKeyspaceTo(CLI::App& command) {
 
 std::vector<std::string> ClientFlags::EndpointList() const {
   std::vector<std::string> list;
-  for (const std::string& part : CLI::detail::split(endpoints, ',')) {
-    // Allow spaces after the commas.
-    if (!Trim(part).empty()) list.push_back(ReplaceUrls(Trim(part)));
+  for (const std::string& address : SplitAddressList(endpoints)) {
+    if (!address.empty()) list.push_back(ReplaceUrls(address));
   }
   return list;
 }
