@@ -235,14 +235,19 @@ TEST_F(WrongClock, NodeThatHearsNoOtherNeverTrustsAJump) {
   EXPECT_FALSE(world_->RunUntil([this] { return KnowsTime(0); }, Seconds(60)));
 }
 
-TEST_F(WrongClock, UnsafeRecoveryDoesNotFollowTheSurvivorsClock) {
+TEST_F(WrongClock, UnsafeRecoveryRefusesWhileTheClocksDisagree) {
   Build(3);
   Restart();
   ASSERT_TRUE(Put(600));
   Settle();
-  Jump(0, kYear);
-  Restart(1);
   RecoveryOperator recovery(*world_, *cluster_);
+  for (const std::int64_t error : {kYear, -kHour}) {
+    Jump(0, error);
+    Restart(1);
+    EXPECT_THAT(recovery.Run({.nodes = {1, 2}}).ToString(),
+                ::testing::HasSubstr("Correct the wrong clock"));
+    Jump(0, -error);
+  }
   const Status status = recovery.Run({.nodes = {1, 2}});
   ASSERT_TRUE(status.ok()) << status.ToString();
   Settle();
@@ -251,7 +256,6 @@ TEST_F(WrongClock, UnsafeRecoveryDoesNotFollowTheSurvivorsClock) {
   ASSERT_NE(Raw(), nullptr);
   EXPECT_EQ(Get(), "v");
   EXPECT_THAT(TimestampError(), Near(0, 120'000));
-  EXPECT_TRUE(AsksToAccept());
 }
 
 TEST_F(WrongClock, UnsafeRecoveryAfterLongDowntimeRepeatsNoTimestamp) {

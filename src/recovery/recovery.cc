@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/units.h"
 #include "client/routing/placement_client.h"
 #include "client/txn_error.h"
 #include "recovery/range_map.h"
@@ -57,6 +58,7 @@ class Run {
   Status Execute() {
     RUTILE_RETURN_IF_ERROR(survivors_.Find(options_));
     RUTILE_RETURN_IF_ERROR(Repeat(&Run::PollUntilSettled, "nothing was changed"));
+    RUTILE_RETURN_IF_ERROR(CheckClocks());
     for (const NodeSurvey& survey : surveys_) began_ms_ = std::max(began_ms_, survey.clock_ms);
     PrintPlan();
     if (!options_.is_confirmed) return {};
@@ -123,6 +125,21 @@ class Run {
   Status PollUntilSettled() {
     RUTILE_RETURN_IF_ERROR(SurveyAndPlan(SurveyRequest::REGIONS));
     return CheckSettled();
+  }
+
+  // Following a slow clock would repeat timestamps, and following a fast one would expire keys.
+  Status CheckClocks() const {
+    constexpr Duration kMaxDoubt = Seconds(20);  // A recovery skips more timestamps than this.
+    for (const NodeSurvey& survey : surveys_) {
+      if (!plan_.placement || survey.clock_doubt <= kMaxDoubt) continue;
+      return Status(
+          Code::kFailedPrecondition,
+          fmt::format(
+              "the clocks of node {} and this machine differ by {}, and no majority can tell which "
+              "is right; nothing was changed. Correct the wrong clock, and run the command again",
+              survivors_.roster().NameOf(survey.store), FormatDuration(survey.clock_doubt)));
+    }
+    return {};
   }
 
   void PrintPlan() {

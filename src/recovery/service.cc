@@ -138,6 +138,11 @@ void HandleSurvey(node::Node& node, Duration uptime, const SurveyRequest& reques
       placement::ReadTimestampLead(*state->settings)
           .ToPhysical(node.placement().timekeeper().RecoveryMillis(request.wall_ms()));
   out->set_clock_ms(std::max(physical_ms, state->timestamp_bound_ms));
+  if (request.wall_ms() != 0 && !node.placement().timekeeper().trusted_clock().IsWallTimeKnown()) {
+    const auto [earlier, later] =
+        std::minmax({node.placement().clock().MachineWallMillis(), request.wall_ms()});
+    out->set_clock_doubt_ms(later - earlier);
+  }
   if (detail == SurveyRequest::NODES) return done();
   AddKnownRegions(node, out);
   node.store().CollectStatus([&node, detail, out, done = std::move(done)](

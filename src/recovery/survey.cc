@@ -40,6 +40,7 @@ Result<NodeSurvey> DecodeSurvey(std::string_view bytes) {
                     .pending_steps = in.pending_steps(),
                     .next_id = in.next_id(),
                     .clock_ms = in.clock_ms(),
+                    .clock_doubt = Milliseconds(static_cast<std::int64_t>(in.clock_doubt_ms())),
                     .has_lost_tombstones = in.has_lost_tombstones()};
   for (const SurveyResponse::Node& node : in.nodes()) {
     survey.nodes.push_back(

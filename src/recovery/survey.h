@@ -65,6 +65,7 @@ struct NodeSurvey {
   std::uint64_t pending_steps = 0;
   std::uint64_t next_id = 0;
   std::uint64_t clock_ms = 0;
+  Duration clock_doubt = {};
   std::vector<ReplicaState> replicas = {};
   std::vector<store::Tombstone> tombstones = {};
   bool has_lost_tombstones = false;
