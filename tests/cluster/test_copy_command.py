@@ -135,6 +135,7 @@ class Raw(CopyTest):
         self.start_pair()
         lines = [f'{key.hex()}\t{value.hex()}\t{1 + i % 6}\n' for i, (key, value) in enumerate(rows(1000).items())]
         self.assert_ok(run('batch-put', '--format', 'hex', '--ttl', at=self.source, stdin=''.join(lines)))
+        self.assert_ok(run('put', 'lasting', 'v', at=self.source))  # An empty source would be refused.
         self.copied(*SLOW)
         self.copied()
 
