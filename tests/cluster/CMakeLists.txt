@@ -118,6 +118,9 @@ foreach(file IN LISTS modules)
   set_tests_properties(features_cluster_${name} PROPERTIES ENVIRONMENT RUTILE_TEST_FEATURES=all)
 endforeach()
 
+# These tests run 21 nodes, which need both CPUs of a small machine.
+set_tests_properties(cluster_join_soak features_cluster_join PROPERTIES RUN_SERIAL ON)
+
 # scripts/test asan and tsan run this test beside the unit tests.
 set_property(TEST cluster_combined APPEND PROPERTY LABELS sanitized)
 

@@ -54,6 +54,7 @@ class LinksTest(ClusterTest):
             if command == 'txn':
                 self.watch.await_line(name)
             seconds[command] = time.monotonic() - began
+            return result.returncode
 
         use('put', 'raw', name)
         use('txn', stdin=f'put key {name}\n')
@@ -62,7 +63,9 @@ class LinksTest(ClusterTest):
         use('region list')
         use('config set', 'log-level', 'info')
         if all_commands:
-            use('region split', str(region_of(at, name)['region']), '--txn', '--at', name)
+            # A small region may split by itself between the two commands.
+            wait_until('a split', lambda: use('region split', str(region_of(at, name)['region']), '--txn', '--at', name,
+                                              codes=(0, 1)) == 0)
             use('debug-bundle', '--out', self.path(name + '.tar'), '--profile-seconds', '0')
             for command in 'gc', 'events', 'config show':
                 use(command)
