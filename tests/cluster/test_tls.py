@@ -30,6 +30,24 @@ class Tls(TlsTest):
         wait_until('a healthy cluster', lambda: run('status', *tls, at=at).returncode == 0)
         self.assert_ok(run('get', 'k', *tls, at=at), 'v\n')
 
+    def test_peers_wait_for_a_slow_handshake(self):
+        nodes = self.serving_cluster('--tls-ca', self.authority('ours'), *self.certificate('node', 'ours'))
+        nodes[2].kill()
+        host, port = nodes[2].address.split(':')
+        with socket.create_server((host, int(port))) as overloaded:
+            overloaded.settimeout(60)
+
+            def next_client_outwaits_a_ping():
+                with overloaded.accept()[0] as connection:
+                    connection.settimeout(4)
+                    try:
+                        while connection.recv(4096):
+                            pass
+                    except TimeoutError:
+                        return True
+                return False
+            wait_until('a patient handshake', next_client_outwaits_a_ping)
+
     def test_a_cluster_of_which_all_connections_are_encrypted(self):
         ca = ['--tls-ca', self.authority('ours')]
         self.authority('others')

@@ -17,7 +17,7 @@ rpc::PeerTransport::ChannelFactory PeerChannelsOn(posix::EventLoop& loop,
   options.keepalive_interval = Seconds(1);
   options.keepalive_timeout = Seconds(2);
   return [&loop, options = std::move(options)](const std::string& address) {
-    return transport::NewH2Channel(address, loop, options);
+    return transport::NewH2Channel(address, loop, options, transport::HandshakeWait::kLong);
   };
 }
 

@@ -244,10 +244,12 @@ class ClientStream final : public ClientCall {
 // the deadlines of unary calls. Calls are queued while it connects. Used only by the loop's owner.
 class Core final : public std::enable_shared_from_this<Core> {
  public:
-  Core(std::string address, posix::EventLoop& loop, const ChannelOptions& options)
+  Core(std::string address, posix::EventLoop& loop, const ChannelOptions& options,
+       HandshakeWait wait)
       : address_(std::move(address)),
         loop_(loop),
         options_(options),
+        handshake_wait_(wait),
         metadata_(MakeAuthMetadata(options.token)) {}
 
   const std::string& address() const { return address_; }
@@ -279,6 +281,7 @@ class Core final : public std::enable_shared_from_this<Core> {
   const std::string address_;
   posix::EventLoop& loop_;
   const ChannelOptions options_;
+  const HandshakeWait handshake_wait_;
   const Metadata metadata_;
   std::shared_ptr<Connection> connection_;  // It is connecting, or open for new calls.
   bool connecting_ = false;                 // Set from name resolution until the attempt ends.
@@ -378,12 +381,15 @@ void Core::TryNextAddress() {
       last_failure_ = socket.status().WithContext(address_);
       continue;
     }
+    const bool waits_long =
+        options_.tls && (probe_until_ || handshake_wait_ == HandshakeWait::kLong);
     connection_ = std::make_shared<Connection>(
         shared_from_this(), H2Connection::Options{.max_receive_bytes = options_.max_receive_bytes,
                                                   .keepalive_interval = options_.keepalive_interval,
                                                   .keepalive_timeout = options_.keepalive_timeout,
                                                   .tls = options_.tls,
-                                                  .host = HostOf(address_)});
+                                                  .host = HostOf(address_),
+                                                  .has_long_handshake = waits_long});
     connection_->Start(socket.value(), address_);
     return;
   }
@@ -449,8 +455,9 @@ void Core::ScheduleDeadlineCheck() {
 // Implements Channel by posting each call to the event loop that runs its Core. Thread-safe.
 class H2Channel final : public Channel {
  public:
-  H2Channel(const std::string& address, posix::EventLoop& loop, const ChannelOptions& options)
-      : core_(std::make_shared<Core>(address, loop, options)) {}
+  H2Channel(const std::string& address, posix::EventLoop& loop, const ChannelOptions& options,
+            HandshakeWait wait)
+      : core_(std::make_shared<Core>(address, loop, options, wait)) {}
   ~H2Channel() override {
     Run([core = core_] { core->Abandon(); });
   }
@@ -510,8 +517,8 @@ class H2Channel final : public Channel {
 }  // namespace
 
 std::unique_ptr<Channel> NewH2Channel(const std::string& address, posix::EventLoop& loop,
-                                      const ChannelOptions& options) {
-  return std::make_unique<H2Channel>(address, loop, options);
+                                      const ChannelOptions& options, HandshakeWait wait) {
+  return std::make_unique<H2Channel>(address, loop, options, wait);
 }
 
 posix::EventLoop& SharedClientLoop() {

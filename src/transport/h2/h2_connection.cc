@@ -39,6 +39,7 @@ constexpr Duration kMinKeepAliveCheckDelay = Milliseconds(100);
 // frequent pings as an attack.
 constexpr Duration kNodePingInterval = Milliseconds(500);
 constexpr Duration kNodePingTimeout = Milliseconds(1500);
+constexpr Duration kLongHandshakeTimeout = Seconds(20);
 // A ping gets this many round trips on top of its timeout, for retransmissions on a congested link.
 constexpr int kPingRoundTrips = 8;
 // Rutile identifies itself with this setting, which other implementations ignore.
@@ -799,6 +800,7 @@ Duration H2Connection::CheckKeepAlive() {
   const bool awaits_node = may_call_node && (is_connecting || !streams_.empty());
   Duration timeout = awaits_node ? kNodePingTimeout : options_.keepalive_timeout;
   if (keepalive_.is_ping_outstanding() && socket_.is_connected()) {
+    if (is_connecting && options_.has_long_handshake) timeout = kLongHandshakeTimeout;
     timeout += kPingRoundTrips * socket_.RoundTripTime();
     ReadSocket();  // If this process was paused, the reply may be waiting.
     if (!is_open()) return {};

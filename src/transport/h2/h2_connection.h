@@ -171,6 +171,9 @@ class H2Connection : public posix::EventLoop::Watcher,
     // server's certificate must match.
     std::shared_ptr<const TlsContext> tls = {};
     std::string host = {};
+    // On a client, gives the handshake more time than a ping. An overloaded server would otherwise
+    // spend all its time on handshakes that its clients have abandoned.
+    bool has_long_handshake = false;
     // On a server, allows clients to speak HTTP/1 instead; see OnHttp1().
     bool accepts_http1 = false;
   };
