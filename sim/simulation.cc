@@ -319,11 +319,14 @@ void Simulation::AwaitReconfiguration() {
   if (options_.faults.reconfigurations == 0 || HasFailed()) return;
   MembershipChanger& changer = nemesis_.changer();
   const std::uint64_t changes = changer.changes(), transfers = changer.transfers();
+  // With a replica count of one, the balancer removes the target of a transfer before it can vote.
+  const bool has_no_target =
+      cluster_.replicas() == 1 && options_.cluster.balance.plan_interval != Duration();
   changer.ForceChangeAndTransfer(AbsentNodes());
   const Duration limit = world_.Now() + options_.reconfiguration_limit;
   for (;;) {
     const bool changed = changer.changes() > changes;
-    if (HasFailed() || (changed && changer.transfers() > transfers)) break;
+    if (HasFailed() || (changed && (has_no_target || changer.transfers() > transfers))) break;
     if (world_.Now() > limit) {
       ReportViolation(std::string(changed ? "leader transfers do not succeed"
                                           : "membership changes do not succeed") +
