@@ -55,7 +55,7 @@ endif()
 # because a fuzzer runs for a fixed time. The release build optimizes less in the modules that are off the data path.
 function(rutile_optimization module variable)
   set(${variable} "" PARENT_SCOPE)
-  if(RUTILE_SANITIZE AND NOT RUTILE_FUZZ AND NOT module MATCHES "^(base|codec|raft|wal|engine|mvcc)")
+  if(RUTILE_SANITIZE AND NOT RUTILE_FUZZ AND NOT module MATCHES "^(base|codec|raft|wal|engine|mvcc|schedule)")
     set(${variable} -O0 PARENT_SCOPE)
   elseif(module MATCHES "^(${RUTILE_UNOPTIMIZED})(_|$)")
     set(${variable} -O0 PARENT_SCOPE)
