@@ -108,6 +108,7 @@ rutile_test(cop
     expr/time/time_test.cc
     limits_test.cc
     testing/golden_file.cc
+    testing/tikv_rules.cc
     types/date_time_test.cc
     types/decimal_test.cc
   DEPS base codec crypto cop proto testing)

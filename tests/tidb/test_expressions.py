@@ -3,7 +3,9 @@ import math
 
 import cases
 import random_cases
+import recorder
 import reference
+import tikv_rules
 from fixture import SCALE, SEED, SqlTest
 
 
@@ -30,16 +32,28 @@ class PushingTable(reference.Table):
 def as_from_a_store(outcome):
     """TiDB knows only three of a store's codes, and reports all others as 1105. The golden files compare those."""
     def reported(code):
-        return code if code in (0, 1292, 1365, 1690) else 1105
-    return outcome and outcome._replace(error=reported(outcome.error), warnings=sorted(map(reported, outcome.warnings)))
+        return code if code in ('1292', '1365', '1690') else '1105'
+    value, *warnings = outcome.split('~')
+    return '!' + reported(value[1:]) if value.startswith('!') else value, sorted(map(reported, warnings))
 
 
-def agree(case, ours, theirs):
-    ours, theirs = as_from_a_store(ours), as_from_a_store(theirs)
-    if ours == theirs or case.tolerance == '0' or None in (ours.value, theirs.value):
-        return ours == theirs
-    is_close = math.isclose(float(ours.value), float(theirs.value), rel_tol=float(case.tolerance))
-    return is_close and ours.warnings == theirs.warnings
+def agree(case, ours, expected):
+    if expected == tikv_rules.UNKNOWN:
+        return True
+    (value, warnings), (expected_value, expected_warnings) = as_from_a_store(ours), as_from_a_store(expected)
+    tolerance = tikv_rules.tolerance(case)
+    try:
+        is_close = tolerance > 0 and math.isclose(float(value), float(expected_value), rel_tol=tolerance)
+    except ValueError:
+        is_close = False
+    return (value == expected_value or is_close) and warnings == expected_warnings
+
+
+def inputs(case):
+    """Returns the values behind each outcome, as the rules name them."""
+    rows = [', '.join(f'{name} = {column.values[at]}' for (name, column), at in zip(case.columns, row))
+            for row in case.rows()]
+    return ['; '.join(rows[k] for k in run) for run in reference.inputs(case, range(len(rows)))[:len(rows)]] + ['all rows']
 
 
 class Expressions(SqlTest):
@@ -50,12 +64,11 @@ class Expressions(SqlTest):
             table.pushes = False
             theirs = table.outcomes(case)
             table.pushes = True
-            wrong = [(k, a, b) for k, (a, b) in enumerate(zip(table.outcomes(case), theirs)) if not agree(case, a, b)]
-            for k, ours, expected in wrong[:1]:
-                row = [f'{name} = {column.values[at]}' for indexes in case.rows()[k:k + 1]
-                       for (name, column), at in zip(case.columns, indexes)]
-                differences.append(f'{case.sql} for {", ".join(row)}\n'
-                                   f'   ours {str(ours)[:300]}\n   TiDB {str(expected)[:300]}')
+            for row, pushed, own in zip(inputs(case), table.outcomes(case), theirs):
+                ours, expected = recorder.outcome_text(pushed), tikv_rules.apply(case, row, recorder.outcome_text(own))
+                if not agree(case, ours, expected):
+                    differences.append(f'{case.sql} for {row}: want {expected}, got {ours}')
+                    break
         self.assertFalse(differences, f'{len(differences)} of {len(group)} differ:\n' + '\n'.join(differences[:60]))
 
     def test_the_queries_use_the_coprocessor_only_on_request(self):

@@ -1,11 +1,11 @@
-// Compares the coprocessor with the results of TiDB that are recorded in tests/tidb/golden/.
+// Compares the coprocessor with the results of TiDB that are recorded in tests/tidb/golden/, as
+// amended by the rules there that say where TiKV differs.
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
-#include <numeric>
 #include <set>
 #include <string>
 #include <vector>
@@ -13,6 +13,7 @@
 #include "cop/expr/signatures.h"
 #include "cop/testing/golden_file.h"
 #include "cop/testing/plans.h"
+#include "cop/testing/tikv_rules.h"
 
 namespace rutile::cop::testing {
 namespace {
@@ -45,8 +46,6 @@ class CaseRunner {
 
   Results Run(const std::vector<std::size_t>& rows) const;
   bool IsSameValue(const std::string& want, const std::string& got) const;
-  // Returns the rows that the outcome with this index covers.
-  std::vector<std::size_t> RowsOf(std::size_t outcome) const;
   // Returns the values and warnings that TiDB has computed for these outcomes, in total.
   Results Recorded(const std::vector<std::size_t>& outcomes) const;
   // Returns an empty string if the results are the same.
@@ -126,16 +125,6 @@ bool CaseRunner::IsSameValue(const std::string& want, const std::string& got) co
          std::abs(wanted - computed) <= (is_rounded ? 1e-5 : golden_.tolerance) * std::abs(wanted);
 }
 
-std::vector<std::size_t> CaseRunner::RowsOf(std::size_t outcome) const {
-  if (golden_.kind != GoldenCase::Kind::kAggregate) return {outcome};
-  const std::size_t total = golden_.rows->size();
-  const bool covers_all = outcome == total;
-  std::vector<std::size_t> rows(
-      covers_all ? total : std::min(GoldenCase::kAggregatedRows, total - outcome));
-  std::iota(rows.begin(), rows.end(), covers_all ? 0 : outcome);
-  return rows;
-}
-
 CaseRunner::Results CaseRunner::Recorded(const std::vector<std::size_t>& outcomes) const {
   Results results;
   for (const std::size_t index : outcomes) {
@@ -170,18 +159,13 @@ std::vector<std::string> CaseRunner::Differences() const {
   std::vector<std::string> differences;
   std::vector<std::size_t> succeeding;
   for (std::size_t i = 0; i < golden_.outcomes.size(); ++i) {
-    const std::vector<std::size_t> rows = RowsOf(i);
     // Even where TiDB is wrong, the coprocessor must not crash.
-    const Results got = Run(rows);
+    const Results got = Run(golden_.RowsOf(i));
     if (golden_.outcomes[i] == GoldenCase::kUnknown) continue;
     if (got.failure.empty()) succeeding.push_back(i);
     const std::string difference = Compare(Recorded({i}), got);
     if (difference.empty()) continue;
-    std::string inputs = rows.size() > GoldenCase::kAggregatedRows ? "all rows" : "";
-    for (std::size_t k = 0; rows.size() <= GoldenCase::kAggregatedRows && k < rows.size(); ++k) {
-      inputs.append(k == 0 ? "" : "; ").append((*golden_.rows)[rows[k]].sql);
-    }
-    differences.push_back(fmt::format("{}: {}", inputs, difference));
+    differences.push_back(fmt::format("{}: {}", golden_.Inputs(i), difference));
   }
   if (differences.empty() && golden_.kind != GoldenCase::Kind::kAggregate) {
     const std::string difference = Compare(Recorded(succeeding), Run(succeeding));
@@ -192,21 +176,20 @@ std::vector<std::string> CaseRunner::Differences() const {
 
 class Golden : public ::testing::TestWithParam<std::string> {};
 
-TEST_P(Golden, ResultsErrorsAndWarningsAreThoseOfTidb) {
-  constexpr std::size_t kShownRows = 3;
-  const GoldenFile file = ReadGoldenFile(GetParam());
+TEST_P(Golden, ResultsErrorsAndWarningsAreThoseOfTidbExceptWhereTikvDiffers) {
+  TikvRules rules;
+  GoldenFile file = ReadGoldenFile(GetParam());
   EXPECT_TRUE(file.is_current) << "run tests/tidb/record " << GetParam();
   EXPECT_FALSE(file.cases.empty());
   std::string report;
-  for (const GoldenCase& golden : file.cases) {
+  for (GoldenCase& golden : file.cases) {
+    rules.Apply(&golden);
     const std::vector<std::string> differences = CaseRunner(golden).Differences();
     if (differences.empty()) continue;
-    report += fmt::format("{}    ({} of {} differ; flags {}, zone {} {:+})\n", golden.sql,
+    report += fmt::format("{}    ({} of {} differ; flags {}, zone {} {:+})\n", golden.Title(),
                           differences.size(), golden.outcomes.size(), golden.scan.flags(),
                           golden.scan.time_zone_name(), golden.scan.time_zone_offset());
-    for (std::size_t i = 0; i < std::min(kShownRows, differences.size()); ++i) {
-      report += fmt::format("    {}\n", differences[i]);
-    }
+    for (const std::string& line : differences) report += fmt::format("    {}\n", line);
   }
   EXPECT_TRUE(report.empty()) << report;
 }
@@ -216,6 +199,14 @@ INSTANTIATE_TEST_SUITE_P(, Golden, ::testing::ValuesIn(GoldenGroups()), [](const
   std::ranges::replace(name, '-', '_');
   return name;
 });
+
+TEST(GoldenCoverage, EveryTikvRuleIsUsed) {
+  TikvRules rules;
+  for (const std::string& group : GoldenGroups()) {
+    for (GoldenCase& golden : ReadGoldenFile(group).cases) rules.Apply(&golden);
+  }
+  EXPECT_EQ(rules.Unused(), std::vector<std::string>());
+}
 
 TEST(GoldenCoverage, EverySignatureThatTidbPushesIsSupported) {
   const std::vector<std::string> pushed = PushedSignatures();

@@ -9,6 +9,7 @@
 #include <fstream>
 #include <iterator>
 #include <map>
+#include <numeric>
 #include <utility>
 
 #include "base/check.h"
@@ -319,6 +320,31 @@ std::string EscapeValue(std::string value) {
 }
 
 }  // namespace
+
+std::string GoldenCase::Title() const {
+  constexpr std::uint64_t kInInsert = 1 << 3;
+  std::string title = (scan.flags() & kInInsert) != 0 ? "strict " : "";
+  if (kind != Kind::kValue) title += kind == Kind::kWhere ? "where " : "aggregate ";
+  return title + sql;
+}
+
+std::vector<std::size_t> GoldenCase::RowsOf(std::size_t outcome) const {
+  if (kind != Kind::kAggregate) return {outcome};
+  const std::size_t total = rows->size();
+  const bool covers_all = outcome == total;
+  std::vector<std::size_t> covered(covers_all ? total : std::min(kAggregatedRows, total - outcome));
+  std::iota(covered.begin(), covered.end(), covers_all ? 0 : outcome);
+  return covered;
+}
+
+std::string GoldenCase::Inputs(std::size_t outcome) const {
+  if (outcome == rows->size()) return "all rows";
+  std::string inputs;
+  for (const std::size_t row : RowsOf(outcome)) {
+    inputs.append(inputs.empty() ? "" : "; ").append((*rows)[row].sql);
+  }
+  return inputs;
+}
 
 std::vector<std::string> GoldenGroups() {
   std::vector<std::string> groups;

@@ -38,6 +38,12 @@ struct GoldenCase {
   static constexpr std::string_view kUnknown = "\\?";
   static constexpr std::size_t kAggregatedRows = 3;
 
+  // Returns the SQL, after "strict", "where" and "aggregate" where they apply.
+  std::string Title() const;
+  // Return the rows that the outcome with this index covers, and their values as SQL.
+  std::vector<std::size_t> RowsOf(std::size_t outcome) const;
+  std::string Inputs(std::size_t outcome) const;
+
   Kind kind = Kind::kValue;
   std::string sql = {};
   double tolerance = 0;  // The relative difference that is allowed between reals.
