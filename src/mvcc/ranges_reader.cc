@@ -48,6 +48,8 @@ Result<std::size_t> RangesReader::ReadPoint(PairSink& sink) {
   ++finished_ranges_;
   if (auto* locked = std::get_if<KeyIsLocked>(&result)) {
     lock_ = std::move(*locked);
+  } else if (auto* newer = std::get_if<NewerRecord>(&result)) {
+    newer_record_ = std::move(*newer);
   } else if (const auto& found = std::get<std::optional<FoundValue>>(result)) {
     Emit(key, found->value, found->commit_ts, sink);
   }
@@ -82,6 +84,8 @@ Result<std::size_t> RangesReader::Scan(std::size_t max_pairs, PairSink& sink) {
     }
   } else if (auto* locked = std::get_if<KeyIsLocked>(&*item)) {
     lock_ = std::move(*locked);
+  } else if (auto* newer = std::get_if<NewerRecord>(&*item)) {
+    newer_record_ = std::move(*newer);
   } else {
     const auto& pair = std::get<Scanner::Pair>(*item);
     Emit(pair.key, pair.value, pair.commit_ts, sink);

@@ -46,9 +46,12 @@ class RangesReader {
   std::size_t largest_pair_bytes() const { return largest_pair_bytes_; }
   // Returns the key of the most recent pair, which may be from an earlier Read().
   const std::string& last_key() const { return last_key_; }
-  // Returns whether all ranges have been read or a lock blocks the read.
-  bool is_done() const { return lock_ || finished_ranges_ == options_.ranges.size(); }
+  // Returns whether all ranges have been read, or a lock or a newer record stops the read.
+  bool is_done() const {
+    return lock_ || newer_record_ || finished_ranges_ == options_.ranges.size();
+  }
   const std::optional<KeyIsLocked>& lock() const { return lock_; }
+  const std::optional<NewerRecord>& newer_record() const { return newer_record_; }
 
  private:
   const Range& range() const;
@@ -67,6 +70,7 @@ class RangesReader {
   Reader point_reader_;
   std::unique_ptr<Scanner> scanner_;  // Scans the current range. Null between ranges.
   std::optional<KeyIsLocked> lock_;
+  std::optional<NewerRecord> newer_record_;
 };
 
 }  // namespace rutile::mvcc

@@ -12,12 +12,14 @@ using engine::ColumnFamily;
 
 bool Blocks(const Lock& lock, const View& view) {
   const bool hides = lock.kind == Lock::Kind::kPut || lock.kind == Lock::Kind::kDelete;
-  return hides && !view.ignores_locks && lock.start_ts <= view.at &&
-         lock.min_commit_ts <= view.at && !view.bypassed.contains(lock.start_ts);
+  const bool may_be_visible = lock.start_ts <= view.at && lock.min_commit_ts <= view.at;
+  return hides && !view.ignores_locks && (may_be_visible || view.must_be_latest) &&
+         !view.bypassed.contains(lock.start_ts);
 }
 
 bool LatestReadBypassesLock(const Lock& lock, std::string_view lock_key, const View& view) {
-  return view.at == kMaxTimestamp && !lock.is_async_commit && LockKey(lock.primary) == lock_key;
+  return view.at == kMaxTimestamp && !view.must_be_latest && !lock.is_async_commit &&
+         LockKey(lock.primary) == lock_key;
 }
 
 Status CheckSafePoint(Timestamp at, Timestamp safe_point) {
@@ -39,6 +41,12 @@ Result<ReadResult> Reader::Get(std::string_view key, const View& view) {
     if (!value) return ReadResult(std::optional<FoundValue>());
     ++stats_.versions;
     return Found(key, {.value = *std::move(value)});
+  }
+  if (view.must_be_latest) {
+    RUTILE_ASSIGN_OR_RETURN(const std::optional<Version> newest, NewestRecord(key, kMaxTimestamp));
+    if (newest && newest->commit_ts > view.at) {
+      return ReadResult(NewerRecord{.key = std::string(key), .commit_ts = newest->commit_ts});
+    }
   }
   RUTILE_ASSIGN_OR_RETURN(std::optional<Version> version, NewestVersion(key, view.at));
   if (!version || version->write.kind == Write::Kind::kDelete) {

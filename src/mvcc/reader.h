@@ -28,9 +28,12 @@ struct View {
   std::set<Timestamp> committed = {};
   // Ignores all locks and reads the committed data (isolation level RC).
   bool ignores_locks = false;
+  // The read succeeds only if its result is also the latest data (isolation level RCCheckTS). Locks
+  // block it whatever their timestamps, and a write record above `at` yields a NewerRecord.
+  bool must_be_latest = false;
 };
 
-// Returns whether the lock's transaction may still commit a change at or below `view.at`. The
+// Returns whether the lock's transaction may still commit a change that matters to `view`. The
 // reader must then wait for the lock or resolve it, unless it is in `view.committed`.
 bool Blocks(const Lock& lock, const View& view);
 // Returns whether a read of the latest version (at kMaxTimestamp) may ignore a blocking lock. It
@@ -61,8 +64,16 @@ struct FoundValue {
 
   friend bool operator==(const FoundValue&, const FoundValue&) = default;
 };
-// Holds the value, nullopt if the key does not exist, or the lock that blocks the read.
-using ReadResult = std::variant<std::optional<FoundValue>, KeyIsLocked>;
+// A write record above the timestamp of a read with View::must_be_latest. As in TiKV, lock and
+// rollback records count too.
+struct NewerRecord {
+  std::string key = {};  // The user key.
+  Timestamp commit_ts = {};
+
+  friend bool operator==(const NewerRecord&, const NewerRecord&) = default;
+};
+// Holds the value, nullopt if the key does not exist, or the lock or record that stops the read.
+using ReadResult = std::variant<std::optional<FoundValue>, KeyIsLocked, NewerRecord>;
 
 // The work of a read, which TiDB reports as processed keys and total keys.
 struct ReadStats {

@@ -58,7 +58,16 @@ Result<std::optional<Scanner::Item>> Scanner::Next() {
       RUTILE_ASSIGN_OR_RETURN(std::string key, UserKeyOf(lock_key));
       return std::optional<Item>(KeyIsLocked{.key = std::move(key), .lock = *std::move(lock)});
     }
+    std::optional<Timestamp> first;
+    if (options_.view.must_be_latest) first = CurrentCommitTs(lock_key);
     RUTILE_ASSIGN_OR_RETURN(std::optional<Version> version, FindVersion(lock_key));
+    if (first) {
+      RUTILE_ASSIGN_OR_RETURN(std::optional<NewerRecord> newer, FindNewerRecord(lock_key, *first));
+      if (newer) {
+        SkipVersions(lock_key);
+        return std::optional<Item>(*std::move(newer));
+      }
+    }
     SkipVersions(lock_key);
     if (!version || version->write.kind == Write::Kind::kDelete || !IsSampled()) continue;
     Pair pair = {.commit_ts = version->commit_ts};
@@ -146,6 +155,19 @@ Result<std::optional<Scanner::Item>> Scanner::ReadPairFromLock(std::string_view 
                             ValueOf(lock_key, std::move(lock.short_value), lock.start_ts));
   }
   return std::optional<Item>(std::move(pair));
+}
+
+Result<std::optional<NewerRecord>> Scanner::FindNewerRecord(std::string_view lock_key,
+                                                            Timestamp first) {
+  std::optional<Timestamp> found = first;
+  if (direction_ == Direction::kBackward) {
+    found = CurrentCommitTs(lock_key);
+    for (; found && *found <= options_.view.at; found = CurrentCommitTs(lock_key)) PrevRecord();
+    if (!writes_->Valid()) RUTILE_RETURN_IF_ERROR(writes_->status());
+  }
+  if (!found || *found <= options_.view.at) return std::optional<NewerRecord>();
+  RUTILE_ASSIGN_OR_RETURN(std::string key, UserKeyOf(lock_key));
+  return std::optional(NewerRecord{.key = std::move(key), .commit_ts = *found});
 }
 
 Result<std::string> Scanner::ValueOf(std::string_view lock_key,

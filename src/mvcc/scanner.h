@@ -48,14 +48,13 @@ class Scanner {
     std::string value = {};
     Timestamp commit_ts = {};  // See FoundValue::commit_ts.
   };
-  using Item = std::variant<Pair, KeyIsLocked>;
+  using Item = std::variant<Pair, KeyIsLocked, NewerRecord>;
 
   virtual ~Scanner() = default;
   Scanner(const Scanner&) = delete;
   Scanner& operator=(const Scanner&) = delete;
 
-  // Returns the next pair or lock, or nullopt at the end. It must not be called again after an
-  // error.
+  // Returns the next item, or nullopt at the end. It must not be called again after an error.
   Result<std::optional<Item>> Next();
   // The result of one call of ScanPlainPairs().
   struct PlainScanResult {
@@ -111,6 +110,9 @@ class Scanner {
   // Returns the pair that the lock of a committed transaction writes. Returns nullopt if the lock
   // is not a put or sampling skips the pair.
   Result<std::optional<Item>> ReadPairFromLock(std::string_view lock_key, Lock lock);
+  // Returns the key's first record in scan direction that is above the view. `first` is the
+  // timestamp of its first record of all. REQUIRES: FindVersion() has just returned.
+  Result<std::optional<NewerRecord>> FindNewerRecord(std::string_view lock_key, Timestamp first);
   // Returns the value of a put: `short_value` if it is set, or else the long value.
   Result<std::string> ValueOf(std::string_view lock_key, std::optional<std::string> short_value,
                               Timestamp start_ts);
