@@ -127,6 +127,10 @@ struct KeyErrorWriter {
   void operator()(const txn::PessimisticLockRolledBack& e) const {
     out->set_abort(ErrorMessageOf(e));
   }
+  void operator()(const txn::LockTypeNotMatch& e) const {
+    out->set_abort("LockTypeNotMatch: transaction " + ToString(e.start_ts) +
+                   " has already prewritten a key that it asks to lock");
+  }
   void operator()(const txn::LockUpgradeConflict& e) const {
     auto* conflict = out->mutable_lock_upgrade_conflict();
     conflict->set_key(e.key);

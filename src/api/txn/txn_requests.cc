@@ -130,17 +130,20 @@ Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::PrewriteRequest& request)
   // Clients resolve the locks of a small transaction one by one, which is slow for a large one.
   // Some clients leave txn_size unset, so the number of mutations is a lower bound.
   const auto min_txn_size = static_cast<std::uint64_t>(request.mutations_size());
-  txn::PrewriteRequest out{.primary = request.primary_lock(),
-                           .start_ts = Timestamp(request.start_version()),
-                           .ttl_ms = request.lock_ttl(),
-                           .txn_size = std::max(request.txn_size(), min_txn_size),
-                           .min_commit_ts = Timestamp(request.min_commit_ts()),
-                           .use_async_commit = request.use_async_commit(),
-                           .secondaries = ToVector(request.secondaries()),
-                           .try_one_pc = request.try_one_pc(),
-                           .max_commit_ts = Timestamp(request.max_commit_ts()),
-                           .for_update_ts = Timestamp(request.for_update_ts()),
-                           .assertions = LevelOf(request.assertion_level())};
+  txn::PrewriteRequest out{
+      .primary = request.primary_lock(),
+      .start_ts = Timestamp(request.start_version()),
+      .ttl_ms = request.lock_ttl(),
+      .txn_size = std::max(request.txn_size(), min_txn_size),
+      .min_commit_ts = Timestamp(request.min_commit_ts()),
+      .use_async_commit = request.use_async_commit(),
+      .secondaries = ToVector(request.secondaries()),
+      .try_one_pc = request.try_one_pc(),
+      .max_commit_ts = Timestamp(request.max_commit_ts()),
+      .for_update_ts = Timestamp(request.for_update_ts()),
+      .assertions = LevelOf(request.assertion_level()),
+      .is_retry = request.context().is_retry_request(),
+      .skip_constraint_check = request.skip_constraint_check() && request.for_update_ts() == 0};
   RUTILE_ASSIGN_OR_RETURN(out.mutations, ToMutations(request.mutations()));
   RUTILE_RETURN_IF_ERROR(SetChecks(request, &out));
   return out;
@@ -181,6 +184,10 @@ Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& req
                .allow_lock_with_conflict = request.wake_up_mode() == kvrpcpb::WakeUpModeForceLock},
       .wait_ms = request.wait_timeout(),
       .tag = request.context().resource_group_tag()};
+  // The C++ client sets the flag on all batches of its first statement, although it then holds the
+  // primary.
+  out.is_first_lock = request.is_first_lock() && request.mutations_size() == 1 &&
+                      request.mutations(0).key() == request.primary_lock();
   for (const kvrpcpb::Mutation& mutation : request.mutations()) {
     const bool is_shared = mutation.op() == kvrpcpb::SharedPessimisticLock;
     if (mutation.op() != kvrpcpb::PessimisticLock && !is_shared) {

@@ -136,9 +136,15 @@ void FillLockResponse(const kvrpcpb::PessimisticLockRequest& request,
                       txn::PessimisticLockOutcome outcome, kvrpcpb::PessimisticLockResponse* out) {
   FillErrors(outcome.outcome.errors, out);
   const bool is_forced = request.wake_up_mode() == kvrpcpb::WakeUpModeForceLock;
-  // client-go treats errors without results as a malformed response.
-  if (is_forced && !outcome.outcome.errors.empty()) {
-    out->add_results()->set_type(kvrpcpb::LockResultFailed);
+  if (out->errors_size() > 0) {
+    kvrpcpb::KeyError& error = *out->mutable_errors(0);
+    if (error.has_locked()) {
+      error.mutable_locked()->set_duration_to_last_update_ms(outcome.since_holder_changed_ms);
+    }
+    // client-go retries after a lock only if there is a result.
+    if (is_forced && (error.has_locked() || error.has_deadlock())) {
+      out->add_results()->set_type(kvrpcpb::LockResultFailed);
+    }
   }
   for (txn::LockedKey& key : outcome.keys) {
     if (is_forced) {
@@ -154,6 +160,28 @@ void FillLockResponse(const kvrpcpb::PessimisticLockRequest& request,
     if (request.return_values()) out->add_values(key.value ? *std::move(key.value) : "");
     if (request.return_values() || request.check_existence()) out->add_not_founds(!key.exists);
   }
+}
+
+// The commit of a secondary key cannot fail unless there is a bug. If it has failed, this adds the
+// key's history, without values, for the client's log. It then runs `done`.
+void AddDebugInfo(kv::TxnKv& txn, const store::RequestHeader& header,
+                  kvrpcpb::CommitResponse* response, TxnService::Finished done) {
+  const kvrpcpb::KeyError& error = response->error();
+  const std::string key = error.has_txn_lock_not_found() ? error.txn_lock_not_found().key()
+                                                         : error.commit_ts_expired().key();
+  if (key.empty()) return done();
+  txn.Inspect(header, key,
+              [response, key, done = std::move(done)](TxnReply<mvcc::KeyRecords> reply) mutable {
+                if (auto* records = std::get_if<mvcc::KeyRecords>(&reply)) {
+                  records->values.clear();
+                  for (mvcc::Version& version : records->writes) version.write.short_value.reset();
+                  if (records->lock) records->lock->short_value.reset();
+                  auto* info = response->mutable_error()->mutable_debug_info()->add_mvcc_info();
+                  info->set_key(key);
+                  ToProto(*records, info->mutable_mvcc());
+                }
+                done();
+              });
 }
 
 // The source is dropped while some node could not read it. No change feed can exist until then.
@@ -355,7 +383,13 @@ void TxnService::UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& re
 void TxnService::Commit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResponse* response,
                         Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  txn_.Commit(ToHeader(request.context()),
+  const store::RequestHeader header = ToHeader(request.context());
+  if (request.commit_role() == kvrpcpb::Secondary) {
+    done = [this, header, response, finish = std::move(done)]() mutable {
+      AddDebugInfo(txn_, header, response, std::move(finish));
+    };
+  }
+  txn_.Commit(header,
               {.keys = ToVector(request.keys()),
                .start_ts = Timestamp(request.start_version()),
                .commit_ts = Timestamp(request.commit_version())},
@@ -417,7 +451,8 @@ void TxnService::ResolveLock(const kvrpcpb::ResolveLockRequest& request,
     return txn_.Resolve(ToHeader(request.context()),
                         {.keys = ToVector(request.keys()),
                          .start_ts = Timestamp(request.start_version()),
-                         .commit_ts = Timestamp(request.commit_version())},
+                         .commit_ts = Timestamp(request.commit_version()),
+                         .has_named_keys = true},
                         OutcomeCallback(response, std::move(done)));
   }
   kv::RegionResolver::Run(txn_, ToHeader(request.context()), ToTxnStatuses(request),

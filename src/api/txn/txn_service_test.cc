@@ -525,5 +525,27 @@ TEST_F(TxnServiceTest, AnUnknownRegionIsARegionError) {
   EXPECT_EQ(Call(&TxnService::Get, get).region_error().region_not_found().region_id(), 99u);
 }
 
+TEST_F(TxnServiceTest, OnlyAFailedCommitOfASecondaryKeyReportsItsHistory) {
+  const std::string key = Key("k");
+  const std::uint64_t earlier = Now(), committed = Now();
+  Lock({key}, earlier);
+  Commit({key}, earlier, committed);
+  kvrpcpb::CommitRequest request;
+  request.add_keys(key);
+  request.set_start_version(Now());
+  request.set_commit_version(Now());
+  EXPECT_FALSE(Call(&TxnService::Commit, request).error().has_debug_info());
+
+  request.set_commit_role(kvrpcpb::Secondary);
+  const kvrpcpb::KeyError error = Call(&TxnService::Commit, request).error();
+  EXPECT_TRUE(error.has_txn_lock_not_found());
+  ASSERT_EQ(error.debug_info().mvcc_info_size(), 1);
+  const kvrpcpb::MvccDebugInfo& info = error.debug_info().mvcc_info(0);
+  EXPECT_EQ(info.key(), key);
+  ASSERT_EQ(info.mvcc().writes_size(), 1);
+  EXPECT_EQ(info.mvcc().writes(0).commit_ts(), committed);
+  EXPECT_EQ(info.mvcc().writes(0).short_value(), "");
+}
+
 }  // namespace
 }  // namespace rutile::rpc

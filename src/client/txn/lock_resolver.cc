@@ -218,7 +218,9 @@ class LockResolver : public std::enable_shared_from_this<LockResolver> {
         });
   }
   static const kvrpcpb::KeyError* ErrorIn(const kvrpcpb::ResolveLockResponse& response) {
-    return response.has_error() ? &response.error() : nullptr;
+    // A lock that is gone, for example with its range, no longer blocks the caller.
+    const bool has_failed = response.has_error() && !response.error().has_txn_lock_not_found();
+    return has_failed ? &response.error() : nullptr;
   }
   static const kvrpcpb::KeyError* ErrorIn(const kvrpcpb::PessimisticRollbackResponse& response) {
     return response.errors_size() > 0 ? &response.errors(0) : nullptr;

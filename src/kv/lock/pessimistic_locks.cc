@@ -15,14 +15,15 @@
 namespace rutile::kv {
 namespace {
 
-// Returns the lock that the request would wait for, or null if it has no error or also fails for
-// another reason.
+// Returns the lock that the request would wait for, or null if it is not blocked.
 const txn::KeyIsLocked* BlockingLock(const txn::Outcome& outcome) {
-  const auto is_locked = [](const txn::KeyError& error) {
-    return std::holds_alternative<txn::KeyIsLocked>(error);
-  };
-  if (outcome.errors.empty() || !std::ranges::all_of(outcome.errors, is_locked)) return nullptr;
-  return &std::get<txn::KeyIsLocked>(outcome.errors.front());
+  return outcome.errors.empty() ? nullptr : std::get_if<txn::KeyIsLocked>(&outcome.errors.front());
+}
+
+// Returns whether the response says anything about the keys' values.
+bool ReadsValues(const txn::PessimisticLockRequest& request) {
+  return request.return_values || request.check_existence ||
+         std::ranges::any_of(request.keys, &txn::PessimisticLockRequest::Key::must_not_exist);
 }
 
 // Returns the holders of the lock that blocked a request. If the request upgrades its own shared
@@ -99,9 +100,10 @@ void PessimisticLocks::Run(const PendingPtr& pending, std::string woken_for) {
       header, txn::KeysOf(pending->request.lock),
       [this, pending, attempt, leader_state,
        woken_for](mvcc::Reader& reader) -> Result<TxnScheduler::Plan> {
-        // The response contains what was read at for_update_ts, so this counts as a read. Writers
-        // of these keys wait for the latches.
-        concurrency_.RaiseMaxTs(pending->request.lock.for_update_ts);
+        // This read needs no check of memory locks, because writers wait for the latches.
+        if (ReadsValues(pending->request.lock)) {
+          concurrency_.RaiseMaxTs(pending->request.lock.for_update_ts);
+        }
         RUTILE_ASSIGN_OR_RETURN(attempt->result,
                                 txn::PessimisticLock(reader, pending->request.lock));
         if (!woken_for.empty() && !pending->request.lock.allow_lock_with_conflict &&
@@ -137,6 +139,11 @@ void PessimisticLocks::Respond(const PendingPtr& pending, Attempt& attempt,
     return done(store::RegionError(store::ServerIsBusy{
         .reason = fmt::format("too many requests wait for locks: {}", options_.max_waiters),
         .backoff = store::kBusyBackoff}));
+  }
+  if (pending->holder_changed_at) {
+    const Duration age = store_.clock().Now() - *pending->holder_changed_at;
+    attempt.result.since_holder_changed_ms =
+        static_cast<std::uint64_t>(std::max<std::int64_t>(1, ToMilliseconds(age)));
   }
   done(std::move(attempt.result));
 }
@@ -251,7 +258,10 @@ void PessimisticLocks::NotifyWaiters(const std::vector<LockChange>& lock_changes
     std::vector<Victim> victims;
     {
       MutexLock lock(mutex_);
-      RecordWaits(waits_.SetHolders(lock_change.key, lock_change.holders), &victims);
+      const std::vector<WaitId> affected = waits_.SetHolders(lock_change.key, lock_change.holders);
+      const Instant now = store_.clock().Now();
+      for (const WaitId id : affected) waiters_.at(id)->holder_changed_at = now;
+      RecordWaits(affected, &victims);
       woken = TakeNext(lock_change.key);
     }
     FailVictimsAndReport(std::move(victims));
@@ -297,6 +307,7 @@ void PessimisticLocks::RecordWaits(const std::vector<WaitId>& ids, std::vector<V
 }
 
 std::optional<txn::Deadlock> PessimisticLocks::RecordWait(WaitId id) {
+  if (waiters_.at(id)->request.is_first_lock) return std::nullopt;
   const std::vector<txn::WaitFor> waits = WaitsOf(id);
   if (!waits.empty()) return reporter_.RecordWait(id, waits);
   // The key is unlocked, or another request of the same transaction holds it, so the wait will be

@@ -34,7 +34,8 @@ struct LockRequest {
   // How long to wait for keys that other transactions have locked. A negative value means not at
   // all, and zero means the default.
   std::int64_t wait_ms = 0;
-  std::string tag = {};  // Reported in a deadlock's wait chain. See txn::WaitFor.
+  std::string tag = {};        // Reported in a deadlock's wait chain. See txn::WaitFor.
+  bool is_first_lock = false;  // The transaction holds no lock, so it cannot be part of a deadlock.
 };
 
 // Executes pessimistic lock requests and manages their waits, like TiKV's lock manager.
@@ -140,6 +141,8 @@ class PessimisticLocks final : public store::StoreWatcher {
     Instant queued_at = {};         // When its last wait began. Guarded by the mutex.
     // The transaction whose lock the request last waited for.
     txn::Timestamp blocker = {};
+    // When the lock last changed hands during a wait. The mutex guards it while the request waits.
+    std::optional<Instant> holder_changed_at = {};
   };
   using PendingPtr = std::shared_ptr<Pending>;
   // One attempt to lock the request's keys.

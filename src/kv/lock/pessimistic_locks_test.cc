@@ -227,5 +227,45 @@ TEST_F(PessimisticLocksTest, AMultiKeyRequestWaitsForItsFirstLockedKey) {
   EXPECT_EQ("retry", Await(response, Milliseconds(100)));
 }
 
+TEST_F(PessimisticLocksTest, AFirstLockWaitsWithoutDeadlockDetection) {
+  const Timestamp one = Now(), other = Now();
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), one)));
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("b"), other)));
+  const PendingResponse waits = RequestLock(Key("b"), one);
+  EXPECT_EQ("waits", Await(waits, Milliseconds(50)));
+  EXPECT_EQ("deadlock of 2", Await(RequestLock(Key("a"), other)));
+  EXPECT_EQ("locked by " + ToString(one), Await(RequestLock(Key("a"), other, {.is_first = true})));
+}
+
+TEST_F(PessimisticLocksTest, ATimedOutWaitReportsWhenTheLockChangedHands) {
+  const Timestamp holder = Now(), next = Now(), last = Now();
+  std::optional<std::uint64_t> age_ms;
+  const auto wait_as_last = [&] {
+    age_ms.reset();
+    kv().PessimisticLock(Header(),
+                         {.lock = {.keys = {{.key = Key("a")}},
+                                   .primary = "p",
+                                   .start_ts = last,
+                                   .for_update_ts = last}},
+                         [&](const PessimisticLocks::Reply& reply) {
+                           age_ms =
+                               std::get<txn::PessimisticLockOutcome>(reply).since_holder_changed_ms;
+                         });
+  };
+  const auto has_timed_out = [&] { return age_ms.has_value(); };
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), holder)));
+  wait_as_last();
+  world_.RunUntil(has_timed_out, Seconds(2));
+  EXPECT_EQ(age_ms, 0u);
+
+  wait_as_last();
+  const PendingResponse takes_over = RequestLock(Key("a"), next, {.with_conflict = true});
+  EXPECT_EQ("waits", Await(takes_over, Milliseconds(800)));
+  ReleaseLock(Key("a"), holder);
+  world_.RunUntil(has_timed_out, Seconds(2));
+  EXPECT_GT(age_ms, 100u);
+  EXPECT_LT(age_ms, 300u);
+}
+
 }  // namespace
 }  // namespace rutile::kv

@@ -67,11 +67,16 @@ TEST_F(SharedLocksTest, ARequestThatDoesNotWaitDoesNotCloseTheLock) {
   EXPECT_EQ("locked, absent", Await(LockShared("a", Now(), -1)));
 }
 
-TEST_F(SharedLocksTest, ARequestWaitsAtTheHolderLimit) {
-  std::vector<Timestamp> starts;
-  for (std::size_t i = 0; i < txn::kMaxSharedLockHolders; ++i) {
-    starts.push_back(Now());
-    ASSERT_EQ("locked, absent", Await(LockShared("a", starts.back())));
+TEST_F(SharedLocksTest, HundredsOfTransactionsHoldOneLock) {
+  for (int i = 0; i < 300; ++i) ASSERT_EQ("locked, absent", Await(LockShared("a", Now())));
+}
+
+TEST_F(SharedLocksTest, ARequestWaitsAtTheSizeLimit) {
+  const std::vector<Timestamp> starts = {Now(), Now()};
+  const std::string primary(txn::kMaxSharedLockBytes / 2, 'p');
+  for (const Timestamp start : starts) {
+    ASSERT_EQ("locked, absent",
+              Await(RequestLock(Key("a"), start, {.is_shared = true, .primary = primary})));
   }
   const PendingResponse next = LockShared("a", Now());
   EXPECT_EQ("waits", Await(next, Milliseconds(50)));

@@ -22,6 +22,8 @@ class LockClients : public TxnStores {
     bool with_conflict = false;
     std::uint64_t region = 0;
     bool is_shared = false;
+    bool is_first = false;
+    std::string primary = {};  // Empty means the key itself.
   };
   // The response to a request, as a string. It is empty until the response arrives.
   using PendingResponse = std::shared_ptr<std::optional<std::string>>;
@@ -35,14 +37,16 @@ class LockClients : public TxnStores {
   }
   PendingResponse RequestLockOn(TxnKv& kv, const std::string& key, mvcc::Timestamp start,
                                 LockOptions lock_options) {
-    LockRequest request{.lock = {.keys = {{.key = key, .is_shared = lock_options.is_shared}},
-                                 .primary = key,
-                                 .start_ts = start,
-                                 .for_update_ts = lock_options.for_update,
-                                 .ttl_ms = 10'000,
-                                 .return_values = true,
-                                 .allow_lock_with_conflict = lock_options.with_conflict},
-                        .wait_ms = lock_options.wait_ms};
+    LockRequest request{
+        .lock = {.keys = {{.key = key, .is_shared = lock_options.is_shared}},
+                 .primary = lock_options.primary.empty() ? key : lock_options.primary,
+                 .start_ts = start,
+                 .for_update_ts = lock_options.for_update,
+                 .ttl_ms = 10'000,
+                 .return_values = true,
+                 .allow_lock_with_conflict = lock_options.with_conflict},
+        .wait_ms = lock_options.wait_ms,
+        .is_first_lock = lock_options.is_first};
     if (lock_options.for_update.IsZero()) request.lock.for_update_ts = Now();
     auto response = std::make_shared<std::optional<std::string>>();
     kv.PessimisticLock({.region = RegionOf(lock_options.region)}, std::move(request),

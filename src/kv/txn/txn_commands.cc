@@ -32,13 +32,6 @@ std::vector<std::string> KeysOf(const Request& request) {
   }
 }
 
-bool HasExistenceCheck(const txn::PrewriteRequest& request) {
-  return std::ranges::any_of(request.mutations, [](const txn::Mutation& mutation) {
-    return mutation.kind == txn::Mutation::Kind::kInsert ||
-           mutation.kind == txn::Mutation::Kind::kCheckNotExists;
-  });
-}
-
 // Wraps `done` to reply Undetermined if `*may_be_collected` is set, which means that GC may have
 // removed the records of an earlier attempt. The client must not conclude that this attempt failed.
 template <class T>
@@ -141,12 +134,13 @@ void TxnCommands::Prewrite(const store::RequestHeader& header, txn::PrewriteRequ
           mvcc::Reader& reader, const txn::PrewriteRequest& original, txn::KeyLocks* locks) {
         *may_be_collected =
             may_be_committed && !mvcc::CheckSafePoint(original.start_ts, reader.safe_point()).ok();
-        // An existence check is a read, so it raises max_ts. The latch keeps writers out.
-        if (HasExistenceCheck(original)) {
-          concurrency_.RaiseMaxTs(std::max(original.start_ts, original.for_update_ts));
-        }
-        if (!chooses_commit || !CanChooseCommitTs(region)) return txn::Prewrite(reader, original);
-        return PrewriteAboveMaxTs(concurrency_, reader, original, locks);
+        Result<txn::PrewriteOutcome> result =
+            chooses_commit && CanChooseCommitTs(region)
+                ? PrewriteAboveMaxTs(concurrency_, reader, original, locks)
+                : txn::Prewrite(reader, original);
+        // The latches still keep writers out, so max_ts may be raised after the read.
+        if (result.ok() && result.value().has_read) concurrency_.RaiseMaxTs(original.start_ts);
+        return result;
       },
       UndeterminedIfCollected("the prewrite", may_be_collected, std::move(done)));
 }

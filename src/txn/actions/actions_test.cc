@@ -58,8 +58,8 @@ std::string Show(const KeyError& error) {
     return fmt::format("{} is shared by {}", e->key, by);
   }
   if (const auto* e = std::get_if<KeyIsLocked>(&error)) {
-    return fmt::format("{} is locked by {}, primary {}", e->key, ShowTime(e->lock.start_ts),
-                       e->lock.primary);
+    return fmt::format("{} is locked by {}, primary {}{}", e->key, ShowTime(e->lock.start_ts),
+                       e->lock.primary, e->lock.ttl_ms == 0 ? ", TTL 0" : "");
   }
   if (const auto* e = std::get_if<WriteConflict>(&error)) {
     if (e->reason == WriteConflict::Reason::kRolledBack) {
@@ -100,6 +100,7 @@ std::string Show(const KeyError& error) {
     return fmt::format("{} was said to {}: {} has committed at {}", e->key, claim,
                        ShowTime(e->existing_start_ts), ShowTime(e->existing_commit_ts));
   }
+  if (const auto* e = std::get_if<LockTypeNotMatch>(&error)) return e->key + " is prewritten";
   if (const auto* e = std::get_if<Deadlock>(&error)) return e->key + " would never be free";
   const auto& e = std::get<AlreadyCommitted>(error);
   return fmt::format("{} is committed at {}", e.key, ShowTime(e.commit_ts));
@@ -129,9 +130,10 @@ class Script {
                                       .current_ts = Time("unless-alive-at")}));
     }
     if (directive.command == "resolve") {
-      return Finish(Resolve(
-          reader,
-          {.keys = directive.words, .start_ts = Time("start"), .commit_ts = Time("commit")}));
+      return Finish(Resolve(reader, {.keys = directive.words,
+                                     .start_ts = Time("start"),
+                                     .commit_ts = Time("commit"),
+                                     .has_named_keys = directive.args.contains("named")}));
     }
     if (directive.command == "secondaries") {
       return FinishSecondaries(
@@ -222,7 +224,9 @@ class Script {
                                .try_one_pc = directive_.args.contains("one-phase"),
                                .max_commit_ts = Time("max-commit"),
                                .for_update_ts = Time("for-update"),
-                               .generation = Number("generation")};
+                               .generation = Number("generation"),
+                               .is_retry = directive_.args.contains("retry"),
+                               .skip_constraint_check = directive_.args.contains("unchecked")};
     if (directive_.args.contains("assertions")) {
       request.assertions = directive_.args.at("assertions") == "fast"
                                ? PrewriteRequest::Assertions::kFast
@@ -317,7 +321,7 @@ class Script {
 
   std::string FinishPrewrite(const Result<PrewriteOutcome>& result) {
     if (!result.ok()) return result.status().ToString();
-    const auto& [outcome, min_commit_ts, one_pc_commit_ts] = result.value();
+    const auto& [outcome, min_commit_ts, one_pc_commit_ts, has_read] = result.value();
     std::string finished = Finish(outcome);
     if (!min_commit_ts.IsZero()) finished += ", commits at " + ShowTime(min_commit_ts);
     if (!one_pc_commit_ts.IsZero()) finished += ", committed at " + ShowTime(one_pc_commit_ts);

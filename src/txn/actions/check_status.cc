@@ -97,7 +97,9 @@ Result<StatusOutcome> CheckStatus(mvcc::Reader& reader, const StatusRequest& req
     if (request.rollback_if_absent) return RollBack(reader, request, Action::kLockNotExistRollback);
     result.outcome.errors.emplace_back(
         TransactionNotFound{.primary = request.primary, .start_ts = request.start_ts});
+    return result;
   }
+  if (lock) key_lock.Remove(&result.outcome.changes);  // It is a stale pessimistic lock.
   return result;
 }
 

@@ -62,6 +62,11 @@ struct PessimisticLockRolledBack {
   std::string key = {};
   Timestamp start_ts = {};
 };
+// A pessimistic lock request arrived after the transaction's own prewrite of the key.
+struct LockTypeNotMatch {
+  std::string key = {};
+  Timestamp start_ts = {};
+};
 // The transaction tried to upgrade its shared lock, but the holder `owner` is already waiting to do
 // the same. The two would deadlock.
 struct LockUpgradeConflict {
@@ -135,7 +140,7 @@ struct Deadlock {
 
 using KeyError = std::variant<KeyIsLocked, WriteConflict, AlreadyExists, CommitTsExpired,
                               LockNotFound, AlreadyCommitted, TransactionNotFound, PrimaryMismatch,
-                              PessimisticLockNotFound, PessimisticLockRolledBack,
+                              PessimisticLockNotFound, PessimisticLockRolledBack, LockTypeNotMatch,
                               LockUpgradeConflict, SharedLockLost, Deadlock, AssertionFailed>;
 
 // The result of an action. If there are errors, nothing may be written. Otherwise `changes` must be

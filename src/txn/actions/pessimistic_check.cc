@@ -1,7 +1,6 @@
 #include "txn/actions/pessimistic_check.h"
 
 #include <utility>
-#include <variant>
 
 namespace rutile::txn {
 namespace {
@@ -9,6 +8,10 @@ namespace {
 using mvcc::Lock;
 using mvcc::Write;
 using Check = Mutation::Check;
+
+bool IsRollback(const Write& record) {
+  return record.kind == Write::Kind::kRollback || record.has_overlapped_rollback;
+}
 
 KeyError NotFound(const PrewriteRequest& request, const Mutation& mutation) {
   return PessimisticLockNotFound{.key = mutation.key, .start_ts = request.start_ts};
@@ -18,24 +21,24 @@ KeyError NotFound(const PrewriteRequest& request, const Mutation& mutation) {
 Result<std::optional<KeyError>> CheckRecords(mvcc::Reader& reader, const PrewriteRequest& request,
                                              const Mutation& mutation) {
   const bool from_start = mutation.check == Check::kConstraint;
-  WriteConflict conflict = {
-      .key = mutation.key, .primary = request.primary, .start_ts = request.start_ts};
-  RUTILE_ASSIGN_OR_RETURN(const bool rolled_back,
-                          WasRolledBack(reader, mutation.key, request.start_ts));
-  if (rolled_back) {
-    conflict.conflict_start_ts = conflict.conflict_commit_ts = request.start_ts;
-    conflict.reason = WriteConflict::Reason::kRolledBack;
-    return std::optional<KeyError>(std::move(conflict));
-  }
+  const auto conflict = [&](const mvcc::Version& record, WriteConflict::Reason reason) {
+    return std::optional<KeyError>(WriteConflict{.key = mutation.key,
+                                                 .primary = request.primary,
+                                                 .start_ts = request.start_ts,
+                                                 .conflict_start_ts = record.write.start_ts,
+                                                 .conflict_commit_ts = record.commit_ts,
+                                                 .reason = reason});
+  };
   RUTILE_ASSIGN_OR_RETURN(
       const std::optional<mvcc::Version> newer,
       NewestChange(reader, mutation.key, from_start ? request.start_ts : request.for_update_ts));
-  if (!newer) return std::optional<KeyError>();
-  if (!from_start) return std::optional(NotFound(request, mutation));
-  conflict.conflict_start_ts = newer->write.start_ts;
-  conflict.conflict_commit_ts = newer->commit_ts;
-  conflict.reason = WriteConflict::Reason::kDeferredConstraint;
-  return std::optional<KeyError>(std::move(conflict));
+  if (newer && from_start) return conflict(*newer, WriteConflict::Reason::kDeferredConstraint);
+  if (newer) return std::optional(NotFound(request, mutation));
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<Write> record,
+                          reader.RecordAt(mutation.key, request.start_ts));
+  if (!record || !IsRollback(*record)) return std::optional<KeyError>();
+  return conflict({.commit_ts = request.start_ts, .write = *record},
+                  WriteConflict::Reason::kRolledBack);
 }
 
 // Handles a missing pessimistic lock, which was lost or removed after its TTL. If the key has no
@@ -49,21 +52,26 @@ Result<std::optional<KeyError>> CheckWithoutLock(mvcc::Reader& reader,
   return std::optional(NotFound(request, mutation));
 }
 
-Result<std::optional<KeyError>> FindError(mvcc::Reader& reader, const PrewriteRequest& request,
-                                          const Mutation& mutation, const KeyLock& key_lock) {
-  // A missing shared lock cannot be replaced by a check of the records, because the other holders
-  // leave records too.
+}  // namespace
+
+Result<std::optional<KeyError>> CheckPessimistic(mvcc::Reader& reader,
+                                                 const PrewriteRequest& request,
+                                                 const Mutation& mutation,
+                                                 const KeyLock& key_lock) {
   const bool is_shared = mutation.kind == Mutation::Kind::kSharedLock;
-  if (is_shared && !key_lock.own()) return std::optional(NotFound(request, mutation));
   const bool must_be_locked = is_shared || mutation.check == Check::kLocked;
   if (const Lock* other = key_lock.blocking_lock()) {
-    if (must_be_locked) return std::optional(NotFound(request, mutation));
     KeyIsLocked locked = {.key = mutation.key, .lock = *other};
-    // This transaction holds the lock on another key that protects this one, so the other
-    // transaction cannot be alive. A TTL of zero makes clients resolve its lock immediately.
-    if (mutation.check == Check::kNone) locked.lock.ttl_ms = 0;
+    if (is_shared != key_lock.is_shared()) return std::optional<KeyError>(std::move(locked));
+    if (must_be_locked) return std::optional(NotFound(request, mutation));
+    // A TTL of zero makes the client resolve the lock at once. It must not wait, because it holds
+    // locks itself and the deadlock detector does not see prewrites.
+    locked.lock.ttl_ms = 0;
     return std::optional<KeyError>(std::move(locked));
   }
+  // A missing shared lock cannot be replaced by a check of the records, because the other holders
+  // leave records too.
+  if (is_shared && !key_lock.own()) return std::optional(NotFound(request, mutation));
   if (!must_be_locked) return CheckRecords(reader, request, mutation);
   if (!key_lock.own()) return CheckWithoutLock(reader, request, mutation);
   const std::optional<Timestamp>& expected = mutation.expected_for_update_ts;
@@ -71,25 +79,9 @@ Result<std::optional<KeyError>> FindError(mvcc::Reader& reader, const PrewriteRe
   return std::optional(NotFound(request, mutation));
 }
 
-}  // namespace
-
-Result<PessimisticCheck> CheckPessimistic(mvcc::Reader& reader, const PrewriteRequest& request,
-                                          const Mutation& mutation, const KeyLock& key_lock) {
-  PessimisticCheck check;
-  RUTILE_ASSIGN_OR_RETURN(check.error, FindError(reader, request, mutation, key_lock));
-  if (!check.error) return check;
-  // If the transaction has already committed the key, later changes are no reason to fail.
-  RUTILE_ASSIGN_OR_RETURN(const mvcc::TxnCommitRecord txn_record,
-                          reader.GetTxnCommitRecord(mutation.key, request.start_ts));
-  if (const auto* committed = std::get_if<mvcc::Committed>(&txn_record)) {
-    check = PessimisticCheck{.committed = committed->commit_ts};
-  }
-  return check;
-}
-
 Result<bool> WasRolledBack(mvcc::Reader& reader, const std::string& key, Timestamp start_ts) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<Write> record, reader.RecordAt(key, start_ts));
-  return record && (record->kind == Write::Kind::kRollback || record->has_overlapped_rollback);
+  return record && IsRollback(*record);
 }
 
 Result<std::optional<mvcc::Version>> NewestChange(mvcc::Reader& reader, const std::string& key,

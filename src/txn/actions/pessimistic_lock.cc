@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "mvcc/records.h"
 #include "txn/actions/key_lock.h"
 #include "txn/actions/pessimistic_check.h"
 
@@ -50,7 +51,7 @@ class KeyLocker {
         key_lock_(key_lock) {}
 
   Status Run(PessimisticLockOutcome* result) {
-    std::optional<KeyError> error = CheckOtherHolders(&result->closing);
+    std::optional<KeyError> error = CheckHolders(&result->closing);
     if (!error) {
       RUTILE_ASSIGN_OR_RETURN(error, FindConflict());
     }
@@ -75,18 +76,23 @@ class KeyLocker {
            own()->kind == Lock::Kind::kPessimistic;
   }
 
-  // Returns an error if the locks of other transactions are incompatible with the request.
-  std::optional<KeyError> CheckOtherHolders(engine::WriteBatch* closing) const {
+  // Returns an error if the existing lock is incompatible with the request.
+  std::optional<KeyError> CheckHolders(engine::WriteBatch* closing) const {
     if (requested_.must_hold_shared_lock && !own()) {
       return SharedLockLost{.key = key_, .start_ts = request_.start_ts};
     }
     if (const Lock* other = key_lock_.blocking_lock()) {
       const bool may_join = key_lock_.is_shared() && !other->is_closed;
-      if (may_join && requested_.is_shared && other->holders.size() < kMaxSharedLockHolders)
+      if (may_join && requested_.is_shared &&
+          mvcc::EncodeLock(*other).size() < kMaxSharedLockBytes) {
         return std::nullopt;
+      }
       KeyIsLocked locked{.key = key_, .lock = *other};
       if (may_join && !requested_.is_shared) locked.lock = CloseSharedLock({}, closing);
       return locked;
+    }
+    if (own() && !key_lock_.is_shared() && own()->kind != Lock::Kind::kPessimistic) {
+      return LockTypeNotMatch{.key = key_, .start_ts = request_.start_ts};
     }
     if (!IsUpgrade() || key_lock_.shared().holders.size() == 1) return std::nullopt;
     const Timestamp upgrader = key_lock_.shared().upgrader;
@@ -113,8 +119,15 @@ class KeyLocker {
   // Checks for a write conflict or a rollback, and sets locked_at_.
   Result<std::optional<KeyError>> FindConflict() {
     locked_at_ = request_.for_update_ts;
+    if (own() && !key_lock_.is_shared()) {
+      // No other transaction has written the key since it was locked. It may have been locked with
+      // conflict by an earlier attempt whose response was lost.
+      has_conflict_ = request_.allow_lock_with_conflict && own()->for_update_ts > locked_at_;
+      if (has_conflict_) locked_at_ = own()->for_update_ts;
+      return std::optional<KeyError>();
+    }
     RUTILE_ASSIGN_OR_RETURN(newer_, NewestChange(reader_, key_, request_.for_update_ts));
-    if (own() && key_lock_.is_shared()) {
+    if (own()) {
       // While this transaction shares the lock, other holders can only commit lock records, which
       // are not conflicts. An upgraded lock must still commit above them.
       if (newer_ && IsUpgrade()) locked_at_ = newer_->commit_ts;
@@ -134,12 +147,7 @@ class KeyLocker {
       }
       locked_at_ = newer_->commit_ts;
     }
-    // The key may already be locked with conflict by an earlier attempt whose response was lost.
-    if (own() && request_.allow_lock_with_conflict) {
-      locked_at_ = std::max(locked_at_, own()->for_update_ts);
-    }
-    has_conflict_ = locked_at_ > request_.for_update_ts;
-    if (own()) return std::optional<KeyError>();
+    has_conflict_ = newer_.has_value();
     RUTILE_ASSIGN_OR_RETURN(const bool rolled_back,
                             WasRolledBack(reader_, key_, request_.start_ts));
     if (!rolled_back) return std::optional<KeyError>();
@@ -155,9 +163,12 @@ class KeyLocker {
     RUTILE_ASSIGN_OR_RETURN(const std::optional<Version> version,
                             reader_.NewestVersion(key_, locked_at_));
     locked_key_.exists = version && version->write.kind == Write::Kind::kPut;
-    if (has_conflict_) {
-      locked_key_.locked_with_conflict_at = locked_at_;
-    } else if (requested_.must_not_exist && locked_key_.exists) {
+    if (has_conflict_) locked_key_.locked_with_conflict_at = locked_at_;
+    if (requested_.must_not_exist && locked_key_.exists) {
+      // A statement that has missed a commit is retried before it may report a duplicate.
+      if (newer_ || version->commit_ts > request_.for_update_ts) {
+        return std::optional(ConflictWith(request_, key_, newer_ ? *newer_ : *version));
+      }
       return std::optional<KeyError>(
           AlreadyExists{.key = key_, .existing_commit_ts = version->commit_ts});
     }
@@ -172,8 +183,8 @@ class KeyLocker {
   }
 
   void AddLock(engine::WriteBatch* changes) const {
-    if (request_.lock_only_if_exists && !locked_key_.exists) return;
-    // The key is already prewritten, so this request is late.
+    if (request_.lock_only_if_exists && !locked_key_.exists && !own()) return;
+    // The shared lock is already prewritten, so this request is late.
     if (own() && own()->kind != Lock::Kind::kPessimistic) return;
     if (own() && own()->for_update_ts >= locked_at_ && !IsUpgrade()) return;
     Lock lock = {.kind = Lock::Kind::kPessimistic,
@@ -220,10 +231,10 @@ Result<PessimisticLockOutcome> PessimisticLock(mvcc::Reader& reader,
     RUTILE_ASSIGN_OR_RETURN(const KeyLock key_lock,
                             KeyLock::Load(reader, key.key, request.start_ts));
     RUTILE_RETURN_IF_ERROR(KeyLocker(reader, request, key, key_lock).Run(&result));
-  }
-  if (!result.outcome.errors.empty()) {
+    if (result.outcome.errors.empty()) continue;
     result.outcome.changes.Clear();
     result.keys.clear();
+    break;
   }
   return result;
 }

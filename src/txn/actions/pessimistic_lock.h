@@ -12,9 +12,9 @@
 
 namespace rutile::txn {
 
-// The maximum number of holders of a shared lock. It is bounded because every change rewrites the
-// whole record. Further requests wait as they would for an exclusive lock.
-inline constexpr std::size_t kMaxSharedLockHolders = 256;
+// A shared lock of this size accepts no more holders, because every change rewrites the whole
+// record in one Raft entry. Further requests wait as they would for an exclusive lock.
+inline constexpr std::size_t kMaxSharedLockBytes = std::size_t{2} << 20;
 
 struct PessimisticLockRequest {
   struct Key {
@@ -61,6 +61,9 @@ struct PessimisticLockOutcome {
   // The changes to write if the request is blocked and is going to wait. They close the shared
   // locks on the keys that it wants exclusively, so that no new holder joins.
   engine::WriteBatch closing = {};
+  // The lock manager sets this if the blocking lock changed hands while the request waited: the
+  // time since then, at least 1. Clients do not try to resolve so young a lock.
+  std::uint64_t since_holder_changed_ms = 0;
 };
 
 // Locks keys before the transaction knows what it will write, so that what it reads from them stays
@@ -70,9 +73,10 @@ struct PessimisticLockOutcome {
 // A holder of a shared lock can upgrade to an exclusive lock once the other holders are gone. If
 // two holders try, the second fails with LockUpgradeConflict.
 //
-// Fails on a key that another transaction has locked, that has a commit above `for_update_ts`
-// (kPessimisticRetry), that exists but must not, or on which this transaction was rolled back. It
-// is idempotent, except that a higher `for_update_ts` raises that of the lock.
+// Stops at the first key that another transaction has locked, that has a commit above
+// `for_update_ts` (kPessimisticRetry), that exists but must not, or on which this transaction was
+// rolled back or has prewritten. It is idempotent, except that a higher `for_update_ts` raises that
+// of the lock.
 //
 // The general contract of Prewrite() applies.
 Result<PessimisticLockOutcome> PessimisticLock(mvcc::Reader& reader,

@@ -46,22 +46,27 @@ Status CheckRequest(const PrewriteRequest& request, Timestamp safe_point) {
 struct Plan {
   enum class Kind : std::uint8_t { kTwoPhases, kAsync, kOnePhase };
   Kind kind = Kind::kTwoPhases;
-  Timestamp min_commit_ts = {};  // For the locks. With 1PC, it is the commit_ts.
+  Timestamp min_commit_ts = {};  // The bound for all keys. A key's pessimistic lock may raise it.
+  Timestamp one_pc_commit_ts = {};
 };
 
-// Returns the lower bound on the commit_ts that the pessimistic locks being replaced impose: their
-// min_commit_ts, which readers may rely on, and the timestamp after their for_update_ts.
+// Returns the lower bound on the commit_ts that the transaction's pessimistic lock imposes: its
+// min_commit_ts, which readers may rely on, and the timestamp after its for_update_ts.
+Timestamp MinCommitTsOf(const KeyLock& key_lock) {
+  const std::optional<Lock>& lock = key_lock.own();
+  if (!lock || lock->kind != Lock::Kind::kPessimistic) return {};
+  return std::max(lock->min_commit_ts, lock->for_update_ts.Next());
+}
+
+// Returns the highest such bound among the keys of the request.
 Result<Timestamp> MinCommitTsFromLocks(mvcc::Reader& reader, const PrewriteRequest& request) {
   Timestamp locks_min_commit_ts;
-  if (request.for_update_ts.IsZero()) return locks_min_commit_ts;
+  const bool chooses_commit = request.use_async_commit || request.try_one_pc;
+  if (request.for_update_ts.IsZero() || !chooses_commit) return locks_min_commit_ts;
   for (const Mutation& mutation : request.mutations) {
     RUTILE_ASSIGN_OR_RETURN(const KeyLock key_lock,
                             KeyLock::Load(reader, mutation.key, request.start_ts));
-    const std::optional<Lock>& lock = key_lock.own();
-    if (lock && lock->kind == Lock::Kind::kPessimistic) {
-      locks_min_commit_ts =
-          std::max({locks_min_commit_ts, lock->min_commit_ts, lock->for_update_ts.Next()});
-    }
+    locks_min_commit_ts = std::max(locks_min_commit_ts, MinCommitTsOf(key_lock));
   }
   return locks_min_commit_ts;
 }
@@ -72,24 +77,26 @@ Plan ChoosePlan(const PrewriteRequest& request, std::optional<Timestamp> max_ts,
   const Plan two_phases = {.min_commit_ts = request.min_commit_ts};
   if (!request.try_one_pc && !request.use_async_commit) return two_phases;
   // Other holders commit to the same key, so each needs a unique commit_ts from the TSO.
-  if (HasSharedLocks(request)) return two_phases;
+  if (HasSharedLocks(request) || request.skip_constraint_check) return two_phases;
   // The commit_ts must stay below kMaxTimestamp, which means "read the latest version".
   const Timestamp latest_ts = std::max(request.start_ts, request.for_update_ts);
   if (!max_ts || std::max(*max_ts, latest_ts) >= mvcc::kMaxTimestamp.Prev()) return two_phases;
-  const Timestamp commit_ts_floor =
-      std::max({latest_ts.Next(), request.min_commit_ts, locks_min_commit_ts, max_ts->Next()});
-  if (!request.max_commit_ts.IsZero() && commit_ts_floor > request.max_commit_ts) return two_phases;
-  return {.kind = request.try_one_pc ? Plan::Kind::kOnePhase : Plan::Kind::kAsync,
-          .min_commit_ts = commit_ts_floor};
+  const Timestamp floor = std::max({latest_ts.Next(), request.min_commit_ts, max_ts->Next()});
+  const Timestamp highest = std::max(floor, locks_min_commit_ts);
+  if (!request.max_commit_ts.IsZero() && highest > request.max_commit_ts) return two_phases;
+  if (!request.try_one_pc) return {.kind = Plan::Kind::kAsync, .min_commit_ts = floor};
+  return {.kind = Plan::Kind::kOnePhase, .min_commit_ts = floor, .one_pc_commit_ts = highest};
 }
 
 // The result accumulated over the keys of a request.
 struct Progress {
   Outcome outcome = {};
   std::optional<AssertionFailed> failed_assertion = {};  // The first one.
+  bool is_finished = false;  // The remaining keys cannot change the result.
+  bool has_read = false;
   bool found_own_lock = false;
   bool has_two_phase_lock = false;  // This transaction has a 2PC lock, old or new.
-  Timestamp min_commit_ts = {};     // The highest among its async-commit locks, old or new.
+  Timestamp min_commit_ts = {};     // The highest bound among the keys that have passed.
   Timestamp committed = {};  // The commit_ts if it is already committed (a duplicate request).
 
   void RecordLock(const Lock& own) {
@@ -98,14 +105,27 @@ struct Progress {
   }
 };
 
-// The result of checking a key's write records at and above start_ts.
-struct Newer {
-  std::optional<KeyError> error = {};
-  Timestamp committed = {};  // The commit_ts if this transaction has committed the key.
-};
+// Records `error`, unless the transaction has already committed the key. The request is then a
+// duplicate, and must not fail because of what happened after the commit.
+Status AddError(mvcc::Reader& reader, const PrewriteRequest& request, const std::string& key,
+                KeyError error, Progress* progress) {
+  RUTILE_ASSIGN_OR_RETURN(const mvcc::TxnCommitRecord txn_record,
+                          reader.GetTxnCommitRecord(key, request.start_ts));
+  const auto* committed = std::get_if<mvcc::Committed>(&txn_record);
+  progress->is_finished = committed != nullptr || !std::holds_alternative<KeyIsLocked>(error);
+  if (progress->is_finished) progress->outcome = {};
+  if (committed != nullptr) {
+    progress->committed = committed->commit_ts;
+  } else {
+    progress->outcome.errors.push_back(std::move(error));
+  }
+  return {};
+}
 
-Result<Newer> CheckNewer(mvcc::Reader& reader, const PrewriteRequest& request,
-                         const std::string& key) {
+// Checks the key's write records at and above start_ts. The transaction's own commit counts as a
+// conflict here, and AddError() recognizes it.
+Result<std::optional<KeyError>> CheckNewer(mvcc::Reader& reader, const PrewriteRequest& request,
+                                           const std::string& key) {
   const Timestamp start_ts = request.start_ts;
   for (Timestamp at = mvcc::kMaxTimestamp; at >= start_ts;) {
     RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Version> record,
@@ -120,17 +140,15 @@ Result<Newer> CheckNewer(mvcc::Reader& reader, const PrewriteRequest& request,
     if (record->commit_ts == start_ts) {
       if (!is_rollback && !record->write.has_overlapped_rollback) break;
       conflict.reason = WriteConflict::Reason::kRolledBack;
-      return Newer{.error = std::move(conflict)};
+      return std::optional<KeyError>(std::move(conflict));
     }
-    if (!is_rollback) {
-      if (record->write.start_ts == start_ts) return Newer{.committed = record->commit_ts};
-      return Newer{.error = std::move(conflict)};
-    }
+    const bool is_checked = !request.skip_constraint_check || record->write.start_ts == start_ts;
+    if (!is_rollback && is_checked) return std::optional<KeyError>(std::move(conflict));
     // Another transaction's rollback is not a conflict. This one's own would be at start_ts, so
     // continue with older records.
     at = record->commit_ts.Prev();
   }
-  return Newer();
+  return std::optional<KeyError>();
 }
 
 Result<std::optional<KeyError>> CheckAbsent(mvcc::Reader& reader, const std::string& key,
@@ -205,8 +223,9 @@ void AddLock(const PrewriteRequest& request, const Plan& plan, const Mutation& m
     lock.min_commit_ts = std::max(lock.min_commit_ts, replaced->min_commit_ts);
     lock.for_update_ts = std::max(lock.for_update_ts, replaced->for_update_ts);
   }
-  if (lock.is_async_commit && mutation.key == request.primary) {
-    lock.secondaries = request.secondaries;
+  if (lock.is_async_commit) {
+    lock.min_commit_ts = std::max(lock.min_commit_ts, MinCommitTsOf(key_lock));
+    if (mutation.key == request.primary) lock.secondaries = request.secondaries;
   }
   switch (mutation.kind) {
     case Mutation::Kind::kCheckNotExists: return;
@@ -241,7 +260,7 @@ Status AddCommit(mvcc::Reader& reader, const PrewriteRequest& request, const Pla
       write.short_value = StoreValue(request, mutation, outcome);
       break;
   }
-  return AddCommitRecord(reader, mutation.key, plan.min_commit_ts, std::move(write), outcome);
+  return AddCommitRecord(reader, mutation.key, plan.one_pc_commit_ts, std::move(write), outcome);
 }
 
 bool MustBeAbsent(const Mutation& mutation) {
@@ -252,32 +271,36 @@ bool MustBeAbsent(const Mutation& mutation) {
 // Adds the lock, or with 1PC the commit record, for a key that has passed all checks.
 Status AddChange(mvcc::Reader& reader, const PrewriteRequest& request, const Plan& plan,
                  const Mutation& mutation, const KeyLock& key_lock, Progress* progress) {
+  if (mutation.kind == Mutation::Kind::kCheckNotExists) {
+    // A check leaves no lock. A resolver must compute the same commit_ts from the locks as the
+    // client does, so this value is not above any of them.
+    progress->min_commit_ts =
+        std::max({progress->min_commit_ts, request.min_commit_ts, request.start_ts.Next()});
+    return {};
+  }
   if (plan.kind != Plan::Kind::kOnePhase) {
     AddLock(request, plan, mutation, key_lock, progress);
     return {};
   }
+  progress->min_commit_ts =
+      std::max({progress->min_commit_ts, plan.min_commit_ts, MinCommitTsOf(key_lock)});
   if (key_lock.own()) key_lock.Remove(&progress->outcome.changes);
   return AddCommit(reader, request, plan, mutation, &progress->outcome);
 }
 
 Status PrewritePessimistic(mvcc::Reader& reader, const PrewriteRequest& request, const Plan& plan,
                            const Mutation& mutation, const KeyLock& key_lock, Progress* progress) {
-  RUTILE_ASSIGN_OR_RETURN(PessimisticCheck check,
+  RUTILE_ASSIGN_OR_RETURN(std::optional<KeyError> error,
                           CheckPessimistic(reader, request, mutation, key_lock));
-  if (!check.committed.IsZero()) {
-    progress->committed = check.committed;
-    return {};
-  }
   // For a locked key, existence was checked when the lock was acquired.
-  if (!check.error && MustBeAbsent(mutation) && mutation.check != Mutation::Check::kLocked) {
-    RUTILE_ASSIGN_OR_RETURN(check.error, CheckAbsent(reader, mutation.key, request.for_update_ts));
+  const bool is_locked = mutation.check == Mutation::Check::kLocked;
+  if (!error && MustBeAbsent(mutation) && !is_locked) {
+    RUTILE_ASSIGN_OR_RETURN(error, CheckAbsent(reader, mutation.key, request.for_update_ts));
   }
-  if (check.error) {
-    progress->outcome.errors.push_back(*std::move(check.error));
-    return {};
-  }
-  const bool records_were_checked = mutation.check == Mutation::Check::kConstraint ||
-                                    (mutation.check == Mutation::Check::kLocked && !key_lock.own());
+  if (error) return AddError(reader, request, mutation.key, *std::move(error), progress);
+  const bool records_were_checked =
+      is_locked ? !key_lock.own()
+                : mutation.check == Mutation::Check::kConstraint || request.is_retry;
   RUTILE_ASSIGN_OR_RETURN(
       const bool assertion_holds,
       CheckAssertion(reader, request, mutation, records_were_checked, progress));
@@ -298,29 +321,9 @@ Status OverwriteEarlierFlush(mvcc::Reader& reader, const PrewriteRequest& reques
     if (own.kind != Lock::Kind::kPut) {
       RUTILE_ASSIGN_OR_RETURN(error, CheckAbsent(reader, mutation.key, request.start_ts));
     }
-    if (error) {
-      progress->outcome.errors.push_back(*std::move(error));
-      return {};
-    }
+    if (error) return AddError(reader, request, mutation.key, *std::move(error), progress);
   }
   AddLock(request, plan, mutation, key_lock, progress);
-  return {};
-}
-
-// Records `error`, unless the transaction has already committed the key. Async commit and 1PC can
-// commit without the client's knowledge, so a retried request must not fail because of what other
-// transactions did afterwards.
-Status AddError(mvcc::Reader& reader, const PrewriteRequest& request, const std::string& key,
-                KeyError error, Progress* progress) {
-  if (request.use_async_commit || request.try_one_pc) {
-    RUTILE_ASSIGN_OR_RETURN(const mvcc::TxnCommitRecord txn_record,
-                            reader.GetTxnCommitRecord(key, request.start_ts));
-    if (const auto* committed = std::get_if<mvcc::Committed>(&txn_record)) {
-      progress->committed = committed->commit_ts;
-      return {};
-    }
-  }
-  progress->outcome.errors.push_back(std::move(error));
   return {};
 }
 
@@ -329,6 +332,7 @@ Status PrewriteKey(mvcc::Reader& reader, const PrewriteRequest& request, const P
   RUTILE_ASSIGN_OR_RETURN(const KeyLock key_lock,
                           KeyLock::Load(reader, mutation.key, request.start_ts));
   const std::optional<Lock>& own = key_lock.own();
+  if (MustBeAbsent(mutation)) progress->has_read = true;
   if (own && key_lock.is_shared() && mutation.kind != Mutation::Kind::kSharedLock) {
     return Status(Code::kInvalidArgument,
                   "a prewrite of a key that others have locked together with its transaction: it "
@@ -353,19 +357,14 @@ Status PrewriteKey(mvcc::Reader& reader, const PrewriteRequest& request, const P
     return AddError(reader, request, mutation.key, KeyIsLocked{.key = mutation.key, .lock = *other},
                     progress);
   }
-  RUTILE_ASSIGN_OR_RETURN(Newer newer, CheckNewer(reader, request, mutation.key));
-  if (!newer.committed.IsZero()) {
-    progress->committed = newer.committed;
-    return {};
+  RUTILE_ASSIGN_OR_RETURN(std::optional<KeyError> error, CheckNewer(reader, request, mutation.key));
+  const bool is_checked = !request.skip_constraint_check;
+  if (!error && is_checked && MustBeAbsent(mutation)) {
+    RUTILE_ASSIGN_OR_RETURN(error, CheckAbsent(reader, mutation.key, request.start_ts));
   }
-  if (!newer.error && MustBeAbsent(mutation)) {
-    RUTILE_ASSIGN_OR_RETURN(newer.error, CheckAbsent(reader, mutation.key, request.start_ts));
-  }
-  if (newer.error) {
-    return AddError(reader, request, mutation.key, *std::move(newer.error), progress);
-  }
+  if (error) return AddError(reader, request, mutation.key, *std::move(error), progress);
   RUTILE_ASSIGN_OR_RETURN(const bool assertion_holds,
-                          CheckAssertion(reader, request, mutation, true, progress));
+                          CheckAssertion(reader, request, mutation, is_checked, progress));
   if (!assertion_holds) return {};
   return AddChange(reader, request, plan, mutation, key_lock, progress);
 }
@@ -375,36 +374,29 @@ Result<Progress> PrewriteKeys(mvcc::Reader& reader, const PrewriteRequest& reque
   Progress progress;
   for (const Mutation& mutation : request.mutations) {
     RUTILE_RETURN_IF_ERROR(PrewriteKey(reader, request, plan, mutation, &progress));
+    if (progress.is_finished) return progress;
   }
-  std::vector<KeyError>& errors = progress.outcome.errors;
-  const auto is_lock = [](const KeyError& error) {
-    return std::holds_alternative<KeyIsLocked>(error);
-  };
-  if (progress.failed_assertion && std::ranges::all_of(errors, is_lock)) {
-    errors.assign(1, *std::move(progress.failed_assertion));
+  if (progress.failed_assertion) {
+    progress.outcome.errors.assign(1, *std::move(progress.failed_assertion));
+    progress.is_finished = true;
   }
   return progress;
 }
 
-// Fills in the timestamps of the result, for a request that asked for async commit or 1PC.
+// Fills in the timestamps of async commit and 1PC.
 void SetCommitTimestamps(const PrewriteRequest& request, const Plan& plan, const Progress& progress,
                          PrewriteOutcome* result) {
-  if (!progress.committed.IsZero()) {
-    result->outcome = {};
-    (request.try_one_pc ? result->one_pc_commit_ts : result->min_commit_ts) = progress.committed;
+  if (progress.is_finished) {
+    if (request.try_one_pc) result->one_pc_commit_ts = progress.committed;
+    if (request.use_async_commit) result->min_commit_ts = progress.committed;
     return;
   }
-  if (!result->outcome.errors.empty()) return;
-  if (plan.kind == Plan::Kind::kOnePhase) {
-    result->one_pc_commit_ts = plan.min_commit_ts;
-  } else if (!progress.has_two_phase_lock && !progress.min_commit_ts.IsZero()) {
-    result->min_commit_ts = progress.min_commit_ts;
-  } else if (!progress.has_two_phase_lock && !request.try_one_pc) {
-    // The request only checked keys, which leaves no locks. A resolver must compute the same
-    // commit_ts from the locks as the client does, so return a value that is not above any of them.
-    // A client that tried 1PC falls back to 2PC, and accepts no timestamp here.
-    result->min_commit_ts = request.start_ts.Next();
-  }
+  if (progress.has_two_phase_lock) return;
+  const bool has_passed = result->outcome.errors.empty();
+  if (has_passed) result->one_pc_commit_ts = plan.one_pc_commit_ts;
+  // A client whose 1PC has fallen back to 2PC accepts no timestamp.
+  const bool has_fallen_back = has_passed && request.try_one_pc && plan.one_pc_commit_ts.IsZero();
+  if (request.use_async_commit && !has_fallen_back) result->min_commit_ts = progress.min_commit_ts;
 }
 
 }  // namespace
@@ -428,11 +420,9 @@ Result<PrewriteOutcome> Prewrite(mvcc::Reader& reader, const PrewriteRequest& re
     plan = {.min_commit_ts = request.min_commit_ts};
     RUTILE_ASSIGN_OR_RETURN(progress, PrewriteKeys(reader, request, plan));
   }
-  PrewriteOutcome result = {.outcome = std::move(progress.outcome)};
+  PrewriteOutcome result = {.outcome = std::move(progress.outcome), .has_read = progress.has_read};
   if (!result.outcome.errors.empty()) result.outcome.changes.Clear();
-  if (request.use_async_commit || request.try_one_pc) {
-    SetCommitTimestamps(request, plan, progress, &result);
-  }
+  SetCommitTimestamps(request, plan, progress, &result);
   return result;
 }
 

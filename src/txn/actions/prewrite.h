@@ -57,7 +57,8 @@ struct PrewriteRequest {
   // The latest for_update_ts of a pessimistic transaction, or zero for an optimistic one.
   Timestamp for_update_ts = {};
   // Which assertions are checked. kFast checks only keys whose newest record is read anyway, which
-  // excludes keys that have their pessimistic lock and keys with Check::kNone. kStrict checks all.
+  // excludes keys that have their pessimistic lock and, except in a retry, keys with Check::kNone.
+  // kStrict checks all.
   enum class Assertions : std::uint8_t { kOff, kFast, kStrict };
   Assertions assertions = Assertions::kOff;
   // If nonzero, the request is the flush with this number of a pipelined transaction. Such a
@@ -66,15 +67,22 @@ struct PrewriteRequest {
   std::uint64_t generation = 0;
   // Stored with each put and delete. See mvcc::kSourceReplication.
   std::uint64_t source = 0;
+  bool is_retry = false;  // An earlier attempt may have taken effect.
+  // An optimistic transaction gives up the checks for newer commits and existing keys. It then uses
+  // 2PC, because only a timestamp from the TSO is certain to follow those commits.
+  bool skip_constraint_check = false;
 };
 
 struct PrewriteOutcome {
   Outcome outcome = {};
   // For async commit: the transaction commits at the highest value returned by its prewrites,
   // provided that none returns zero. Zero means that at least one key has fallen back to 2PC.
+  // As in TiKV, it is also set beside 1PC and beside locks, where it has no meaning.
   Timestamp min_commit_ts = {};
   // Nonzero if the transaction was committed with 1PC. Zero despite `try_one_pc` means 2PC.
   Timestamp one_pc_commit_ts = {};
+  // An existence check was reached. It is a read at start_ts, so the caller must raise max_ts.
+  bool has_read = false;
 };
 
 // Returns the keys of the mutations, in order.
@@ -90,8 +98,9 @@ std::vector<std::string> KeysOf(const PrewriteRequest& request);
 // A key with a shared lock can only be prewritten as kSharedLock, and only while the transaction is
 // still a holder. Such a transaction always uses 2PC.
 //
-// If the only other errors are KeyIsLocked, the first failed assertion is reported in their place,
-// because it is a client bug however the locks are resolved.
+// The first error that ends the transaction is reported alone. Without one, so is the first failed
+// assertion, which is a client bug however any locks are resolved. Otherwise all blocking locks are
+// reported.
 //
 // A flush overwrites what earlier flushes of its transaction wrote, but not what later ones wrote.
 //
