@@ -80,7 +80,8 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/resource_manager.ResourceManager/", kAnyUser,
            {"GetResourceGroup", "ListResourceGroups", "AcquireTokenBuckets"});
   AddCalls(&table, "/import_sstpb.ImportSST/", kWriteAll,
-           {"SwitchMode", "Write", "RawWrite", "Ingest", "MultiIngest"});
+           {"SwitchMode", "AddForcePartitionRange", "RemoveForcePartitionRange", "Write",
+            "RawWrite", "Ingest", "MultiIngest"});
   // A restore makes this call for each file and replica, which would flood the audit log.
   AddCalls(&table, "/import_sstpb.ImportSST/", {.always_audited = false}, {"Download"});
   AddCalls(&table, "/import_sstpb.ImportSST/", kReadAll, {"DuplicateDetect"});

@@ -119,6 +119,7 @@ rutile_library(api_br
 rutile_test(api
   SOURCES
     cdc/conversion_test.cc
+    common/matched_errors_test.cc
     etcd/etcd_service_test.cc
     etcd/etcd_watch_test.cc
     pd/keyspace_calls_test.cc

@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "cop/codec/request_parser.h"
 #include "cop/exec/index_lookup.h"
 #include "cop/exec/scan.h"
 
@@ -101,7 +102,23 @@ Result<RequestHandlerPtr> MakeHandler(const Request& request, const Source& sour
       source.resources);
 }
 
+template <class Message>
+Result<std::uint64_t> FallbackStartTsIn(std::string_view data) {
+  // The query has no budget yet. Each thread parses one request at a time.
+  constexpr std::size_t kMaxParsedBytes = std::size_t{16} << 20;
+  MemoryBudget budget(kMaxParsedBytes);
+  Message parsed;
+  RUTILE_RETURN_IF_ERROR(ParseRequest(data, budget, &parsed).status());
+  return parsed.start_ts_fallback();
+}
+
 }  // namespace
+
+Result<std::uint64_t> Query::FallbackStartTs(std::int64_t type, std::string_view data) {
+  if (type == Request::kDag) return FallbackStartTsIn<tipb::DAGRequest>(data);
+  if (type == Request::kChecksum) return FallbackStartTsIn<tipb::ChecksumRequest>(data);
+  return FallbackStartTsIn<tipb::AnalyzeReq>(data);
+}
 
 Status Query::CheckType(std::int64_t type) {
   if (type >= Request::kDag && type <= Request::kChecksum) return {};

@@ -84,6 +84,9 @@ class Query {
 
   // Returns kUnimplemented unless `type` is one of the types in Request.
   static Status CheckType(std::int64_t type);
+  // Returns the read timestamp that older clients put into `data`, or zero.
+  // REQUIRES: CheckType(type) succeeds.
+  static Result<std::uint64_t> FallbackStartTs(std::int64_t type, std::string_view data);
   // Validates the whole request without reading data. A kUnimplemented error names the unsupported
   // feature.
   static Result<std::unique_ptr<Query>> Prepare(const Request& request, const Source& source);

@@ -33,6 +33,7 @@ rutile_library(server
     ports/client_port.cc
     ports/console.cc
     ports/console_backend.cc
+    ports/cpu_usage.cc
     ports/diagnosis.cc
     ports/profiles.cc
     ports/status_port.cc
@@ -62,6 +63,7 @@ rutile_test(server
     events/node_watcher_test.cc
     gc_runner_test.cc
     peers/membership_test.cc
+    ports/cpu_usage_test.cc
     ports/status_port_test.cc
     security/security_test.cc
     settings/settings_test.cc

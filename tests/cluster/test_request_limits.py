@@ -81,6 +81,8 @@ METHODS = {
     TIKV + 'GetHealthFeedback': {},
     BATCH: {},
     '/import_sstpb.ImportSST/SwitchMode': {},
+    '/import_sstpb.ImportSST/AddForcePartitionRange': {'range': {'start': b'a', 'end': b'b'}},
+    '/import_sstpb.ImportSST/RemoveForcePartitionRange': {},
     '/import_sstpb.ImportSST/Write': {},
     '/import_sstpb.ImportSST/RawWrite': {'meta': {'uuid': b'u'}},
     '/import_sstpb.ImportSST/Download': {'sst': {'uuid': b'u', 'cf_name': b'write'}, 'name': b'1_write.sst',

@@ -23,11 +23,17 @@ namespace {
 using placement::Placement;
 using placement::Route;
 
-void FillMember(const placement::Member& member, const std::string& scheme, pdpb::Member* out) {
+void FillMember(const placement::Member& member, const std::string& scheme,
+                const std::vector<placement::StoreStatus>& stores, pdpb::Member* out) {
   out->set_name(member.name);
   out->set_member_id(member.store.value());
   out->add_peer_urls(scheme + "://" + member.address);
   out->add_client_urls(scheme + "://" + member.address);
+  for (const placement::StoreStatus& store : stores) {
+    if (store.info.id != member.store) continue;
+    out->set_binary_version("v" + store.info.version);
+    out->set_git_hash(store.heartbeat.process_info.commit);
+  }
 }
 
 // Returns the time from which the stores' last heartbeats are counted back. BR skips a store whose
@@ -67,6 +73,16 @@ void FillStore(const placement::StoreStatus& status, std::uint64_t now_ms, metap
     const auto now = std::chrono::milliseconds(now_ms);
     out->set_last_heartbeat((now - *status.heartbeat_age).count());
   }
+}
+
+void FillStoreStats(const placement::StoreStatus& status, pdpb::StoreStats* out) {
+  const placement::StoreHeartbeat& heartbeat = status.heartbeat;
+  out->set_store_id(status.info.id.value());
+  out->set_capacity(heartbeat.process_info.disk_mib << 20);
+  out->set_available(heartbeat.free_mib << 20);
+  out->set_region_count(static_cast<std::uint32_t>(heartbeat.replicas.value_or(0)));
+  out->set_start_time(static_cast<std::uint32_t>(heartbeat.process_info.started_ms / 1000));
+  out->set_is_stopping(heartbeat.is_stopping);
 }
 
 template <class Response>
@@ -207,15 +223,16 @@ void GetMembers(const Placement& placement, const std::string& scheme,
                 pdpb::GetMembersResponse* response) {
   // Clients find the leader among the members by comparing all fields, so both must be filled
   // identically.
+  const std::vector<placement::StoreStatus> stores = placement.Stores();
   for (const placement::Member& member : placement.members()) {
-    FillMember(member, scheme, response->add_members());
+    FillMember(member, scheme, stores, response->add_members());
   }
   const std::optional<placement::Member> leader = placement.Leader();
   if (!leader) {
     // The Rust and Python clients panic if a response has neither a leader nor an error.
     return SetHeaderError(pdpb::UNKNOWN, std::string(placement.NotLeader().message()), response);
   }
-  FillMember(*leader, scheme, response->mutable_leader());
+  FillMember(*leader, scheme, stores, response->mutable_leader());
   *response->mutable_etcd_leader() = response->leader();
 }
 
@@ -287,6 +304,7 @@ void RegisterStores(const PlacementCalls& pd, const Clock& clock) {
           if (store.info.id.value() != request.store_id()) continue;
           FillStore(store, HeartbeatClockMillis(stores, placement, clock),
                     response->mutable_store());
+          FillStoreStats(store, response->mutable_stats());
           return done();
         }
         // Clients recognize a removed store by this message. It is a gRPC error, because some

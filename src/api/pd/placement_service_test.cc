@@ -44,6 +44,7 @@ TEST_F(PlacementServiceTest, TheLeaderEqualsAMemberInEveryField) {
   const pdpb::Member& member = response.members(0);
   EXPECT_EQ(member.name(), "n1");
   EXPECT_NE(member.member_id(), 0u);
+  EXPECT_EQ(member.binary_version(), std::string("v").append(node::kReportedVersion));
   EXPECT_THAT(member.client_urls(), ElementsAre("http://127.0.0.1:20160"));
   EXPECT_EQ(response.leader().SerializeAsString(), member.SerializeAsString());
   EXPECT_EQ(response.etcd_leader().SerializeAsString(), member.SerializeAsString());
@@ -236,11 +237,11 @@ TEST_F(PlacementServiceTest, StoresReportTheirAddressAndState) {
   EXPECT_NEAR(static_cast<double>(store.last_heartbeat()), static_cast<double>(now_ns), 600e9);
 }
 
-TEST_F(PlacementServiceTest, AnUnknownStoreHasTheErrorThatClientsMatch) {
+TEST_F(PlacementServiceTest, AStoreComesWithItsStatistics) {
   pdpb::GetStoreRequest request;
-  request.set_store_id(77);
-  EXPECT_THAT(std::string(Refusal<pdpb::GetStoreResponse>("GetStore", request).message()),
-              HasSubstr("invalid store ID 77, not found"));
+  request.set_store_id(rig_->node.placement().self().value());
+  EXPECT_EQ(Call<pdpb::GetStoreResponse>("GetStore", request).stats().store_id(),
+            request.store_id());
 }
 
 TEST_F(PlacementServiceTest, AllocIdReturnsTheLastOfUniqueIds) {

@@ -65,7 +65,9 @@ void RegisterResourceGroups(Methods* methods, UnsupportedCalls* unsupported) {
         if (request.resource_group_name() == kDefaultGroup) {
           DescribeDefaultGroup(response->mutable_group());
         } else {
-          response->mutable_error()->set_message(kOnlyDefault);
+          // PD's client tells a missing group from an unavailable server by these words.
+          response->mutable_error()->set_message(
+              std::string("the resource group does not exist: ") + kOnlyDefault);
         }
         done();
       });

@@ -237,6 +237,7 @@ void BatchResponses::SendLocked() {
   if (score != std::exchange(reported_score_, score) || reports_health) {
     store_.FillHealth(message_.mutable_health_feedback());
   }
+  message_.set_transport_layer_load(store_.transport_load());
   sending_ = true;
   sender_->Send(message_);
   if (sending_bytes_ > kMaxReusedMessageBytes) {

@@ -23,7 +23,7 @@ namespace {
 
 using google::protobuf::internal::WireFormatLite;
 using tikvpb::BatchCommandsRequest;
-using CommandResponse = BatchResponses::Response;
+using CommandResponse = tikvpb::BatchCommandsResponse::Response;
 
 constexpr char kBatchCommands[] = "/tikvpb.Tikv/BatchCommands";
 

@@ -327,6 +327,17 @@ TEST_F(BatchTest, ResponsesOfOneHandoffBatchShareAMessage) {
   EXPECT_EQ(sent->messages.Take().request_ids_size(), 3);
 }
 
+TEST_F(BatchTest, AMessageReportsTheTransportLoad) {
+  const auto sent = std::make_shared<SentMessages>();
+  const auto responses = std::make_shared<BatchResponses>(
+      sent, *store_, std::make_shared<BatchQuotas>(BatchLimits()), BatchLimits());
+  store_->set_transport_load(230);
+  responses->Expect();
+  responses->Add({.id = 1}, std::make_unique<CommandResponse>(), {});
+  store_->set_transport_load(0);
+  EXPECT_EQ(sent->messages.Take().transport_layer_load(), 230U);
+}
+
 // Regression test: such reads were rejected permanently when earlier reads had used up the limit
 // for deferred reads.
 TEST_F(BatchTest, ReadsOfALargeMessageWaitBehindOthers) {

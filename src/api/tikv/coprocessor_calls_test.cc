@@ -85,6 +85,17 @@ TEST_F(CoprocessorCalls, ALockBlocksAQueryUnlessItIsResolvedOrCommitted) {
   EXPECT_EQ(plans::FormatResponse(RunQuery(request).data()), "110 ");
 }
 
+TEST_F(CoprocessorCalls, ARequestWithoutATimestampUsesThatOfItsPlan) {
+  Write(Keys(10), plans::RowOf(1, ""));
+  tipb::DAGRequest plan = Sum();
+  plan.set_start_ts_fallback(Now().value());
+  Write(Keys(10), plans::RowOf(2, ""));
+  coprocessor::Request request = RequestOf(plan);
+  EXPECT_EQ(plans::FormatResponse(RunQuery(request).data()), "20 ");
+  request.clear_start_ts();
+  EXPECT_EQ(plans::FormatResponse(RunQuery(request).data()), "10 ");
+}
+
 TEST_F(CoprocessorCalls, TheResponseCountsTheKeysAndVersionsThatWereRead) {
   const std::string small = plans::RowOf(1, ""), large = plans::RowOf(2, std::string(1000, 'v'));
   Write(Keys(11), small);

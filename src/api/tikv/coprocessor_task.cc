@@ -122,7 +122,11 @@ Result<mvcc::View> ViewOfQuery(const ServingConfig& config, const coprocessor::R
             kMaxBatchedTasks));
   }
   RUTILE_RETURN_IF_ERROR(cop::Query::CheckType(request.tp()));
-  return ToView(request.context(), request.start_ts(), /*needs_commit_ts=*/false);
+  std::uint64_t start_ts = request.start_ts();
+  if (start_ts == 0) {
+    RUTILE_ASSIGN_OR_RETURN(start_ts, cop::Query::FallbackStartTs(request.tp(), request.data()));
+  }
+  return ToView(request.context(), start_ts, /*needs_commit_ts=*/false);
 }
 
 // TiDB fails a statement only once it has read more keys than its limit, and unless it pages, it

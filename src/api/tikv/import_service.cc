@@ -12,6 +12,7 @@
 
 #include "api/common/convert.h"
 #include "api/tikv/duplicate_stream.h"
+#include "kv/ingest/import_sst_writer.h"
 #include "proto/import_sstpb.pb.h"
 
 namespace rutile::rpc {
@@ -57,7 +58,7 @@ class ImportWriteStream final : public transport::TypedStreamHandler<Request>,
                      Response response;
                      *response.add_metas() = meta;
                      if (status.ok()) sender->Send(response);
-                     sender->Finish(std::move(status));
+                     sender->Finish(ToWriteStreamStatus(std::move(status)));
                    });
   }
 
@@ -128,7 +129,7 @@ class ImportWriteStream final : public transport::TypedStreamHandler<Request>,
   void Fail(Status status) {
     has_failed_ = true;
     stream_ = nullptr;
-    sender_->Finish(std::move(status));
+    sender_->Finish(ToWriteStreamStatus(std::move(status)));
   }
 
   kv::Imports& imports_;
@@ -177,6 +178,22 @@ void Ingest(kv::Imports& imports, codec::ApiVersion api, const kvrpcpb::Context&
       });
 }
 
+// Registers the calls with which importers tune TiKV's compactions. They change no data.
+void HandleCompactionHints(const std::string& service, Methods* methods) {
+  const auto succeed = [](const auto&, auto*, Done done) { done(); };
+  // Ingestions give way to compactions, so there is no import mode to switch to.
+  methods->Handle<import_sstpb::SwitchModeRequest, import_sstpb::SwitchModeResponse>(
+      service + "SwitchMode", succeed);
+  methods->Handle<import_sstpb::AddPartitionRangeRequest, import_sstpb::AddPartitionRangeResponse>(
+      service + "AddForcePartitionRange", [](const auto& request, auto*, Done done) {
+        if (request.range().start() < request.range().end()) return done();
+        done(Status(Code::kInvalidArgument, "the range's start key must be less than its end key"));
+      });
+  methods->Handle<import_sstpb::RemovePartitionRangeRequest,
+                  import_sstpb::RemovePartitionRangeResponse>(service + "RemoveForcePartitionRange",
+                                                              succeed);
+}
+
 }  // namespace
 
 kv::Imports::Variant RawVariantOf(kvrpcpb::APIVersion api_version) {
@@ -188,14 +205,17 @@ kv::Imports::Variant RawVariantOf(kvrpcpb::APIVersion api_version) {
   }
 }
 
+Status ToWriteStreamStatus(Status status) {
+  if (!status.message().starts_with(kv::kImportDiskFull)) return status;
+  return Status(Code::kFailedPrecondition, status.message());
+}
+
 void RegisterImportService(store::RegionAccess& store, kv::Imports& imports,
                            const ServingConfig& config, Methods* methods) {
   const std::string service = "/import_sstpb.ImportSST/";
   const codec::ApiVersion api = config.api;
   const DuplicateStreamDeps duplicates{.store = store, .config = config};
-  // Ingestions give way to compactions, so there is no import mode to switch to.
-  methods->Handle<import_sstpb::SwitchModeRequest, import_sstpb::SwitchModeResponse>(
-      service + "SwitchMode", [](const auto&, auto*, Done done) { done(); });
+  HandleCompactionHints(service, methods);
   HandleImportWrites<import_sstpb::WriteRequest, import_sstpb::WriteResponse>(
       kImportWriteCall, imports, config, methods);
   HandleImportWrites<import_sstpb::RawWriteRequest, import_sstpb::RawWriteResponse>(

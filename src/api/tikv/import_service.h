@@ -15,4 +15,8 @@ kv::Imports::Variant RawVariantOf(kvrpcpb::APIVersion api_version);
 void RegisterImportService(store::RegionAccess& store, kv::Imports& imports,
                            const ServingConfig& config, Methods* methods);
 
+// Returns the status that ends a Write or RawWrite stream. TiDB retries RESOURCE_EXHAUSTED, but is
+// meant to stop at a full disk.
+Status ToWriteStreamStatus(Status status);
+
 }  // namespace rutile::rpc

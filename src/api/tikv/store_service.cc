@@ -50,6 +50,9 @@ void FillSplitResponse(const store::SplitOutcome& outcome, kvrpcpb::SplitRegionR
     for (const store::Region& child : std::get<std::vector<store::Region>>(outcome)) {
       ToProto(child, response->add_regions());
     }
+    if (response->regions_size() != 2) return;
+    *response->mutable_left() = response->regions(0);
+    *response->mutable_right() = response->regions(1);
   }
 }
 

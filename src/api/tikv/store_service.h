@@ -67,6 +67,11 @@ class StoreService {
   std::int32_t SlowScore() const { return SlowScoreOf(store_.LongestLogWait()); }
   void FillHealth(kvrpcpb::HealthFeedback* out) const;
 
+  // The transport load is the CPU usage of the client threads, in percent of one CPU. Above its
+  // `overload-threshold`, client-go waits for `max-batch-wait-time` to send fuller batches.
+  std::uint64_t transport_load() const { return transport_load_.load(std::memory_order_relaxed); }
+  void set_transport_load(std::uint64_t percent) { transport_load_ = percent; }
+
  private:
   CoprocessorDeps NextQueryDeps();
 
@@ -77,6 +82,7 @@ class StoreService {
   const std::shared_ptr<MemoryQuota> query_memory_;
   CoprocessorMetrics* const query_metrics_;
   std::atomic<std::uint64_t> next_query_seed_;
+  std::atomic<std::uint64_t> transport_load_ = 0;
 };
 
 }  // namespace rutile::rpc

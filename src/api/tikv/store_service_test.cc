@@ -61,6 +61,8 @@ TEST_F(StoreServiceTest, ASplitReturnsAllResultingRegions) {
     EXPECT_EQ(response.regions(1).start_key(), boundary);
     EXPECT_EQ(response.regions(1).id(), store::kFirstUserRegion.value());
     EXPECT_THAT(response.regions(1).peers(), SizeIs(1));
+    EXPECT_EQ(response.left().id(), response.regions(0).id());
+    EXPECT_EQ(response.right().id(), response.regions(1).id());
     const auto again = CallStore(&StoreService::SplitRegion, request);
     EXPECT_THAT(again.regions(), SizeIs(1)) << "the region already starts at that key";
     before = boundary;

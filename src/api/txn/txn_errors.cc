@@ -62,8 +62,13 @@ std::string ErrorMessageOf(const txn::WriteConflict& e) {
          ToString(e.conflict_start_ts) + ", committed at " + ToString(e.conflict_commit_ts);
 }
 std::string ErrorMessageOf(const txn::LockNotFound& e) {
+  // TiDB reads the key as a JSON array, to name the table and the row in its own error.
+  std::string key;
+  for (const char byte : e.key) {
+    key.append(key.empty() ? "" : ", ").append(std::to_string(static_cast<unsigned char>(byte)));
+  }
   return "TxnLockNotFound: a lock of transaction " + ToString(e.start_ts) +
-         " no longer exists: the transaction was rolled back";
+         " no longer exists: the transaction was rolled back; key: [" + key + "]";
 }
 std::string ErrorMessageOf(const txn::PessimisticLockNotFound& e) {
   return "PessimisticLockNotFound: transaction " + ToString(e.start_ts) +

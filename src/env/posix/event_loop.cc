@@ -126,6 +126,15 @@ class EventLoop::Loop final : public HandoffBatch::Consumer,
     return stopping_;
   }
 
+  Duration CpuTime() {
+    clockid_t clock = 0;
+    timespec used{};
+    RUTILE_CHECK(::pthread_getcpuclockid(thread_.native_handle(), &clock) == 0);
+    // Some sandboxes have no such clock.
+    if (::clock_gettime(clock, &used) != 0) return {};
+    return Seconds(used.tv_sec) + Duration(used.tv_nsec);
+  }
+
   void Shutdown() {
     {
       std::unique_lock lock(mutex_);
@@ -337,6 +346,7 @@ void EventLoop::Dispatch(Task task) { loop_->Dispatch(std::move(task)); }
 void EventLoop::PostAfter(Duration delay, Task task) { loop_->PostAfter(delay, std::move(task)); }
 bool EventLoop::IsOwner() const { return loop_->IsOwner(); }
 bool EventLoop::IsShutDown() const { return loop_->IsShutDown(); }
+Duration EventLoop::CpuTime() const { return loop_->CpuTime(); }
 void EventLoop::Shutdown() { loop_->Shutdown(); }
 EventLoop::WatchId EventLoop::Watch(int fd, Watcher* watcher) { return loop_->Watch(fd, watcher); }
 void EventLoop::Unwatch(int fd, WatchId id) { loop_->Unwatch(fd, id); }

@@ -69,6 +69,9 @@ class EventLoop final : public Executor {
 
   // Returns whether Shutdown() has been called.
   bool IsShutDown() const;
+  // Returns the CPU time that the loop's own thread has used.
+  // REQUIRES: Shutdown() has not been called.
+  Duration CpuTime() const;
 
   // Waits for the current round, destroys all remaining and future tasks, and notifies the
   // watchers. The owner must not call it. Idempotent.

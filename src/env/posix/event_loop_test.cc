@@ -234,5 +234,17 @@ TEST(EventLoop, ATimerThatComesDueDuringAnInlineDispatchStillRuns) {
   fired.Wait();
 }
 
+TEST(EventLoopCpuTime, GrowsWithTheWorkOfItsThread) {
+  EventLoop loop("busy");
+  const Duration before = loop.CpuTime();
+  std::atomic<bool> is_working = true;
+  loop.Post([&is_working] {
+    while (is_working) std::this_thread::yield();
+  });
+  while (loop.CpuTime() < before + Milliseconds(1)) std::this_thread::yield();
+  is_working = false;
+  loop.Shutdown();
+}
+
 }  // namespace
 }  // namespace rutile::posix

@@ -50,7 +50,8 @@ Status ImportSstWriter::Reserve(std::size_t bytes) {
   }
   if (deps_.store.AdmitBulkWrite(bytes)) return {};
   return Status(Code::kResourceExhausted,
-                "the disk of store " + ToString(deps_.store.id()) + " is too full for an import");
+                fmt::format("{}: the disk of store {} is too full for an import", kImportDiskFull,
+                            ToString(deps_.store.id())));
 }
 
 Status ImportSstWriter::AppendPair(const pairs::Pair& pair) {

@@ -19,6 +19,7 @@
 #include "rpc/server/h2_server.h"
 #include "rpc/server/health.h"
 #include "server/ports/console.h"
+#include "server/ports/cpu_usage.h"
 
 namespace rutile::server {
 namespace {
@@ -151,6 +152,14 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   options.forward.self = membership_.initial_cluster().Find(membership_.identity().store)->address;
   RUTILE_ASSIGN_OR_RETURN(grpc_,
                           rpc::StartH2Server(options, std::move(methods), threads_.client_loops()));
+  // The control thread stops before the client loops.
+  const auto cpu_time = [loops = threads_.client_loops()] {
+    Duration total = {};
+    for (const posix::EventLoop* loop : loops) total += loop->CpuTime();
+    return total;
+  };
+  SampleCpuUsage(threads_.control(), clock_, cpu_time,
+                 [this](std::uint64_t percent) { store_->set_transport_load(percent); });
   return {};
 }
 
