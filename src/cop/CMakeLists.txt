@@ -56,7 +56,6 @@ rutile_library(cop
     expr/logic/logic.cc
     expr/node_factory.cc
     expr/numeric/arithmetic.cc
-    expr/numeric/go_math.cc
     expr/numeric/math.cc
     expr/signatures.cc
     expr/string/charsets.cc
@@ -105,6 +104,7 @@ rutile_test(cop
     expr/json/json_test.cc
     expr/numeric/numeric_test.cc
     expr/string/strings_test.cc
+    expr/tikv_edge_cases_test.cc
     expr/time/time_test.cc
     limits_test.cc
     testing/golden_file.cc

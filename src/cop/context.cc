@@ -32,9 +32,15 @@ SqlError SqlError::Truncated(std::string_view type, std::string_view value) {
           .message = "Truncated incorrect " + std::string(type) + " value: " + InQuotes(value)};
 }
 
-SqlError SqlError::WrongTime(std::string_view value, std::string_view type) {
+SqlError SqlError::DataTruncated() { return {.code = 1265, .message = "Data Truncated"}; }
+
+SqlError SqlError::WrongTime(std::string_view value) {
   return {.code = kErTruncatedWrongValue,
-          .message = "Incorrect " + std::string(type) + " value: " + InQuotes(value)};
+          .message = "Incorrect datetime value: " + InQuotes(value)};
+}
+
+bool Session::fails_on_truncation() const {
+  return (flags & (kIgnoreTruncate | kTruncateAsWarning)) == 0;
 }
 
 bool Context::CheckTime() {
@@ -54,7 +60,7 @@ std::nullopt_t Context::Fail(SqlError error) {
 }
 
 std::nullopt_t Context::HandleTruncation(SqlError error) {
-  if ((session_.flags & (kIgnoreTruncate | kTruncateAsWarning)) == 0) return Fail(std::move(error));
+  if (session_.fails_on_truncation()) return Fail(std::move(error));
   if ((session_.flags & kIgnoreTruncate) == 0) Warn(std::move(error));
   return std::nullopt;
 }
@@ -64,9 +70,19 @@ void Context::HandleOverflow(SqlError error, SqlError warning) {
   HandleTruncation(std::move(warns ? warning : error));
 }
 
+std::nullopt_t Context::HandleInvalidTime(SqlError error) {
+  if (session_.is_write() && session_.has_strict_mode()) return Fail(std::move(error));
+  Warn(std::move(error));
+  return std::nullopt;
+}
+
 std::nullopt_t Context::HandleDivisionByZero() {
+  if (session_.is_write() && !session_.reports_division_by_zero()) return std::nullopt;
   SqlError error{.code = 1365, .message = "Division by 0"};
-  if ((session_.flags & kDividedByZeroAsWarning) == 0) return Fail(std::move(error));
+  if (session_.is_write() && session_.has_strict_mode() &&
+      (session_.flags & kDividedByZeroAsWarning) == 0) {
+    return Fail(std::move(error));
+  }
   Warn(std::move(error));
   return std::nullopt;
 }

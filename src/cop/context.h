@@ -23,7 +23,8 @@ struct SqlError {
 
   static SqlError OutOfRange(std::string_view type, std::string_view expression);
   static SqlError Truncated(std::string_view type, std::string_view value);
-  static SqlError WrongTime(std::string_view value, std::string_view type = "datetime");
+  static SqlError DataTruncated();
+  static SqlError WrongTime(std::string_view value);
 };
 
 // The limit on the results of some functions. TiDB does not send the session's max_allowed_packet,
@@ -42,7 +43,11 @@ struct Session {
   // Returns whether a negative real becomes zero as an unsigned integer, as it does in INSERT and
   // LOAD DATA. Otherwise it wraps around.
   bool clamps_negative_to_unsigned() const { return (flags & (1U << 3 | 1U << 10)) != 0; }
-  bool allows_zero_in_date() const { return (flags & 1U << 7) != 0; }
+  // Returns whether the statement is an INSERT, an UPDATE or a DELETE.
+  bool is_write() const { return (flags & (1U << 3 | 1U << 4)) != 0; }
+  bool fails_on_truncation() const;
+  bool has_strict_mode() const { return (sql_mode & (1U << 21 | 1U << 22)) != 0; }
+  bool reports_division_by_zero() const { return (sql_mode & 1U << 26) != 0; }
   bool forbids_zero_in_date() const { return (sql_mode & 1U << 23) != 0; }
   bool forbids_zero_date() const { return (sql_mode & 1U << 24) != 0; }
   bool allows_invalid_dates() const { return (sql_mode >> 32 & 1) != 0; }
@@ -108,13 +113,11 @@ class Context {
   // Reports a truncated value as an error, as a warning or not at all, depending on the statement's
   // flags.
   std::nullopt_t HandleTruncation(SqlError error);
-  // Like HandleTruncation(), for a value that is too large for `type`. As in TiDB, the error and
-  // the warning have different codes.
-  void HandleOverflow(std::string_view type, std::string_view value) {
-    HandleOverflow(SqlError::OutOfRange(type, value), SqlError::Truncated(type, value));
-  }
+  // Like HandleTruncation(), for an overflow whose error and warning differ.
   void HandleOverflow(SqlError error, SqlError warning);
-  // Reports a division by zero as an error or a warning, depending on the statement's flags.
+  // These two functions warn in a read. In a write they follow the SQL mode, as TiKV does. Since
+  // TiDB sends none, an invalid time is a warning there too, and a division by zero is silent.
+  std::nullopt_t HandleInvalidTime(SqlError error);
   std::nullopt_t HandleDivisionByZero();
   // Reports that a result of `function` exceeds kMaxAllowedPacket. That is an error only where a
   // truncation is one, and a warning otherwise.

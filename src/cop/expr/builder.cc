@@ -73,10 +73,7 @@ Result<ExpressionPtr> ExpressionBuilder::BuildAs(const tipb::Expr& expr, EvalTyp
       (eval_type == EvalType::kInt || eval_type == EvalType::kReal) && HasEnumBranch(expr);
   RUTILE_ASSIGN_OR_RETURN(ExpressionPtr built,
                           converts_branches ? BuildFunction(expr, eval_type) : BuildNode(expr));
-  RUTILE_ASSIGN_OR_RETURN(built, CastImplicitly(std::move(built), eval_type, nodes_));
-  if (expr.tp() != tipb::ScalarFunc || built->type().sql != SqlType::kFloat) return built;
-  // TiDB computes a FLOAT in double precision, and rounds it before it aggregates or sorts it.
-  return CastToFloat(std::move(built), nodes_);
+  return CastImplicitly(std::move(built), eval_type, nodes_);
 }
 
 Result<ExpressionPtr> ExpressionBuilder::BuildCondition(const tipb::Expr& expr) {

@@ -17,12 +17,10 @@ std::optional<StringRef> CastHybridAsString(const Function& call, const Int& num
 }
 
 // Returns whether `expression` is a literal such as 0x10 or b'101'. The request has no mark for
-// these, but TiDB declares them three times as long as they are.
+// these, so like TiKV this takes every binary string constant for one.
 bool IsBinaryLiteral(const Expression& expression) {
   const FieldType& type = expression.type();
-  const Column* constant = expression.constant();
-  return constant != nullptr && type.eval_type == EvalType::kString && type.is_binary &&
-         type.length == 3 * std::ssize(constant->values<StringRef>()[0]);
+  return expression.constant() != nullptr && type.eval_type == EvalType::kString && type.is_binary;
 }
 
 // Reads the bytes as an unsigned big-endian number, which saturates.
@@ -39,14 +37,10 @@ std::optional<Int> CastBinaryLiteralAsInt(const Function& /*call*/, const String
 template <class T>
 std::optional<Int> CastAsCondition(const Function& call, const T& value) {
   if constexpr (std::is_same_v<T, StringRef>) {
-    return BoolToInt(ParseReal(value, call.context()) != 0);
+    return BoolToInt(!value.empty() && ParseReal(value, call.context()) != 0);
   } else {
     return BoolToInt(IsTrue(value));
   }
-}
-
-std::optional<double> CastRealAsFloat(const Function& /*call*/, const double& real) {
-  return static_cast<float>(real);
 }
 
 ExpressionPtr WrapInCast(FunctionMaker make, ExpressionPtr from, FieldType to, NodeFactory& nodes) {
@@ -87,12 +81,6 @@ ExpressionPtr CastToCondition(ExpressionPtr from, NodeFactory& nodes) {
     return FunctionMaker{&MakeFunctionOf<Strict<&CastAsCondition<T>>>};
   });
   return WrapInCast(make, std::move(from), FieldType::Of(EvalType::kInt), nodes);
-}
-
-ExpressionPtr CastToFloat(ExpressionPtr from, NodeFactory& nodes) {
-  FieldType to = from->type();
-  return WrapInCast(&MakeFunctionOf<Strict<CastRealAsFloat>>, std::move(from), std::move(to),
-                    nodes);
 }
 
 }  // namespace rutile::cop

@@ -15,7 +15,4 @@ Result<ExpressionPtr> CastImplicitly(ExpressionPtr from, EvalType eval_type, Nod
 // Returns an integer that is NULL where `from` is, and nonzero where `from` is true.
 ExpressionPtr CastToCondition(ExpressionPtr from, NodeFactory& nodes);
 
-// Rounds a real to single precision.
-ExpressionPtr CastToFloat(ExpressionPtr from, NodeFactory& nodes);
-
 }  // namespace rutile::cop

@@ -37,11 +37,13 @@ int DayNumberOf(const Civil& date) {
 }
 
 Civil DateOfDayNumber(std::int64_t number) {
-  if (number <= 365 || number >= 3'652'500) return {};
+  if (number <= 365 || number >= 3'652'425) return {};
   return Civil::FromMicros((number - kDayNumberOfEpoch) * kMicrosPerDay);
 }
 
-int DayOfYear(const Civil& date) { return DayNumberOf(date) - DayNumberOfNewYear(date.year) + 1; }
+int DayOfYear(const Civil& date) {
+  return DaysSinceEpoch(date) - DaysSinceEpoch({.year = date.year, .month = 1, .day = 1}) + 1;
+}
 
 int WeekdayOf(const Civil& date) {
   constexpr int kThursday = 4;

@@ -71,10 +71,14 @@ std::optional<Civil> Civil::Rounded(int fsp) const {
   Civil rounded = *this;
   rounded.microsecond = (microsecond + unit / 2) / unit * unit;
   if (rounded.microsecond < kMicrosPerSecond) return rounded;
-  if (Exists()) return FromMicros(rounded.ToMicros());
-  const Civil clock = ClockOf(Microseconds(MicrosOfDay(rounded)));
-  if (clock.hour >= 24) return std::nullopt;
-  return Civil{year, month, day, clock.hour, clock.minute, clock.second, clock.microsecond};
+  Civil carried = ClockOf(Microseconds(MicrosOfDay(rounded)));
+  if (carried.hour >= 24 && day == 0) return std::nullopt;
+  carried.year = year;
+  carried.month = month;
+  carried.day = day + carried.hour / 24;
+  carried.hour %= 24;
+  if (!has_zero_month_or_day()) return FromMicros(carried.ToMicros());
+  return carried.day <= 31 ? std::optional(carried) : std::nullopt;
 }
 
 DateTime::DateTime(const Civil& civil, SqlType type, int fsp)
@@ -150,8 +154,8 @@ Civil ClockOf(Duration duration) {
 
 Duration RoundDuration(Duration duration, int fsp) {
   const Duration unit = Microseconds(UnitOfDigits(fsp));
-  const Duration raised = std::min(duration, Duration::max() - unit) + unit / 2;
-  return std::max(raised, Duration::min() + unit) - (raised % unit + unit) % unit;
+  const Duration bounded = std::clamp(duration, Duration::min() + unit, Duration::max() - unit);
+  return (bounded + (bounded < Duration() ? -unit : unit) / 2) / unit * unit;
 }
 
 std::string DurationToString(Duration duration, int fsp) {

@@ -38,8 +38,8 @@ struct Civil {
   bool has_zero_month_or_day() const { return month == 0 || day == 0; }
   // Returns whether the calendar has this day and the clock has this time.
   bool Exists() const;
-  // Rounds to `fsp` fractional digits. Returns nullopt if that would carry into the next day of a
-  // date that does not exist.
+  // Rounds to `fsp` fractional digits. Returns nullopt if that would carry into the next day or
+  // month where that field is zero.
   std::optional<Civil> Rounded(int fsp) const;
 };
 
@@ -82,8 +82,7 @@ class DateTime {
 
 // Returns the hours, minutes, seconds and microseconds of a TIME, without its sign.
 Civil ClockOf(Duration duration);
-// Rounds a TIME to `fsp` fractional digits. As in TiDB, ties round toward positive infinity, even
-// for a negative value.
+// Rounds a TIME to `fsp` fractional digits. Ties round away from zero.
 Duration RoundDuration(Duration duration, int fsp);
 // These two functions convert a TIME to the forms "-838:59:59.5" and -8385959.5.
 std::string DurationToString(Duration duration, int fsp);

@@ -190,10 +190,8 @@ Decimal::Loss Decimal::AddInPlace(const Decimal& by) {
 Decimal::Outcome Decimal::Multiply(const Decimal& a, const Decimal& b) {
   const int shown = std::min(a.result_scale_ + b.result_scale_, kMaxScale);
   const int scale = a.scale_ + b.scale_;
-  // TiDB gets rid of a negative zero by replacing it, which also changes its scale.
-  if ((a.is_zero() || b.is_zero()) && a.is_negative_ != b.is_negative_) {
-    return {.value = Decimal(0, shown)};
-  }
+  // TiKV gets rid of a negative zero by replacing it, which also drops its scale.
+  if ((a.is_zero() || b.is_zero()) && a.is_negative_ != b.is_negative_) return {};
   const std::optional<Int128> x = a.TryToInt128();
   const std::optional<Int128> y = b.TryToInt128();
   if (x && y && scale <= kMaxScale && FitsOneLimb(a) && FitsOneLimb(b) &&
@@ -251,7 +249,7 @@ Int128 Decimal::ToInteger() const {
 }
 
 double Decimal::ToDouble() const {
-  const Decimal shown = Rounded(result_scale_);
+  const Decimal shown = Truncated(nominal_scale());
   // One division is correctly rounded if a double holds both of its operands exactly.
   if (FitsOneLimb(shown) && shown.magnitude_[0] >> DBL_MANT_DIG == 0 &&
       shown.scale_ < kLimbPowers.size()) {

@@ -52,6 +52,7 @@ class Decimal {
   // Returns the scale for display (MySQL's result_frac). A quotient keeps more digits than that for
   // further computation.
   int result_scale() const { return result_scale_; }
+  Decimal WithResultScale(int scale) const;
   int IntegerDigits() const;
 
   // Returns the value without the guard digits that arithmetic and comparisons ignore.
@@ -74,8 +75,8 @@ class Decimal {
   // it.
   Int128 ToInteger() const;
   std::string ToString() const;
-  // These two functions first round to the result scale.
   double ToDouble() const;
+  // Unlike the two functions above, this first rounds to the result scale.
   std::string ToDisplayString() const;
 
   friend std::strong_ordering operator<=>(const Decimal& a, const Decimal& b);
@@ -85,7 +86,6 @@ class Decimal {
   // Returns the coefficient if it is small enough that a sum of two cannot overflow an Int128.
   std::optional<Int128> TryToInt128() const;
   Decimal Rescaled(int scale, bool rounds) const;
-  Decimal WithResultScale(int scale) const;
   Decimal WithNominalScale(int scale) const;
 
   Limbs magnitude_ = {};

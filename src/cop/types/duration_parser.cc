@@ -1,6 +1,7 @@
 #include "cop/types/duration_parser.h"
 
 #include <algorithm>
+#include <cctype>
 
 #include "cop/types/ascii.h"
 #include "cop/types/date_parser.h"
@@ -54,7 +55,7 @@ std::optional<ClockFields> ConsumeSeparatedClock(std::string_view* text) {
 std::optional<ClockFields> ConsumeClock(std::string_view* text) {
   std::string_view rest = *text;
   const std::optional<std::int64_t> first = ascii::ToInt(ascii::ConsumeDigits(&rest));
-  if (!first) return std::nullopt;
+  if (!first || *first > UINT32_MAX) return std::nullopt;
   const bool has_space = ascii::SkipSpaces(&rest);
   std::optional<ClockFields> clock;
   if (rest.starts_with(':')) {
@@ -81,13 +82,19 @@ ParsedDuration ParseDuration(std::string_view text, int fsp) {
   std::optional<Duration> value = clock ? clock->ToDuration() : std::nullopt;
   if (!value) return {};
   ascii::SkipSpaces(&text);
+  const bool is_clamped = *value > kMaxTime;
   if (text.starts_with('.')) {
     text.remove_prefix(1);
-    *value += Microseconds(FractionToMicros(ascii::ConsumeDigits(&text), fsp));
+    const std::string_view digits =
+        ascii::ConsumeDigits(&text).substr(0, static_cast<std::size_t>(fsp) + 1);
+    // As in TiKV, a TIME that is too large only by its fraction is invalid, and is not clamped.
+    if (digits.empty() || (*value == kMaxTime && ascii::ToInt(digits) != 0)) return {};
+    *value += Microseconds(FractionToMicros(digits, fsp));
   }
   if (!text.empty() && !allows_trailing_input) return {};
-  const Duration clamped = std::min(*value, kMaxTime);
-  return {.value = is_negative ? -clamped : clamped, .is_exact = text.empty() && clamped == *value};
+  return {.value = std::min(*value, kMaxTime) * (is_negative ? -1 : 1),
+          .is_clamped = is_clamped,
+          .has_trailing_input = !text.empty()};
 }
 
 std::optional<Duration> ParseDuration(std::int64_t number) {
@@ -100,10 +107,8 @@ bool StartsLikeDateTime(std::string_view text) {
   text = ascii::Trim(text);
   const std::size_t digits = ascii::ConsumeDigits(&text).size();
   if (digits == 12 || digits == 14) return true;
-  // These are the ASCII characters that Unicode calls punctuation, and not symbols.
-  constexpr std::string_view kSeparators = "!\"#%&'()*,-./:;?@[\\]_{}";
   const auto consume_field = [&] {
-    if (text.empty() || kSeparators.find(text.front()) == std::string_view::npos) return false;
+    if (text.empty() || std::ispunct(static_cast<unsigned char>(text.front())) == 0) return false;
     text.remove_prefix(1);
     return !ascii::ConsumeDigits(&text).empty();
   };

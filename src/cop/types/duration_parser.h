@@ -14,8 +14,8 @@ inline constexpr std::int64_t kMaxTimeNumber = 838'59'59;
 
 struct ParsedDuration {
   std::optional<Duration> value = {};  // Unset if the input is not a TIME.
-  // False unless the value represents all of the input. It may be clamped, or end earlier.
-  bool is_exact = false;
+  bool is_clamped = false;             // Whether the input has more than 838 hours.
+  bool has_trailing_input = false;
 };
 
 // Parses "[-][D ]H[:M[:S]][.F]" or "[-]HHMMSS[.F]", and rounds it to `fsp` fractional digits.

@@ -59,8 +59,6 @@ Result<TimeZone> TimeZone::Load(const std::string& name, std::int64_t offset) {
   return zone;
 }
 
-std::string TimeZone::name() const { return named_ == nullptr ? "UTC" : named_->name(); }
-
 std::int64_t TimeZone::OffsetAt(std::int64_t instant) const {
   if (named_ == nullptr) return offset_ * kMicrosPerSecond;
   const auto seconds = std::chrono::floor<cctz::seconds>(std::chrono::microseconds(instant));
@@ -79,23 +77,20 @@ Civil TimeZone::At(std::int64_t instant) const {
 
 std::optional<std::int64_t> TimeZone::InstantOf(const Civil& local) const {
   if (!local.Exists()) return std::nullopt;
-  const std::int64_t micros = local.ToMicros();
-  const std::int64_t offset = OffsetAtLocal(micros);
-  if (OffsetAt(micros - offset) != offset) return std::nullopt;
-  return micros - offset;
+  const std::int64_t instant = *NearestInstantOf(local);
+  if (instant + OffsetAt(instant) != local.ToMicros()) return std::nullopt;
+  return instant;
 }
 
 std::optional<std::int64_t> TimeZone::NearestInstantOf(const Civil& local) const {
-  const std::optional<std::int64_t> exact = InstantOf(local);
-  if (exact || !local.Exists()) return exact;
-  const cctz::civil_second skipped(local.year, local.month, local.day, local.hour, local.minute,
-                                   local.second);
-  const std::int64_t transition =
-      named_->lookup(skipped).trans.time_since_epoch().count() * kMicrosPerSecond;
-  // Some zones have skipped a whole day. TiDB moves a time by at most four hours.
-  const std::int64_t instant = local.ToMicros() - OffsetAtLocal(local.ToMicros());
-  if (std::abs(instant - transition) > kMicrosPerDay / 6) return std::nullopt;
-  return transition;
+  if (!local.Exists()) return std::nullopt;
+  if (named_ == nullptr) return local.ToMicros() - offset_ * kMicrosPerSecond;
+  const cctz::time_zone::civil_lookup found = named_->lookup(cctz::civil_second(
+      local.year, local.month, local.day, local.hour, local.minute, local.second));
+  if (found.kind == cctz::time_zone::civil_lookup::SKIPPED) {
+    return found.trans.time_since_epoch().count() * kMicrosPerSecond;
+  }
+  return found.pre.time_since_epoch().count() * kMicrosPerSecond + local.microsecond;
 }
 
 Civil TimeZone::FromUtc(const Civil& utc) const {

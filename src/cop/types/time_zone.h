@@ -42,12 +42,11 @@ class TimeZone {
   static Result<TimeZone> Load(const std::string& name, std::int64_t offset);
 
   bool is_utc() const { return named_ == nullptr && offset_ == 0; }
-  std::string name() const;
 
   // Returns the local time at an instant, which is given in microseconds since the Unix epoch.
   Civil At(std::int64_t instant) const;
   // Returns the instant of a local time, or nullopt if the clock never shows it. Of a time that it
-  // shows twice, the result is the one that TiDB picks.
+  // shows twice, the result is the earlier one, as in TiKV.
   std::optional<std::int64_t> InstantOf(const Civil& local) const;
   // Like InstantOf(), but a time that daylight saving time skips gives the start of that.
   std::optional<std::int64_t> NearestInstantOf(const Civil& local) const;

@@ -80,7 +80,10 @@ std::optional<Decimal> CastIntAsDecimal(const Function& call, const Int& bits) {
 std::optional<Decimal> CastRealAsDecimal(const Function& call, const double& real) {
   const std::string text = FormatReal(call.is_in_union() && real < 0 ? 0 : real);
   const Decimal::Outcome parsed = Decimal::Parse(text);
-  if (parsed.loss == Decimal::Loss::kOverflow) call.context().HandleOverflow("DECIMAL", text);
+  if (parsed.loss == Decimal::Loss::kOverflow) {
+    call.context().HandleOverflow(SqlError::OutOfRange("DECIMAL", text),
+                                  SqlError::Truncated("DECIMAL", text));
+  }
   return CastDecimalAsDecimal(call, parsed.value);
 }
 
@@ -118,11 +121,13 @@ std::optional<StringRef> CastDurationAsString(const Function& call, const Durati
 
 std::optional<Int> CastRealAsInt(const Function& call, const double& real) {
   if (ClampsNegativeToZero(call) && real < 0) return 0;
-  const double rounded = std::isnan(real) ? 0 : std::nearbyint(real);
+  if (std::isnan(real)) return 0;
+  // As in TiKV, ties round to even only for a signed result.
+  const double rounded = call.type().is_unsigned ? std::round(real) : std::nearbyint(real);
   const auto whole = static_cast<Int128>(std::clamp(rounded, -1e30, 1e30));
   const Int128 nearest = Clamped(call, whole);
-  // A double cannot represent INT64_MAX, so the next higher value counts as in range.
-  if (nearest == whole || (whole == nearest + 1 && nearest == INT64_MAX)) {
+  // A double cannot represent the largest integer, so the next higher one counts as in range.
+  if (nearest == whole || whole == nearest + 1) {
     return static_cast<Int>(nearest);
   }
   call.context().HandleTruncation(RealOverflowError(rounded, "bigint"));
@@ -136,14 +141,14 @@ std::optional<Int> CastDecimalAsInt(const Function& call, const Decimal& number)
   const Int128 whole = number.Rounded(0).ToInteger();
   const Int128 nearest = Clamped(call, whole);
   if (nearest != whole && !(ClampsNegativeToZero(call) && whole < 0)) {
-    call.context().HandleOverflow("DECIMAL", number.ToDisplayString());
+    call.context().HandleTruncation(SqlError::Truncated("DECIMAL", number.Rounded(0).ToString()));
   }
   return static_cast<Int>(nearest);
 }
 
 std::optional<Int> CastStringAsInt(const Function& call, const StringRef& given) {
   const std::string_view text = TrimSpace(given);
-  const bool is_negative = text.size() > 1 && text.front() == '-';
+  const bool is_negative = text.starts_with('-');
   if (is_negative && ClampsNegativeToZero(call)) return 0;
   const std::size_t begin = is_negative || text.starts_with('+') ? 1 : 0;
   const std::size_t end = std::min(text.find_first_not_of("0123456789", begin), text.size());
@@ -156,22 +161,22 @@ std::optional<Int> CastStringAsInt(const Function& call, const StringRef& given)
   // A value that fits in 64 bits keeps its bits, even if that changes its sign.
   const Int128 kept = std::clamp<Int128>(value, INT64_MIN, UINT64_MAX);
   Context& context = call.context();
+  if (digits.empty() || end < text.size()) {
+    context.HandleTruncation(SqlError::Truncated("INTEGER", text));
+  }
   if (kept != value) {
     context.HandleOverflow(is_negative ? SqlError::OutOfRange("BIGINT", text.substr(0, end))
                                        : SqlError::OutOfRange("BIGINT UNSIGNED", digits),
                            SqlError::Truncated("INTEGER", text));
   }
-  if (digits.empty() || end < text.size()) {
-    context.HandleTruncation(SqlError::Truncated("INTEGER", text));
-  }
   if (kept != value || context.has_failed()) return static_cast<Int>(kept);
   if (is_negative && call.type().is_unsigned) {
     context.Warn(
-        {.code = 8031,
+        {.code = 1105,
          .message = "Cast to unsigned converted negative integer to it's positive complement"});
   } else if (Clamped(call, value) != value) {
     context.Warn(
-        {.code = 8030,
+        {.code = 1105,
          .message =
              "Cast to signed converted positive out-of-range integer to its negative complement"});
   }
@@ -180,21 +185,20 @@ std::optional<Int> CastStringAsInt(const Function& call, const StringRef& given)
 
 std::optional<double> CastStringAsReal(const Function& call, const StringRef& given) {
   const FieldType& type = call.type();
-  const std::string_view text = TrimSpace(given);
-  // A cast takes an empty string for zero without a warning, unlike a condition.
-  double real = text.empty() ? 0 : *CastRealAsReal(call, ParseReal(text, call.context()));
+  Context& context = call.context();
+  double real = given.empty() ? 0 : *CastRealAsReal(call, ParseReal(given, context));
   if (type.length >= 0 && type.scale >= 0) {
     const double unit = std::pow(10, type.scale);
-    if (std::isfinite(real * unit)) real = std::nearbyint(real * unit) / unit;
-    if (std::abs(real) > std::pow(10, type.length - type.scale) - 1 / unit) {
-      return call.context().Fail(SqlError::OutOfRange("DOUBLE", ""));
+    if (std::isfinite(real * unit)) real = std::round(real * unit) / unit;
+    const double max_value = std::pow(10, type.length - type.scale) - 1 / unit;
+    if (std::abs(real) > max_value) {
+      context.HandleTruncation(SqlError::OutOfRange("DOUBLE", given));
+      real = std::copysign(max_value, real);
     }
   }
-  const bool is_float = type.sql == SqlType::kFloat;
-  if ((real < 0 && type.is_unsigned) || (is_float && std::abs(real) > FLT_MAX)) {
-    return call.context().Fail(RealOverflowError(real, is_float ? "float" : "double"));
-  }
-  return real;
+  if (real >= 0 || !type.is_unsigned) return real;
+  context.HandleTruncation(RealOverflowError(real, "double"));
+  return 0;
 }
 
 std::optional<Decimal> CastDecimalAsDecimal(const Function& call, const Decimal& number) {
@@ -202,28 +206,29 @@ std::optional<Decimal> CastDecimalAsDecimal(const Function& call, const Decimal&
   const bool is_negative_for_unsigned = number.is_negative() && type.is_unsigned;
   Decimal fitted = is_negative_for_unsigned && call.is_in_union() ? Decimal() : number;
   if (type.length >= 0 && type.scale >= 0) {
-    const bool is_truncated = fitted.scale() > type.scale && fitted.Truncated(type.scale) != fitted;
-    if (fitted.scale() != type.scale) fitted = fitted.Rounded(type.scale);
+    // As in TiKV, the range is checked first, so rounding may add an integer digit.
     if (fitted.IntegerDigits() > type.length - type.scale) {
       call.context().HandleTruncation(
           SqlError::OutOfRange("DECIMAL", fmt::format("({}, {})", type.length, type.scale)));
       const Decimal max_value = Decimal::MaxValue(type.length, type.scale);
       fitted = number.is_negative() ? -max_value : max_value;
-    } else if (is_truncated) {
-      call.context().Warn(SqlError::Truncated("DECIMAL", number.ToDisplayString()));
+    } else if (fitted.scale() != type.scale) {
+      fitted = fitted.Rounded(type.scale);
+      if (number.scale() > type.scale && !fitted.is_zero() && fitted != number) {
+        call.context().Warn(SqlError::DataTruncated());
+      }
     }
   }
   return fitted.is_negative() && type.is_unsigned ? Decimal() : fitted;
 }
 
 std::optional<Decimal> CastStringAsDecimal(const Function& call, const StringRef& given) {
-  const std::string_view text = TrimSpace(given);
-  if (text.starts_with('-') && ClampsNegativeToZero(call)) return Decimal();
-  const Decimal::Outcome parsed = Decimal::Parse(text);
+  // As in TiKV, a string without a number is zero, and is not reported.
+  const Decimal::Outcome parsed = ParseDecimal(given).value_or(Decimal::Outcome());
   if (parsed.loss != Decimal::Loss::kNone) {
     call.context().HandleTruncation(parsed.loss == Decimal::Loss::kOverflow
-                                        ? SqlError::OutOfRange("DECIMAL", text)
-                                        : SqlError::Truncated("DECIMAL", text));
+                                        ? SqlError::OutOfRange("DECIMAL", given)
+                                        : SqlError::DataTruncated());
   }
   return CastDecimalAsDecimal(call, parsed.value);
 }

@@ -8,6 +8,7 @@
 #include <cmath>
 
 #include "base/utf8.h"
+#include "cop/types/ascii.h"
 
 namespace rutile::cop {
 namespace {
@@ -74,10 +75,7 @@ double ParseReal(std::string_view text, Context& context) {
     read = std::from_chars(body.data(), body.data() + body.size(), real);
   }
   const bool is_number = read.ec != std::errc::invalid_argument;
-  // TiDB ignores a final "e", and everything from a NUL on.
-  std::string_view rest = body.substr(static_cast<std::size_t>(read.ptr - body.data()));
-  if (rest.starts_with('e') || rest.starts_with('E')) rest.remove_prefix(1);
-  if (!is_number || !(rest.empty() || rest.front() == '\0')) {
+  if (!is_number || read.ptr != body.data() + body.size()) {
     context.HandleTruncation(SqlError::Truncated("DOUBLE", text));
   }
   if (!is_number) return 0;
@@ -86,6 +84,25 @@ double ParseReal(std::string_view text, Context& context) {
     real = DBL_MAX;
   }
   return is_negative ? -real : real;
+}
+
+std::optional<Decimal::Outcome> ParseDecimal(std::string_view text) {
+  text = ascii::Trim(text);
+  std::string_view rest = text;
+  ascii::ConsumeSign(&rest);
+  std::size_t digits = ascii::ConsumeDigits(&rest).size();
+  if (rest.starts_with('.')) {
+    rest.remove_prefix(1);
+    digits += ascii::ConsumeDigits(&rest).size();
+  }
+  if (digits == 0) return std::nullopt;
+  if (rest.starts_with('e') || rest.starts_with('E')) {
+    std::string_view after = rest.substr(1);
+    ascii::ConsumeSign(&after);
+    const bool has_exponent = !ascii::ConsumeDigits(&after).empty();
+    text.remove_suffix(has_exponent ? after.size() : rest.size());
+  }
+  return Decimal::Parse(text);
 }
 
 }  // namespace rutile::cop

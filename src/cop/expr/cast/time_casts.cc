@@ -13,28 +13,21 @@ std::optional<DateTime> CastIntAsTime(const Function& call, const Int& number) {
   if (call.argument_type(0).sql != SqlType::kYear) {
     return IntToDateTime(number, call.type(), call.context());
   }
-  return DateTime({.year = static_cast<int>(std::clamp<Int>(number, 0, kMaxYear))},
-                  number == 0 ? SqlType::kDate : SqlType::kDateTime, 0);
+  return DateTime({.year = static_cast<int>(std::clamp<Int>(number, 0, kMaxYear))}, call.type().sql,
+                  call.type().scale);
 }
 
 std::optional<DateTime> CastRealAsTime(const Function& call, const double& real) {
-  const std::string text = FormatReal(real);
-  // As in TiDB, a negative zero is not the zero date.
-  if (text == "0") return DateTime();
-  return FractionalToDateTime(text, call.type(), call.context());
+  // A negative zero is the zero date too.
+  return FractionalToDateTime(real == 0 ? "0" : FormatReal(real), call.type(), call.context());
 }
 
 std::optional<DateTime> CastDecimalAsTime(const Function& call, const Decimal& number) {
-  return FractionalToDateTime(number.ToString(), call.type(), call.context());
+  return FractionalToDateTime(number.ToDisplayString(), call.type(), call.context());
 }
 
 std::optional<DateTime> CastStringAsTime(const Function& call, const StringRef& text) {
-  Context& context = call.context();
-  const std::optional<DateTime> time = StringToDateTime(text, call.type(), context);
-  if (time && time->is_zero() && context.session().forbids_zero_date()) {
-    return RejectDate(*time, context);
-  }
-  return time;
+  return StringToDateTime(text, call.type(), call.context());
 }
 
 std::optional<DateTime> CastTimeAsTime(const Function& call, const DateTime& time) {
@@ -54,7 +47,7 @@ std::optional<Duration> CastRealAsDuration(const Function& call, const double& r
 }
 
 std::optional<Duration> CastDecimalAsDuration(const Function& call, const Decimal& number) {
-  return FractionalToDuration(number.ToString(), call.type().scale, call.context());
+  return FractionalToDuration(number.ToDisplayString(), call.type().scale, call.context());
 }
 
 std::optional<Duration> CastStringAsDuration(const Function& call, const StringRef& text) {
@@ -69,19 +62,13 @@ std::optional<Duration> CastDurationAsDuration(const Function& call, const Durat
   return RoundDuration(duration, call.type().scale);
 }
 
-std::optional<Int> CastTimeAsInt(const Function& call, const DateTime& time) {
-  const std::optional<DateTime> rounded = RoundDateTime(time, 0, call.context());
-  if (!rounded) return std::nullopt;
-  return static_cast<Int>(rounded->ToNumber().ToInteger());
+std::optional<Int> CastTimeAsInt(const Function& /*call*/, const DateTime& time) {
+  const DateTime rounded(time.civil().Rounded(0).value_or(Civil()), time.type(), 0);
+  return static_cast<Int>(rounded.ToNumber().ToInteger());
 }
 
-std::optional<Int> CastDurationAsInt(const Function& call, const Duration& duration) {
-  if (call.type().sql != SqlType::kYear) {
-    return static_cast<Int>(DurationToNumber(RoundDuration(duration, 0), 0).ToInteger());
-  }
-  const std::optional<DateTime> time =
-      DurationToDateTime(duration, FieldType::Of(EvalType::kDateTime), call.context());
-  return time ? std::optional<Int>(time->year()) : std::nullopt;
+std::optional<Int> CastDurationAsInt(const Function& /*call*/, const Duration& duration) {
+  return static_cast<Int>(DurationToNumber(RoundDuration(duration, 0), 0).ToInteger());
 }
 
 }  // namespace

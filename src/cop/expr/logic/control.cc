@@ -50,7 +50,7 @@ class Case final : public Function {
 
 // Returns the first argument that is not NULL.
 template <class T>
-class IfNull : public Function {
+class IfNull final : public Function {
  public:
   using Value = T;
   using Function::Function;
@@ -58,7 +58,7 @@ class IfNull : public Function {
     return count > 0 ? std::optional(EvalTypeOf<T>()) : std::nullopt;
   }
 
- protected:
+ private:
   void Compute(const Batch& batch, Rows rows, Column& result) override {
     pending_rows_.assign(rows.begin(), rows.end());
     for (const ExpressionPtr& argument : arguments()) {
@@ -70,28 +70,7 @@ class IfNull : public Function {
     }
   }
 
- private:
   std::vector<std::uint32_t> pending_rows_;
-};
-
-// Like IfNull, but datetime results get the fractional seconds precision of the result type.
-template <class T>
-class Coalesce final : public IfNull<T> {
- public:
-  using IfNull<T>::IfNull;
-
- private:
-  void Compute(const Batch& batch, Rows rows, Column& result) override {
-    IfNull<T>::Compute(batch, rows, result);
-    if constexpr (std::is_same_v<T, DateTime>) {
-      for (const std::uint32_t row : rows) {
-        const DateTime time = result.values<T>()[row];
-        if (!result.is_null(row)) {
-          result.Set(row, DateTime(time.civil(), time.type(), this->type().scale));
-        }
-      }
-    }
-  }
 };
 
 }  // namespace
@@ -100,8 +79,7 @@ void AddControl(Signatures* all) {
   all->AddForAllEvalTypes<Case>(tipb::IfInt, tipb::IfJson, std::nullopt, "if");
   all->AddForAllEvalTypes<Case>(tipb::CaseWhenInt, tipb::CaseWhenJson, std::nullopt, "case");
   all->AddForAllEvalTypes<IfNull>(tipb::IfNullInt, tipb::IfNullJson, std::nullopt, "ifnull");
-  all->AddForAllEvalTypes<Coalesce>(tipb::CoalesceInt, tipb::CoalesceJson, std::nullopt,
-                                    "coalesce");
+  all->AddForAllEvalTypes<IfNull>(tipb::CoalesceInt, tipb::CoalesceJson, std::nullopt, "coalesce");
 }
 
 }  // namespace rutile::cop

@@ -64,8 +64,9 @@ std::optional<Int> MultiplyInt(const Function& call, const Int& left, const Int&
   return Overflow(call, BigIntName(std::is_unsigned_v<Word>), a, "*", b);
 }
 
+// As in TiKV, DIV and % of integers, and % of reals, do not report a division by zero.
 std::optional<Int> DivideInt(const Function& call, const Int& left, const Int& right) {
-  if (right == 0) return call.context().HandleDivisionByZero();
+  if (right == 0) return std::nullopt;
   const auto [a, b] = IntOperands(call, left, right);
   const bool is_unsigned = HasUnsignedArgument(call);
   if (FitsBigInt(a / b, is_unsigned)) return static_cast<Int>(a / b);
@@ -74,7 +75,7 @@ std::optional<Int> DivideInt(const Function& call, const Int& left, const Int& r
 }
 
 std::optional<Int> ModInt(const Function& call, const Int& left, const Int& right) {
-  if (right == 0) return call.context().HandleDivisionByZero();
+  if (right == 0) return std::nullopt;
   const auto [a, b] = IntOperands(call, left, right);
   return static_cast<Int>(a % b);
 }
@@ -102,11 +103,13 @@ std::optional<double> RealArithmetic(const Function& call, const double& a, cons
 
 std::optional<double> DivideReal(const Function& call, const double& a, const double& b) {
   if (b == 0) return call.context().HandleDivisionByZero();
-  return RealArithmetic<std::divides<>, '/'>(call, a, b);
+  if (std::isfinite(a / b)) return a / b;
+  return call.context().HandleTruncation(
+      SqlError::OutOfRange("DOUBLE", fmt::format("{} / {}", a, b)));
 }
 
-std::optional<double> ModReal(const Function& call, const double& a, const double& b) {
-  if (b == 0) return call.context().HandleDivisionByZero();
+std::optional<double> ModReal(const Function& /*call*/, const double& a, const double& b) {
+  if (b == 0) return std::nullopt;
   return std::fmod(a, b);
 }
 
@@ -122,37 +125,37 @@ std::optional<Decimal> CheckDecimal(const Function& call, const Decimal::Outcome
   return Overflow(call, "DECIMAL", a.ToDisplayString(), operation, b.ToDisplayString());
 }
 
+// As in TiKV, operands that cancel out give a zero that has fractional digits only for display.
+Decimal CanceledOut(const Decimal& zero) { return Decimal().WithResultScale(zero.result_scale()); }
+
 std::optional<Decimal> PlusDecimal(const Function& call, const Decimal& a, const Decimal& b) {
-  return CheckDecimal(call, Decimal::Add(a, b), a, "+", b);
+  const Decimal::Outcome sum = Decimal::Add(a, b);
+  if (a.is_negative() != b.is_negative() && sum.value.is_zero()) return CanceledOut(sum.value);
+  return CheckDecimal(call, sum, a, "+", b);
 }
 
 std::optional<Decimal> MinusDecimal(const Function& call, const Decimal& a, const Decimal& b) {
-  return CheckDecimal(call, Decimal::Add(a, -b), a, "-", b);
+  const Decimal::Outcome difference = Decimal::Add(a, -b);
+  if (difference.value.is_zero()) return CanceledOut(difference.value);
+  return CheckDecimal(call, difference, a, "-", b);
 }
 
 std::optional<Decimal> MultiplyDecimal(const Function& call, const Decimal& a, const Decimal& b) {
   return CheckDecimal(call, Decimal::Multiply(a, b), a, "*", b);
 }
 
-std::optional<Decimal> Quotient(const Function& call, const Decimal& a, const Decimal& b) {
+std::optional<Decimal> DivideDecimal(const Function& call, const Decimal& a, const Decimal& b) {
   if (b.AsOperand().is_zero()) return call.context().HandleDivisionByZero();
   const Decimal::Outcome quotient =
       Decimal::Divide(a, b, call.context().session().div_precision_increment);
   if (quotient.loss == Decimal::Loss::kTruncated) {
-    call.context().HandleTruncation(
-        SqlError::Truncated("DECIMAL", quotient.value.ToDisplayString()));
+    call.context().HandleTruncation(SqlError::DataTruncated());
   }
   return CheckDecimal(call, quotient, a, "/", b);
 }
 
-std::optional<Decimal> DivideDecimal(const Function& call, const Decimal& a, const Decimal& b) {
-  const std::optional<Decimal> quotient = Quotient(call, a, b);
-  if (!quotient || quotient->scale() >= call.type().scale) return quotient;
-  return quotient->Rounded(call.type().scale);
-}
-
 std::optional<Int> DivideDecimalToInt(const Function& call, const Decimal& a, const Decimal& b) {
-  const std::optional<Decimal> quotient = Quotient(call, a, b);
+  const std::optional<Decimal> quotient = DivideDecimal(call, a, b);
   if (!quotient) return std::nullopt;
   const Int128 whole = quotient->ToInteger();
   const bool is_unsigned = HasUnsignedArgument(call);

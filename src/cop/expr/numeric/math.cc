@@ -1,11 +1,11 @@
 // The mathematical functions: rounding, powers, logarithms, trigonometry and RAND with a seed.
+// Like TiKV, they use the C library, whose last digits can differ from those of TiDB.
 #include <fmt/core.h>
 
 #include <cmath>
 #include <numbers>
 
 #include "cop/expr/cast/number_text.h"
-#include "cop/expr/numeric/go_math.h"
 #include "cop/expr/signatures.h"
 
 namespace rutile::cop {
@@ -53,38 +53,32 @@ std::optional<Int> SignOfReal(const Function& /*call*/, const double& real) {
 
 // --- Powers and logarithms.
 
-std::optional<double> SquareRoot(const Function& /*call*/, const double& x) {
-  return x < 0 ? std::nullopt : std::optional(std::sqrt(x));
-}
-
 std::optional<double> Exponential(const Function& call, const double& x) {
-  const double value = go_math::Exp(x);
+  const double value = std::exp(x);
   if (std::isfinite(value)) return value;
   return call.context().Fail(SqlError::OutOfRange("DOUBLE", fmt::format("exp({})", FormatReal(x))));
 }
 
 std::optional<double> RaiseToPower(const Function& call, const double& base,
                                    const double& exponent) {
-  const double value = go_math::Pow(base, exponent);
+  const double value = std::pow(base, exponent);
+  if (std::isnan(value)) return std::nullopt;
   if (std::isfinite(value)) return value;
   return call.context().Fail(SqlError::OutOfRange(
       "DOUBLE", fmt::format("pow({}, {})", FormatReal(base), FormatReal(exponent))));
 }
 
-std::nullopt_t InvalidLogarithm(const Function& call) {
-  call.context().Warn({.code = 3020, .message = "Invalid argument for logarithm"});
-  return std::nullopt;
+// The result is NULL outside the domain of the function, without a warning.
+template <double (*kFunction)(double)>
+std::optional<double> WhereDefined(const Function& /*call*/, const double& x) {
+  const double value = kFunction(x);
+  return std::isfinite(value) ? std::optional(value) : std::nullopt;
 }
 
-template <double (*kLogarithm)(double)>
-std::optional<double> Logarithm(const Function& call, const double& x) {
-  if (x <= 0) return InvalidLogarithm(call);
-  return kLogarithm(x);
-}
-
-std::optional<double> LogarithmToBase(const Function& call, const double& base, const double& x) {
-  if (base <= 0 || base == 1 || x <= 0) return InvalidLogarithm(call);
-  return go_math::Log(x) / go_math::Log(base);
+std::optional<double> LogarithmToBase(const Function& /*call*/, const double& base,
+                                      const double& x) {
+  if (base <= 0 || base == 1 || x <= 0) return std::nullopt;
+  return std::log(x) / std::log(base);
 }
 
 // --- Trigonometry.
@@ -95,26 +89,18 @@ std::optional<double> ToRadians(const Function& /*call*/, const double& degrees)
   return degrees * (std::numbers::pi / 180);
 }
 
-std::optional<double> ToDegrees(const Function& /*call*/, const double& radians) {
-  return radians * 180 / std::numbers::pi;
-}
-
-template <double (*kFunction)(double)>
-std::optional<double> OfAnyReal(const Function& /*call*/, const double& x) {
-  return kFunction(x);
-}
-
-template <double (*kFunction)(double)>
-std::optional<double> OfUnitInterval(const Function& /*call*/, const double& x) {
-  return std::abs(x) > 1 ? std::nullopt : std::optional(kFunction(x));
+std::optional<double> ToDegrees(const Function& call, const double& radians) {
+  const double value = radians * (180 / std::numbers::pi);
+  if (std::isfinite(value)) return value;
+  return call.context().Fail(SqlError::OutOfRange("DOUBLE", fmt::format("degrees({})", radians)));
 }
 
 std::optional<double> AngleOfPoint(const Function& /*call*/, const double& y, const double& x) {
-  return go_math::Atan2(y, x);
+  return std::atan2(y, x);
 }
 
 std::optional<double> Cotangent(const Function& call, const double& x) {
-  const double value = 1 / go_math::Tan(x);
+  const double value = 1 / std::tan(x);
   if (std::isfinite(value)) return value;
   return call.context().Fail(SqlError::OutOfRange("DOUBLE", fmt::format("cot({})", FormatReal(x))));
 }
@@ -164,23 +150,23 @@ void AddMath(Signatures* all) {
   all->Add<Strict<RoundDecimal<Rounding::kNearest>>>(tipb::RoundDec, "round");
   all->Add<Strict<SignOfReal>>(tipb::Sign, "sign");
 
-  all->Add<Strict<SquareRoot>>(tipb::Sqrt, "sqrt");
+  all->Add<Strict<WhereDefined<std::sqrt>>>(tipb::Sqrt, "sqrt");
   all->Add<Strict<Exponential>>(tipb::Exp, "exp");
   all->Add<Strict<RaiseToPower>>(tipb::Pow, "pow");
-  all->Add<Strict<Logarithm<go_math::Log>>>(tipb::Log1Arg, "log");
+  all->Add<Strict<WhereDefined<std::log>>>(tipb::Log1Arg, "log");
   all->Add<Strict<LogarithmToBase>>(tipb::Log2Args, "log");
-  all->Add<Strict<Logarithm<go_math::Log2>>>(tipb::Log2, "log2");
-  all->Add<Strict<Logarithm<go_math::Log10>>>(tipb::Log10, "log10");
+  all->Add<Strict<WhereDefined<std::log2>>>(tipb::Log2, "log2");
+  all->Add<Strict<WhereDefined<std::log10>>>(tipb::Log10, "log10");
 
   all->Add<Strict<Pi>>(tipb::PI, "pi");
   all->Add<Strict<ToRadians>>(tipb::Radians, "radians");
   all->Add<Strict<ToDegrees>>(tipb::Degrees, "degrees");
-  all->Add<Strict<OfAnyReal<go_math::Sin>>>(tipb::Sin, "sin");
-  all->Add<Strict<OfAnyReal<go_math::Cos>>>(tipb::Cos, "cos");
+  all->Add<Strict<WhereDefined<std::sin>>>(tipb::Sin, "sin");
+  all->Add<Strict<WhereDefined<std::cos>>>(tipb::Cos, "cos");
   all->Add<Strict<Cotangent>>(tipb::Cot, "cot");
-  all->Add<Strict<OfUnitInterval<go_math::Asin>>>(tipb::Asin, "asin");
-  all->Add<Strict<OfUnitInterval<go_math::Acos>>>(tipb::Acos, "acos");
-  all->Add<Strict<OfAnyReal<go_math::Atan>>>(tipb::Atan1Arg, "atan");
+  all->Add<Strict<WhereDefined<std::asin>>>(tipb::Asin, "asin");
+  all->Add<Strict<WhereDefined<std::acos>>>(tipb::Acos, "acos");
+  all->Add<Strict<WhereDefined<std::atan>>>(tipb::Atan1Arg, "atan");
   all->Add<Strict<AngleOfPoint>>(tipb::Atan2Args, "atan2");
 
   all->Add<SeededRand>(tipb::RandWithSeedFirstGen, "rand");

@@ -1,4 +1,4 @@
-// Conversions to dates and durations, as TiDB does them. They validate the result for the session,
+// Conversions to dates and durations, as TiKV does them. They validate the result for the session,
 // and report invalid input as a warning or an error, depending on the statement's flags. A result
 // of nullopt is then SQL's NULL.
 #pragma once
@@ -17,19 +17,15 @@ std::optional<DateTime> IntToDateTime(std::int64_t number, const FieldType& type
 // `text` is a real or a decimal without an exponent.
 std::optional<DateTime> FractionalToDateTime(std::string_view text, const FieldType& type,
                                              Context& context);
+// A carry from rounding ignores daylight saving time.
 std::optional<DateTime> ConvertDateTime(DateTime time, const FieldType& type, Context& context);
-// The duration counts from the start of the current day.
+// The duration counts from the start of the current day in UTC.
 std::optional<DateTime> DurationToDateTime(Duration duration, const FieldType& type,
                                            Context& context);
 
-// Returns a DATE or a DATETIME, whichever the digits of `number` spell.
+// These two functions return a DATE or a DATETIME, whichever their input spells.
+std::optional<DateTime> StringToDateOrDateTime(StringRef text, Context& context);
 std::optional<DateTime> IntToDateOrDateTime(std::int64_t number, Context& context);
-
-// Rounds to `fsp` fractional digits. A carry follows the clock of the session's time zone.
-std::optional<DateTime> RoundDateTime(DateTime time, int fsp, Context& context);
-
-// Returns the current time in the session's time zone.
-Civil CurrentTime(const Context& context);
 
 // A string that is out of range or has trailing input is reported, but still has a value.
 std::optional<Duration> StringToDuration(StringRef text, int fsp, Context& context);
@@ -43,7 +39,5 @@ Int128 SecondsToMicros(const Decimal& seconds);
 
 // Reports a date that a function cannot take, such as the zero date.
 std::nullopt_t RejectDate(DateTime time, Context& context);
-// Returns the error for fields that are not on the calendar or the clock.
-SqlError NonexistentTime(const Civil& civil);
 
 }  // namespace rutile::cop

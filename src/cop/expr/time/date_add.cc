@@ -9,7 +9,6 @@
 #include "cop/expr/time/conversions.h"
 #include "cop/expr/time/interval.h"
 #include "cop/types/calendar.h"
-#include "cop/types/date_parser.h"
 
 namespace rutile::cop {
 namespace {
@@ -33,20 +32,24 @@ std::optional<Civil> PlusMicros(const Civil& civil, Int128 micros) {
   // These are the starts of the years 0 and 10000.
   constexpr std::int64_t kBegin = -719'528 * kMicrosPerDay;
   constexpr std::int64_t kEnd = 2'932'897 * kMicrosPerDay;
-  // TiDB also rejects an interval of more than 10,000 years of 365 days.
-  if (std::max(micros, -micros) >= Int128{3'650'001} * kMicrosPerDay) return std::nullopt;
-  const std::int64_t sum = static_cast<std::int64_t>(micros) + civil.ToMicros();
+  const Int128 sum = micros + civil.ToMicros();
   if (sum < kBegin || sum >= kEnd) return std::nullopt;
-  return Civil::FromMicros(sum);
+  return Civil::FromMicros(static_cast<std::int64_t>(sum));
 }
 
-// Returns the longest interval of `unit` that TiDB adds to a TIME, in microseconds.
+// Returns the longest interval of `unit` that TiKV tries to add to a date, as an Interval's length.
+Int128 MaxIntervalForDate(IntervalUnit unit) {
+  if (unit.counts_months()) return INT64_MAX;
+  if (unit.first == IntervalUnit::kMicrosecond) return INT64_MAX / 1000;
+  return 3'650'000 * kMicrosPerDay + kMicrosPerSecond - 1;
+}
+
+// Returns the longest interval of `unit` that TiKV adds to a TIME, in microseconds.
 Int128 MaxIntervalForTime(IntervalUnit unit) {
   if (unit.counts_months()) return -1;
-  if (unit.is_compound()) return ToMicroseconds(kMaxTime);
-  // TiDB's limit for MICROSECOND is a thousandth of the range of a TIME.
-  if (unit.last == IntervalUnit::kMicrosecond) return ToMilliseconds(kMaxTime);
-  return ToMicroseconds(kMaxTime) + kMicrosPerSecond - 1;
+  // TiKV's limit for MICROSECOND is a thousandth of the range of a TIME.
+  if (unit.first == IntervalUnit::kMicrosecond) return ToMilliseconds(kMaxTime);
+  return ToMicroseconds(kMaxTime);
 }
 
 // Moves a date or a TIME by an interval. The arguments are the start, the amount and the unit.
@@ -72,31 +75,25 @@ class DateShift : public Function {
     const Column& amounts = arguments()[1]->Evaluate(batch, rows);
     const Column& starts = arguments()[0]->Evaluate(batch, rows);
     for (const std::uint32_t row : rows) {
-      if (amounts.is_null(row)) {
-        ComputeRow(starts, row, nullptr, result);
-      } else if (constant_interval_) {
-        ComputeRow(starts, row, &*constant_interval_, result);
+      result.SetNull(row);
+      if (amounts.is_null(row) || starts.is_null(row)) continue;
+      if (constant_interval_) {
+        ComputeRow(starts, row, *constant_interval_, result);
       } else {
-        const Interval interval = Interval::Of(amounts, row, argument_type(1), unit_);
-        ComputeRow(starts, row, &interval, result);
+        ComputeRow(starts, row, Interval::Of(amounts, row, argument_type(1), unit_), result);
       }
     }
   }
 
-  // `interval` is null for SQL's NULL. Each argument raises its warnings even if the other is NULL.
-  void ComputeRow(const Column& starts, std::size_t row, const Interval* interval, Column& result) {
-    result.SetNull(row);
-    if (interval != nullptr && interval->truncation) {
-      context().HandleTruncation(*interval->truncation);
-    }
-    if (starts.is_null(row)) return;
+  // Leaves the result as it is where it is NULL.
+  void ComputeRow(const Column& starts, std::size_t row, const Interval& interval, Column& result) {
     if (type().eval_type == EvalType::kDuration) {
-      if (interval != nullptr) result.Set(row, Shift(starts.values<Duration>()[row], *interval));
+      result.Set(row, Shift(starts.values<Duration>()[row], interval));
       return;
     }
     const std::optional<DateTime> start = ReadStart(starts, row);
-    if (!start || interval == nullptr) return;
-    const std::optional<Civil> end = Shift(start->civil(), *interval);
+    if (!start) return;
+    const std::optional<Civil> end = Shift(start->civil(), interval);
     if (!end) return;
     const bool is_date = start->type() == SqlType::kDate && !unit_.has_clock();
     const SqlType sql = is_date ? SqlType::kDate : SqlType::kDateTime;
@@ -116,17 +113,17 @@ class DateShift : public Function {
       case EvalType::kDecimal: return ReadDecimal(starts.values<Decimal>()[row]);
       case EvalType::kDuration:
         return DurationToDateTime(starts.values<Duration>()[row], date_time_type_, context());
-      default: return ReadString(starts.values<StringRef>()[row]);
+      default: return StringToDateOrDateTime(starts.values<StringRef>()[row], context());
     }
   }
 
   // Only a number with a time of day keeps its fraction.
   std::optional<DateTime> ReadNumber(Int whole, Int128 micros) {
     const std::optional<DateTime> time = IntToDateOrDateTime(whole, context());
-    if (!time) return std::nullopt;
+    if (!time || time->type() == SqlType::kDate) return time;
     Civil civil = time->civil();
     civil.microsecond = static_cast<int>(micros);
-    return DateTime(civil, time->type(), kMaxFsp);
+    return DateTime(civil.Rounded(kMaxFsp).value_or(Civil()), time->type(), kMaxFsp);
   }
 
   std::optional<DateTime> ReadReal(double real) {
@@ -137,44 +134,40 @@ class DateShift : public Function {
   std::optional<DateTime> ReadDecimal(const Decimal& number) {
     const Int128 whole = number.ToInteger();
     if (whole < INT64_MIN || whole > INT64_MAX) {
-      return context().Fail(SqlError::OutOfRange("BIGINT", number.ToString()));
+      return context().HandleInvalidTime(SqlError::WrongTime(number.ToString()));
     }
     return ReadNumber(static_cast<Int>(whole), SecondsToMicros(number) % kMicrosPerSecond);
   }
 
-  std::optional<DateTime> ReadString(StringRef text) {
-    const std::optional<DateTime> time = StringToDateTime(text, date_time_type_, context());
-    if (!time) return std::nullopt;
-    if (context().session().forbids_zero_date() &&
-        (time->year() == 0 || time->has_zero_month_or_day())) {
-      return context().HandleTruncation(SqlError::WrongTime(text));
-    }
-    if (unit_.has_clock() || !LooksLikeDateOnly(text)) return time;
-    return DateTime(time->civil(), SqlType::kDate, 0);
-  }
-
   std::optional<Civil> Shift(const Civil& start, const Interval& interval) {
-    if (interval.error) context().HandleTruncation(*interval.error);
-    if (!start.Exists()) return context().HandleTruncation(NonexistentTime(start));
+    if (interval.truncation) context().HandleTruncation(*interval.truncation);
+    if (interval.error) context().HandleInvalidTime(*interval.error);
     const Int128 length = sign_ * interval.length;
+    if (std::max(length, -length) > MaxIntervalForDate(unit_)) {
+      return context().HandleInvalidTime(FieldOverflow("datetime"));
+    }
+    if (!start.Exists()) return context().HandleInvalidTime(SqlError::DataTruncated());
     std::optional<Civil> end =
         unit_.counts_months() ? PlusMonths(start, length) : PlusMicros(start, length);
-    if (!end) return context().HandleTruncation(FieldOverflow("datetime"));
+    if (!end && unit_.counts_months()) {
+      return context().HandleInvalidTime(FieldOverflow("datetime"));
+    }
+    if (!end) return RejectDate(DateTime(start, SqlType::kDateTime, 0), context());
     // As in MySQL, all days of the year 0 become the zero date.
     if (end->year == 0) end->month = end->day = 0;
     return end;
   }
 
-  // As in TiDB, the result may be outside the range of a TIME column.
   std::optional<Duration> Shift(Duration start, const Interval& interval) {
-    const bool is_too_long =
-        std::max(interval.length, -interval.length) > MaxIntervalForTime(unit_);
-    if (interval.error && (unit_.is_compound() || !is_too_long)) {
-      return context().HandleTruncation(*interval.error);
+    if (interval.truncation) context().HandleTruncation(*interval.truncation);
+    if (interval.error) return context().HandleInvalidTime(*interval.error);
+    if (std::max(interval.length, -interval.length) > MaxIntervalForTime(unit_)) {
+      return context().HandleInvalidTime(FieldOverflow("time"));
     }
-    if (is_too_long) return context().HandleTruncation(FieldOverflow("time"));
     const Int128 nanos = start.count() + sign_ * interval.length * 1000;
-    if (nanos < INT64_MIN || nanos > INT64_MAX) return context().Fail(FieldOverflow("time"));
+    if (std::max(nanos, -nanos) > kMaxTime.count()) {
+      return context().HandleInvalidTime(SqlError::OutOfRange("TIME", DurationToString(start, 0)));
+    }
     return Duration(static_cast<Int>(nanos));
   }
 

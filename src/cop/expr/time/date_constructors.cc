@@ -1,15 +1,14 @@
 // The functions that make a date or a TIME from numbers or from the clock, and UNIX_TIMESTAMP(),
 // which is the inverse of one.
 #include <algorithm>
+#include <cmath>
 #include <cstdlib>
 #include <string>
 
-#include "cop/expr/cast/number_text.h"
 #include "cop/expr/signatures.h"
 #include "cop/expr/time/conversions.h"
 #include "cop/expr/time/date_format.h"
 #include "cop/types/calendar.h"
-#include "cop/types/date_parser.h"
 
 namespace rutile::cop {
 namespace {
@@ -21,28 +20,27 @@ constexpr Int kMaxUnixSeconds = 32'536'771'199;
 int FspOfScale(int scale) { return scale < 0 ? kMaxFsp : std::min(scale, kMaxFsp); }
 
 std::optional<DateTime> FromDays(const Function& /*call*/, const Int& number) {
-  return DateTime(DateOfDayNumber(number), SqlType::kDate, 0);
+  // As in TiKV, only the low 32 bits count.
+  return DateTime(DateOfDayNumber(number & UINT32_MAX), SqlType::kDate, 0);
 }
 
 std::optional<DateTime> MakeDate(const Function& /*call*/, const Int& year, const Int& day) {
   if (year < 0 || year > kMaxYear || day <= 0 || day > INT32_MAX) return std::nullopt;
   const Civil new_year{.year = static_cast<int>(WithCentury(year)), .month = 1, .day = 1};
   const Civil date = DateOfDayNumber(DayNumberOf(new_year) + day - 1);
-  if (date.year == 0 || date.year > kMaxYear) return std::nullopt;
+  if (date.year == 0) return std::nullopt;
   return DateTime(date, SqlType::kDate, 0);
 }
 
 std::optional<Duration> MakeTime(const Function& call, const Int& hour, const Int& minute,
                                  const double& second) {
-  if (minute < 0 || minute >= 60 || !(second >= 0 && second < 60)) return std::nullopt;
-  // The seconds are rounded as they are written, not as their binary value would be.
-  const std::string text = FormatReal(second);
-  const std::string_view fraction =
-      std::string_view(text).substr(std::min(text.find('.'), text.size() - 1) + 1);
+  if (minute < 0 || minute >= 60 || !(second > -1 && second < 60)) return std::nullopt;
+  // As in TiKV, the fraction loses its sign, and is truncated to nanoseconds before it is rounded.
+  const Duration fraction(static_cast<Int>(std::abs(second - std::trunc(second)) * 1e9));
   const auto hours =
       static_cast<Int>(std::clamp<Int128>(Widen(hour, call.argument_type(0)), -839, 839));
   const Duration length = Seconds((std::abs(hours) * 60 + minute) * 60 + static_cast<Int>(second)) +
-                          Microseconds(FractionToMicros(fraction, call.type().scale));
+                          RoundDuration(fraction, call.type().scale);
   return std::min(length, kMaxTime) * (hours < 0 ? -1 : 1);
 }
 
@@ -74,16 +72,17 @@ std::optional<Int> UnixTimestampInt(const Function& call, const DateTime& time) 
   return IsUnixTime(instant) ? *instant / kMicrosPerSecond : 0;
 }
 
-// Only TiDB's integer form moves a time that daylight saving time skips.
 std::optional<Decimal> UnixTimestampDec(const Function& call, const DateTime& time) {
-  const std::optional<Int> instant = call.context().session().zone.InstantOf(time.civil());
+  const std::optional<Int> instant = call.context().session().zone.NearestInstantOf(time.civil());
   if (!IsUnixTime(instant)) return Decimal();
   return Decimal(*instant, kMaxFsp).Truncated(FspOfScale(call.type().scale));
 }
 
+// As in TiKV, the precision only hides digits. It does not round them.
 std::optional<DateTime> SysDateWithFsp(const Function& call, const Int& fsp) {
-  const DateTime now(CurrentTime(call.context()), SqlType::kDateTime, kMaxFsp);
-  return RoundDateTime(now, static_cast<int>(std::clamp<Int>(fsp, 0, kMaxFsp)), call.context());
+  const Context& context = call.context();
+  const Civil now = context.session().zone.At(static_cast<Int>(context.WallMillis() * 1000));
+  return DateTime(now, SqlType::kDateTime, static_cast<int>(std::clamp<Int>(fsp, 0, kMaxFsp)));
 }
 
 std::optional<DateTime> SysDate(const Function& call) { return SysDateWithFsp(call, 0); }

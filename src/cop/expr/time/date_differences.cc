@@ -13,11 +13,11 @@
 namespace rutile::cop {
 namespace {
 
-// Reports each date that has a zero month or day. Returns whether there is none.
+// Reports the first date that has a zero month or day. Returns whether there is none.
 bool CheckBothDates(DateTime a, DateTime b, Context& context) {
-  if (a.has_zero_month_or_day()) RejectDate(a, context);
-  if (b.has_zero_month_or_day()) RejectDate(b, context);
-  return !a.has_zero_month_or_day() && !b.has_zero_month_or_day();
+  if (!a.has_zero_month_or_day() && !b.has_zero_month_or_day()) return true;
+  RejectDate(a.has_zero_month_or_day() ? a : b, context);
+  return false;
 }
 
 Int DaysBetween(DateTime from, DateTime to) {
@@ -40,9 +40,12 @@ Int MonthsBetween(DateTime from, DateTime to) {
   return is_negative ? -months : months;
 }
 
-std::optional<Int> DateDiff(const Function& call, const DateTime& to, const DateTime& from) {
-  if (!CheckBothDates(to, from, call.context())) return std::nullopt;
-  return DaysBetween(from, to);
+// As in TiKV, a date that is not on the calendar gives NULL without a warning.
+std::optional<Int> DateDiff(const Function& /*call*/, const DateTime& to, const DateTime& from) {
+  const Civil end{.year = to.year(), .month = to.month(), .day = to.day()};
+  const Civil start{.year = from.year(), .month = from.month(), .day = from.day()};
+  if (!end.Exists() || !start.Exists()) return std::nullopt;
+  return (end.ToMicros() - start.ToMicros()) / kMicrosPerDay;
 }
 
 // TIMESTAMPDIFF(unit, from, to), which counts complete units.

@@ -1,5 +1,4 @@
 // The functions that extract a part of a date or of a TIME.
-#include <array>
 
 #include "cop/expr/signatures.h"
 #include "cop/expr/time/conversions.h"
@@ -23,19 +22,13 @@ std::optional<Int> TimeToSec(const Function& /*call*/, const Duration& duration)
 }
 
 std::optional<DateTime> DatePart(const Function& call, const DateTime& time) {
-  const Session& session = call.context().session();
-  if (time.is_zero() ? session.forbids_zero_date()
-                     : time.has_zero_month_or_day() && session.forbids_zero_in_date()) {
-    return RejectDate(time, call.context());
-  }
+  if (time.has_zero_month_or_day()) return RejectDate(time, call.context());
   return DateTime(time.civil(), SqlType::kDate, 0);
 }
 
 std::optional<StringRef> MonthName(const Function& call, const DateTime& time) {
-  if (time.month() > 12 || (time.is_zero() && call.context().session().forbids_zero_date())) {
-    return RejectDate(time, call.context());
-  }
-  return time.month() == 0 ? std::nullopt : std::optional(NameOfMonth(time.month()));
+  if (time.month() > 12 || time.has_zero_month_or_day()) return RejectDate(time, call.context());
+  return NameOfMonth(time.month());
 }
 
 std::optional<Int> DayOfWeekField(const Function& call, const DateTime& time) {
@@ -48,38 +41,15 @@ std::optional<Int> DayOfYearField(const Function& call, const DateTime& time) {
   return DayOfYear(time.civil());
 }
 
-std::optional<Int> WeekNumber(DateTime time, Int mode, Context& context) {
-  if (time.is_zero()) return RejectDate(time, context);
-  return time.has_zero_month_or_day() ? 0 : WeekOf(time.civil(), mode).number;
+std::optional<Int> WeekNumber(const Function& call, const DateTime& time, const Int& mode) {
+  if (time.has_zero_month_or_day()) return RejectDate(time, call.context());
+  return WeekOf(time.civil(), mode).number;
 }
 
 template <Int kMode>
 std::optional<Int> WeekInFixedMode(const Function& call, const DateTime& time) {
-  return WeekNumber(time, kMode, call.context());
+  return WeekNumber(call, time, kMode);
 }
-
-// WEEK(date, mode). It is not strict: a NULL mode counts as 0.
-class WeekWithMode final : public Function {
- public:
-  using Value = Int;
-  using Function::Function;
-  static std::optional<EvalType> ArgumentType(std::size_t index, std::size_t count) {
-    constexpr std::array kTypes = {EvalType::kDateTime, EvalType::kInt};
-    return count == kTypes.size() ? std::optional(kTypes[index]) : std::nullopt;
-  }
-
- private:
-  void Compute(const Batch& batch, Rows rows, Column& result) override {
-    const Column& times = arguments()[0]->Evaluate(batch, rows);
-    const Column& modes = arguments()[1]->Evaluate(batch, rows);
-    for (const std::uint32_t row : rows) {
-      const Int mode = modes.is_null(row) ? 0 : modes.values<Int>()[row];
-      result.Set(row, times.is_null(row)
-                          ? std::nullopt
-                          : WeekNumber(times.values<DateTime>()[row], mode, context()));
-    }
-  }
-};
 
 }  // namespace
 
@@ -96,7 +66,7 @@ void AddDateFields(Signatures* all) {
   all->Add<Strict<MonthName>>(tipb::MonthName, "monthname");
   all->Add<Strict<DayOfWeekField>>(tipb::DayOfWeek, "dayofweek");
   all->Add<Strict<DayOfYearField>>(tipb::DayOfYear, "dayofyear");
-  all->Add<WeekWithMode>(tipb::WeekWithMode, "week");
+  all->Add<Strict<WeekNumber>>(tipb::WeekWithMode, "week");
   // A request does not carry the session's default_week_format. TiKV assumes 0 too.
   all->Add<Strict<WeekInFixedMode<0>>>(tipb::WeekWithoutMode, "week");
   all->Add<Strict<WeekInFixedMode<3>>>(tipb::WeekOfYear, "weekofyear");

@@ -123,12 +123,8 @@ class DateFormatter {
 
 std::optional<StringRef> DateFormat(const Function& call, const DateTime& time,
                                     const StringRef& format) {
-  // TiDB returns this one format even for an invalid date.
-  if (format == "0") return format;
-  if (!time.has_zero_month_or_day()) return FormatDate(time.civil(), format, call.context());
-  // TiDB takes a zero date without fractional digits for the number 0, and does not report it.
-  if (time.is_zero() && time.fsp() == 0) return std::nullopt;
-  return RejectDate(time, call.context());
+  if (time.has_zero_month_or_day()) return RejectDate(time, call.context());
+  return FormatDate(time.civil(), format, call.context());
 }
 
 }  // namespace

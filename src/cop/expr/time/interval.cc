@@ -43,11 +43,11 @@ constexpr std::array<std::pair<std::string_view, IntervalUnit>, 20> kIntervalUni
 constexpr std::array<std::int64_t, 7> kFieldLengths = {
     12, 1, kMicrosPerDay, 3600 * kMicrosPerSecond, 60 * kMicrosPerSecond, kMicrosPerSecond, 1};
 
-// Reads one field of the interval `text`. A number beyond 64 bits is an error, and saturates.
+// Reads one field of the interval `text`. A number beyond 64 bits is an error, and counts as zero.
 Int128 ReadIntervalField(std::string_view digits, std::string_view text, Interval* interval) {
   const std::optional<std::int64_t> value = ascii::ToInt(digits);
   if (!value) interval->error = SqlError::WrongTime(text);
-  return value.value_or(INT64_MAX);
+  return value.value_or(0);
 }
 
 // Reads groups of digits with any separators, such as '1 12:30'. The last group is the last field
@@ -83,10 +83,7 @@ Interval ParseSimpleInterval(std::string_view text, IntervalUnit unit) {
   const bool is_negative = ascii::ConsumeSign(&rest);
   Interval interval;
   const std::string_view digits = ascii::ConsumeDigits(&rest);
-  const bool is_int64_min = is_negative && digits == "9223372036854775808";
-  interval.length =
-      (is_int64_min ? -Int128{INT64_MIN} : ReadIntervalField(digits, text, &interval)) *
-      unit.length();
+  interval.length = ReadIntervalField(digits, text, &interval) * unit.length();
   if (rest.starts_with('.')) {
     rest.remove_prefix(1);
     const std::string_view fraction = ascii::ConsumeDigits(&rest).substr(0, kMaxFsp);
@@ -94,7 +91,7 @@ Interval ParseSimpleInterval(std::string_view text, IntervalUnit unit) {
       interval.length += FractionToMicros(fraction, kMaxFsp);
     } else {
       if (FractionToMicros(fraction, 0) > 0) interval.length += unit.length();
-      if (!interval.error) interval.error = SqlError::Truncated("INTEGER", text);
+      interval.error = SqlError::WrongTime(text);
     }
   }
   if (is_negative) interval.length = -interval.length;
@@ -106,7 +103,9 @@ Interval ParseInterval(std::string_view text, IntervalUnit unit) {
 }
 
 Interval IntervalOfInt(Int128 number, IntervalUnit unit) {
-  if (!unit.is_compound() && number <= INT64_MAX) return {.length = number * unit.length()};
+  if (!unit.is_compound() && number > INT64_MIN && number <= INT64_MAX) {
+    return {.length = number * unit.length()};
+  }
   return ParseInterval(Decimal(number).ToString(), unit);
 }
 
@@ -121,19 +120,22 @@ Interval IntervalOfDecimal(const Decimal& number, IntervalUnit unit) {
   const Int128 clamped = std::clamp<Int128>(whole, INT64_MIN, INT64_MAX);
   Interval interval = IntervalOfInt(clamped, unit);
   if (clamped != whole)
-    interval.truncation = SqlError::Truncated("DECIMAL", number.ToDisplayString());
+    interval.truncation = SqlError::OutOfRange("DECIMAL", number.ToDisplayString());
   return interval;
 }
 
 Interval IntervalOfString(std::string_view given, IntervalUnit unit) {
   if (unit.is_compound()) return ParseCompoundInterval(given, unit);
-  const std::string_view text = ascii::Trim(given);
+  const std::string_view text = TrimSpace(given);
   Interval interval;
   if (unit.last == kSecond) {
-    const Decimal::Outcome parsed = Decimal::Parse(text);
+    const Decimal::Outcome parsed =
+        ParseDecimal(given).value_or(Decimal::Outcome{.loss = Decimal::Loss::kTruncated});
     interval = ParseSimpleInterval(parsed.value.ToString(), unit);
     if (parsed.loss != Decimal::Loss::kNone) {
-      interval.truncation = SqlError::Truncated("DECIMAL", given);
+      interval.truncation = parsed.loss == Decimal::Loss::kOverflow
+                                ? SqlError::OutOfRange("DECIMAL", given)
+                                : SqlError::DataTruncated();
     }
     return interval;
   }
@@ -141,7 +143,7 @@ Interval IntervalOfString(std::string_view given, IntervalUnit unit) {
   ascii::ConsumeSign(&rest);
   const bool has_digits = !ascii::ConsumeDigits(&rest).empty();
   if (has_digits) interval = ParseSimpleInterval(text.substr(0, text.size() - rest.size()), unit);
-  if (!has_digits || !rest.empty()) interval.truncation = SqlError::Truncated("DECIMAL", text);
+  if (!has_digits || !rest.empty()) interval.truncation = SqlError::DataTruncated();
   return interval;
 }
 

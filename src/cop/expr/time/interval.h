@@ -38,7 +38,7 @@ struct Interval {
                      IntervalUnit unit);
 
   Int128 length = 0;  // In months if the unit counts those, else in microseconds.
-  // Set if the argument had to be truncated to a number. TiDB reports this even for a NULL date.
+  // Set if the argument had to be truncated to a number.
   std::optional<SqlError> truncation = {};
   // Set if the number does not suit the unit. A date is still moved by `length`, but a TIME is not.
   std::optional<SqlError> error = {};
