@@ -81,6 +81,26 @@ TEST(Simulation, QueriesAndImportsRunDuringFaultsAndAreDeterministic) {
   EXPECT_EQ(Simulate(5, options).trace_hash, outcome.trace_hash);
 }
 
+// Writes are rare enough here that a region often stays the same from one query to the next.
+TEST(Simulation, TheCoprocessorCacheHitsAndIsNeverStale) {
+  std::uint64_t hits = 0;
+  for (std::uint64_t seed = FirstSeed(); seed < FirstSeed() + Scaled(3); ++seed) {
+    SimulationOptions options = DrawOptions(seed);
+    for (const auto& [name, value] : {std::pair("sql-clients", 3),
+                                      {"txn-clients", 2},
+                                      {"txn-think-us", 400'000},
+                                      {"txn-one-phase-percent", 50},
+                                      {"clients", 1},
+                                      {"think-us", 1'000'000}}) {
+      ASSERT_TRUE(SetOption(name, value, &options).ok()) << name;
+    }
+    const SimulationOutcome outcome = Simulate(seed, options);
+    ASSERT_TRUE(outcome.violations.empty()) << "seed " << seed << "\n" << Lines(outcome.violations);
+    hits += outcome.sql.cache_hits;
+  }
+  EXPECT_GT(hits, Scaled(50));
+}
+
 TEST(Simulation, ChangeFeedsRunDuringFaultsAndAreDeterministic) {
   SimulationOptions options = DrawOptions(5);
   options.faulty_time = Seconds(20);

@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "api/testing/coprocessor_cache.h"
 #include "client/routing/region_cursor.h"
 #include "client/txn/lock_resolver.h"
 #include "cop/query.h"
@@ -40,14 +41,16 @@ class CoprocessorReader : public std::enable_shared_from_this<CoprocessorReader>
          .deadline = deadline_,
          .is_end_key = rest_.is_descending},
         rest_.is_descending ? rest_.range.upper : rest_.range.lower, std::move(request),
-        [range = rest_.range](const client::Route& route, coprocessor::Request* attempt) {
-          const KeyRange part = range.Intersect(TxnRangeOf(route));
+        [self = shared_from_this()](const client::Route& route, coprocessor::Request* attempt) {
+          const KeyRange part = self->rest_.range.Intersect(TxnRangeOf(route));
           attempt->mutable_ranges(0)->set_start(part.lower);
           attempt->mutable_ranges(0)->set_end(part.upper);
+          self->lookup_ = self->rest_.cache->Offer(route.region.value(), attempt);
         },
         [self = shared_from_this()](const Result<coprocessor::Response>& reply,
                                     const client::Route& route) {
-          reply.ok() ? self->OnResponse(reply.value(), route) : self->done_(reply.status());
+          if (!reply.ok()) return self->done_(reply.status());
+          self->OnResponse(self->rest_.cache->Complete(self->lookup_, reply.value()), route);
         });
   }
 
@@ -85,8 +88,9 @@ class CoprocessorReader : public std::enable_shared_from_this<CoprocessorReader>
   const std::shared_ptr<client::TxnCore> core_;
   const Instant deadline_;
   const Done done_;
-  CoprocessorRead rest_;                  // Its range has the keys that are still to be read.
-  std::set<client::Timestamp> bypassed_;  // The transactions whose locks it may ignore.
+  CoprocessorRead rest_;                       // Its range has the keys that are still to be read.
+  std::set<client::Timestamp> bypassed_;       // The transactions whose locks it may ignore.
+  rpc::CoprocessorCacheModel::Lookup lookup_;  // It belongs to the latest attempt.
   Backoff backoff_ = core_->NewBackoff();
   std::vector<std::string> results_;
 };

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "api/testing/coprocessor_cache.h"
 #include "client/txn/txn_core.h"
 #include "sim/workloads/coprocessor_read.h"
 #include "sim/workloads/table_import.h"
@@ -35,6 +36,7 @@ struct SqlWorkload::Query {
   SqlTable table = SqlTable::kTransactional;
   CoprocessorRead read = {};
   Duration invoked = {};
+  std::size_t imported_rows = 0;  // The rows that had been imported when it began.
   TableRows rows = {};
 };
 
@@ -44,7 +46,8 @@ SqlWorkload::SqlWorkload(World& world, Cluster& cluster, std::size_t clients,
       clients_(clients),
       options_(like),
       random_(world.NewRandom()),
-      network_(world, cluster, like.max_one_way) {
+      network_(world, cluster, like.max_one_way),
+      cache_(std::make_shared<rpc::CoprocessorCacheModel>()) {
   Connect(options_.timeout);
 }
 
@@ -65,11 +68,15 @@ void SqlWorkload::StartImports() { Schedule(&SqlWorkload::BeginImport); }
 
 void SqlWorkload::RelaxTimeouts() { Connect(kRelaxedSqlTimeout); }
 
+Duration SqlWorkload::DrawPause(Duration max) {
+  const std::uint64_t pause = random_.Below(static_cast<std::uint64_t>(max.count()) + 1);
+  return Duration(static_cast<Duration::rep>(pause));
+}
+
 void SqlWorkload::Schedule(void (SqlWorkload::*operation)()) {
   // Imports are rarer, so that they go on for the whole run.
   const Duration max = operation == &SqlWorkload::BeginImport ? Seconds(2) : options_.max_think;
-  const std::uint64_t pause = random_.Below(static_cast<std::uint64_t>(max.count()) + 1);
-  world_.After(Duration(static_cast<Duration::rep>(pause)), [this, operation] {
+  world_.After(DrawPause(max), [this, operation] {
     if (stopped_) return;
     ++in_flight_;
     (this->*operation)();
@@ -85,14 +92,14 @@ void SqlWorkload::BeginQuery() {
   query->read.range = TableRange(query->table);
   query->read.is_descending = random_.OneIn(2);
   query->read.page_rows = random_.Below(4);
-  if (query->table == SqlTable::kImported) {
-    query->read.range.upper = TableRowKey(SqlTable::kImported, imported_.size());
-    query->read.page_rows *= 10;
-  }
+  if (query->table == SqlTable::kImported) query->read.page_rows *= 10;
+  query->read.cache = cache_;
+  query->imported_rows = imported_.size();
   core_->GetTimestamp(core_->NewDeadline(), [this, query](const Result<client::Timestamp>& at) {
     if (!at.ok()) return EndQuery(*query, at.status());
     query->read.at = at.value();
-    ReadRows(query);
+    if (random_.OneIn(2)) return ReadRows(query);
+    world_.After(DrawPause(options_.max_think), [this, query] { ReadRows(query); });
   });
 }
 
@@ -108,9 +115,13 @@ void SqlWorkload::ReadRows(const std::shared_ptr<Query>& query) {
   });
 }
 
-Status SqlWorkload::CheckRows(const Query& query) {
-  const KeyRange& range = query.read.range;
+Status SqlWorkload::CheckRows(Query& query) {
+  KeyRange& range = query.read.range;
   if (query.table == SqlTable::kImported) {
+    // The rows of later imports may appear at any time, so this check and the totals leave them
+    // out.
+    range.upper = TableRowKey(SqlTable::kImported, query.imported_rows);
+    query.rows.erase(query.rows.lower_bound(range.upper), query.rows.end());
     const TableRows expected(imported_.begin(), imported_.lower_bound(range.upper));
     if (query.rows == expected) return {};
     return Status(Code::kCorruption, fmt::format("its {} rows are not the {} that were imported",
@@ -150,6 +161,8 @@ void SqlWorkload::EndQuery(const Query& query, const Status& status) {
     problems_.push_back(
         fmt::format("the query at {}: {}", query.read.at.value(), status.message()));
   }
+  counts_.cache_hits = cache_->hits();
+  if (status.ok() && !stopped_ && random_.OneIn(2)) return BeginQuery();
   --in_flight_;
   Schedule(&SqlWorkload::BeginQuery);
 }

@@ -20,6 +20,10 @@ namespace rutile::client {
 class TxnCore;
 }
 
+namespace rutile::rpc {
+class CoprocessorCacheModel;
+}
+
 namespace rutile::sim {
 
 // Simulated TiDB servers that run coprocessor queries and imports.
@@ -30,12 +34,17 @@ namespace rutile::sim {
 // filled by one import after another, each of which is repeated until it succeeds. A query of it
 // must return exactly the rows of the imports that had succeeded when it began.
 //
+// All queries share a model of TiDB's coprocessor cache, so these checks also find stale hits. Some
+// queries wait before they read, which makes them meet newer data, and some follow the previous one
+// at once, while its results may still be valid.
+//
 // Not thread-safe: it runs in the events of the simulated world.
 class SqlWorkload {
  public:
   struct Counts {
     std::uint64_t queries = 0;  // Queries that were answered and checked.
     std::uint64_t imports = 0;  // Imports that succeeded.
+    std::uint64_t cache_hits = 0;
   };
 
   // The clients use the timing and the follower reads of `like`. `world` and `cluster` must outlive
@@ -59,13 +68,14 @@ class SqlWorkload {
   struct Query;
 
   void Connect(Duration timeout);
+  Duration DrawPause(Duration max);
   // Runs `operation` after a random pause, unless the workload has stopped by then.
   void Schedule(void (SqlWorkload::*operation)());
 
   void BeginQuery();
   void ReadRows(const std::shared_ptr<Query>& query);
   void ReadTotals(const std::shared_ptr<Query>& query);
-  Status CheckRows(const Query& query);
+  Status CheckRows(Query& query);
   void EndQuery(const Query& query, const Status& status);
 
   void BeginImport();
@@ -78,6 +88,7 @@ class SqlWorkload {
   SeededRandom random_;
   ClientNetwork network_;
   std::shared_ptr<client::TxnCore> core_;
+  const std::shared_ptr<rpc::CoprocessorCacheModel> cache_;
   std::vector<TransactionRecord> history_;
   std::vector<std::string> problems_;
   Counts counts_;

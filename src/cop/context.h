@@ -87,8 +87,16 @@ class Context {
   StringRef CopyString(std::string_view text) { return arena_.CopyString(text); }
 
   // Returns the node's wall clock time, in milliseconds since the Unix epoch.
-  std::uint64_t WallMillis() const { return resources_.clock.WallMillis(); }
-  Random& random() { return random_; }
+  std::uint64_t WallMillis() const {
+    is_deterministic_ = false;
+    return resources_.clock.WallMillis();
+  }
+  Random& random() {
+    is_deterministic_ = false;
+    return random_;
+  }
+  // Returns whether nothing has used the wall clock or random numbers so far.
+  bool is_deterministic() const { return is_deterministic_; }
 
   // A reservation that the budget rejects fails the request.
   MemoryBudget& memory() const { return resources_.memory; }
@@ -138,6 +146,7 @@ class Context {
   Arena arena_;
   Reservation reserved_;
   SeededRandom random_;
+  mutable bool is_deterministic_ = true;
   Instant deadline_ = {};
   std::size_t unchecked_bytes_ = 0;  // The bytes processed since the clock was last read.
   std::optional<SqlError> error_;

@@ -40,6 +40,7 @@ mvcc::RangesReader::Options MakeReaderOptions(const Request& request, const KeyR
                                       .is_descending = handler.is_descending(),
                                       .key_only = !handler.needs_values(),
                                       .within = source.within};
+  options.view.detects_newer_data = request.is_cache_enabled;
   options.within.is_bulk = !request.fills_cache;
   for (const KeyRange& requested : request.ranges) {
     KeyRange range = requested.Intersect(within);
@@ -147,7 +148,8 @@ Query::Query(const Request& request, RequestHandlerPtr handler, const Resources&
       page_bytes_(PageLimit(request, request.page_bytes)),
       page_keys_(PageLimit(request, request.page_keys)),
       total_range_{.lower = request.ranges.front().lower, .upper = request.ranges.back().upper},
-      reader_memory_(resources.memory) {}
+      reader_memory_(resources.memory),
+      can_be_cached_(request.is_cache_enabled) {}
 
 Result<Query::Progress> Query::Step() {
   if (lookups_) return StepLookups();
@@ -165,10 +167,14 @@ bool Query::is_complete() const {
 Result<Response> Query::Finish() {
   if (lock_) return Response{.lock = lock_};
   RUTILE_ASSIGN_OR_RETURN(std::string data, handler_->Finish());
+  // Unless it pages, TiDB would take a cached response that the limit on keys has ended as
+  // complete.
+  const bool is_truncated = page_ && page_rows_ == 0 && page_bytes_ == UINT64_MAX;
   return Response{.data = std::move(data),
                   .page = page_,
                   .rest = unscanned_,
-                  .rows = handler_->response_rows()};
+                  .rows = handler_->response_rows(),
+                  .can_be_cached = can_be_cached_ && !is_truncated && handler_->can_be_cached()};
 }
 
 QueryStats Query::stats() const {
@@ -222,6 +228,7 @@ void Query::EndScan(bool is_last) {
     if (is_last) page_ = std::move(scanned);
   }
   finished_reads_ += scan_->stats();
+  if (scan_->met_newer_data()) can_be_cached_ = false;
   scan_.reset();
   is_scanned_ = is_last;
   if (index_lookup_ == nullptr || lock_) return;

@@ -33,7 +33,8 @@ struct Request {
   // A DAG request's page also ends once it has read this many bytes or keys. Zero means no limit.
   std::uint64_t page_bytes = 0;
   std::uint64_t page_keys = 0;
-  bool fills_cache = true;  // Whether reads populate the block cache.
+  bool fills_cache = true;        // Whether reads populate the block cache.
+  bool is_cache_enabled = false;  // Whether to determine Response::can_be_cached.
   DagOptions dag = {};
 };
 
@@ -44,6 +45,8 @@ struct Response {
   std::optional<KeyRange> page = {};  // The keys that this page covers. Unset means all keys.
   KeyRange rest = {};      // If `page` is set, the keys that are left for later pages lie in here.
   std::uint64_t rows = 0;  // The number of rows in the response to a DAG request.
+  // The response is also right for every later timestamp, as long as the region's data is the same.
+  bool can_be_cached = false;
 };
 
 // The work that a query has done so far.
@@ -148,6 +151,7 @@ class Query {
 
   KeyRange unscanned_;       // The scan has passed all keys outside of this range.
   bool is_scanned_ = false;  // The scan has ended for good.
+  bool can_be_cached_;  // The client has a cache, and the scan has met nothing that rules it out.
   // If a lock blocks the scan, it is the whole response.
   std::optional<mvcc::KeyIsLocked> lock_;
   std::optional<KeyRange> page_;

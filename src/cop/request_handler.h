@@ -72,6 +72,8 @@ class RequestHandler : public mvcc::PairSink {
   virtual ExecutorWork work() const { return {}; }
   // Returns the serialized response for all consumed pairs.
   virtual Result<std::string> Finish() = 0;
+  // Returns whether the finished response is a result that follows from the consumed pairs alone.
+  virtual bool can_be_cached() const { return false; }
 };
 
 using RequestHandlerPtr = std::unique_ptr<RequestHandler>;

@@ -15,7 +15,7 @@ Result<std::optional<Version>> BackwardScanner::FindVersion(std::string_view loc
   Timestamp seen;
   for (int steps = 0;; ++steps) {
     const std::optional<Timestamp> commit_ts = CurrentCommitTs(lock_key);
-    if (!commit_ts || *commit_ts > view().at) break;
+    if (!commit_ts || DetectNewer(*commit_ts)) break;
     if (steps == kStepsBeforeSeek) return FindFromNewest(lock_key, seen, std::move(newest));
     RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes().value()));
     if (write.is_version()) newest = Version{.commit_ts = *commit_ts, .write = std::move(write)};
@@ -30,7 +30,11 @@ Result<std::optional<Version>> BackwardScanner::FindVersion(std::string_view loc
 Result<std::optional<Version>> BackwardScanner::FindFromNewest(std::string_view lock_key,
                                                                Timestamp seen,
                                                                std::optional<Version> newest_seen) {
-  writes().Seek(VersionOfLockKey(lock_key, view().at));
+  writes().Seek(VersionOfLockKey(lock_key, kMaxTimestamp));
+  if (const std::optional<Timestamp> newest = CurrentCommitTs(lock_key);
+      newest && DetectNewer(*newest)) {
+    writes().Seek(VersionOfLockKey(lock_key, view().at));
+  }
   while (const std::optional<Timestamp> commit_ts = CurrentCommitTs(lock_key)) {
     if (*commit_ts <= seen) return newest_seen;
     RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes().value()));

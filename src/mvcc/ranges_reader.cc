@@ -76,6 +76,7 @@ Result<std::size_t> RangesReader::Scan(std::size_t max_pairs, PairSink& sink) {
   if (plain.pairs == max_pairs) return max_pairs;
   scanner_->SetKeyBudget(1);
   RUTILE_ASSIGN_OR_RETURN(std::optional<Scanner::Item> item, scanner_->Next());
+  if (scanner_->met_newer_data()) scans_met_newer_data_ = true;
   if (!item) {
     if (!scanner_->has_paused()) {
       stats_.versions += scanner_->versions();

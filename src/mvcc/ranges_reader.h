@@ -52,6 +52,9 @@ class RangesReader {
   }
   const std::optional<KeyIsLocked>& lock() const { return lock_; }
   const std::optional<NewerRecord>& newer_record() const { return newer_record_; }
+  // Returns whether a later read of the same keys and snapshot could have another result, because
+  // of a lock or a newer record. REQUIRES: the view has `detects_newer_data`.
+  bool met_newer_data() const { return scans_met_newer_data_ || point_reader_.met_newer_data(); }
 
  private:
   const Range& range() const;
@@ -71,6 +74,7 @@ class RangesReader {
   std::unique_ptr<Scanner> scanner_;  // Scans the current range. Null between ranges.
   std::optional<KeyIsLocked> lock_;
   std::optional<NewerRecord> newer_record_;
+  bool scans_met_newer_data_ = false;
 };
 
 }  // namespace rutile::mvcc

@@ -42,13 +42,16 @@ Result<ReadResult> Reader::Get(std::string_view key, const View& view) {
     ++stats_.versions;
     return Found(key, {.value = *std::move(value)});
   }
-  if (view.must_be_latest) {
-    RUTILE_ASSIGN_OR_RETURN(const std::optional<Version> newest, NewestRecord(key, kMaxTimestamp));
-    if (newest && newest->commit_ts > view.at) {
-      return ReadResult(NewerRecord{.key = std::string(key), .commit_ts = newest->commit_ts});
+  const Timestamp from = view.must_be_latest || view.detects_newer_data ? kMaxTimestamp : view.at;
+  RUTILE_ASSIGN_OR_RETURN(std::optional<Version> record, NewestRecord(key, from));
+  if (record && record->commit_ts > view.at) {
+    if (view.must_be_latest) {
+      return ReadResult(NewerRecord{.key = std::string(key), .commit_ts = record->commit_ts});
     }
+    found_newer_record_ = true;
+    RUTILE_ASSIGN_OR_RETURN(record, NewestRecord(key, view.at));
   }
-  RUTILE_ASSIGN_OR_RETURN(std::optional<Version> version, NewestVersion(key, view.at));
+  RUTILE_ASSIGN_OR_RETURN(std::optional<Version> version, SkipToVersion(key, std::move(record)));
   if (!version || version->write.kind == Write::Kind::kDelete) {
     return ReadResult(std::optional<FoundValue>());
   }
@@ -97,10 +100,15 @@ Result<std::optional<Version>> Reader::CurrentRecord(std::string_view lock_key) 
   return std::optional(Version{.commit_ts = parts->timestamp, .write = std::move(write)});
 }
 
-// A key that is often locked but not written has a long run of lock and rollback records. The
-// cursor steps over them instead of seeking to each.
 Result<std::optional<Version>> Reader::NewestVersion(std::string_view key, Timestamp at) {
   RUTILE_ASSIGN_OR_RETURN(std::optional<Version> record, NewestRecord(key, at));
+  return SkipToVersion(key, std::move(record));
+}
+
+// A key that is often locked but not written has a long run of lock and rollback records. The
+// cursor steps over them instead of seeking to each.
+Result<std::optional<Version>> Reader::SkipToVersion(std::string_view key,
+                                                     std::optional<Version> record) {
   std::string lock_key;
   while (record && !record->write.is_version()) {
     if (lock_key.empty()) lock_key = LockKey(key);

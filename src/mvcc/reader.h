@@ -31,6 +31,8 @@ struct View {
   // The read succeeds only if its result is also the latest data (isolation level RCCheckTS). Locks
   // block it whatever their timestamps, and a write record above `at` yields a NewerRecord.
   bool must_be_latest = false;
+  // Point reads also look above `at`, so that Reader::met_newer_data() is reliable.
+  bool detects_newer_data = false;
 };
 
 // Returns whether the lock's transaction may still commit a change that matters to `view`. The
@@ -111,6 +113,8 @@ class Reader {
   const LockMap& in_memory() const { return in_memory_; }
   // Returns whether any call of LoadLock() has found a lock in the snapshot, as opposed to memory.
   bool found_stored_lock() const { return found_stored_lock_; }
+  // Returns whether Get() has met a stored lock, or a record above a view that detects them.
+  bool met_newer_data() const { return found_stored_lock_ || found_newer_record_; }
   // Returns the work of all calls so far. Only Get() counts keys and bytes.
   const ReadStats& stats() const { return stats_; }
 
@@ -134,6 +138,8 @@ class Reader {
  private:
   // Returns the record under the cursor, or nullopt if the cursor is not on this key.
   Result<std::optional<Version>> CurrentRecord(std::string_view lock_key);
+  // Returns the first put or delete from `record` on, which is the one under the cursor.
+  Result<std::optional<Version>> SkipToVersion(std::string_view key, std::optional<Version> record);
   // Counts a pair that Get() returns.
   ReadResult Found(std::string_view key, FoundValue found);
   Result<std::string> LoadLongValue(std::string_view key, Timestamp start_ts);
@@ -142,6 +148,7 @@ class Reader {
   const Timestamp safe_point_;
   const LockMap in_memory_;
   bool found_stored_lock_ = false;
+  bool found_newer_record_ = false;
   ReadStats stats_;
   std::unique_ptr<engine::Cursor> writes_;  // Created on first use.
 };

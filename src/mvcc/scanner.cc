@@ -139,6 +139,7 @@ Status Scanner::LoadNextKey() {
 
 Result<std::optional<Lock>> Scanner::ConsumeLock(std::string_view lock_key) {
   if (!locks_->Valid() || locks_->key() != lock_key) return std::optional<Lock>();
+  met_newer_data_ = true;
   RUTILE_ASSIGN_OR_RETURN(Lock lock, DecodeLock(locks_->value()));
   direction_ == Direction::kForward ? locks_->Next() : locks_->Prev();
   return std::optional(std::move(lock));
@@ -210,7 +211,7 @@ void ForwardScanner::SkipVersions(std::string_view lock_key) {
 void ForwardScanner::AdvanceIntoView(std::string_view lock_key) {
   for (int steps = 0;; ++steps) {
     const std::optional<Timestamp> commit_ts = CurrentCommitTs(lock_key);
-    if (!commit_ts || *commit_ts <= view().at) return;
+    if (!commit_ts || !DetectNewer(*commit_ts)) return;
     if (steps == kStepsBeforeSeek) return writes().Seek(VersionOfLockKey(lock_key, view().at));
     NextRecord();
   }

@@ -76,6 +76,8 @@ class Scanner {
   bool has_paused() const { return has_paused_; }
   // Returns how many records it has examined. Those that it has skipped with a seek do not count.
   std::size_t versions() const { return versions_; }
+  // Returns whether it has met a lock of any kind, or a write record above the view.
+  bool met_newer_data() const { return met_newer_data_; }
 
  protected:
   using Direction = ValueCursor::Direction;
@@ -95,6 +97,12 @@ class Scanner {
   }
   // Returns the timestamp of the record under writes(), or nullopt if it is not on this key.
   std::optional<Timestamp> CurrentCommitTs(std::string_view lock_key) const;
+  // Returns whether a record is above the view, and remembers it for met_newer_data().
+  bool DetectNewer(Timestamp commit_ts) {
+    if (commit_ts <= options_.view.at) return false;
+    met_newer_data_ = true;
+    return true;
+  }
 
  private:
   // Returns the key's newest visible put or delete. REQUIRES: writes() is on the key's first record
@@ -131,6 +139,7 @@ class Scanner {
   bool has_sampled_ = false;
   std::size_t key_budget_ = SIZE_MAX;
   bool has_paused_ = false;
+  bool met_newer_data_ = false;
   std::size_t versions_ = 0;
 };
 

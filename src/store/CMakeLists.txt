@@ -38,6 +38,7 @@ rutile_library(store
     log/log_memory.cc
     log/log_metrics.cc
     peer_message.cc
+    read/data_version.cc
     read/local_reader.cc
     read/long_reads.cc
     read/read_admission.cc

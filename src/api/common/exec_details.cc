@@ -14,7 +14,7 @@ std::uint64_t DetailMillis(Duration time) { return DetailNanos(time) / 1'000'000
 }  // namespace
 
 void FillExecDetails(const ExecTimes& times, const mvcc::ReadStats& reads,
-                     kvrpcpb::ExecDetailsV2* out) {
+                     const engine::ReadCounts& engine, kvrpcpb::ExecDetailsV2* out) {
   kvrpcpb::TimeDetailV2* time = out->mutable_time_detail_v2();
   time->set_wait_wall_time_ns(DetailNanos(times.wait));
   time->set_process_wall_time_ns(DetailNanos(times.process));
@@ -26,6 +26,14 @@ void FillExecDetails(const ExecTimes& times, const mvcc::ReadStats& reads,
   scan->set_processed_versions_size(reads.bytes);
   scan->set_total_versions(reads.versions);
   scan->set_get_snapshot_nanos(DetailNanos(times.snapshot));
+  scan->set_read_index_confirm_wait_nanos(DetailNanos(times.read_index));
+  scan->set_read_pool_schedule_wait_nanos(DetailNanos(times.schedule));
+  scan->set_rocksdb_delete_skipped_count(engine.tombstones_skipped);
+  scan->set_rocksdb_key_skipped_count(engine.keys_skipped);
+  scan->set_rocksdb_block_cache_hit_count(engine.block_cache_hits);
+  scan->set_rocksdb_block_read_count(engine.block_reads);
+  scan->set_rocksdb_block_read_byte(engine.block_read_bytes);
+  scan->set_rocksdb_block_read_nanos(engine.block_read_nanos);
 }
 
 void FillLegacyTimes(const ExecTimes& times, kvrpcpb::TimeDetail* out) {
@@ -54,12 +62,19 @@ void FillTxnExecDetails(TxnCallKind kind, RequestTrace& trace, Instant now,
   const mvcc::ReadStats reads{.keys = trace.count(Counter::kKeysRead),
                               .bytes = trace.count(Counter::kBytesRead),
                               .versions = trace.count(Counter::kVersionsExamined)};
+  const engine::ReadCounts engine{.tombstones_skipped = trace.count(Counter::kTombstonesSkipped),
+                                  .keys_skipped = trace.count(Counter::kKeysSkipped),
+                                  .block_cache_hits = trace.count(Counter::kBlockCacheHits),
+                                  .block_reads = trace.count(Counter::kBlockReads),
+                                  .block_read_bytes = trace.count(Counter::kBlockReadBytes),
+                                  .block_read_nanos = trace.count(Counter::kBlockReadNanos)};
   FillExecDetails({.wait = trace.spent(Stage::kLatch) + trace.spent(Stage::kLease),
                    .snapshot = trace.spent(Stage::kLease),
+                   .read_index = trace.spent(Stage::kLease),
                    .process = work,
                    .read = is_write ? Duration() : work,
                    .total = now - trace.begin()},
-                  reads, out);
+                  reads, engine, out);
   // client-go adds its own counters of request units only if this message is present.
   kvrpcpb::RUV2* units = out->mutable_ru_v2();
   if (kind == TxnCallKind::kGet) units->set_storage_processed_keys_get(reads.keys);

@@ -5,6 +5,7 @@
 
 #include "base/diagnostics/request_trace.h"
 #include "base/time.h"
+#include "engine/read_meter.h"
 #include "mvcc/reader.h"
 #include "proto/exec_details.pb.h"
 #include "proto/kvrpcpb.pb.h"
@@ -16,8 +17,10 @@ namespace rutile::rpc {
 
 // Where a request has spent its time.
 struct ExecTimes {
-  Duration wait = {};      // It waited this long before processing began.
-  Duration snapshot = {};  // This part of `wait` went into getting a snapshot.
+  Duration wait = {};        // It waited this long before processing began.
+  Duration snapshot = {};    // This part of `wait` went into getting a snapshot.
+  Duration read_index = {};  // This part of `snapshot` went into a ReadIndex.
+  Duration schedule = {};    // This part of `wait` was spent in the queue of a query thread.
   Duration process = {};
   Duration read = {};     // This part of `process` read from storage.
   Duration suspend = {};  // Other requests ran for this long between its steps.
@@ -25,7 +28,7 @@ struct ExecTimes {
 };
 
 void FillExecDetails(const ExecTimes& times, const mvcc::ReadStats& reads,
-                     kvrpcpb::ExecDetailsV2* out);
+                     const engine::ReadCounts& engine, kvrpcpb::ExecDetailsV2* out);
 // These two fill the older forms of the same details. Only coprocessor responses have them.
 void FillLegacyTimes(const ExecTimes& times, kvrpcpb::TimeDetail* out);
 void FillLegacyExecDetails(const ExecTimes& times, const mvcc::ReadStats& reads,

@@ -82,6 +82,11 @@ void HandleCoprocessorRequest(const CoprocessorDeps& deps, const coprocessor::Re
   if (request.tasks_size() > 0) {
     StartBatchedTasks(deps, request, query, view.value(), *regions, response);
   }
+  // The client's cache holds only the result of the main task.
+  if (query.type == cop::Request::kDag) {
+    query.is_cache_enabled = request.is_cache_enabled();
+    main_task->UseClientCache(request.is_cache_enabled() ? request.cache_if_match_version() : 0);
+  }
   regions->StartTask(main_task, request.context(), request.ranges(), std::move(query), view.value(),
                      response);
 }

@@ -3,10 +3,14 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "api/testing/coprocessor_cache.h"
 #include "api/tikv/coprocessor_stream.h"
+#include "codec/keys.h"
 #include "cop/query.h"
 #include "cop/testing/plans.h"
 #include "kv/testing/txn_stores.h"
+#include "store/apply/applied_position.h"
+#include "store/read/data_version.h"
 
 namespace rutile::rpc {
 namespace {
@@ -273,8 +277,21 @@ TEST_F(CoprocessorCalls, ARangeOutsideTheRegionIsAnError) {
   EXPECT_THAT(RunQuery(request).other_error(), HasSubstr("beyond the end of region"));
   SetRange(request.add_ranges(), 0, 1, 6);
   EXPECT_TRUE(RunQuery(request).region_error().has_key_not_in_region());
+}
+
+TEST_F(CoprocessorCalls, ARequestWithoutRangesReturnsNoRows) {
+  Write(Keys(1), plans::RowOf(1, ""));
+  coprocessor::Request request = RequestOf(plans::ScanOfRows(1));
   request.clear_ranges();
-  EXPECT_THAT(RunQuery(request).other_error(), HasSubstr("needs a range"));
+  const std::string data = RunQuery(request).data();
+  EXPECT_NE(data, "");
+  EXPECT_EQ(plans::FormatResponse(data), "");
+}
+
+TEST_F(CoprocessorCalls, VersionedRangesAreRejectedInBatchedTasksToo) {
+  coprocessor::Request request = RequestOf(Sum());
+  request.add_tasks()->add_versioned_ranges();
+  EXPECT_THAT(RunQuery(request).other_error(), HasSubstr("versioned ranges"));
 }
 
 // Each transaction sets all rows to the same number with 1PC, so its locks exist only in memory.
@@ -310,6 +327,235 @@ TEST_F(CoprocessorCalls, ASumReadsOneSnapshotWhileLeadersMoveAndCrash) {
   }
   EXPECT_GT(answered.size(), 20U);
   EXPECT_GT(locked, 0);
+}
+
+// Sends queries through a model of TiDB's cache. The table begins with four rows whose number is 1.
+class CachedQueries : public CoprocessorCalls {
+ protected:
+  void SetUp() override {
+    CoprocessorCalls::SetUp();
+    if (!IsSkipped()) Write(Keys(4), plans::RowOf(1, ""));
+  }
+  static std::string Describe(const coprocessor::Response& response) {
+    if (response.has_region_error()) return "region error";
+    if (response.has_locked()) return "locked";
+    return response.other_error() + plans::FormatResponse(response.data());
+  }
+  coprocessor::Response Through(std::size_t i, coprocessor::Request request) {
+    const CoprocessorCacheModel::Lookup lookup = cache_.Offer(kRegion.value(), &request);
+    const Pending pending = Begin(i, request);
+    EXPECT_TRUE(world_.RunUntil([&] { return pending->has_value(); }, Seconds(10)));
+    return cache_.Complete(lookup, pending->value_or(coprocessor::Response()));
+  }
+  std::string Ask(const coprocessor::Request& request, std::optional<std::size_t> i = {}) {
+    const coprocessor::Response response = Through(i.value_or(leader_), request);
+    return Describe(response) + (response.is_cache_hit() ? "hit" : "");
+  }
+  // Returns the sum as a forward scan, a backward scan and point reads.
+  std::vector<coprocessor::Request> Sums(mvcc::Timestamp at) {
+    tipb::DAGRequest descending = Sum();
+    descending.mutable_executors(0)->mutable_tbl_scan()->set_desc(true);
+    std::vector requests = {RequestOf(Sum()), RequestOf(descending), RequestOf(Sum())};
+    requests[2].clear_ranges();
+    for (int row = 0; row < 8; ++row) SetRange(requests[2].add_ranges(), row, row + 1);
+    for (coprocessor::Request& request : requests) request.set_start_ts(at.value());
+    return requests;
+  }
+  void ExpectSums(mvcc::Timestamp at, const std::string& expected,
+                  const kvrpcpb::Context& context = {}) {
+    for (coprocessor::Request& request : Sums(at)) {
+      request.mutable_context()->MergeFrom(context);
+      EXPECT_EQ(Ask(request), expected) << request.ShortDebugString();
+    }
+  }
+  kv::RegionFlashback::Request FlashbackTo(mvcc::Timestamp version) {
+    return {.lower = plans::RowKey(0),
+            .upper = plans::RowKey(8),
+            .version = version,
+            .start_ts = Now(),
+            .commit_ts = Now()};
+  }
+  // Changes the table, or injects a fault. A change may fail, or still be in flight afterward.
+  void ChangeAtRandom(Random& random, mvcc::Timestamp past) {
+    const auto ignore = [](const auto&) {};
+    const std::string key = plans::RowKey(static_cast<std::int64_t>(random.Below(8)));
+    const std::string row = plans::RowOf(static_cast<std::int64_t>(random.Below(1000)), "");
+    switch (random.Below(8)) {
+      case 0: kv().DeleteRange(Header(), key, key + '\0', false, ignore); break;
+      case 1: kv().DestroyRange(key, key + '\0', false, ignore); break;
+      case 2: {
+        const kv::RegionFlashback::Request request = FlashbackTo(past);
+        Must(Await(&kv::TxnKv::PrepareFlashback, request));
+        Must(Await(&kv::TxnKv::Flashback, request));
+        break;
+      }
+      case 3: Disturb(random, 2); break;
+      case 4: return kv().Prewrite(Header(), Puts({key}, row, Now()), ignore);
+      default: return kv().Prewrite(Header(), OnePhase({key}, row), ignore);
+    }
+    world_.RunFor(Seconds(3));
+    leader_ = AwaitLeaderOf(0);
+  }
+
+  CoprocessorCacheModel cache_;
+};
+
+TEST_F(CachedQueries, ARepeatHitsUntilTheNextWrite) {
+  ExpectSums(Now(), "4 ");
+  ExpectSums(Now(), "4 hit");
+  EXPECT_EQ(Through(leader_, RequestOf(Sum())).exec_details_v2().scan_detail_v2().total_versions(),
+            0U);
+  Write(Keys(1), plans::RowOf(2, ""));
+  ExpectSums(Now(), "5 ");
+  ExpectSums(Now(), "5 hit");
+}
+
+TEST_F(CachedQueries, ARequestMustEnableTheCache) {
+  coprocessor::Request request = RequestOf(Sum());
+  request.set_cache_if_match_version(RunQuery(request).cache_last_version());
+  EXPECT_FALSE(RunQuery(request).is_cache_hit());
+  EXPECT_FALSE(RunQuery(request).can_be_cached());
+  request.set_is_cache_enabled(true);
+  EXPECT_TRUE(RunQuery(request).is_cache_hit());
+}
+
+// The row is first new, and finally has so many versions that scans seek over them.
+TEST_F(CachedQueries, AResultThatLacksANewerVersionIsNotCached) {
+  for (int number = 1; number < 40; ++number) {
+    const mvcc::Timestamp before = Now();
+    Write({plans::RowKey(5)}, plans::RowOf(number, ""));
+    ExpectSums(before, std::to_string(3 + number) + " ");
+    ExpectSums(Now(), std::to_string(4 + number) + " ");
+    ExpectSums(Now(), std::to_string(4 + number) + " hit");
+  }
+}
+
+TEST_F(CachedQueries, AResultThatHasPassedALockIsNotCached) {
+  const mvcc::Timestamp before = Now(), start = Now();
+  Must(Await(&kv::TxnKv::Prewrite, Puts({plans::RowKey(5)}, plans::RowOf(10, ""), start)));
+  kvrpcpb::Context bypassing, read_committed, accessing;
+  bypassing.add_resolved_locks(start.value());
+  read_committed.set_isolation_level(kvrpcpb::RC);
+  accessing.add_committed_locks(start.value());
+  ExpectSums(before, "4 ");
+  ExpectSums(Now(), "4 ", bypassing);
+  ExpectSums(Now(), "4 ", read_committed);
+  ExpectSums(Now(), "14 ", accessing);
+  ExpectSums(Now(), "locked");
+}
+
+TEST_F(CachedQueries, ALockInMemoryPreventsAHit) {
+  world_.RunFor(Seconds(1));
+  EXPECT_EQ(Ask(RequestOf(Sum())), "4 ");
+  // Without followers the write cannot be applied, but the lease still lasts.
+  for (const std::size_t offset : {1U, 2U}) Stop((leader_ + offset) % kStores);
+  kv().Prewrite(Header(), OnePhase(Keys(1), plans::RowOf(2, "")), [](const auto&) {});
+  world_.RunFor(Milliseconds(20));
+  EXPECT_EQ(Ask(RequestOf(Sum())), "locked");
+}
+
+TEST_F(CachedQueries, AHitKeepsLaterCommitsAboveItsTimestamp) {
+  world_.RunFor(Seconds(1));
+  EXPECT_EQ(Ask(RequestOf(Sum())), "4 ");
+  const txn::PrewriteRequest write = OnePhase(Keys(1), plans::RowOf(2, ""));
+  const coprocessor::Request request = RequestOf(Sum());
+  EXPECT_EQ(Ask(request), "4 hit");
+  EXPECT_GT(Must(Await(&kv::TxnKv::Prewrite, write)).one_pc_commit_ts.value(), request.start_ts());
+}
+
+TEST_F(CachedQueries, AResultHitsOnEveryReplicaAlsoAfterARestart) {
+  coprocessor::Request request = RequestOf(Sum());
+  EXPECT_EQ(Ask(request), "4 ");
+  const std::size_t follower = (leader_ + 1) % kStores;
+  Stop(follower);
+  RestartAll();
+  EXPECT_EQ(Ask(request, follower), "region error");
+  request.mutable_context()->set_replica_read(true);
+  for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(Ask(request, i), "4 hit");
+}
+
+TEST_F(CachedQueries, AnIndexThatRecoveryUsesAgainIsAnotherDataVersion) {
+  engine::KvEngine& engine = *processes_[leader_].engine;
+  const auto version_of = [&](RegionId region, Term term) {
+    engine::WriteBatch batch;
+    batch.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(region),
+              store::EncodeApplied({term, Index(9)}));
+    EXPECT_TRUE(engine.Write(batch).ok());
+    return store::ReadDataVersion(*engine.GetSnapshot(), region).value();
+  };
+  const std::uint64_t version = version_of(RegionId(4711), Term(6));
+  EXPECT_NE(version_of(RegionId(4711), Term(7)), version);
+  EXPECT_NE(version_of(RegionId(4712), Term(6)), version);
+}
+
+TEST_F(CachedQueries, PagesAreCachedButNotAResultThatTheLimitOnKeysHasEnded) {
+  coprocessor::Request request = RequestOf(Sum());
+  request.set_max_keys_read(1);
+  EXPECT_EQ(Ask(request), "2 ");
+  EXPECT_EQ(Ask(RequestOf(Sum())), "4 ");
+  request.set_paging_size(100);
+  EXPECT_EQ(Ask(request), "2 ");
+  EXPECT_EQ(Ask(request), "2 hit");
+}
+
+TEST_F(CachedQueries, BatchedTasksRunEvenIfTheMainTaskHits) {
+  coprocessor::Request request = RequestOf(Sum());
+  coprocessor::StoreBatchTask* task = request.add_tasks();
+  task->set_region_id(kRegion.value());
+  const store::RegionEpoch epoch = store(leader_).GetLeaseState(kRegion)->region->epoch;
+  task->mutable_region_epoch()->set_version(epoch.version);
+  task->mutable_region_epoch()->set_conf_ver(epoch.conf_version);
+  SetRange(task->add_ranges(), 0, 3);
+  EXPECT_EQ(Ask(request), "4 ");
+  const coprocessor::Response response = Through(leader_, request);
+  EXPECT_TRUE(response.is_cache_hit());
+  EXPECT_EQ(plans::FormatResponse(response.batch_responses(0).data()), "3 ");
+}
+
+TEST_F(CachedQueries, ErrorsAndResultsThatDependOnTheClockAreNotCached) {
+  const auto can_be_cached = [&](const tipb::Expr& expression) {
+    tipb::DAGRequest plan = plans::ScanOfRows(1);
+    *plans::AddExecutor(&plan, tipb::TypeProjection)->mutable_projection()->add_exprs() =
+        expression;
+    const coprocessor::Response response = Through(leader_, RequestOf(plan));
+    EXPECT_EQ(response.other_error(), "");
+    return response.can_be_cached();
+  };
+  const auto plus = [](std::int64_t number) {
+    return plans::Apply(tipb::PlusInt, {plans::ColumnAt(1), plans::IntConstant(number)});
+  };
+  EXPECT_TRUE(can_be_cached(plus(1)));
+  EXPECT_FALSE(can_be_cached(plus(INT64_MAX)));
+  EXPECT_FALSE(can_be_cached(
+      plans::Apply(tipb::SysDateWithoutFsp, {}, plans::TypeOf(cop::SqlType::kDateTime))));
+}
+
+// The cached query runs while a write may be in flight, and the one that checks it runs afterward.
+TEST_F(CachedQueries, HitsEqualFreshResultsThroughRandomChangesAndFaults) {
+  std::vector<mvcc::Timestamp> times;
+  for (std::uint64_t seed = 1; seed <= 150; ++seed) {
+    SeededRandom random(seed);
+    times.push_back(Now());
+    const mvcc::Timestamp past = times[random.Below(times.size())];
+    ChangeAtRandom(random, past);
+    world_.RunFor(Microseconds(static_cast<std::int64_t>(random.Below(1000))));
+    for (int repeat = 0; repeat < 6; ++repeat) {
+      coprocessor::Request request = Sums(random.OneIn(3) ? past : Now()).at(seed / 10 % 3);
+      request.mutable_context()->set_stale_read(random.OneIn(3));
+      request.mutable_context()->set_replica_read(!request.context().stale_read());
+      const std::size_t i = random.Below(kStores);
+      const coprocessor::Response cached = Through(kv_[i] != nullptr ? i : leader_, request);
+      world_.RunFor(Milliseconds(100));
+      if (!cached.is_cache_hit()) continue;
+      // The first hit may precede a prewrite, which then has to commit above its timestamp.
+      const coprocessor::Response fresh = RunQuery(request);
+      if (repeat == 0 && fresh.has_locked()) continue;
+      ASSERT_EQ(Describe(cached), Describe(fresh)) << "seed " << seed;
+    }
+    world_.RunFor(Seconds(3));
+    ResolveAllLocks(plans::RowKey(0));
+  }
+  EXPECT_GT(cache_.hits(), 200U);
 }
 
 // The index of table 8 is at the end of the first region, and its rows are in the second.
@@ -377,6 +623,14 @@ TEST_F(IndexLookUpCalls, ARowWhoseLockIsOnlyInMemoryIsHandedBack) {
   const std::string rows = Rows(request);
   world_.RunFor(Seconds(1));
   EXPECT_THAT(rows, ::testing::AnyOf("1 1 | 0 ", Rows(request)));
+}
+
+TEST_F(IndexLookUpCalls, ItsResultIsNotCachedBecauseItDependsOnOtherRegions) {
+  Fill(2, 2);
+  coprocessor::Request request = LookUpOf(plans::LookUpOfRows(2));
+  request.set_is_cache_enabled(true);
+  EXPECT_EQ(Rows(request), "0 1 1 1 | ");
+  EXPECT_FALSE(RunQuery(request).can_be_cached());
 }
 
 TEST_F(IndexLookUpCalls, RoundsCoverTheIndexInBothDirections) {

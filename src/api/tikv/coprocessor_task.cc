@@ -17,6 +17,7 @@
 #include "codec/memcomparable.h"
 #include "kv/txn/txn_scheduler.h"
 #include "store/busy_backoff.h"
+#include "store/read/data_version.h"
 
 namespace rutile::rpc {
 namespace {
@@ -110,7 +111,8 @@ Result<mvcc::View> ViewOfQuery(const ServingConfig& config, const coprocessor::R
                   "coprocessor requests are not supported in keyspaces; start the cluster with "
                   "--api-version v1");
   }
-  if (request.versioned_ranges_size() > 0) {
+  const auto is_versioned = [](const auto& task) { return task.versioned_ranges_size() > 0; };
+  if (is_versioned(request) || std::ranges::any_of(request.tasks(), is_versioned)) {
     return Status(Code::kUnimplemented,
                   "versioned ranges are not supported in coprocessor requests");
   }
@@ -149,14 +151,19 @@ class CoprocessorTask::Walker {
   Result<bool> operator()(const store::ReadView& data, const mvcc::View& view,
                           const mvcc::LockMap& locks) {
     CoprocessorTask& task = *task_;
-    const Instant begin = task.deps_.clock.Now();
     // The first time slice runs on a thread that serves point reads, so the query yields it.
     if (data.time_slice->is_first()) {
-      if (!task.has_begun_) task.times_.snapshot = begin - task.created_;
-      return false;
+      if (task.has_begun_) return false;
+      return task.OnSnapshot(data, locks);
     }
-    if (!std::exchange(task.has_begun_, true)) task.times_.wait = begin - task.created_;
+    const Instant begin = task.deps_.clock.Now();
+    if (!std::exchange(task.has_begun_, true)) {
+      task.times_.wait = begin - task.created_;
+      task.times_.schedule = task.times_.wait - task.times_.snapshot;
+    }
+    const engine::ReadMeter meter;
     Result<bool> is_done = Step(data, view, locks);
+    task.engine_counts_ += meter.counts();
     if (!is_done.ok()) query_ = nullptr;
     task.budget_.Trim();
     task.times_.process += task.deps_.clock.Now() - begin;
@@ -208,18 +215,20 @@ bool CoprocessorTask::Reserve(std::size_t bytes) {
   return false;
 }
 
+void CoprocessorTask::UseClientCache(std::uint64_t cached_version) {
+  cache_ = ClientCache{.cached_version = cached_version};
+}
+
 void CoprocessorTask::Start(const kvrpcpb::Context& context, const ProtoRanges& ranges,
                             cop::Request request, mvcc::View view, Finished done) {
   if (!Reserve(TaskBytes(ranges, view))) return done();
-  if (ranges.empty()) {
-    outcome_ = Status(Code::kInvalidArgument, "a coprocessor request needs a range of keys");
-    return done();
-  }
   request_ = std::move(request);
   request_.ranges.reserve(static_cast<std::size_t>(ranges.size()));
   for (const coprocessor::KeyRange& range : ranges) {
     request_.ranges.push_back({.lower = range.start(), .upper = range.end()});
   }
+  // A request without ranges runs on no rows.
+  if (ranges.empty()) request_.ranges.push_back(kv::TxnReads::NoKeys());
   span_ = SpanOf(request_.ranges);
   view_ = std::move(view);
   header_ = ToHeader(context);
@@ -255,6 +264,24 @@ void CoprocessorTask::OnRead(kv::TxnReply<kv::Walked> reply, Finished done) {
   Read(std::move(done));
 }
 
+// A hit has passed the checks of any other read, and has raised max_ts. In-memory locks are not
+// part of the data version, so the query must run to see whether one of them blocks it.
+Result<bool> CoprocessorTask::OnSnapshot(const store::ReadView& data, const mvcc::LockMap& locks) {
+  times_.snapshot = deps_.clock.Now() - created_;
+  if (header_.trace) {
+    // The tasks of a request share its trace.
+    times_.read_index =
+        std::min(header_.trace->spent(RequestTrace::Stage::kLease), times_.snapshot);
+  }
+  if (!cache_) return false;
+  RUTILE_ASSIGN_OR_RETURN(cache_->data_version,
+                          store::ReadDataVersion(data.snapshot, data.region.id));
+  if (cache_->cached_version == 0 || cache_->cached_version != cache_->data_version) return false;
+  RUTILE_RETURN_IF_ERROR(CheckWithin(span_, data.region));
+  cache_->is_hit = locks.empty();
+  return cache_->is_hit;
+}
+
 Result<std::unique_ptr<cop::Query>> CoprocessorTask::BeginRead(const store::ReadView& data,
                                                                const mvcc::View& view,
                                                                const mvcc::LockMap& locks) {
@@ -277,7 +304,8 @@ Result<std::unique_ptr<cop::Query>> CoprocessorTask::BeginRead(const store::Read
 
 Result<bool> CoprocessorTask::Step(const store::ReadView& data,
                                    std::unique_ptr<cop::Query>& query) {
-  kv::SampleTxnKey(data, lookup_ ? lookup_->span.lower : request_.ranges.front().lower);
+  if (!span_.empty())
+    kv::SampleTxnKey(data, lookup_ ? lookup_->span.lower : request_.ranges.front().lower);
   RUTILE_ASSIGN_OR_RETURN(const cop::Query::Progress progress, query->Step());
   data.time_slice->CountRecord(progress.read_bytes, progress.read_keys);
   stats_ = query->stats();
@@ -331,7 +359,7 @@ void CoprocessorTask::FillCommonFields(Response* out) {
   times_.suspend = times_.total - times_.wait - times_.process;
   times_.read = stats_.read_time;
   kvrpcpb::ExecDetailsV2* details = out->mutable_exec_details_v2();
-  FillExecDetails(times_, stats_.reads, details);
+  FillExecDetails(times_, stats_.reads, engine_counts_, details);
   FillLegacyTimes(times_, details->mutable_time_detail());
   FillRequestUnits(stats_.work, result_.data.size(), details->mutable_ru_v2());
   FillOutcome(out);
@@ -362,6 +390,11 @@ void CoprocessorTask::FillOutcome(Response* out) {
 void CoprocessorTask::Fill(coprocessor::Response* out) {
   FillCommonFields(out);
   FillLegacyExecDetails(times_, stats_.reads, out->mutable_exec_details());
+  if (cache_ && !ErrorsOf(*out).any()) {
+    out->set_is_cache_hit(cache_->is_hit);
+    out->set_cache_last_version(cache_->data_version);
+    out->set_can_be_cached(result_.can_be_cached);
+  }
   if (!result_.page) return;
   out->mutable_range()->set_start(result_.page->lower);
   out->mutable_range()->set_end(result_.page->upper);

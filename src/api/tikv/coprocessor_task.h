@@ -39,6 +39,9 @@ class CoprocessorTask : public std::enable_shared_from_this<CoprocessorTask> {
   // Reserves memory for the caller's part of the request and the response. If that is rejected, the
   // task has failed, and it returns false.
   bool Reserve(std::size_t bytes);
+  // Makes the response report the region's data version. If that is `cached_version`, the query is
+  // skipped; zero matches none. It must be called before Start().
+  void UseClientCache(std::uint64_t cached_version);
   // Runs `request` on `ranges`, and then calls `done` on any thread. `context` and `ranges` are
   // used only during the call.
   void Start(const kvrpcpb::Context& context, const ProtoRanges& ranges, cop::Request request,
@@ -58,6 +61,11 @@ class CoprocessorTask : public std::enable_shared_from_this<CoprocessorTask> {
     KeyRange span;
     std::size_t keys = 0;
   };
+  struct ClientCache {
+    std::uint64_t cached_version = 0;
+    std::uint64_t data_version = 0;  // The version of the first read's snapshot.
+    bool is_hit = false;
+  };
 
   CoprocessorTask(CoprocessorDeps deps, std::size_t max_bytes, cop::MemoryBudget::Quotas quotas,
                   bool is_batched);
@@ -65,6 +73,8 @@ class CoprocessorTask : public std::enable_shared_from_this<CoprocessorTask> {
   // Begins the next read: that of `lookup_` if it is set, or else that of the task's own region.
   void Read(Finished done);
   void OnRead(kv::TxnReply<kv::Walked> reply, Finished done);
+  // Runs when the first read has its snapshot. Returns whether the client's cached result is valid.
+  Result<bool> OnSnapshot(const store::ReadView& data, const mvcc::LockMap& locks);
   // Creates the query or takes the suspended one, and points it to the read's snapshot.
   Result<std::unique_ptr<cop::Query>> BeginRead(const store::ReadView& data, const mvcc::View& view,
                                                 const mvcc::LockMap& locks);
@@ -92,6 +102,7 @@ class CoprocessorTask : public std::enable_shared_from_this<CoprocessorTask> {
   // before the snapshot.
   std::unique_ptr<cop::Query> suspended_;
   std::optional<Lookup> lookup_;
+  std::optional<ClientCache> cache_;
 
   kv::TxnReply<kv::Walked> outcome_;
   cop::Response result_;
@@ -99,6 +110,7 @@ class CoprocessorTask : public std::enable_shared_from_this<CoprocessorTask> {
   bool has_begun_ = false;  // The first step has begun, so `times_.wait` is final.
   ExecTimes times_;
   cop::QueryStats stats_;
+  engine::ReadCounts engine_counts_;
 };
 
 // Returns the query of the main task of `request`, without its ranges.

@@ -32,6 +32,12 @@ class RequestTrace {
     kKeysRead,
     kBytesRead,
     kVersionsExamined,
+    kTombstonesSkipped,  // This and the next five are the fields of engine::ReadCounts.
+    kKeysSkipped,
+    kBlockCacheHits,
+    kBlockReads,
+    kBlockReadBytes,
+    kBlockReadNanos,
     kBytesProposed,
   };
 
@@ -55,6 +61,7 @@ class RequestTrace {
   void Enter(Stage stage, Instant now);
   void SetRegion(RegionId region) { region_.store(region.value(), std::memory_order_relaxed); }
   void Add(Counter counter, std::uint64_t amount) {
+    if (amount == 0) return;
     counts_[static_cast<std::size_t>(counter)].fetch_add(amount, std::memory_order_relaxed);
   }
 

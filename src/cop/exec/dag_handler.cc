@@ -148,6 +148,9 @@ class DagHandler final : public RequestHandler {
     return work;
   }
   Result<std::string> Finish() override;
+  bool can_be_cached() const override {
+    return !lookup_ && context_.is_deterministic() && !context_.has_failed();
+  }
 
  private:
   // `at` is the position of the IndexLookUp in `executors`.

@@ -27,6 +27,7 @@
 #include "engine/rocks/rocks_listener.h"
 #include "engine/rocks/rocks_range_tombstones.h"
 #include "engine/rocks/rocks_read.h"
+#include "engine/rocks/rocks_read_meter.h"
 #include "engine/rocks/rocks_settings.h"
 #include "engine/rocks/rocks_space.h"
 #include "engine/rocks/rocks_sst_writer.h"
@@ -398,8 +399,8 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
       .boundaries = std::make_shared<RocksBoundaries>(),
       .meta_copies = std::make_shared<RocksMetaCopies>(options.directory, base_env, options.logger),
       .dropper = std::make_shared<RocksSstDropper>(&settings)};
-  std::unique_ptr<rocksdb::Env> env =
-      rocksdb::NewCompositeEnv(NewSpaceFileSystem(base_env.GetFileSystem(), helpers.space));
+  std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(
+      NewSpaceFileSystem(NewMeteredFileSystem(base_env.GetFileSystem()), helpers.space));
   settings.env = env.get();
   const std::vector<std::string> missing_ssts = helpers.meta_copies->RestoreAll();
   settings.listeners.push_back(NewRocksListener(helpers, *env->GetFileSystem(), options.directory));

@@ -17,6 +17,7 @@
 #include <thread>
 
 #include "codec/integers.h"
+#include "engine/read_meter.h"
 #include "engine/rocks/damage/rocks_health.h"
 #include "engine/testing/engines.h"
 #include "engine/testing/model.h"
@@ -54,6 +55,32 @@ TEST(RocksStatistics, WritesThatWaitForFlushesCountAsStalled) {
     for (int j = 0; j < 4; ++j) ASSERT_TRUE(engine->Write(batch).ok());
   }
   EXPECT_GT(StatisticOf(*engine, "write_stall_micros"), 0U);
+}
+
+TEST(RocksStatistics, AMeterCountsOnlyTheReadsDuringItsLifetime) {
+  TemporaryDirectory directory;
+  const auto engine = OpenRocksEngine({.directory = directory.path()}).value();
+  WriteBatch puts, deletes;
+  for (const char* key : {"a", "b", "c"}) puts.Put(ColumnFamily::kDefault, key, "value");
+  deletes.Delete(ColumnFamily::kDefault, "b");
+  ASSERT_TRUE(engine->Write(puts).ok());
+  ASSERT_TRUE(engine->Flush().ok());
+  ASSERT_TRUE(engine->Write(deletes).ok());
+  const auto scan = [snapshot = engine->GetSnapshot()] {
+    const ReadMeter meter;
+    const auto iterator = snapshot->NewIterator(ColumnFamily::kDefault, {});
+    for (iterator->Seek(""); iterator->Valid();) iterator->Next();
+    return meter.counts();
+  };
+  const ReadCounts cold = scan();
+  EXPECT_GT(cold.block_reads, 0U);
+  EXPECT_GT(cold.block_read_bytes, 0U);
+  EXPECT_GT(cold.block_read_nanos, 0U);
+  const ReadCounts warm = scan();
+  EXPECT_EQ(warm.block_reads + warm.block_read_bytes + warm.block_read_nanos, 0U);
+  EXPECT_GT(warm.block_cache_hits, 0U);
+  EXPECT_EQ(warm.tombstones_skipped, 1U);
+  EXPECT_EQ(warm.keys_skipped, 3U);
 }
 
 TEST(RocksStatistics, CompactionDebtBelongsToItsColumnFamily) {

@@ -1,7 +1,6 @@
 #include "engine/rocks/rocks_read.h"
 
 #include <rocksdb/db.h>
-#include <rocksdb/perf_level.h>
 
 #include <functional>
 #include <utility>
@@ -9,6 +8,7 @@
 #include "base/check.h"
 #include "engine/rocks/damage/rocks_damage.h"
 #include "engine/rocks/rocks_range_tombstones.h"
+#include "engine/rocks/rocks_read_meter.h"
 #include "engine/rocks/rocks_settings.h"
 #include "engine/rocks/rocks_status.h"
 
@@ -159,8 +159,6 @@ std::unique_ptr<rocksdb::Iterator> NewCheckedIterator(const RocksColumnFamily& f
   DisablePerfCounters();
   return std::unique_ptr<rocksdb::Iterator>(family.db.NewIterator(options, family.handle));
 }
-
-void DisablePerfCounters() { rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable); }
 
 Result<std::optional<std::string>> GetFromRocks(const RocksColumnFamily& family,
                                                 const rocksdb::Snapshot* snapshot,

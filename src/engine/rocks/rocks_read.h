@@ -80,8 +80,4 @@ std::unique_ptr<Cursor> NewRocksVersionCursor(const RocksColumnFamily& writes,
 // Returns the greatest key of the column family, or nullopt if it is empty.
 Result<std::optional<std::string>> LastKeyInRocks(const RocksColumnFamily& family);
 
-// Turns off RocksDB's perf counters for the calling thread. By default they count every key
-// comparison, and Rutile never reads them.
-void DisablePerfCounters();
-
 }  // namespace rutile::engine

@@ -8,6 +8,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "codec/memcomparable.h"
+#include "engine/read_meter.h"
 #include "kv/gc/safe_point.h"
 #include "kv/region_metadata.h"
 #include "kv/txn/range_removal.h"
@@ -18,6 +19,19 @@ namespace rutile::kv {
 namespace {
 
 using Locks = txn::ConcurrencyManager::Locks;
+
+void TracePointReads(const mvcc::Reader& reader, const engine::ReadMeter& meter,
+                     RequestTrace* trace) {
+  if (trace == nullptr) return;
+  TraceReads(reader.stats(), trace);
+  const engine::ReadCounts counts = meter.counts();
+  trace->Add(RequestTrace::Counter::kTombstonesSkipped, counts.tombstones_skipped);
+  trace->Add(RequestTrace::Counter::kKeysSkipped, counts.keys_skipped);
+  trace->Add(RequestTrace::Counter::kBlockCacheHits, counts.block_cache_hits);
+  trace->Add(RequestTrace::Counter::kBlockReads, counts.block_reads);
+  trace->Add(RequestTrace::Counter::kBlockReadBytes, counts.block_read_bytes);
+  trace->Add(RequestTrace::Counter::kBlockReadNanos, counts.block_read_nanos);
+}
 
 std::optional<mvcc::KeyIsLocked> FindLock(const Locks& locks, const std::string& key) {
   const auto found = locks.find(key);
@@ -132,8 +146,9 @@ void TxnReads::Get(const store::RequestHeader& header, std::string key, mvcc::Vi
         if (auto error = KeyOutside(data.region, key)) return *std::move(error);
         if (auto locked = FindLock(memory_locks, key)) return mvcc::ReadResult(*std::move(locked));
         mvcc::Reader reader(data.snapshot);
+        const engine::ReadMeter meter;
         Result<mvcc::ReadResult> result = reader.Get(key, read_view);
-        TraceReads(reader.stats(), trace.get());
+        TracePointReads(reader, meter, trace.get());
         if (!result.ok()) return result.status();
         const auto* found = std::get_if<std::optional<mvcc::FoundValue>>(&result.value());
         if (found != nullptr && *found) data.time_slice->CountRecord((*found)->value.size());
@@ -160,6 +175,7 @@ void TxnReads::BatchGet(const store::RequestHeader& header, std::vector<std::str
           const store::ReadView& data, const mvcc::View& read_view,
           const Locks& memory_locks) mutable -> std::optional<Reply> {
         mvcc::Reader reader(data.snapshot);
+        const engine::ReadMeter meter;
         for (; next < keys.size() && !data.time_slice->IsExhausted(); ++next) {
           const std::string& key = keys[next];
           if (auto error = KeyOutside(data.region, key)) return *std::move(error);
@@ -183,7 +199,7 @@ void TxnReads::BatchGet(const store::RequestHeader& header, std::vector<std::str
               .key = key, .value = std::move(found->value), .commit_ts = found->commit_ts});
           CountItem(items.back(), *data.time_slice);
         }
-        TraceReads(reader.stats(), trace.get());
+        TracePointReads(reader, meter, trace.get());
         if (next < keys.size()) return std::nullopt;
         return std::move(items);
       });
@@ -226,10 +242,11 @@ void TxnReads::Walk(const store::RequestHeader& header, const KeyRange& range, m
   Locks locks = concurrency_.AdmitScan(view, range.lower, range.upper, SIZE_MAX);
   std::string context = ReadIndexContextOf(header, view, [&] { return range; });
   Read<Walked>(header, std::move(view), std::move(context), std::move(locks), std::move(done),
-               [first = range.lower, walker = std::move(walker)](
+               [first = range.lower, has_keys = range != NoKeys(), walker = std::move(walker)](
                    const store::ReadView& data, const mvcc::View& read_view,
                    const Locks& memory_locks) mutable -> std::optional<TxnReply<Walked>> {
-                 if (auto error = KeyOutside(data.region, first)) return *std::move(error);
+                 if (auto error = KeyOutside(data.region, first); error && has_keys)
+                   return *std::move(error);
                  const Result<bool> is_done = walker(data, read_view, memory_locks);
                  if (!is_done.ok()) return is_done.status();
                  if (!is_done.value()) return std::nullopt;

@@ -68,10 +68,12 @@ class TxnReads {
   // Stops at the region's boundary. A range whose boundaries are in the wrong order is empty.
   void Scan(const store::RequestHeader& header, TxnScan scan, mvcc::View view,
             TxnDone<TxnItems> done);
-  // Reads a range that starts in the region with an iterator that the caller supplies, as the
-  // coprocessor does. It calls `walker` once per time slice until it returns true.
+  // Reads NoKeys() or a range that starts in the region, with an iterator that the caller supplies,
+  // as the coprocessor does. It calls `walker` once per time slice until it returns true.
   void Walk(const store::RequestHeader& header, const KeyRange& range, mvcc::View view,
             Walker walker, TxnDone<Walked> done);
+  // Returns an empty range that Walk() accepts in every region.
+  static KeyRange NoKeys() { return {.lower = {'\0'}, .upper = {'\0'}}; }
   // Returns the first region on this store that ends after the user key `key`; see
   // Store::SeekRegion().
   std::optional<store::LeaseState> SeekRegion(std::string_view key) const;
