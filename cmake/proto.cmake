@@ -67,3 +67,7 @@ add_test(NAME proto_wire
          COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/proto/check_wire.py
                  --protoc $<TARGET_FILE:protobuf::protoc>
          WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+add_test(NAME proto_fields
+         COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/proto/check_fields.py)
+add_test(NAME proto_fields_checker
+         COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/proto/test_check_fields.py)
