@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <type_traits>
 
+#include "base/entry_limits.h"
 #include "config/gc_life.h"
 #include "config/setting.h"
 #include "env/posix/cpu_limit.h"
@@ -23,8 +24,6 @@ constexpr std::uint64_t kMiB = kKiB * kKiB;
 constexpr std::uint64_t kGiB = kMiB * kKiB;
 constexpr std::uint64_t kDayMillis = 86'400'000;
 constexpr std::uint64_t kTenYearsSeconds = 315'360'000;
-// A larger entry would not fit into a message between nodes, and its region would be stuck.
-constexpr std::uint64_t kMaxEntryBytes = 16 * kMiB;
 
 template <class T>
 T* Default(T* field, const std::type_identity_t<T>& value) {
@@ -224,12 +223,11 @@ std::vector<Setting> RequestLimitSettings(ServerOptions& o) {
        .tikv_name = "storage.max-key-size", .is_number_in_tikv = true,
        .help = "Maximum size of a key"},
       {.name = "max-value-bytes", .field = &o.raw.max_value_bytes, .scope = kLive,
-       .range = Range{.min = 1, .max = kMaxEntryBytes,
-                      .note = "a value must fit into one message of 16 MiB"},
-       .help = "Maximum size of a value"},
+       .range = Range{.min = 1, .max = kEntryCeilingBytes},
+       .help = "Maximum size of a value, if that should be lower than max-entry-bytes allows"},
       {.name = "max-entry-bytes", .field = &o.replica.max_entry_bytes, .scope = kNextStart,
-       .range = Range{.min = kKiB, .max = kMaxEntryBytes, .tolerated_min = 64, .excess = kLowered,
-                      .note = "an entry must fit into one message of 16 MiB"},
+       .range = Range{.min = kKiB, .max = kEntryCeilingBytes, .tolerated_min = 64,
+                      .excess = kLowered, .note = "the maximum admits TiDB's largest row"},
        .tikv_name = "raftstore.raft-entry-max-size",
        .help = "Maximum size of a Raft log entry, which limits how much one request can write"},
       {.name = "max-scan-limit", .field = &o.raw.max_scan_limit, .scope = kLive,

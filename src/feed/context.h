@@ -15,6 +15,8 @@ struct Context {
   const Feeds::Deps deps;
   Statistics totals = {};  // Only the counters are set.
   std::size_t queued_bytes = 0;
+  // The largest event above Options::batch_bytes since `queued_bytes` was last zero.
+  std::size_t largest_event_bytes = 0;
   std::size_t lock_bytes = 0;
   std::set<ConsumerId> runnable = {};  // The consumers that may have something to send or to scan.
   // What the regions have read since the last round began.

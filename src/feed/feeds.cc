@@ -246,7 +246,10 @@ void Feeds::Impl::Tick() {
 }
 
 void Feeds::Impl::EnforceMemoryLimit() {
-  const std::size_t limit = context_.options.memory_bytes;
+  // A scan queues one row while another is being sent. If they did not fit, no consumer could ever
+  // get past them.
+  const std::size_t limit =
+      std::max(context_.options.memory_bytes, 3 * context_.largest_event_bytes);
   while (context_.queued_bytes > 0 && context_.queued_bytes + context_.lock_bytes > limit) {
     const auto largest = std::ranges::max_element(
         consumers_, {}, [](auto& entry) { return entry.second.outbox().bytes(); });

@@ -1,5 +1,6 @@
 #include "feed/outbox.h"
 
+#include <algorithm>
 #include <type_traits>
 #include <variant>
 
@@ -32,11 +33,15 @@ void Outbox::PushResolved(RegistrationId id, mvcc::Timestamp ts) {
 void Outbox::Reserve(std::size_t bytes) {
   bytes_ += bytes;
   context_.queued_bytes += bytes;
+  if (bytes > context_.options.batch_bytes) {
+    context_.largest_event_bytes = std::max(context_.largest_event_bytes, bytes);
+  }
 }
 
 void Outbox::Release(std::size_t bytes) {
   bytes_ -= bytes;
   context_.queued_bytes -= bytes;
+  if (context_.queued_bytes == 0) context_.largest_event_bytes = 0;
 }
 
 void Outbox::Append(Event event) {

@@ -165,6 +165,9 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
   node->gc_filter_ = std::make_shared<kv::GcCompactionFilter>(*node->engine_);
   node->engine_->SetCompactionFilter(node->gc_filter_);
 
+  const auto has_version = [state = node->placement_state_](std::uint64_t version) {
+    return [state, version] { return state->View()->cluster_version >= version; };
+  };
   const std::vector<store::Region> initial = own.cluster.InitialRegions();
   RUTILE_ASSIGN_OR_RETURN(
       node->store_,
@@ -173,10 +176,8 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
            .replica = own.replica,
            .make_state_machine =
                std::bind_front(&Node::NewStateMachine, node.get(), std::ref(environment.files)),
-           .has_node_leases =
-               [state = node->placement_state_] {
-                 return state->View()->cluster_version >= placement::cluster_version::kManyRegions;
-               },
+           .has_node_leases = has_version(placement::cluster_version::kManyRegions),
+           .has_large_entries = has_version(placement::cluster_version::kLargeEntries),
            .check_quorum_space =
                std::bind_front(&schedule::PeerDisks::CheckQuorumSpace, &node->peer_disks_),
            .engine_history = engine.history},

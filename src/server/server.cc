@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "api/txn/txn_safe_point.h"
+#include "base/entry_limits.h"
 #include "base/exceptions.h"
 #include "base/random.h"
 #include "base/version.h"
@@ -51,6 +52,8 @@ namespace {
 
 // How often the server polls settings, certificates, the key file and deleted files.
 constexpr Duration kWatchInterval = Seconds(1);
+// This empty file records that the cluster may hold large rows, whatever the settings are now.
+constexpr char kLargeRowsFile[] = "LARGE_ROWS";
 
 // Leaves the cluster and the identity empty.
 node::Node::Options NodeOptionsOf(const ServerOptions& options) {
@@ -256,11 +259,14 @@ Status Server::Impl::FindCluster(const Process& process) {
 }
 
 void Server::Impl::CreatePeerNetwork() {
+  const bool has_large_rows = options_.replica.max_entry_bytes > kLargeEntryBytes ||
+                              directory_.files().Exists(kLargeRowsFile);
   peers_ = std::make_unique<PeerNetwork>(
       PeerNetwork::Options{.identity = membership_->identity(),
                            .election_timeout = options_.election_timeout,
                            .channel = security_->channel_options(),
-                           .seed = random_.Next()},
+                           .seed = random_.Next(),
+                           .has_large_rows = has_large_rows},
       PeerNetwork::Deps{.identity_guard = *identity_guard_,
                         .raft_loop = threads_.peer_loop(),
                         .snapshot_loop = threads_.bulk_loop(),
@@ -354,8 +360,9 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
   console_->Register(&methods);
   peers_->Register(&methods);
   identity_guard_->Register(&methods);
-  RUTILE_RETURN_IF_ERROR(client_port_->Listen(options_.listen, max_connections, std::move(methods),
-                                              [this] { return peers_->ReplicationTime(); }));
+  RUTILE_RETURN_IF_ERROR(client_port_->Listen(
+      options_.listen, max_connections, std::move(methods),
+      [this] { return peers_->ReplicationTime(); }, [this] { return peers_->has_large_rows(); }));
   if (options_.status_listen.empty()) return {};
   RUTILE_ASSIGN_OR_RETURN(status_port_, OpenStatusPort(options_.status_listen, deps));
   return {};
@@ -453,6 +460,10 @@ void Server::Impl::Reconfigure(const ServerOptions& next) {
 }
 
 void Server::Impl::Watch() {
+  if (peers_->has_large_rows() && !directory_.files().Exists(kLargeRowsFile)) {
+    // After a failure, the next round tries again.
+    static_cast<void>(WriteFileAtomically(directory_.files(), ".", kLargeRowsFile, ""));
+  }
   settings_->Update(*node_->placement().View()->settings);
   client_port_->CheckFeedAccess();
   gc_->SweepLocks(node_->feeds().GetStatistics().locked_ranges);

@@ -7,6 +7,7 @@
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
+#include "base/entry_limits.h"
 #include "base/exceptions.h"
 #include "store/disk/disk_monitor.h"
 #include "store/lifecycle/membership_exchange.h"
@@ -249,6 +250,11 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
   if (auto error = CheckStore(header, options_.id)) return done(*std::move(error));
   const std::shared_ptr<Replica> replica = registry_->Find(header.region);
   if (replica == nullptr) return done(RegionError(RegionNotFound{header.region}));
+  if (payload.size() > kLargeEntryBytes && !options_.has_large_entries()) {
+    const std::size_t limit = std::min(kLargeEntryBytes, options_.replica.max_entry_bytes);
+    return done(RegionError(RaftEntryTooLarge{
+        .region = header.region, .entry_bytes = payload.size(), .limit_bytes = limit}));
+  }
   registry_->CountRequest(*replica);
   if (header.trace) {
     header.trace->Enter(RequestTrace::Stage::kQueue, deps_.clock.Now());

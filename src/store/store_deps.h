@@ -47,6 +47,8 @@ struct StoreOptions {
   // Returns whether all stores support leases that are based on store liveness. Called on any
   // thread. If it is null, they all do.
   std::function<bool()> has_node_leases = {};
+  // Returns whether all stores can receive entries above kLargeEntryBytes. Called on any thread.
+  std::function<bool()> has_large_entries = [] { return true; };
   // Returns an error if too few of the region's voters have disk space for a write that adds data.
   // Called on any thread. If it is null, only this store's disk is checked.
   std::function<std::optional<DiskFull>(const Region&, bool uses_reserve)> check_quorum_space = {};

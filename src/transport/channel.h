@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/entry_limits.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "transport/stream.h"
@@ -18,8 +19,9 @@ class TlsContext;
 
 // The limits, keepalive and credentials of a channel.
 struct ChannelOptions {
-  // The largest message that is accepted from the server.
-  std::size_t max_receive_bytes = 64u << 20;
+  // The largest message that is accepted from the server. A change feed sends the largest row
+  // together with its old value.
+  std::size_t max_receive_bytes = 2 * kMessageCeilingBytes;
   // A stream is canceled if more than this many bytes are waiting to be sent to the server.
   std::size_t stream_limit_bytes = 64u << 20;
   // A connection that receives nothing for the interval is pinged. It is closed if nothing arrives
@@ -31,6 +33,9 @@ struct ChannelOptions {
   std::string token = {};  // The bearer token that is sent with every call, if not empty.
   // If set, this returns the custom headers of each call, in place of the one for `token`.
   std::function<std::vector<std::pair<std::string, std::string>>()> metadata = {};
+  // Asks a Rutile node to serve the connection on a thread that requests cannot block. It may then
+  // carry only the stream between peers.
+  bool carries_heartbeats = false;
 };
 
 // A connection to one server. It connects on first use and reconnects when the connection is lost.

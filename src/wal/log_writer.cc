@@ -6,6 +6,7 @@
 
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
+#include "base/entry_limits.h"
 #include "base/mutex.h"
 #include "env/handoff_batch.h"
 #include "wal/wal.h"
@@ -66,10 +67,10 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
 
   Duration LongestWait() const {
     MutexLock lock(mutex_);
-    if (writing_since_) return clock_.Now() - *writing_since_;
-    if (pending_.empty()) return {};
+    if (!writing_since_ && pending_.empty()) return {};
+    const Instant since = writing_since_ ? *writing_since_ : pending_.front().since;
     // Submit() reads the clock before it takes the lock, so clamp the result at zero.
-    return std::max(clock_.Now() - pending_.front().since, Duration(0));
+    return std::max(clock_.Now() - std::max(since, large_write_end_), Duration(0));
   }
 
   Status space() const {
@@ -158,6 +159,9 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
       scheduled_ = false;
     } else {
       writing_since_ = batch.front().since;
+      if (batch.front().bytes > kLargeEntryBytes && space_.ok()) {
+        large_write_end_ = clock_.Now() + LargeEntryAllowance(batch.front().bytes);
+      }
     }
     return batch;
   }
@@ -176,6 +180,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     {
       MutexLock lock(mutex_);
       pending_bytes_ -= std::min(bytes, pending_bytes_);
+      if (bytes > kLargeEntryBytes) large_write_end_ = std::min(large_write_end_, clock_.Now());
       writing_since_.reset();
     }
     const HandoffBatch handoffs;
@@ -308,6 +313,8 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
   std::size_t pending_bytes_ GUARDED_BY(mutex_) = 0;
   // The submission time of the oldest write in the batch that is being written.
   std::optional<Instant> writing_since_ GUARDED_BY(mutex_);
+  // When the last large write ended, or should end. Waiting until then is no sign of a slow disk.
+  Instant large_write_end_ GUARDED_BY(mutex_) = {};
   bool scheduled_ GUARDED_BY(mutex_) = false;  // A Run() is posted or running.
   bool closed_ GUARDED_BY(mutex_) = false;
   Status space_ GUARDED_BY(mutex_);

@@ -80,8 +80,9 @@ struct Options {
   // With more segments than this, regions that pin the oldest segment are rewritten by Purge() or
   // reported by PinningRegions().
   int max_segments = 16;
-  // The limit on the total entry payload of one batch.
-  std::size_t max_record_bytes = std::size_t{64} << 20;
+  // The limit on the total entry payload of one batch. Exceeding it stops the node, so it is far
+  // above all the writes that a replica admits at once.
+  std::size_t max_record_bytes = std::size_t{1} << 30;
   // A region's entries in one batch are compressed if they total at least this many bytes. Zero
   // disables compression.
   std::size_t compress_from_bytes = 4096;

@@ -161,6 +161,8 @@ Status WalImpl::Write(const std::vector<RegionWrite>& batch) {
                   fmt::format("a batch of {} bytes exceeds max_record_bytes ({})", payload,
                               options_.max_record_bytes));
   }
+  // Padding a buffer that has grown to fit a large entry exactly would copy it.
+  if (payload > kMaxRetainedBatchBytes) batch_.reserve(payload + payload / 16);
   const bool grows = std::any_of(batch.begin(), batch.end(),
                                  [](const RegionWrite& write) { return !write.slice.empty(); });
   std::uint64_t reserve = kControlReserve;

@@ -97,7 +97,12 @@ template <class Command>
 void ChangeTaps::Append(Queue<Command>& queue, Command command) {
   if (IsFinal(queue.state)) return;
   const std::size_t bytes = QueuedBytes(command);
-  if (bytes_ + bytes > memory_limit_) return Fail(queue, TapState::kOverflowed);
+  // A single write must not end a feed that has kept up.
+  constexpr std::size_t kLargeCommandBytes = std::size_t{1} << 20;
+  if (bytes_ == 0) largest_bytes_ = 0;
+  if (bytes > kLargeCommandBytes) largest_bytes_ = std::max(largest_bytes_, bytes);
+  if (bytes_ + bytes > std::max(memory_limit_, 2 * largest_bytes_))
+    return Fail(queue, TapState::kOverflowed);
   bytes_ += bytes;
   queue.bytes += bytes;
   queue.state = TapState::kChanged;

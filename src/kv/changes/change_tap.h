@@ -133,6 +133,8 @@ class ChangeTaps {
   std::map<RegionId, ChangeTap*> taps_ GUARDED_BY(mutex_);
   std::map<RegionId, Queue<TappedCommand>> regions_ GUARDED_BY(mutex_);
   std::map<std::uint64_t, RangeQueue> ranges_ GUARDED_BY(mutex_);
+  // The largest command above 1 MiB since the queues were last empty.
+  std::size_t largest_bytes_ GUARDED_BY(mutex_) = 0;
   std::size_t bytes_ GUARDED_BY(mutex_) = 0;
   Changed changed_ GUARDED_BY(mutex_);
   bool is_listener_notified_ GUARDED_BY(mutex_) = false;

@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/entry_limits.h"
 #include "base/key_range.h"
 #include "base/live.h"
 #include "base/status.h"
@@ -28,7 +29,7 @@ class TxnScheduler;
 // The node's limits on raw requests.
 struct RawLimits {
   Live<std::size_t> max_key_bytes = std::size_t{8} << 10;
-  Live<std::size_t> max_value_bytes = std::size_t{6} << 20;
+  Live<std::size_t> max_value_bytes = kEntryCeilingBytes;
   Live<bool> allow_empty_values = true;
   Live<std::uint32_t> max_scan_limit = 100'000;  // Pairs per scan.
   Live<bool> keeps_history = false;              // See kv/changes/raw_history.h.

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "base/entry_limits.h"
 #include "base/live.h"
 #include "env/env.h"
 #include "kv/lock/pessimistic_locks.h"
@@ -22,7 +23,7 @@ namespace rutile::kv {
 // The node's configuration of the transactional API.
 struct TxnLimits {
   Live<std::size_t> max_key_bytes = std::size_t{8} << 10;
-  Live<std::size_t> max_value_bytes = std::size_t{6} << 20;
+  Live<std::size_t> max_value_bytes = kEntryCeilingBytes;
   Live<std::uint32_t> max_scan_limit = 100'000;  // Both pairs and locks count toward it.
   // These keep one Inspect() within a fraction of a second and below the maximum message size.
   mvcc::InspectLimits inspect = {.records = 250'000, .bytes = std::size_t{16} << 20};

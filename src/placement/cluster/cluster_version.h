@@ -29,6 +29,8 @@ inline constexpr std::uint64_t kPlacementRules = 7;
 inline constexpr std::uint64_t kStoreLabels = 7;
 // The same version adds the record of clock errors.
 inline constexpr std::uint64_t kClockErrors = 7;
+// The same version adds Raft entries above kLargeEntryBytes.
+inline constexpr std::uint64_t kLargeEntries = 7;
 inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/mutex.h"
 #include "proto/rutile/node.pb.h"
+#include "rpc/peer/fragment_assembler.h"
 
 namespace rutile::rpc {
 
@@ -33,6 +34,68 @@ void IncrementCounter(std::atomic<std::uint64_t>& counter, std::uint64_t by = 1)
   counter.fetch_add(by, std::memory_order_relaxed);  // Only read as a statistic.
 }
 
+// The messages that wait for one lane, in order. Not thread-safe.
+class PeerQueue {
+ public:
+  explicit PeerQueue(const PeerTransportOptions& options) : options_(options) {}
+
+  bool empty() const { return messages_.empty(); }
+  std::size_t size() const { return messages_.size(); }
+  std::size_t bytes() const { return whole_bytes_ + fragmented_bytes_; }
+
+  // Returns false if the queue is full. A large message takes no space from the small ones.
+  bool TryPush(std::string&& message) {
+    if (IsFragmented(message)) {
+      if (fragmented_bytes_ >= options_.queue_bytes) return false;
+      fragmented_bytes_ += message.size();
+    } else {
+      if (whole_bytes_ + message.size() > options_.queue_bytes) return false;
+      whole_bytes_ += message.size();
+    }
+    messages_.push_back(std::move(message));
+    return true;
+  }
+
+  // Moves one fragment to `batch`, or at least one message and more up to `max_bytes`.
+  // REQUIRES: !empty().
+  void PopInto(PeerBatch* batch, std::size_t max_bytes) {
+    if (IsFragmented(messages_.front())) return PopFragment(batch);
+    std::size_t taken = 0;
+    do {
+      taken += messages_.front().size();
+      batch->add_messages(std::move(messages_.front()));
+      messages_.pop_front();
+    } while (!empty() && taken + messages_.front().size() <= max_bytes &&
+             !IsFragmented(messages_.front()));
+    whole_bytes_ -= taken;
+  }
+
+  void Clear() {
+    messages_.clear();
+    whole_bytes_ = fragmented_bytes_ = offset_ = 0;
+  }
+
+ private:
+  bool IsFragmented(const std::string& message) const {
+    return message.size() > options_.max_whole_bytes;
+  }
+  void PopFragment(PeerBatch* batch) {
+    const std::string& message = messages_.front();
+    batch->set_fragmented_bytes(message.size());
+    batch->set_fragment(message.substr(offset_, options_.batch_bytes));
+    offset_ += batch->fragment().size();
+    if (offset_ < message.size()) return;
+    fragmented_bytes_ -= std::exchange(offset_, 0);
+    messages_.pop_front();
+  }
+
+  const PeerTransportOptions& options_;
+  std::deque<std::string> messages_;
+  std::size_t whole_bytes_ = 0;
+  std::size_t fragmented_bytes_ = 0;
+  std::size_t offset_ = 0;  // How much of the first message has been sent in fragments.
+};
+
 }  // namespace
 
 // The state that streams and timers share with the transport. It may outlive the transport.
@@ -45,6 +108,7 @@ struct PeerTransport::Shared {
                .connect = std::move(connect_in),
                .batch_bytes = options.batch_bytes},
         bulk(normal),
+        heartbeats(normal),
         random(std::move(random_in)) {}
 
   // Returns a random duration between half of `backoff` and all of it.
@@ -75,7 +139,12 @@ struct PeerTransport::Shared {
     std::size_t batch_bytes = 0;
   };
   const LaneOptions normal;
-  LaneOptions bulk;  // Constant once `peers` has an entry.
+  // These two are constant once `peers` has an entry.
+  LaneOptions bulk;
+  LaneOptions heartbeats;
+
+  std::atomic<bool> has_large_rows = options.has_large_rows;
+  MemoryQuota fragments{4 * kMessageCeilingBytes};  // The messages that are being assembled.
 
   Receiver receiver;                 // Set before `started`, and constant afterward.
   std::atomic<bool> started{false};  // Publishes `receiver`, with release and acquire ordering.
@@ -131,21 +200,22 @@ class PeerTransport::CallbackScope {
 //   2. A stream's callbacks are ignored unless it is the current stream (see generation_).
 class PeerTransport::Peer {
  public:
-  Peer(std::shared_ptr<Shared> shared, StoreId id, Lane lane)
-      : shared_(std::move(shared)),
-        lane_(lane == Lane::kBulk ? shared_->bulk : shared_->normal),
-        id_(id),
-        kind_(lane) {
+  Peer(std::shared_ptr<Shared> shared, StoreId id, Lane lane, const Shared::LaneOptions& options)
+      : shared_(std::move(shared)), lane_(options), id_(id), kind_(lane) {
     if (lane != Lane::kNormal) return;
     for (const Lane side : {Lane::kUrgent, Lane::kPlacement}) {
-      side_lanes_[side] = std::make_shared<Peer>(shared_, id, side);
+      side_lanes_[side] = std::make_shared<Peer>(shared_, id, side, options);
     }
+    heartbeat_lane_ = std::make_shared<Peer>(shared_, id, Lane::kUrgent, shared_->heartbeats);
   }
 
   // Returns the lane that `message` takes in place of `peer`.
   static const std::shared_ptr<Peer>& LaneFor(const std::shared_ptr<Peer>& peer,
                                               std::string_view message) {
+    const bool has_large_rows = peer->shared_->has_large_rows;
+    if (has_large_rows && peer->kind_ == Lane::kNormal) peer->had_backlog_ = true;
     const Lane lane = peer->had_backlog_ ? peer->shared_->options.lane_of(message) : Lane::kNormal;
+    if (has_large_rows && lane == Lane::kUrgent) return peer->heartbeat_lane_;
     return lane == Lane::kNormal ? peer : peer->side_lanes_.at(lane);
   }
   Duration transfer_time() const { return Duration(transfer_time_.load()); }
@@ -158,6 +228,7 @@ class PeerTransport::Peer {
 
   void SetAddress(std::string address) {
     for (const auto& [kind, side] : side_lanes_) side->SetAddress(address);
+    if (heartbeat_lane_ != nullptr) heartbeat_lane_->SetAddress(address);
     MutexLock lock(mutex_);
     address_ = std::move(address);
   }
@@ -188,6 +259,7 @@ class PeerTransport::Peer {
   // Only a normal lane has side lanes, which it uses once it has had a backlog. The map is
   // constant.
   std::map<Lane, std::shared_ptr<Peer>> side_lanes_;
+  std::shared_ptr<Peer> heartbeat_lane_;  // It replaces the urgent lane if there are large rows.
   std::atomic<bool> had_backlog_ = false;
   std::atomic<Duration::rep> transfer_time_ = 0;
 
@@ -199,8 +271,7 @@ class PeerTransport::Peer {
   std::shared_ptr<transport::StreamSender> sender_ GUARDED_BY(mutex_);  // Null unless kOpen.
   bool writing_ GUARDED_BY(mutex_) = false;                             // A batch is being written.
   bool batch_scheduled_ GUARDED_BY(mutex_) = false;  // A SendBatch task is posted.
-  std::deque<std::string> queue_ GUARDED_BY(mutex_);
-  std::size_t queued_bytes_ GUARDED_BY(mutex_) = 0;
+  PeerQueue queue_ GUARDED_BY(mutex_){shared_->options};
   // The last introduction that was sent on the current stream.
   std::shared_ptr<const std::string> sent_introduction_ GUARDED_BY(mutex_);
   // The number of consecutive streams that ended before they wrote anything.
@@ -234,19 +305,21 @@ class PeerTransport::Incoming final : public transport::TypedStreamHandler<PeerB
   void OnTyped(const PeerBatch& batch) override {
     const CallbackScope scope(*shared_);
     if (scope.is_stopped() || refused_) return;
-    if (Status rejection = Check(batch); !rejection.ok()) {
-      refused_ = true;
-      IncrementCounter(shared_->counters.streams_refused);
-      shared_->LogRateLimited(StoreId(batch.from_store()), std::string(rejection.message()));
-      sender_->Finish(std::move(rejection));
-      return;
-    }
     const StoreId from(batch.from_store());
+    if (Status rejection = Check(batch); !rejection.ok()) return Refuse(from, std::move(rejection));
+    if (batch.has_large_rows()) shared_->has_large_rows = true;
     if (batch.election_timeout_ms() != 0) {
       shared_->options.on_election_timeout(from, Milliseconds(batch.election_timeout_ms()));
     }
     for (const std::string& message : batch.messages()) shared_->receiver(from, message);
     IncrementCounter(shared_->counters.received, static_cast<std::uint64_t>(batch.messages_size()));
+    if (batch.fragmented_bytes() == 0) return;
+    Status added =
+        assembler_.Add(batch.fragment(), batch.fragmented_bytes(), [&](std::string_view message) {
+          shared_->receiver(from, message);
+          IncrementCounter(shared_->counters.received);
+        });
+    if (!added.ok()) Refuse(from, std::move(added));
   }
 
   void OnHalfClosed() override {
@@ -256,6 +329,13 @@ class PeerTransport::Incoming final : public transport::TypedStreamHandler<PeerB
   void OnClosed(const Status&) override {}
 
  private:
+  void Refuse(StoreId from, Status why) {
+    refused_ = true;
+    IncrementCounter(shared_->counters.streams_refused);
+    shared_->LogRateLimited(from, std::string(why.message()));
+    sender_->Finish(std::move(why));
+  }
+
   Status Check(const PeerBatch& batch) const {
     const PeerTransportOptions& options = shared_->options;
     const std::string prefix =
@@ -281,6 +361,7 @@ class PeerTransport::Incoming final : public transport::TypedStreamHandler<PeerB
   const std::shared_ptr<Shared> shared_;
   const std::string from_;
   const std::shared_ptr<transport::StreamSender> sender_;
+  FragmentAssembler assembler_{shared_->fragments};
   bool refused_ = false;
 };
 
@@ -291,12 +372,10 @@ void PeerTransport::Peer::Send(const std::shared_ptr<Peer>& peer, std::string me
   {
     MutexLock lock(peer->mutex_);
     if (peer->state_ == State::kStopped) return;
-    if (peer->queued_bytes_ + message.size() > shared.options.queue_bytes) {
+    if (!peer->queue_.TryPush(std::move(message))) {
       IncrementCounter(shared.counters.dropped_full);
       return;
     }
-    peer->queued_bytes_ += message.size();
-    peer->queue_.push_back(std::move(message));
     if (peer->state_ == State::kIdle) {
       peer->state_ = State::kOpening;
       generation = ++peer->generation_;
@@ -332,7 +411,8 @@ std::optional<PeerBatch> PeerTransport::Peer::TakeBatch() {
   batch.set_to_store(id_.value());
   batch.set_election_timeout_ms(
       static_cast<std::uint32_t>(ToMilliseconds(shared_->options.election_timeout)));
-  const bool is_large = queued_bytes_ >= kLargeBatchBytes;
+  batch.set_has_large_rows(shared_->has_large_rows);
+  const bool is_large = queue_.bytes() >= kLargeBatchBytes;
   if (is_large && kind_ == Lane::kNormal) had_backlog_ = true;
   // An introduction that a slow link has delayed looks like that of a stale copy. So it never
   // shares a batch with much data, and only the lane of the heartbeats repeats it.
@@ -344,15 +424,10 @@ std::optional<PeerBatch> PeerTransport::Peer::TakeBatch() {
     sent_introduction_ = std::move(introduction);
     if (is_large) return batch;
   }
-  std::size_t bytes = 0;
-  while (!queue_.empty() && (bytes == 0 || bytes + queue_.front().size() <= lane_.batch_bytes)) {
-    bytes += queue_.front().size();
-    batch.add_messages(std::move(queue_.front()));
-    queue_.pop_front();
-  }
-  queued_bytes_ -= bytes;
+  const std::size_t queued = queue_.size();
+  queue_.PopInto(&batch, lane_.batch_bytes);
   IncrementCounter(shared_->counters.batches);
-  IncrementCounter(shared_->counters.sent, static_cast<std::uint64_t>(batch.messages_size()));
+  IncrementCounter(shared_->counters.sent, queued - queue_.size());
   return batch;
 }
 
@@ -412,8 +487,7 @@ void PeerTransport::Peer::OnClosed(const std::shared_ptr<Peer>& peer, std::uint6
     peer->channel_.swap(channel);
     peer->writing_ = false;
     IncrementCounter(shared.counters.dropped_lost, peer->queue_.size());
-    peer->queue_.clear();
-    peer->queued_bytes_ = 0;
+    peer->queue_.Clear();
     // A store that rejects these messages will keep doing so, so it gets the maximum backoff.
     if (status.code() != Code::kFailedPrecondition) backoff = peer->backoff_.Next();
     is_unreachable = ++peer->failures_ >= kFailuresBeforeLogging;
@@ -449,6 +523,7 @@ void PeerTransport::Peer::OnBackoffExpired(const std::shared_ptr<Peer>& peer) {
 
 void PeerTransport::Peer::Stop() {
   for (const auto& [kind, side] : side_lanes_) side->Stop();
+  if (heartbeat_lane_ != nullptr) heartbeat_lane_->Stop();
   std::unique_ptr<transport::Channel> channel;
   std::shared_ptr<transport::StreamSender> sender;
   {
@@ -456,8 +531,7 @@ void PeerTransport::Peer::Stop() {
     state_ = State::kStopped;
     sender.swap(sender_);
     channel.swap(channel_);
-    queue_.clear();
-    queued_bytes_ = 0;
+    queue_.Clear();
   }
   if (sender != nullptr) sender->Finish(Status(Code::kUnavailable, "the node is stopping"));
 }
@@ -471,6 +545,10 @@ void PeerTransport::SetBulkLane(Executor& executor, ChannelFactory connect) {
   // Bulk messages are not batched, because the receiver parses a batch on the thread that serves
   // its clients.
   shared_->bulk = {.executor = &executor, .connect = std::move(connect), .batch_bytes = 0};
+}
+
+void PeerTransport::SetHeartbeatLane(ChannelFactory connect) {
+  shared_->heartbeats.connect = std::move(connect);
 }
 
 PeerTransport::~PeerTransport() {
@@ -498,7 +576,8 @@ void PeerTransport::SetAddress(StoreId store, std::string address) {
       MutexLock lock(shared_->mutex);
       std::shared_ptr<Peer>& known = shared_->peers[{store, is_bulk}];
       if (known == nullptr) {
-        known = std::make_shared<Peer>(shared_, store, is_bulk ? Lane::kBulk : Lane::kNormal);
+        known = std::make_shared<Peer>(shared_, store, is_bulk ? Lane::kBulk : Lane::kNormal,
+                                       is_bulk ? shared_->bulk : shared_->normal);
       }
       peer = known;
     }
@@ -529,6 +608,7 @@ void PeerTransport::SendOnLane(bool is_bulk, StoreId to, std::string message) {
     if (found != shared_->peers.end()) peer = found->second;
   }
   if (peer == nullptr) return IncrementCounter(shared_->counters.dropped_unknown);
+  if (message.size() > shared_->options.max_whole_bytes) shared_->has_large_rows = true;
   const std::shared_ptr<Peer>& lane = Peer::LaneFor(peer, message);
   Peer::Send(lane, std::move(message));
 }
@@ -542,6 +622,8 @@ Duration PeerTransport::BulkTransferTime(StoreId to) const {
 Duration PeerTransport::ReplicationTime() const {
   return Duration(shared_->replication_time.load());
 }
+
+bool PeerTransport::has_large_rows() const { return shared_->has_large_rows; }
 
 const PeerTransport::Counters& PeerTransport::counters() const { return shared_->counters; }
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/entry_limits.h"
 #include "base/ids.h"
 #include "base/random.h"
 #include "base/time.h"
@@ -22,10 +23,15 @@ struct PeerTransportOptions {
   ClusterId cluster = {};
   StoreId self = {};
   // The maximum size of the messages that are queued for one store. Further ones are dropped. The
-  // default is about one second of log writes on a fast disk.
+  // default is about one second of log writes on a fast disk. Fragmented messages are counted
+  // separately, and the last of them may exceed the limit.
   std::size_t queue_bytes = 64u << 20;
   // The maximum size of a batch, unless a single message is larger.
   std::size_t batch_bytes = 1u << 20;
+  // A larger message is sent in fragments of `batch_bytes`. Earlier releases ignore fragments, so
+  // the default is nearly the most that they accept in one piece.
+  std::size_t max_whole_bytes = kLargeEntryBytes + (48u << 10);
+  bool has_large_rows = false;  // The initial value of PeerTransport::has_large_rows().
   // The backoff before a broken stream is reopened. It doubles with every failure, and up to half
   // of it is random jitter, so that nodes do not reconnect in lockstep.
   Duration backoff_min = Milliseconds(100);
@@ -93,6 +99,9 @@ class PeerTransport final : public Transport {
   // Makes the bulk lane build its batches on `executor` and open its channels with `connect`. Call
   // it before SetAddress().
   void SetBulkLane(Executor& executor, ChannelFactory connect);
+  // Makes urgent messages use channels from `connect` once has_large_rows() is true. Call it before
+  // SetAddress().
+  void SetHeartbeatLane(ChannelFactory connect);
   // Waits for the receiver calls that are in progress. Nothing is delivered or sent afterward.
   ~PeerTransport() override;
 
@@ -108,6 +117,9 @@ class PeerTransport final : public Transport {
   Duration BulkTransferTime(StoreId to) const override;
   // Returns the transfer time of the normal lanes to all stores together.
   Duration ReplicationTime() const;
+  // Returns whether the cluster may hold large rows. It stays true once this node has fragmented a
+  // message, or has heard from a node for which it is true.
+  bool has_large_rows() const;
 
   const Counters& counters() const;
 

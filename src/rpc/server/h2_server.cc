@@ -25,6 +25,7 @@ class ConnectionShard {
 
   posix::EventLoop& loop() { return loop_; }
   void AddConnection(int fd, std::string peer, ConnectionLimit::Admission admission);
+  void AddHeartbeatConnection(transport::AcceptedSocket socket);
   // The next three functions are the steps of H2Server::Stop(), in order.
   void StopAccepting() {
     for (const auto& connection : CopyConnections()) connection->GoAway();
@@ -40,6 +41,14 @@ class ConnectionShard {
   bool empty() const { return open_.empty(); }
 
  private:
+  ServerConnection& NewConnection(ConnectionLimit::Admission admission, bool carries_heartbeats) {
+    const auto connection = std::make_shared<ServerConnection>(
+        shared_, forwarder_, loop_, admission,
+        [this](const std::shared_ptr<ServerConnection>& lost) { open_.erase(lost); },
+        carries_heartbeats);
+    open_.insert(connection);
+    return *connection;
+  }
   std::vector<std::shared_ptr<ServerConnection>> CopyConnections() const {
     return {open_.begin(), open_.end()};
   }
@@ -52,23 +61,35 @@ class ConnectionShard {
 
 void ConnectionShard::AddConnection(int fd, std::string peer,
                                     ConnectionLimit::Admission admission) {
-  auto connection = std::make_shared<ServerConnection>(
-      shared_, forwarder_, loop_, admission,
-      [this](const std::shared_ptr<ServerConnection>& lost) { open_.erase(lost); });
-  open_.insert(connection);
-  connection->Begin(fd, std::move(peer));
-  if (shared_.stopping.load(std::memory_order_relaxed)) connection->Close(ServerIsStopping());
+  ServerConnection& connection = NewConnection(admission, /*carries_heartbeats=*/false);
+  connection.Begin(fd, std::move(peer));
+  if (shared_.stopping.load(std::memory_order_relaxed)) connection.Close(ServerIsStopping());
+}
+
+void ConnectionShard::AddHeartbeatConnection(transport::AcceptedSocket socket) {
+  ServerConnection& connection =
+      NewConnection(ConnectionLimit::Admission::kNodesOnly, /*carries_heartbeats=*/true);
+  connection.TakeOver(std::move(socket));
+  connection.CloseIfUnused();
+  if (shared_.stopping.load(std::memory_order_relaxed)) connection.Close(ServerIsStopping());
 }
 
 // The gRPC server. The listener runs on the first loop and distributes connections over all loops.
 class H2Server final : public Server {
  public:
   H2Server(const ServerOptions& options, Methods methods,
-           const std::vector<posix::EventLoop*>& loops)
-      : shared_(options, std::move(methods)) {
+           const std::vector<posix::EventLoop*>& loops, posix::EventLoop* heartbeat_loop)
+      : shared_(options, std::move(methods)), client_shards_(loops.size()) {
     for (posix::EventLoop* loop : loops) {
       shards_.push_back(std::make_unique<ConnectionShard>(shared_, *loop));
     }
+    if (heartbeat_loop == nullptr) return;
+    shards_.push_back(std::make_unique<ConnectionShard>(shared_, *heartbeat_loop));
+    shared_.move_heartbeats = [shard = shards_.back().get()](transport::AcceptedSocket socket) {
+      shard->loop().Post([shard, moved = std::move(socket)]() mutable {
+        shard->AddHeartbeatConnection(std::move(moved));
+      });
+    };
   }
   ~H2Server() override { Stop(Duration::zero()); }
 
@@ -108,7 +129,7 @@ class H2Server final : public Server {
       ::close(fd);
       return;
     }
-    ConnectionShard& shard = *shards_[next_shard_++ % shards_.size()];
+    ConnectionShard& shard = *shards_[next_shard_++ % client_shards_];
     if (&shard == shards_[0].get()) return shard.AddConnection(fd, std::move(peer), admission);
     shard.loop().Post([&shard, fd, admission, peer = std::move(peer)]() mutable {
       shard.AddConnection(fd, std::move(peer), admission);
@@ -135,6 +156,7 @@ class H2Server final : public Server {
   }
 
   ServerShared shared_;
+  const std::size_t client_shards_;  // The shard for heartbeats, if any, follows these.
   std::vector<std::unique_ptr<ConnectionShard>> shards_;
   std::unique_ptr<Listener> listener_;
   std::size_t next_shard_ = 0;  // Used only on the first loop.
@@ -144,9 +166,10 @@ class H2Server final : public Server {
 }  // namespace
 
 Result<std::unique_ptr<Server>> StartH2Server(const ServerOptions& options, Methods methods,
-                                              const std::vector<posix::EventLoop*>& loops) {
+                                              const std::vector<posix::EventLoop*>& loops,
+                                              posix::EventLoop* heartbeat_loop) {
   RUTILE_CHECK(!loops.empty(), "a server needs at least one event loop");
-  auto server = std::make_unique<H2Server>(options, std::move(methods), loops);
+  auto server = std::make_unique<H2Server>(options, std::move(methods), loops, heartbeat_loop);
   RUTILE_RETURN_IF_ERROR(server->Start());
   return std::unique_ptr<Server>(std::move(server));
 }

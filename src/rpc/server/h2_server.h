@@ -14,7 +14,11 @@ namespace rutile::rpc {
 // are assigned round-robin to `loops`, which must outlive the server, and handlers run on their
 // connection's loop. Returns kAlreadyExists if the port is in use and kInvalidArgument if the
 // address is invalid; the message names the address.
+//
+// If there are a `heartbeat_loop` and ServerOptions::http, the connections that carry the
+// heartbeats of peers move to that loop, so that a slow handler cannot cause an election.
 Result<std::unique_ptr<Server>> StartH2Server(const ServerOptions& options, Methods methods,
-                                              const std::vector<posix::EventLoop*>& loops);
+                                              const std::vector<posix::EventLoop*>& loops,
+                                              posix::EventLoop* heartbeat_loop = nullptr);
 
 }  // namespace rutile::rpc

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/entry_limits.h"
 #include "base/time.h"
 #include "transport/h2/tls.h"
 
@@ -37,7 +38,10 @@ struct ServerOptions {
   // The maximum size of a received message. A larger one fails with kResourceExhausted. For a
   // handler that receives messages incrementally (PartialMessageHandler), it limits each field
   // instead. The default allows 16 MiB of payload plus framing.
-  std::size_t max_receive_bytes = (16u << 20) + (64u << 10);
+  std::size_t max_receive_bytes = kLargeEntryBytes + (64u << 10);
+  // While this returns true, new connections accept kMessageCeilingBytes instead, and their clients
+  // are told that pings may be answered late. It runs on any thread.
+  std::function<bool()> has_large_rows = [] { return false; };
   // The maximum number of repeated, nested and unknown fields in one message; see
   // CheckElementCount.
   std::size_t max_request_elements = 500'000;

@@ -38,6 +38,21 @@ constexpr std::size_t kSmallResponseBytes = std::size_t{4} << 10;
 // have nothing to do with it.
 constexpr Duration kMaxReplicationTimePerByte = Microseconds(250);
 constexpr Duration kReplicationReportInterval = Milliseconds(200);
+// A loop answers no pings while a handler reads or copies a large row.
+constexpr Duration kLargeRowPingGrace = Seconds(8);
+
+transport::H2Connection::Options ConnectionOptionsOf(const ServerShared& shared,
+                                                     bool carries_heartbeats) {
+  const ServerOptions& options = shared.options;
+  const bool has_large_rows = !carries_heartbeats && options.has_large_rows();
+  return {.max_receive_bytes = has_large_rows ? kMessageCeilingBytes : options.max_receive_bytes,
+          .unsent = shared.unsent,
+          .tls = options.tls,
+          .accepts_http1 = !carries_heartbeats && options.http != nullptr,
+          .carries_heartbeats = carries_heartbeats,
+          .moves_heartbeats = shared.move_heartbeats != nullptr,
+          .ping_grace = has_large_rows ? kLargeRowPingGrace : Duration()};
+}
 
 Status TooManyRequestBytes() {
   return Status(Code::kUnavailable,
@@ -379,6 +394,9 @@ class ServerStream final : public transport::H2Stream {
     if (shared_.stopping.load(std::memory_order_relaxed)) {
       return Reject(why ? Status(Code::kUnavailable, why()) : ServerIsStopping());
     }
+    if (connection_.options().carries_heartbeats && path_ != kPeerStream) {
+      return Reject(Status(Code::kFailedPrecondition, "this connection is only for heartbeats"));
+    }
     if (connection_.is_nodes_only() && !path_.starts_with(kNodeCallPrefix)) {
       const Instant now = posix::PosixClock().Now();
       Reject(shared_.connections.Refuse(connection_.peer(), now));
@@ -630,13 +648,8 @@ class ServerStream final : public transport::H2Stream {
 
 ServerConnection::ServerConnection(ServerShared& shared, Forwarder& forwarder,
                                    posix::EventLoop& loop, ConnectionLimit::Admission admission,
-                                   LostCallback lost)
-    : transport::H2Connection(loop,
-                              {.max_receive_bytes = shared.options.max_receive_bytes,
-                               .unsent = shared.unsent,
-                               .tls = shared.options.tls,
-                               .accepts_http1 = shared.options.http != nullptr},
-                              true),
+                                   LostCallback lost, bool carries_heartbeats)
+    : transport::H2Connection(loop, ConnectionOptionsOf(shared, carries_heartbeats), true),
       shared_(shared),
       forwarder_(forwarder),
       admission_(admission),
@@ -646,10 +659,14 @@ ServerConnection::ServerConnection(ServerShared& shared, Forwarder& forwarder,
 
 void ServerConnection::Begin(int fd, std::string peer) {
   Start(fd, std::move(peer));
-  if (!is_nodes_only()) return;
+  if (is_nodes_only()) CloseIfUnused();
+}
+
+void ServerConnection::CloseIfUnused() {
   loop().PostAfter(kReservedSlotIdleTimeout, [weak = weak_from_this()] {
     const auto connection = std::static_pointer_cast<ServerConnection>(weak.lock());
     if (connection == nullptr || !connection->is_open() || connection->stream_count() > 0) return;
+    if (connection->options().carries_heartbeats) return connection->Close(Status());
     const Instant now = posix::PosixClock().Now();
     connection->Close(connection->shared_.connections.Refuse(connection->peer(), now));
   });
@@ -661,6 +678,11 @@ void ServerConnection::OnHttp1(transport::AcceptedSocket socket) {
   std::shared_ptr<ConnectionLimit> reservation(&shared_.connections,
                                                [](ConnectionLimit* limit) { limit->Leave(); });
   shared_.options.http->Adopt(std::move(socket), std::move(reservation));
+}
+
+void ServerConnection::OnHeartbeatConnection(transport::AcceptedSocket socket) {
+  is_released_ = true;
+  shared_.move_heartbeats(std::move(socket));
 }
 
 void ServerConnection::StopCalls(bool abandon) {

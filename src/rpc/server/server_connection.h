@@ -65,6 +65,8 @@ struct ServerShared {
   MemoryQuota deferred_requests;                // The requests of deferred calls.
   const std::shared_ptr<MemoryQuota> requests;  // See RequestMemory.
   std::atomic<bool> stopping{false};
+  // Passes a socket to the loop for heartbeats. It is null if the server has none.
+  std::function<void(transport::AcceptedSocket)> move_heartbeats;
 };
 
 class ServerStream;
@@ -82,10 +84,13 @@ class ServerConnection final : public transport::H2Connection {
   // `forwarder` must belong to the same loop and outlive the connection. `lost` is called when the
   // connection has closed.
   ServerConnection(ServerShared& shared, Forwarder& forwarder, posix::EventLoop& loop,
-                   ConnectionLimit::Admission admission, LostCallback lost);
+                   ConnectionLimit::Admission admission, LostCallback lost,
+                   bool carries_heartbeats = false);
 
   // Starts to serve the socket `fd`.
   void Begin(int fd, std::string peer);
+  // Closes the connection unless it has a call in a few seconds.
+  void CloseIfUnused();
   // Ends calls because the server is stopping: streams always, and unary calls only if `abandon` is
   // set.
   void StopCalls(bool abandon);
@@ -112,6 +117,7 @@ class ServerConnection final : public transport::H2Connection {
   void ScheduleReplicationReport();
   std::shared_ptr<transport::H2Stream> OnStream() override;
   void OnHttp1(transport::AcceptedSocket socket) override;
+  void OnHeartbeatConnection(transport::AcceptedSocket socket) override;
   void OnFlushed() override;
   void OnLost(const Status& why) override;
 
@@ -125,7 +131,7 @@ class ServerConnection final : public transport::H2Connection {
   // unless a report is scheduled.
   std::shared_ptr<Duration> reported_replication_;
   Duration replication_budget_ = {};  // How much more time those calls can account for.
-  // The socket has moved to the HTTP server, together with its slot in the connection limit.
+  // The socket has moved to another owner, together with its slot in the connection limit.
   bool is_released_ = false;
 };
 

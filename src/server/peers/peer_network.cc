@@ -45,6 +45,7 @@ PeerNetwork::PeerNetwork(const Options& options, const Deps& deps) {
   peer.cluster = options.identity.cluster;
   peer.self = options.identity.store;
   peer.log = [&logger = deps.logger](std::string_view line) { RUTILE_LOG(logger, kWarn, line); };
+  peer.has_large_rows = options.has_large_rows;
   peer.lane_of = node::PeerRouter::LaneOf;
   peer.election_timeout = options.election_timeout;
   peer.on_election_timeout = [this](StoreId from, Duration timeout) {
@@ -59,6 +60,9 @@ PeerNetwork::PeerNetwork(const Options& options, const Deps& deps) {
   lease_guard_ = std::make_unique<store::LeaseGuard>(*router_, options.election_timeout, deps.clock,
                                                      deps.logger);
   transport_->SetBulkLane(deps.snapshot_loop, PeerChannelsOn(deps.snapshot_loop, options.channel));
+  transport::ChannelOptions heartbeats = options.channel;
+  heartbeats.carries_heartbeats = true;
+  transport_->SetHeartbeatLane(PeerChannelsOn(deps.raft_loop, std::move(heartbeats)));
 }
 
 void PeerNetwork::SetAddresses(const std::vector<placement::Member>& members) {

@@ -36,6 +36,7 @@ class PeerNetwork {
     Duration election_timeout = {};
     transport::ChannelOptions channel = {};
     std::uint64_t seed = 0;  // Seeds the jitter of reconnects, and identifies the process.
+    bool has_large_rows = false;
   };
   // All of these outlive the network.
   struct Deps {
@@ -60,6 +61,7 @@ class PeerNetwork {
   // calls to it go through the router's proxy. No call may start after the network is destroyed.
   client::Connect RoutedChannels(posix::EventLoop& loop, transport::ChannelOptions options) const;
   Duration ReplicationTime() const { return transport_->ReplicationTime(); }
+  bool has_large_rows() const { return transport_->has_large_rows(); }
   // Returns a line for each peer whose election timeout suspends lease reads.
   std::vector<std::string> Warnings() const { return lease_guard_->Warnings(); }
 

@@ -123,7 +123,8 @@ void ClientPort::CreateAdminServices(rpc::Methods* methods) {
 }
 
 Status ClientPort::Listen(const std::string& address, std::size_t max_connections,
-                          rpc::Methods methods, std::function<Duration()> replication_time) {
+                          rpc::Methods methods, std::function<Duration()> replication_time,
+                          std::function<bool()> has_large_rows) {
   Security& security = deps_.security;
   rpc::RegisterHealth(methods, [this] { return deps_.is_serving.load(std::memory_order_relaxed); });
   methods.RecordIn(deps_.telemetry.calls());
@@ -143,6 +144,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   options.slow = &deps_.telemetry.slow_requests();
   options.unsupported = &deps_.telemetry.unsupported_calls();
   options.replication_time = std::move(replication_time);
+  options.has_large_rows = std::move(has_large_rows);
   options.http = http_.get();
   options.max_connections = max_connections;
   options.log = [&logger = logger_](std::string_view line) { RUTILE_LOG(logger, kWarn, line); };
@@ -151,7 +153,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   options.forward.nodes = [&membership = membership_] { return membership.Addresses(); };
   options.forward.self = membership_.initial_cluster().Find(membership_.identity().store)->address;
   RUTILE_ASSIGN_OR_RETURN(grpc_,
-                          rpc::StartH2Server(options, std::move(methods), threads_.client_loops()));
+                          rpc::StartH2Server(options, std::move(methods), threads_.client_loops(), &threads_.peer_loop()));
   // The control thread stops before the client loops.
   const auto cpu_time = [loops = threads_.client_loops()] {
     Duration total = {};

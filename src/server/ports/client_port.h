@@ -49,7 +49,7 @@ class ClientPort {
   // Adds the health check to `methods` and serves them at `address`. rpc::ServerOptions
   // describes the other arguments.
   Status Listen(const std::string& address, std::size_t max_connections, rpc::Methods methods,
-                std::function<Duration()> replication_time);
+                std::function<Duration()> replication_time, std::function<bool()> has_large_rows);
   // Returns true between a successful Listen() and Close().
   bool is_open() const { return grpc_ != nullptr; }
   // Rejects new calls, gives running ones a few seconds, and returns when no handler runs any more.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/entry_limits.h"
 #include "base/printable.h"
 #include "env/posix/memory_limit.h"
 #include "server/settings/validation.h"
@@ -45,11 +46,15 @@ void ChooseValue(const GivenSettings& given, const GivenSettings::Values& stored
 
 // A node's own log-memory-bytes may rely on a small max-entry-bytes that was set for the cluster.
 // If that setting is later unset or ignored, this lowers the default of max-entry-bytes to fit, so
-// that the node still starts.
-void FitDefaultEntryLimit(store::ReplicaOptions* replica, ResolvedSettings* resolved) {
+// that the node still starts. It also lowers a limit that admits large entries, with which earlier
+// releases started because they lowered it to kLargeEntryBytes.
+void FitEntryLimit(bool may_lower_default, store::ReplicaOptions* replica,
+                   ResolvedSettings* resolved) {
   Setting& entry = *std::ranges::find(resolved->all, "max-entry-bytes", &Setting::name);
   const std::size_t fitting = replica->log_memory_bytes / 4;
-  if (entry.origin != "default" || fitting >= replica->max_entry_bytes) return;
+  const bool may_lower =
+      (may_lower_default && entry.origin == "default") || fitting >= kLargeEntryBytes;
+  if (!may_lower || fitting >= replica->max_entry_bytes) return;
   replica->max_entry_bytes = fitting;
   entry.value = std::to_string(fitting);
   resolved->warnings.push_back("max-entry-bytes is lowered to " + entry.value +
@@ -80,8 +85,9 @@ Result<ResolvedSettings> ParseSettings(const GivenSettings& given,
       resolved.all.push_back(std::move(setting));
   }
   resolved.server = registry.options();
-  if (ever_had_settings && given.Contains("log-memory-bytes")) {
-    FitDefaultEntryLimit(&resolved.server.replica, &resolved);
+  if (chosen.contains("log-memory-bytes")) {
+    FitEntryLimit(ever_had_settings && given.Contains("log-memory-bytes"), &resolved.server.replica,
+                  &resolved);
   }
   RUTILE_RETURN_IF_ERROR(CompleteServerOptions(chosen, resolved.server));
   std::ranges::sort(resolved.all, {}, &Setting::name);
@@ -187,6 +193,15 @@ Status CheckSet(GivenSettings given, placement::Settings cluster, const std::str
   for (const auto& [other, why] : after.ignored) {
     if (before.ok() && before.value().ignored.contains(other)) continue;
     return Status(Code::kInvalidArgument, why);
+  }
+  if (name == "max-entry-bytes") {
+    config::Registry asked;
+    RUTILE_RETURN_IF_ERROR(asked.Find(name)->Set(value));
+    if (asked.options().replica.max_entry_bytes > after.server.replica.max_entry_bytes) {
+      return Status(
+          Code::kInvalidArgument,
+          "log-memory-bytes must be at least four times max-entry-bytes; raise or unset it first");
+    }
   }
   const bool is_memory = name == "block-cache-bytes" || name == "log-memory-bytes";
   return is_memory ? CheckMemoryTotal(after.server) : Status();

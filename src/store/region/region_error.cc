@@ -38,8 +38,10 @@ struct Describe {
     return "stale command: the leader changed and the command was not executed";
   }
   std::string operator()(const RaftEntryTooLarge& e) const {
-    return fmt::format("raft entry of {} bytes is too large for region {}; the limit is {}",
-                       e.entry_bytes, ToString(e.region), e.limit_bytes);
+    return fmt::format(
+        "raft entry of {} bytes is too large for region {}; the limit is {} (option "
+        "max-entry-bytes)",
+        e.entry_bytes, ToString(e.region), e.limit_bytes);
   }
   std::string operator()(const ResponseTooLarge& e) const {
     return fmt::format(

@@ -9,6 +9,7 @@
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
+#include "base/entry_limits.h"
 #include "store/admin/membership.h"
 #include "store/busy_backoff.h"
 #include "store/peer_message.h"
@@ -596,6 +597,17 @@ void Replica::SendMessages(const raft::Messages& messages) {
     const std::uint64_t promise_epoch =
         options_.hibernate_regions ? lease_.Promise(message, *peer, region(), deps_.liveness, raft_)
                                    : 0;
+    // Copying a large entry here would delay the heartbeats of all regions on this executor. Later
+    // appends take the same path, because the follower would reject one that overtook it.
+    if (message.type == raft::MessageType::kAppend &&
+        (inbox_.HasOffloadedAppends() || message.slice.size_bytes() > kLargeEntryBytes)) {
+      inbox_.OnAppendOffloaded();
+      deps_.cold_reads.Post(WhileAlive([this, to = peer->store, message, promise_epoch] {
+        host_.Send(to, Encode(region_id(), message, promise_epoch));
+        inbox_.OnOffloadedAppendSent();
+      }));
+      continue;
+    }
     host_.Send(peer->store, Encode(region_id(), message, promise_epoch));
   }
 }

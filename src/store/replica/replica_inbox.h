@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -52,6 +53,12 @@ class ReplicaInbox {
   // Returns whether no log write is in flight, and starts waiting for that.
   bool DrainLogWrites();
 
+  // --- Appends that another thread encodes and sends.
+
+  void OnAppendOffloaded() { ++offloaded_appends_; }
+  void OnOffloadedAppendSent() { --offloaded_appends_; }
+  bool HasOffloadedAppends() const { return offloaded_appends_ > 0; }
+
   // --- Apply.
 
   // Returns true if the caller must schedule a task that calls TakeApplied().
@@ -68,6 +75,7 @@ class ReplicaInbox {
   template <class Request>
   Pushed PushTo(std::vector<Request>& queue, Request& request) REQUIRES(mutex_);
 
+  std::atomic<std::uint32_t> offloaded_appends_ = 0;
   mutable SmallMutex mutex_;
   bool is_closed_ GUARDED_BY(mutex_) = false;
   bool is_draining_ GUARDED_BY(mutex_) = false;  // Set by DrainLogWrites().

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/diagnostics/buggify.h"
+#include "base/entry_limits.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"
 #include "codec/keys.h"
@@ -16,7 +17,6 @@ namespace {
 // A block in the file consists of the length of its records (u32), their CRC-32C (u32), and the
 // records.
 constexpr std::size_t kBlockHeaderBytes = 8;
-constexpr std::size_t kMaxBlockBytes = std::size_t{64} << 20;
 
 constexpr char kUnfinishedSuffix[] = ".part";
 // This matches the size of the SSTs that the engine writes itself.
@@ -72,7 +72,7 @@ Status SnapshotReader::FillBuffer() {
   if (header.size() < kBlockHeaderBytes) return damaged("block header is truncated");
   const std::uint32_t length = codec::DecodeFixed32(header.data());
   const std::uint32_t checksum = codec::DecodeFixed32(header.data() + 4);
-  if (length > kMaxBlockBytes) return damaged("invalid block length");
+  if (length > kMessageCeilingBytes) return damaged("invalid block length");
   RUTILE_ASSIGN_OR_RETURN(block_, file_->ReadAt(offset_ + kBlockHeaderBytes, length));
   if (block_.size() < length) return damaged("block is truncated");
   if (codec::Crc32c(block_) != checksum) return damaged("block checksum mismatch");

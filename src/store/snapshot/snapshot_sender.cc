@@ -5,6 +5,7 @@
 
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
+#include "base/entry_limits.h"
 #include "codec/keys.h"
 #include "store/admin/membership.h"
 #include "store/apply/apply_queue.h"
@@ -18,6 +19,12 @@ namespace {
 constexpr Duration kResendInterval = Milliseconds(500);
 // A congested link can pause for this long while TCP recovers lost packets.
 constexpr Duration kMaxLinkPause = Seconds(3);
+
+std::size_t BytesOfChunks(const std::map<std::uint64_t, SnapshotChunk>& chunks) {
+  std::size_t bytes = 0;
+  for (const auto& [number, chunk] : chunks) bytes += chunk.data.size();
+  return bytes;
+}
 
 }  // namespace
 
@@ -116,7 +123,9 @@ Result<std::string> SnapshotSender::ReadNextChunk(Transfer& transfer) {
 
 Status SnapshotSender::FillWindow(Transfer& transfer) {
   const std::uint64_t window = transfer.accepted ? options_.snapshot_window : 1;
-  while (!transfer.complete && transfer.sent.size() < window) {
+  // A chunk holds at least one row, so their number alone would not bound the memory.
+  while (!transfer.complete && transfer.sent.size() < window &&
+         BytesOfChunks(transfer.sent) < kLargeEntryBytes) {
     RUTILE_ASSIGN_OR_RETURN(std::string data, ReadNextChunk(transfer));
     SnapshotChunk chunk{.region = transfer.request.region,
                         .from = transfer.request.from,
@@ -208,14 +217,15 @@ void SnapshotSender::CheckTransfers() {
     const Duration link_time = transfer_time_(transfer.request.to.store);
     const Duration busy = link_time - std::exchange(transfer.link_time, link_time);
     if (busy >= kResendInterval / 5) transfer.link_busy_until = now + kMaxLinkPause;
+    const Duration allowance = LargeEntryAllowance(BytesOfChunks(transfer.sent));
     if (transfer.refused) {
       ended.push_back(key);
     } else if (now < transfer.link_busy_until) {
       transfer.last_progress = std::min(now, transfer.last_progress + kResendInterval);
-    } else if (now - transfer.last_progress > options_.snapshot_timeout) {
+    } else if (now - transfer.last_progress > options_.snapshot_timeout + allowance) {
       RUTILE_SOMETIMES(true, "store: an outgoing snapshot times out");
       ended.push_back(key);
-    } else if (now - transfer.last_sent >= kResendInterval) {
+    } else if (now - transfer.last_sent >= kResendInterval + allowance / 2) {
       RUTILE_SOMETIMES(true, "store: snapshot chunks are resent");
       transfer.last_sent = now;
       for (auto& [number, chunk] : transfer.sent) SendChunk(transfer, &chunk);

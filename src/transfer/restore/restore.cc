@@ -23,9 +23,12 @@ std::string AdviceAfter(const Status& failure) {
     return "find an intact backup with `rutile backup verify`, and restore that into an empty "
            "cluster with --at";
   }
-  const bool is_too_large = failure.message().find("max-value-bytes") != std::string_view::npos;
-  return fmt::format("{}run the same command again to resume",
-                     is_too_large ? "raise max-value-bytes to what the old cluster had, and " : "");
+  std::string advice = "run the same command again to resume";
+  for (const char* setting : {"max-value-bytes", "max-entry-bytes"}) {
+    if (failure.message().find(setting) == std::string_view::npos) continue;
+    return fmt::format("raise {} to what the old cluster had, and {}", setting, advice);
+  }
+  return advice;
 }
 
 Status NoMatchingKey(Repository& repository, const RestorePlan& plan) {

@@ -384,12 +384,14 @@ void Core::TryNextAddress() {
     const bool waits_long =
         options_.tls && (probe_until_ || handshake_wait_ == HandshakeWait::kLong);
     connection_ = std::make_shared<Connection>(
-        shared_from_this(), H2Connection::Options{.max_receive_bytes = options_.max_receive_bytes,
-                                                  .keepalive_interval = options_.keepalive_interval,
-                                                  .keepalive_timeout = options_.keepalive_timeout,
-                                                  .tls = options_.tls,
-                                                  .host = HostOf(address_),
-                                                  .has_long_handshake = waits_long});
+        shared_from_this(),
+        H2Connection::Options{.max_receive_bytes = options_.max_receive_bytes,
+                              .keepalive_interval = options_.keepalive_interval,
+                              .keepalive_timeout = options_.keepalive_timeout,
+                              .tls = options_.tls,
+                              .host = HostOf(address_),
+                              .has_long_handshake = waits_long,
+                              .carries_heartbeats = options_.carries_heartbeats});
     connection_->Start(socket.value(), address_);
     return;
   }

@@ -44,6 +44,10 @@ constexpr Duration kLongHandshakeTimeout = Seconds(20);
 constexpr int kPingRoundTrips = 8;
 // Rutile identifies itself with this setting, which other implementations ignore.
 constexpr std::int32_t kRutileSetting = 0xf072;
+// The setting's value is 1, or this for a connection that carries heartbeats.
+constexpr std::uint32_t kHeartbeatConnection = 2;
+constexpr std::int32_t kPingGraceSetting = 0xf073;  // Options::ping_grace, in milliseconds.
+constexpr std::uint32_t kMaxPingGraceMillis = 60'000;
 constexpr std::uint64_t kMaxReportedMicros = 60'000'000;
 // The burst and the rate per second of stream resets that a client may send. Both are far above
 // what a busy client needs.
@@ -76,6 +80,14 @@ void ClearBuffer(std::string* buffer) {
   } else {
     buffer->clear();
   }
+}
+
+// Returns whether the first setting after a client's preface marks a heartbeat connection. The
+// client sends both in one write.
+bool OpensHeartbeatConnection(std::string_view received) {
+  constexpr std::size_t kOffset = NGHTTP2_CLIENT_MAGIC_LEN + 9;  // A frame header precedes it.
+  constexpr std::string_view kSetting("\xf0\x72\0\0\0\2", 6);
+  return received.size() > kOffset && received.substr(kOffset).starts_with(kSetting);
 }
 
 Status Unavailable(const std::string& why) { return Status(Code::kUnavailable, why); }
@@ -174,10 +186,12 @@ struct H2Callbacks {
     if (frame.hd.type == NGHTTP2_GOAWAY) return connection.OnGoAway();
     if ((frame.hd.flags & NGHTTP2_FLAG_ACK) != 0) return;
     if (frame.hd.type == NGHTTP2_SETTINGS && connection.peer_kind_ == PeerKind::kUnknown) {
-      const bool is_rutile =
-          std::ranges::count(std::span(frame.settings.iv, frame.settings.niv), kRutileSetting,
-                             &nghttp2_settings_entry::settings_id) > 0;
-      connection.peer_kind_ = is_rutile ? PeerKind::kRutile : PeerKind::kOther;
+      connection.peer_kind_ = PeerKind::kOther;
+      for (const auto& [id, value] : std::span(frame.settings.iv, frame.settings.niv)) {
+        if (id == kRutileSetting) connection.peer_kind_ = PeerKind::kRutile;
+        if (id != kPingGraceSetting || connection.is_server_) continue;
+        connection.keepalive_.SetGrace(Milliseconds(std::min(value, kMaxPingGraceMillis)));
+      }
       if (!connection.is_server_) connection.OnConnected();
     } else if (frame.hd.type == NGHTTP2_PING && connection.peer_kind_ == PeerKind::kRutile) {
       std::uint64_t payload = 0;
@@ -454,19 +468,30 @@ void H2Connection::Start(int fd, std::string peer) {
                                : nghttp2_session_client_new2(&session_, H2Callbacks::Table(), this,
                                                              H2Callbacks::ClientOptions());
   RUTILE_CHECK(error == 0, "nghttp2: no memory");
-  const std::array<nghttp2_settings_entry, 4> settings = {
-      nghttp2_settings_entry{kRutileSetting, 1},
+  std::vector<nghttp2_settings_entry> settings = {
+      nghttp2_settings_entry{kRutileSetting,
+                             options_.carries_heartbeats ? kHeartbeatConnection : 1},
       nghttp2_settings_entry{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindow},
       nghttp2_settings_entry{NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
       is_server_
           ? nghttp2_settings_entry{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, kMaxConcurrentStreams}
           : nghttp2_settings_entry{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
+  if (const auto millis = static_cast<std::uint32_t>(ToMilliseconds(options_.ping_grace))) {
+    settings.push_back({kPingGraceSetting, millis});
+  }
   nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
   nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindow);
   watch_ = loop_.Watch(fd, this);
   keepalive_.Start(posix::PosixClock().Now());
   ScheduleKeepAliveCheck(is_server_ ? options_.keepalive_interval : kNodePingInterval);
   MarkDirty();
+}
+
+void H2Connection::TakeOver(AcceptedSocket socket) {
+  Start(socket.fd, std::move(socket.peer));
+  tls_ = std::move(socket.tls);
+  socket_.output()->append(socket.unsent);
+  Decode(socket.received);
 }
 
 void H2Connection::AddUnsent(std::size_t bytes) {
@@ -600,24 +625,29 @@ bool H2Connection::ProcessPlaintext(std::string_view plaintext) {
   if (detector_.is_http2()) return Decode(plaintext);
   const Protocol protocol = detector_.Feed(plaintext);
   if (protocol == Protocol::kUnknown) return true;
+  std::string received = detector_.TakeBuffered();
   if (protocol == Protocol::kHttp1) {
-    ReleaseToHttp1(detector_.TakeBuffered());
+    Release(&H2Connection::OnHttp1, std::move(received));
+    return false;
+  }
+  if (options_.moves_heartbeats && OpensHeartbeatConnection(received)) {
+    Release(&H2Connection::OnHeartbeatConnection, std::move(received));
     return false;
   }
   // The SETTINGS frame was held back until now. It goes out before decoding can fail, so that a
   // client of some other protocol learns what this port speaks.
   WriteSocket();
-  return Decode(detector_.TakeBuffered());
+  return Decode(received);
 }
 
-void H2Connection::ReleaseToHttp1(std::string received) {
+void H2Connection::Release(void (H2Connection::*take)(AcceptedSocket), std::string received) {
   loop_.Unwatch(socket_.fd(), std::exchange(watch_, 0));
-  OnHttp1({.fd = socket_.Release(),
-           .peer = peer_,
-           .tls = std::move(tls_),
-           .received = std::move(received),
-           .unsent = std::string(socket_.unsent())});
-  broken_ = Unavailable("the client speaks HTTP/1");
+  (this->*take)({.fd = socket_.Release(),
+                 .peer = peer_,
+                 .tls = std::move(tls_),
+                 .received = std::move(received),
+                 .unsent = std::string(socket_.unsent())});
+  broken_ = Unavailable("the socket has a new owner");
   TearDown();
 }
 

@@ -176,6 +176,12 @@ class H2Connection : public posix::EventLoop::Watcher,
     bool has_long_handshake = false;
     // On a server, allows clients to speak HTTP/1 instead; see OnHttp1().
     bool accepts_http1 = false;
+    // See ChannelOptions::carries_heartbeats. On a server, the connection has already been moved.
+    bool carries_heartbeats = false;
+    // On a server that accepts HTTP/1, enables OnHeartbeatConnection().
+    bool moves_heartbeats = false;
+    // On a server, asks Rutile's clients to wait this much longer for the reply to a ping.
+    Duration ping_grace = {};
   };
 
   H2Connection(posix::EventLoop& loop, const Options& options, bool is_server);
@@ -200,6 +206,8 @@ class H2Connection : public posix::EventLoop::Watcher,
   // Takes ownership of `fd` and starts the session. On a client, the socket may still be
   // connecting.
   void Start(int fd, std::string peer);
+  // Like Start(), for a socket from OnHeartbeatConnection().
+  void TakeOver(AcceptedSocket socket);
   // Sends GOAWAY, which tells the peer to open no more streams.
   void GoAway();
   // Closes the connection at the end of this round, after writing pending output. Its streams
@@ -225,6 +233,11 @@ class H2Connection : public posix::EventLoop::Watcher,
   virtual std::shared_ptr<H2Stream> OnStream() { return nullptr; }
   // The client speaks HTTP/1. The override takes over the socket, and OnLost follows.
   virtual void OnHttp1(AcceptedSocket socket);
+  // The client has set `carries_heartbeats`. The override takes over the socket, and OnLost
+  // follows.
+  virtual void OnHeartbeatConnection(AcceptedSocket socket) {
+    H2Connection::OnHttp1(std::move(socket));
+  }
   // On a client, reports that the server has sent its settings. A connected socket proves less,
   // because the kernel also accepts connections for a frozen process.
   virtual void OnConnected() {}
@@ -254,8 +267,8 @@ class H2Connection : public posix::EventLoop::Watcher,
   bool ProcessPlaintext(std::string_view plaintext);
   // Feeds plaintext to nghttp2. Returns false if that breaks the connection.
   bool Decode(std::string_view plaintext);
-  // Passes the socket to OnHttp1, and ends this connection.
-  void ReleaseToHttp1(std::string received);
+  // Passes the socket to `take`, and ends this connection.
+  void Release(void (H2Connection::*take)(AcceptedSocket), std::string received);
   // Returns the error for a peer that has disconnected, with a hint if that happened during the TLS
   // handshake.
   Status DisconnectError(std::string how) const;

@@ -2,6 +2,7 @@
 
 #include <google/protobuf/message_lite.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/exceptions.h"
@@ -15,13 +16,14 @@ std::size_t H2Sender::Send(const Message& message) {
   {
     MutexLock lock(mutex_);
     if (closed_ || finished_) return 0;
-    const bool was_empty = pending_.size() + in_stream_ == 0;
+    const std::size_t before = pending_.size() + in_stream_;
     Status encoded;
     const Status caught =
         CatchExceptions("encoding a message", [&] { encoded = AppendFramed(message, &pending_); });
     if (!caught.ok()) encoded = caught;
     waiting = pending_.size() + in_stream_;
-    if (encoded.ok() && waiting > limit_bytes_ && !was_empty) {
+    largest_bytes_ = std::max(before == 0 ? 0 : largest_bytes_, waiting - before);
+    if (encoded.ok() && waiting > limit_bytes_ + largest_bytes_) {
       encoded = Status(Code::kResourceExhausted,
                        std::to_string(waiting) + " bytes are queued on a stream whose limit is " +
                            std::to_string(limit_bytes_));

@@ -73,7 +73,9 @@ class H2Sender final : public StreamSender, public std::enable_shared_from_this<
   mutable Mutex mutex_;
   std::string pending_ GUARDED_BY(mutex_);  // Framed messages that the stream does not have yet.
   std::optional<Status> finish_ GUARDED_BY(mutex_);
-  std::size_t in_stream_ GUARDED_BY(mutex_) = 0;   // The stream's unsent bytes at the last update.
+  std::size_t in_stream_ GUARDED_BY(mutex_) = 0;  // The stream's unsent bytes at the last update.
+  // The largest message since the queue was last empty. It does not count toward the limit.
+  std::size_t largest_bytes_ GUARDED_BY(mutex_) = 0;
   bool finished_ GUARDED_BY(mutex_) = false;       // No more messages are accepted.
   bool scheduled_ GUARDED_BY(mutex_) = false;      // A FlushPending() task is posted.
   bool resume_posted_ GUARDED_BY(mutex_) = false;  // A RequestResume() task is posted.

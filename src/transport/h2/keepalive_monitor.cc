@@ -11,7 +11,7 @@ void KeepAliveMonitor::OnReceived(Instant now) {
 
 KeepAliveMonitor::Decision KeepAliveMonitor::Check(Instant now, bool is_idle) {
   if (ping_sent_) {
-    const Duration left = *ping_sent_ + timeout_ - now;
+    const Duration left = *ping_sent_ + timeout_ + grace_ - now;
     has_timed_out_ = left <= Duration();
     return {.action = has_timed_out_ ? Action::kClose : Action::kNone,
             .next_check = std::min(left, interval_)};

@@ -31,6 +31,8 @@ class KeepAliveMonitor {
     interval_ = interval;
     timeout_ = timeout;
   }
+  // Extends every timeout, for a peer that has announced that it may be busy for so long.
+  void SetGrace(Duration grace) { grace_ = grace; }
   // Starts measuring silence at `now`. An outstanding ping still needs a reply.
   void Start(Instant now) { last_received_ = now; }
   void OnReceived(Instant now);
@@ -44,6 +46,7 @@ class KeepAliveMonitor {
  private:
   Duration interval_;
   Duration timeout_;
+  Duration grace_ = {};
   bool has_timed_out_ = false;
   Instant last_received_ = {};
   // When the last ping was sent. It is set only while nothing has been received since.

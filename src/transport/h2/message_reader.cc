@@ -61,6 +61,14 @@ std::optional<std::size_t> MeasureField(std::string_view bytes) {
 
 void MessageReader::Receive(std::string_view data, Sink& sink) {
   if (failed_) return;
+  if (!buffer_.empty() && want_ > buffer_.size() && data.size() > want_ - buffer_.size()) {
+    // The bytes behind a message would make its buffer grow, which copies all of it.
+    const std::size_t missing = want_ - buffer_.size();
+    buffer_ += data.substr(0, missing);
+    data.remove_prefix(missing);
+    Continue(sink);
+    if (failed_) return;
+  }
   if (!buffer_.empty()) {
     buffer_ += data;
     if (buffer_.size() >= want_) Continue(sink);

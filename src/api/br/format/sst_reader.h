@@ -5,6 +5,7 @@
 #include <memory>
 #include <string_view>
 
+#include "base/entry_limits.h"
 #include "base/status.h"
 
 namespace rutile::br {
@@ -22,7 +23,7 @@ namespace rutile::br {
 class SstReader {
  public:
   // These bound the uncompressed size of a data block, and of the index or the properties.
-  static constexpr std::size_t kMaxBlockBytes = std::size_t{128} << 20;
+  static constexpr std::size_t kMaxBlockBytes = kMessageCeilingBytes;
   static constexpr std::size_t kMaxMetaBlockBytes = std::size_t{32} << 20;
   static constexpr std::size_t kMaxKeyBytes = std::size_t{64} << 10;
 
