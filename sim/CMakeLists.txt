@@ -139,6 +139,7 @@ rutile_test(sim
     system_tests/reset_timestamp_test.cc
     system_tests/scenario_test.cc
     system_tests/scheduler_pause_test.cc
+    system_tests/large_rows_test.cc
     system_tests/slow_link_test.cc
     system_tests/space_test.cc
     system_tests/wrong_clock_test.cc

@@ -16,7 +16,7 @@ namespace rutile::placement {
 
 namespace command_limits {
 
-// Limits an encoded command. The largest regular one is an etcd request of 1.5 MiB.
+// Limits an encoded command. The largest regular one is an etcd request of 3 MiB.
 inline constexpr std::size_t kMaxCommandBytes = std::size_t{4} << 20;
 // Limits the comparisons and operations of an etcd transaction, in all branches and at all levels.
 inline constexpr std::size_t kMaxTxnOperations = 4096;

@@ -79,7 +79,8 @@ struct StoreExecutors {
   std::vector<Executor*> log = {};  // There is one for each WAL stream.
   // Runs snapshots and flushes. Its tasks may block for a long time.
   Executor* background = nullptr;
-  // Reads evicted log entries for followers, for which a commit may wait. Defaults to `background`.
+  // Reads evicted log entries for followers, for which a commit may wait, and encodes large
+  // appends. Defaults to `background`.
   Executor* cold_reads = nullptr;
   // Runs reads that need more than one time slice or had to wait for a read index. Defaults to
   // `background`.

@@ -153,8 +153,6 @@ Result<LogStreams::Opened> LogStreams::Open(FileSystem& files, const Options& op
   for (std::size_t i = 0; i < std::max(count.recorded, count.wanted); ++i) {
     Options stream_options = options;
     stream_options.directory = StreamDirectory(options.directory, i);
-    // Migration may have to write a region's whole log as one batch.
-    stream_options.max_record_bytes = std::max(options.max_record_bytes, kMaxCopyBytes);
     if (i >= count.recorded) {
       RUTILE_RETURN_IF_ERROR(RemoveFiles(files, stream_options.directory));
     } else if (count.recorded > 1) {

@@ -148,9 +148,7 @@ Status CheckImport(FileSystem& files, const Options& options, const RegionCopy& 
 Status ImportRegion(FileSystem& files, const Options& options, const RegionCopy& copy,
                     bool replace) {
   RUTILE_RETURN_IF_ERROR(CheckImport(files, options, copy, replace));
-  Options import_options = options;
-  import_options.max_record_bytes = kMaxCopyBytes;
-  RUTILE_ASSIGN_OR_RETURN(const Wal::Opened opened, Wal::Open(files, import_options));
+  RUTILE_ASSIGN_OR_RETURN(const Wal::Opened opened, Wal::Open(files, options));
   // Remove the old log and write the new one in a single atomic batch.
   const RegionWrite remove_old{.region = copy.region, .peer = copy.peer, .clean = true};
   RUTILE_RETURN_IF_ERROR(opened.wal->Write({remove_old,

@@ -81,7 +81,7 @@ struct Options {
   // reported by PinningRegions().
   int max_segments = 16;
   // The limit on the total entry payload of one batch. Exceeding it stops the node, so it is far
-  // above all the writes that a replica admits at once.
+  // above all the writes that a replica admits at once, and holds a copy of a whole log.
   std::size_t max_record_bytes = std::size_t{1} << 30;
   // A region's entries in one batch are compressed if they total at least this many bytes. Zero
   // disables compression.

@@ -23,6 +23,8 @@ set(extended_cases
     test_join.Join.test_a_rolling_restart_shows_clients_no_error
     test_join.Together.test_a_node_follows_a_placement_leader_that_joined_after_it
     test_kept.Kept.test_by_a_node_whose_disk_is_filled_while_it_starts
+    test_large_rows.Large
+    test_large_rows.Mixed
     test_pods.Pods.test_lost_volumes_cost_no_data
     test_recover.Recover.test_one_of_three_goes_on_and_gets_company
     test_replace.Replace.test_a_dead_node_is_replaced_by_one_with_another_name_and_address
@@ -38,6 +40,7 @@ set(soak_cases
     test_join.Together.test_eighteen_named_nodes_join_one
     test_join.Together.test_eighteen_nodes_join_three
     test_kept.Kept.test_on_a_disk_that_it_fills_by_itself
+    test_large_rows.Largest
     test_links.AllFaults
     test_request_limits.LargestRequests.test_every_method_answers_its_largest_requests
     test_rules.Partitions
@@ -120,6 +123,9 @@ endforeach()
 
 # These tests run 21 nodes, which need both CPUs of a small machine.
 set_tests_properties(cluster_join_soak features_cluster_join PROPERTIES RUN_SERIAL ON)
+
+# Rows of 120 MiB take several GiB of memory.
+set_tests_properties(cluster_large_rows_soak features_cluster_large_rows PROPERTIES RUN_SERIAL ON)
 
 # scripts/test asan and tsan run this test beside the unit tests.
 set_property(TEST cluster_combined APPEND PROPERTY LABELS sanitized)

@@ -58,7 +58,7 @@ class Connection:
     def begin(self, method, body, end=True, more_headers=()):
         """Sends the framed messages of a new call, and returns its stream."""
         stream = 2 * len(self._replies) + 1
-        self._replies[stream], self._windows[stream] = Reply(None, 0, b''), self._first_window
+        self._replies[stream], self._windows[stream] = Reply(None, 0, bytearray()), self._first_window
         headers = ((':method', 'POST'), (':scheme', 'http'), (':path', method), ('content-type', 'application/grpc'),
                    ('grpc-encoding', 'deflate'), *credentials(), *more_headers)
         self._socket.sendall(_frame(_HEADERS, _END_HEADERS, stream, b''.join(_literal(*one) for one in headers)))
@@ -85,7 +85,7 @@ class Connection:
         while self._replies[stream].status is None and not (first_bytes and self._replies[stream].size):
             self._receive()
         reply = self._replies[stream]
-        return reply._replace(head=reply.head[5:])
+        return reply._replace(head=bytes(reply.head[5:]))
 
     def messages(self, stream):
         """Yields the messages of a call that has ended. They must not exceed a mebibyte together."""
@@ -93,7 +93,7 @@ class Connection:
         assert len(reply.head) == reply.size
         while at < reply.size:
             size = int.from_bytes(reply.head[at + 1:at + 5], 'big')
-            yield reply.head[at + 5:at + 5 + size]
+            yield bytes(reply.head[at + 5:at + 5 + size])
             at += 5 + size
 
     def next_message(self, stream):
@@ -103,7 +103,7 @@ class Connection:
             end = 5 + int.from_bytes(reply.head[1:5], 'big')
             if len(reply.head) >= end:
                 self._replies[stream] = reply._replace(head=reply.head[end:])
-                return reply.head[5:end]
+                return bytes(reply.head[5:end])
             if reply.status is not None:
                 return None
             self._receive()
@@ -126,8 +126,9 @@ class Connection:
         payload = self._reader.read(int.from_bytes(head[:3], 'big'))
         reply = self._replies.get(stream)
         if kind == _DATA:
-            kept = reply.head + payload if len(reply.head) < self._kept_bytes else reply.head
-            self._replies[stream] = Reply(None, reply.size + len(payload), kept)
+            if len(reply.head) < self._kept_bytes:
+                reply.head.extend(payload)
+            self._replies[stream] = Reply(None, reply.size + len(payload), reply.head)
             self._acknowledge(len(payload))
         elif kind == _HEADERS and flags & _END_STREAM:
             at = payload.index(_STATUS_NAME) + len(_STATUS_NAME)

@@ -20,8 +20,8 @@ using placement::EtcdOp;
 using placement::EtcdRangeOp;
 using placement::EtcdTxn;
 
-// These are etcd's default limits.
-constexpr std::size_t kMaxRequestBytes = 3u << 19;
+// A request must fit into one placement command. The limit on operations is etcd's default.
+constexpr std::size_t kMaxRequestBytes = 3u << 20;
 constexpr int kMaxOperations = 128;
 
 Status EmptyKey() { return Status(Code::kInvalidArgument, "etcdserver: key is not provided"); }

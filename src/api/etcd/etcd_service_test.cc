@@ -137,7 +137,7 @@ TEST_F(EtcdTest, ErrorsHaveEtcdsCodesAndMessages) {
             "InvalidArgument: etcdserver: key is not provided");
   EXPECT_EQ(EtcdErrorOf<etcd::RangeResponse>(kRange, RangeOf("")),
             "InvalidArgument: etcdserver: key is not provided");
-  EXPECT_EQ(EtcdErrorOf<etcd::PutResponse>(kPut, PutOf("k", std::string(2u << 20, 'v'))),
+  EXPECT_EQ(EtcdErrorOf<etcd::PutResponse>(kPut, PutOf("k", std::string(3u << 20, 'v'))),
             "InvalidArgument: etcdserver: request is too large");
   EXPECT_EQ(EtcdErrorOf<etcd::PutResponse>(kPut, PutOf("k", "v", 17)),
             "NotFound: etcdserver: requested lease not found");

@@ -288,7 +288,8 @@ TEST_F(TxnKvTest, RejectsInvalidRequests) {
   EXPECT_THAT(error_of(Await(&TxnKv::Prewrite, Puts({""}, "x", Now()))), HasSubstr("key is empty"));
   EXPECT_THAT(error_of(Await(&TxnKv::Prewrite, Puts({Key(std::string(9000, 'k'))}, "x", Now()))),
               HasSubstr("max-key-bytes"));
-  EXPECT_THAT(error_of(Await(&TxnKv::Prewrite, Puts({Key("a")}, std::string(7 << 20, 'v'), Now()))),
+  kv().SetLimits({.max_value_bytes = 100});
+  EXPECT_THAT(error_of(Await(&TxnKv::Prewrite, Puts({Key("a")}, std::string(101, 'v'), Now()))),
               HasSubstr("max-value-bytes"));
   EXPECT_THAT(error_of(Await(&TxnKv::Prewrite, Puts({Key("a"), Key("a")}, "x", Now()))),
               HasSubstr("twice"));

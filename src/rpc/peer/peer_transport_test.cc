@@ -8,6 +8,7 @@
 
 #include <atomic>
 
+#include "rpc/peer/fragment_assembler.h"
 #include "rpc/testing/server_testing.h"
 
 namespace rutile::rpc {
@@ -108,6 +109,38 @@ TEST(PeerTransport, UrgentMessagesGetALaneOfTheirOwnAfterALargeBatch) {
   EXPECT_EQ(streams_after(std::string(100'000, 'x')), 1u);
   EXPECT_EQ(streams_after("small"), 1u);
   EXPECT_EQ(streams_after("urgent"), 2u);
+}
+
+TEST(PeerTransport, AMessageAboveAllLimitsArrivesInOrderAndAnnouncesLargeRows) {
+  Node a(1, 9, /*queue_bytes=*/500);
+  Node b(2, 9);
+  b.Listen();
+  a.transport_.SetAddress(StoreId(2), b.address());
+  EXPECT_FALSE(b.transport_.has_large_rows());
+  const std::vector<std::string> messages = {"before", std::string(17u << 20, 'x') + "end",
+                                             "after"};
+  for (const std::string& message : messages) a.transport_.Send(StoreId(2), message);
+  for (const std::string& message : messages) EXPECT_TRUE(b.received_.Take() == "1:" + message);
+  EXPECT_TRUE(b.transport_.has_large_rows());
+}
+
+TEST(FragmentAssembler, DropsMessagesBeyondItsQuotaAndRejectsFragmentsThatDoNotFit) {
+  MemoryQuota quota(6);
+  FragmentAssembler first(quota), second(quota);
+  std::string delivered;
+  const auto deliver = [&](std::string_view message) { delivered += message; };
+  EXPECT_TRUE(first.Add("ab", 4, deliver).ok());
+  EXPECT_TRUE(second.Add("lo", 4, deliver).ok());
+  EXPECT_TRUE(first.Add("cd", 4, deliver).ok());
+  EXPECT_TRUE(second.Add("st", 4, deliver).ok());
+  EXPECT_TRUE(second.Add("ef", 2, deliver).ok());
+  EXPECT_EQ(delivered, "abcdef");
+  EXPECT_EQ(quota.used_bytes(), 0u);
+
+  EXPECT_FALSE(first.Add("a", kMessageCeilingBytes + 1, deliver).ok());
+  EXPECT_TRUE(second.Add("a", 2, deliver).ok());
+  EXPECT_FALSE(second.Add("b", 3, deliver).ok());
+  EXPECT_FALSE(second.Add("bc", 2, deliver).ok());
 }
 
 TEST(PeerTransport, DeliversInOrderInBothDirections) {

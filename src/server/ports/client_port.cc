@@ -153,7 +153,8 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   options.forward.nodes = [&membership = membership_] { return membership.Addresses(); };
   options.forward.self = membership_.initial_cluster().Find(membership_.identity().store)->address;
   RUTILE_ASSIGN_OR_RETURN(grpc_,
-                          rpc::StartH2Server(options, std::move(methods), threads_.client_loops(), &threads_.peer_loop()));
+                          rpc::StartH2Server(options, std::move(methods), threads_.client_loops(),
+                                             &threads_.peer_loop()));
   // The control thread stops before the client loops.
   const auto cpu_time = [loops = threads_.client_loops()] {
     Duration total = {};

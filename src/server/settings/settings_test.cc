@@ -5,6 +5,8 @@
 
 #include <string>
 
+#include "store/store_deps.h"
+
 namespace rutile::server {
 namespace {
 
@@ -66,6 +68,28 @@ TEST(ServerSettings, ValuesMeanWhatTheyLookLike) {
   EXPECT_FALSE(options.replica.lease_reads);
   EXPECT_EQ(options.raw.max_key_bytes.get(), 16u);
   EXPECT_FALSE(Resolve({.flags = {{"max-scan-limit", "4294967297"}}}, {}).ok());
+}
+
+TEST(EntryLimit, RaisesTheDefaultLogMemoryAndIsLoweredToFitAGivenOne) {
+  GivenSettings given{.flags = {{"max-entry-bytes", "134217728"}}};
+  EXPECT_EQ(Resolve(given, {}).value().server.replica.log_memory_bytes, 512u << 20);
+  given.flags["log-memory-bytes"] = "67108864";
+  const ResolvedSettings lowered = Resolve(given, {}).value();
+  EXPECT_EQ(lowered.server.replica.max_entry_bytes, 16u << 20);
+  EXPECT_EQ(lowered.warnings.size(), 1u);
+  EXPECT_FALSE(CheckSet(given, {}, "max-entry-bytes", "134217728").ok());
+}
+
+// The numbers are TiKV's defaults. docs/tikv-differences.md lists the limits that are lower.
+TEST(DefaultLimits, AreNotBelowThoseOfTikv) {
+  const ServerOptions options = Resolve({}, {}).value().server;
+  EXPECT_GE(options.raw.max_key_bytes.get(), 8u << 10);
+  EXPECT_GE(options.raw.max_value_bytes.get(), options.replica.max_entry_bytes);
+  EXPECT_GE(options.replica.max_entry_bytes, 8u << 20);
+  EXPECT_GE(options.replica.max_inflight_messages, 256u);
+  EXPECT_GE(options.replica.max_waiting_write_bytes, 100u << 20);
+  EXPECT_GE(options.memory_locks_bytes, 512u << 10);
+  EXPECT_GE(store::StoreOptions().queries.max_reads, 2000u);
 }
 
 }  // namespace

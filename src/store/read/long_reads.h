@@ -31,7 +31,7 @@ class LongReads {
  public:
   struct Options {
     TimeSlice::Limits time_slice = {};
-    std::size_t max_reads = 1000;
+    std::size_t max_reads = 2000;
     // The limit for one response. A larger result must be read in several requests.
     std::size_t max_response_bytes = std::size_t{256} << 20;
     // The limit for all unfinished responses together.
