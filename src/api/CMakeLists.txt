@@ -41,6 +41,7 @@ rutile_library(api
     tikv/pair_sinks.cc
     tikv/raw_service.cc
     tikv/store_service.cc
+    txn/read_responses.cc
     txn/txn_errors.cc
     txn/txn_requests.cc
     txn/txn_safe_point.cc

@@ -231,7 +231,7 @@ std::vector<Setting> RequestLimitSettings(ServerOptions& o) {
        .tikv_name = "raftstore.raft-entry-max-size",
        .help = "Maximum size of a Raft log entry, which limits how much one request can write"},
       {.name = "max-scan-limit", .field = &o.raw.max_scan_limit, .scope = kLive,
-       .range = Range{.min = 1, .max = 10'000'000},
+       .range = Range{.min = 1, .max = UINT32_MAX},
        .help = "Maximum number of pairs that one scan request may ask for"},
       {.name = "allow-empty-values", .field = &o.raw.allow_empty_values, .scope = kLive,
        .help = "Accept raw writes with an empty value"},

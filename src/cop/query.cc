@@ -204,6 +204,7 @@ Result<Query::Progress> Query::StepScan() {
   read_time_ += clock_.Now() - begin;
   if (!reader_memory_.GrowTo(scan_->largest_pair_bytes())) return reader_memory_.budget().status();
   RUTILE_RETURN_IF_ERROR(handler_->EndBatch());
+  if (handler_->wanted_rows() > 0) RUTILE_RETURN_IF_ERROR(scan_->CheckLatest());
   const bool is_last =
       scan_->is_done() || handler_->wanted_rows() == 0 || IsPageFull(scan_->stats());
   const Progress progress{

@@ -27,6 +27,10 @@ Status RangesReader::Read(std::size_t max_pairs, PairSink& sink, std::size_t max
   return {};
 }
 
+Status RangesReader::CheckLatest() const {
+  return is_outdated_ ? NotLatestError(options_.view.at) : Status();
+}
+
 ReadStats RangesReader::stats() const {
   ReadStats stats = stats_;
   stats.versions += point_reader_.stats().versions + (scanner_ ? scanner_->versions() : 0);
@@ -48,8 +52,8 @@ Result<std::size_t> RangesReader::ReadPoint(PairSink& sink) {
   ++finished_ranges_;
   if (auto* locked = std::get_if<KeyIsLocked>(&result)) {
     lock_ = std::move(*locked);
-  } else if (auto* newer = std::get_if<NewerRecord>(&result)) {
-    newer_record_ = std::move(*newer);
+  } else if (std::holds_alternative<NewerRecord>(result)) {
+    is_outdated_ = true;
   } else if (const auto& found = std::get<std::optional<FoundValue>>(result)) {
     Emit(key, found->value, found->commit_ts, sink);
   }
@@ -85,8 +89,8 @@ Result<std::size_t> RangesReader::Scan(std::size_t max_pairs, PairSink& sink) {
     }
   } else if (auto* locked = std::get_if<KeyIsLocked>(&*item)) {
     lock_ = std::move(*locked);
-  } else if (auto* newer = std::get_if<NewerRecord>(&*item)) {
-    newer_record_ = std::move(*newer);
+  } else if (std::holds_alternative<NewerRecord>(*item)) {
+    is_outdated_ = true;
   } else {
     const auto& pair = std::get<Scanner::Pair>(*item);
     Emit(pair.key, pair.value, pair.commit_ts, sink);

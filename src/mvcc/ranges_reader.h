@@ -48,13 +48,14 @@ class RangesReader {
   const std::string& last_key() const { return last_key_; }
   // Returns whether all ranges have been read, or a lock or a newer record stops the read.
   bool is_done() const {
-    return lock_ || newer_record_ || finished_ranges_ == options_.ranges.size();
+    return lock_ || is_outdated_ || finished_ranges_ == options_.ranges.size();
   }
   const std::optional<KeyIsLocked>& lock() const { return lock_; }
-  const std::optional<NewerRecord>& newer_record() const { return newer_record_; }
   // Returns whether a later read of the same keys and snapshot could have another result, because
   // of a lock or a newer record. REQUIRES: the view has `detects_newer_data`.
   bool met_newer_data() const { return scans_met_newer_data_ || point_reader_.met_newer_data(); }
+  // Returns NotLatestError() if a NewerRecord has stopped the read.
+  Status CheckLatest() const;
 
  private:
   const Range& range() const;
@@ -73,8 +74,8 @@ class RangesReader {
   Reader point_reader_;
   std::unique_ptr<Scanner> scanner_;  // Scans the current range. Null between ranges.
   std::optional<KeyIsLocked> lock_;
-  std::optional<NewerRecord> newer_record_;
   bool scans_met_newer_data_ = false;
+  bool is_outdated_ = false;  // The read has stopped at a NewerRecord.
 };
 
 }  // namespace rutile::mvcc

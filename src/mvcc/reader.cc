@@ -22,6 +22,13 @@ bool LatestReadBypassesLock(const Lock& lock, std::string_view lock_key, const V
          LockKey(lock.primary) == lock_key;
 }
 
+Status NotLatestError(Timestamp at) {
+  // TiDB retries a statement if a coprocessor's error contains "write conflict".
+  return Status(Code::kInvalidArgument,
+                "write conflict (RcCheckTs): a key is locked or was written after timestamp " +
+                    ToString(at) + "; read again at a new timestamp");
+}
+
 Status CheckSafePoint(Timestamp at, Timestamp safe_point) {
   if (at >= safe_point) return {};
   return Status(Code::kNotFound,

@@ -91,6 +91,9 @@ struct ReadStats {
   }
 };
 
+// Returns the error of a read at `at` with View::must_be_latest that meets a lock or a NewerRecord.
+Status NotLatestError(Timestamp at);
+
 // Returns kNotFound if `at` is below `safe_point`, where GC may have removed versions.
 Status CheckSafePoint(Timestamp at, Timestamp safe_point);
 

@@ -317,6 +317,7 @@ Result<bool> CoprocessorTask::Step(const store::ReadView& data,
   }
   RUTILE_ASSIGN_OR_RETURN(cop::Response result, query->Finish());
   stats_ = query->stats();
+  if (result.lock && view_.must_be_latest) return mvcc::NotLatestError(view_.at);
   // The result takes over the memory that the query releases.
   query = nullptr;
   const std::size_t bytes = result.lock ? 3 * LockBytes(result.lock->lock) : 2 * result.data.size();

@@ -118,11 +118,13 @@ Result<mvcc::View> ToView(const kvrpcpb::Context& context, std::uint64_t version
   switch (context.isolation_level()) {
     case kvrpcpb::SI: return view;
     case kvrpcpb::RC: view.ignores_locks = true; return view;
+    case kvrpcpb::RCCheckTS: view.must_be_latest = true; return view;
     default: break;
   }
-  return Status(Code::kInvalidArgument,
-                fmt::format("reads at isolation level {} are not supported; use SI or RC",
-                            static_cast<int>(context.isolation_level())));
+  return Status(
+      Code::kInvalidArgument,
+      fmt::format("reads at isolation level {} are not supported; use SI, RC or RCCheckTS",
+                  static_cast<int>(context.isolation_level())));
 }
 
 Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::PrewriteRequest& request) {

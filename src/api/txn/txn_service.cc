@@ -8,6 +8,7 @@
 
 #include "api/common/convert.h"
 #include "api/common/exec_details.h"
+#include "api/txn/read_responses.h"
 #include "api/txn/txn_errors.h"
 #include "api/txn/txn_requests.h"
 #include "kv/lock/region_resolver.h"
@@ -88,21 +89,8 @@ kv::RegionResolver::KeyFilter KeyFilterOf(std::shared_ptr<const transport::Calle
   return [caller = std::move(caller)](std::string_view key) { return caller->MayRead(key); };
 }
 
-void FillPairs(kv::TxnKv::Items items, bool with_commit_ts,
-               google::protobuf::RepeatedPtrField<kvrpcpb::KvPair>* pairs) {
-  pairs->Reserve(static_cast<int>(items.size()));
-  for (auto& item : items) {
-    kvrpcpb::KvPair* out = pairs->Add();
-    if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(&item)) {
-      out->set_key(locked->key);
-      ToProto(*locked, out->mutable_error()->mutable_locked());
-      continue;
-    }
-    auto& pair = std::get<mvcc::Scanner::Pair>(item);
-    out->set_key(std::move(pair.key));
-    out->set_value(std::move(pair.value));
-    if (with_commit_ts) out->set_commit_ts(pair.commit_ts.value());
-  }
+ReadResponder ResponderFor(const mvcc::View& view, bool with_commit_ts) {
+  return {.at = view.at, .must_be_latest = view.must_be_latest, .with_commit_ts = with_commit_ts};
 }
 
 kvrpcpb::Action ActionOf(txn::TransactionStatus::Action action) {
@@ -222,21 +210,9 @@ void TxnService::Get(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* r
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<mvcc::View> view = ToView(request.context(), request.version(), request.need_commit_ts());
   if (RejectIfFailed(view, response, done)) return;
+  const ReadResponder respond = ResponderFor(view.value(), request.need_commit_ts());
   txn_.Get(ToHeader(request.context()), request.key(), std::move(view).value(),
-           TxnCallback<mvcc::ReadResult>(
-               response, std::move(done),
-               [with_commit_ts = request.need_commit_ts()](mvcc::ReadResult read, auto* out) {
-                 if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(&read)) {
-                   return ToProto(*locked, out->mutable_error()->mutable_locked());
-                 }
-                 auto& found = std::get<std::optional<mvcc::FoundValue>>(read);
-                 if (found) {
-                   out->set_value(std::move(found->value));
-                   if (with_commit_ts) out->set_commit_ts(found->commit_ts.value());
-                 } else {
-                   out->set_not_found(true);
-                 }
-               }));
+           TxnCallback<mvcc::ReadResult>(response, std::move(done), respond));
 }
 
 void TxnService::BatchGet(const kvrpcpb::BatchGetRequest& request,
@@ -244,12 +220,9 @@ void TxnService::BatchGet(const kvrpcpb::BatchGetRequest& request,
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<mvcc::View> view = ToView(request.context(), request.version(), request.need_commit_ts());
   if (RejectIfFailed(view, response, done)) return;
+  const ReadResponder respond = ResponderFor(view.value(), request.need_commit_ts());
   txn_.BatchGet(ToHeader(request.context()), ToVector(request.keys()), std::move(view).value(),
-                TxnCallback<kv::TxnKv::Items>(
-                    response, std::move(done),
-                    [with_commit_ts = request.need_commit_ts()](kv::TxnKv::Items items, auto* out) {
-                      FillPairs(std::move(items), with_commit_ts, out->mutable_pairs());
-                    }));
+                TxnCallback<kv::TxnKv::Items>(response, std::move(done), respond));
 }
 
 void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response,
@@ -257,6 +230,7 @@ void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<mvcc::View> view = ToView(request.context(), request.version(), false);
   if (RejectIfFailed(view, response, done)) return;
+  const ReadResponder respond = ResponderFor(view.value(), /*with_commit_ts=*/false);
   txn_.Scan(ToHeader(request.context()),
             {.start = request.start_key(),
              .end = request.end_key(),
@@ -265,10 +239,7 @@ void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse
              .reverse = request.reverse(),
              .sample_step = request.sample_step()},
             std::move(view).value(),
-            TxnCallback<kv::TxnKv::Items>(
-                response, std::move(done), [](kv::TxnKv::Items items, auto* out) {
-                  FillPairs(std::move(items), false, out->mutable_pairs());
-                }));
+            TxnCallback<kv::TxnKv::Items>(response, std::move(done), respond));
 }
 
 void TxnService::Prewrite(const kvrpcpb::PrewriteRequest& request,
@@ -569,9 +540,11 @@ void TxnService::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& reques
   txn_.InspectFirst(
       ToHeader(request.context()), Timestamp(request.start_ts()),
       TxnCallback<Found>(response, std::move(done), [](const Found& found, auto* out) {
+        // As in TiKV, `info` is present even if it is empty.
+        kvrpcpb::MvccInfo* info = out->mutable_info();
         if (!found) return;
         out->set_key(found->key);
-        ToProto(found->records, out->mutable_info());
+        ToProto(found->records, info);
       }));
 }
 

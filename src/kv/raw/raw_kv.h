@@ -31,8 +31,8 @@ struct RawLimits {
   Live<std::size_t> max_key_bytes = std::size_t{8} << 10;
   Live<std::size_t> max_value_bytes = kEntryCeilingBytes;
   Live<bool> allow_empty_values = true;
-  Live<std::uint32_t> max_scan_limit = 100'000;  // Pairs per scan.
-  Live<bool> keeps_history = false;              // See kv/changes/raw_history.h.
+  Live<std::uint32_t> max_scan_limit = UINT32_MAX;  // Pairs per scan.
+  Live<bool> keeps_history = false;                 // See kv/changes/raw_history.h.
 };
 
 // The reply to a raw call: a result, a region error, or a Status whose message is meant for the

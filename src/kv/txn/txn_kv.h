@@ -24,7 +24,7 @@ namespace rutile::kv {
 struct TxnLimits {
   Live<std::size_t> max_key_bytes = std::size_t{8} << 10;
   Live<std::size_t> max_value_bytes = kEntryCeilingBytes;
-  Live<std::uint32_t> max_scan_limit = 100'000;  // Both pairs and locks count toward it.
+  Live<std::uint32_t> max_scan_limit = UINT32_MAX;  // Both pairs and locks count toward it.
   // These keep one Inspect() within a fraction of a second and below the maximum message size.
   mvcc::InspectLimits inspect = {.records = 250'000, .bytes = std::size_t{16} << 20};
   TxnScheduler::Options scheduler = {};

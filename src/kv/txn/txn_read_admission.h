@@ -28,6 +28,8 @@ std::string EncodeLocks(const txn::ConcurrencyManager::Locks& locks);
 Result<txn::ConcurrencyManager::Locks> DecodeLocks(std::string_view bytes);
 
 // Adds the locks from the leader's reply that block `view`. A read on the leader has no such reply.
+// The reply lacks the locks above the read timestamp. View::must_be_latest does not need them,
+// because their transactions were not acknowledged when the read began.
 Status AddLocksOfLeader(const store::ReadView& data, const mvcc::View& view,
                         txn::ConcurrencyManager::Locks& locks);
 

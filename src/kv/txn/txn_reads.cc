@@ -50,15 +50,20 @@ std::string ReadIndexContextOf(const store::RequestHeader& header, const mvcc::V
       .at = view.at, .lower = std::move(keys.lower), .upper = std::move(keys.upper)});
 }
 
+// Returns nullopt if the key does not exist.
+std::optional<mvcc::Scanner::Item> ItemOf(const std::string& key, mvcc::ReadResult&& result) {
+  if (auto* locked = std::get_if<mvcc::KeyIsLocked>(&result)) return std::move(*locked);
+  if (auto* newer = std::get_if<mvcc::NewerRecord>(&result)) return std::move(*newer);
+  auto& found = std::get<std::optional<mvcc::FoundValue>>(result);
+  if (!found) return std::nullopt;
+  return mvcc::Scanner::Pair{
+      .key = key, .value = std::move(found->value), .commit_ts = found->commit_ts};
+}
+
 KeyRange RangeOf(const std::vector<std::string>& keys) {
   if (keys.empty()) return {};
   const auto [first, last] = std::minmax_element(keys.begin(), keys.end());
   return {.lower = *first, .upper = *last + '\0'};
-}
-
-Status CheckTimestamp(const mvcc::View& view) {
-  if (!view.at.IsZero()) return {};
-  return Status(Code::kInvalidArgument, "a read at timestamp zero");
 }
 
 }  // namespace
@@ -89,7 +94,8 @@ template <class T, class F>
 void TxnReads::Read(const store::RequestHeader& header, mvcc::View view, std::string context,
                     Locks locks, TxnDone<T> done, F read) {
   const std::optional<Instant> deadline = DeadlineOf(header, store_.clock());
-  const bool is_resolved = header.stale && resolved_.IsResolved(header, view.at);
+  const bool is_resolved =
+      header.stale && !view.must_be_latest && resolved_.IsResolved(header, view.at);
   store::Reader reader = [&clock = store_.clock(), deadline, view = std::move(view),
                           locks = std::move(locks), done = std::move(done), read = std::move(read)](
                              const store::ReadView* data, const store::RegionError* error) mutable {
@@ -102,7 +108,9 @@ void TxnReads::Read(const store::RequestHeader& header, mvcc::View view, std::st
     if (!metadata.value().flashback.admits_read(view.at)) {
       return done(*CheckFlashback(metadata.value().flashback, data->region.id, {}));
     }
-    Status status = mvcc::CheckSafePoint(view.at, metadata.value().safe_point);
+    // Nothing is visible at timestamp zero, whatever GC has removed.
+    Status status;
+    if (!view.at.IsZero()) status = mvcc::CheckSafePoint(view.at, metadata.value().safe_point);
     if (status.ok()) status = AddLocksOfLeader(*data, view, locks);
     if (!status.ok()) return done(std::move(status));
     std::optional<TxnReply<T>> reply = read(*data, view, locks);
@@ -127,9 +135,6 @@ void TxnReads::Reject(const store::RequestHeader& header, Status reason, TxnDone
 
 void TxnReads::Get(const store::RequestHeader& header, std::string key, mvcc::View view,
                    TxnDone<mvcc::ReadResult> done) {
-  Status status = validator_.CheckKey(key);
-  if (status.ok()) status = CheckTimestamp(view);
-  if (!status.ok()) return Reject(header, std::move(status), std::move(done));
   if (const mvcc::Timestamp at = HighestTimestamp({view.at}); !verifier_.Allows(at)) {
     return verifier_.VerifyAndRetry(at, std::move(done), this, &TxnReads::Get, header,
                                     std::move(key), std::move(view));
@@ -159,9 +164,6 @@ void TxnReads::Get(const store::RequestHeader& header, std::string key, mvcc::Vi
 
 void TxnReads::BatchGet(const store::RequestHeader& header, std::vector<std::string> keys,
                         mvcc::View view, TxnDone<TxnItems> done) {
-  Status status = validator_.CheckKeys(keys);
-  if (status.ok()) status = CheckTimestamp(view);
-  if (!status.ok()) return Reject(header, std::move(status), std::move(done));
   if (const mvcc::Timestamp at = HighestTimestamp({view.at}); !verifier_.Allows(at)) {
     return verifier_.VerifyAndRetry(at, std::move(done), this, &TxnReads::BatchGet, header,
                                     std::move(keys), std::move(view));
@@ -169,47 +171,42 @@ void TxnReads::BatchGet(const store::RequestHeader& header, std::vector<std::str
   using Reply = TxnReply<TxnItems>;
   Locks locks = concurrency_.AdmitRead(view, keys);
   std::string context = ReadIndexContextOf(header, view, [&] { return RangeOf(keys); });
-  Read<TxnItems>(
-      header, std::move(view), std::move(context), std::move(locks), std::move(done),
-      [keys = std::move(keys), next = std::size_t{0}, items = TxnItems(), trace = header.trace](
-          const store::ReadView& data, const mvcc::View& read_view,
-          const Locks& memory_locks) mutable -> std::optional<Reply> {
-        mvcc::Reader reader(data.snapshot);
-        const engine::ReadMeter meter;
-        for (; next < keys.size() && !data.time_slice->IsExhausted(); ++next) {
-          const std::string& key = keys[next];
-          if (auto error = KeyOutside(data.region, key)) return *std::move(error);
-          if (auto locked = FindLock(memory_locks, key)) {
-            items.emplace_back(*std::move(locked));
-            CountItem(items.back(), *data.time_slice);
-            continue;
-          }
-          data.time_slice->CountLookup(0);
-          SampleTxnKey(data, key);
-          Result<mvcc::ReadResult> result = reader.Get(key, read_view);
-          if (!result.ok()) return result.status();
-          if (auto* locked = std::get_if<mvcc::KeyIsLocked>(&result.value())) {
-            items.emplace_back(std::move(*locked));
-            CountItem(items.back(), *data.time_slice);
-            continue;
-          }
-          auto& found = std::get<std::optional<mvcc::FoundValue>>(result.value());
-          if (!found) continue;
-          items.emplace_back(mvcc::Scanner::Pair{
-              .key = key, .value = std::move(found->value), .commit_ts = found->commit_ts});
-          CountItem(items.back(), *data.time_slice);
-        }
-        TracePointReads(reader, meter, trace.get());
-        if (next < keys.size()) return std::nullopt;
-        return std::move(items);
-      });
+
+  Read<TxnItems>(header, std::move(view), std::move(context), std::move(locks), std::move(done),
+                 [keys = std::move(keys), next = std::size_t{0}, items = TxnItems(),
+                  trace = header.trace](const store::ReadView& data, const mvcc::View& read_view,
+                                        const Locks& memory_locks) mutable -> std::optional<Reply> {
+                   mvcc::Reader reader(data.snapshot);
+                   const engine::ReadMeter meter;
+                   for (; next < keys.size() && !data.time_slice->IsExhausted(); ++next) {
+                     const std::string& key = keys[next];
+                     if (auto error = KeyOutside(data.region, key)) return *std::move(error);
+                     if (auto locked = FindLock(memory_locks, key)) {
+                       items.emplace_back(*std::move(locked));
+                       CountItem(items.back(), *data.time_slice);
+                       continue;
+                     }
+                     data.time_slice->CountLookup(0);
+                     SampleTxnKey(data, key);
+                     Result<mvcc::ReadResult> result = reader.Get(key, read_view);
+                     if (!result.ok()) return result.status();
+                     std::optional<mvcc::Scanner::Item> item =
+                         ItemOf(key, std::move(result).value());
+                     if (!item) continue;
+                     items.push_back(*std::move(item));
+                     CountItem(items.back(), *data.time_slice);
+                   }
+                   TracePointReads(reader, meter, trace.get());
+                   if (next < keys.size()) return std::nullopt;
+                   return std::move(items);
+                 });
 }
 
 void TxnReads::Scan(const store::RequestHeader& header, TxnScan scan, mvcc::View view,
                     TxnDone<TxnItems> done) {
-  Status status = validator_.CheckScanLimit(scan.limit);
-  if (status.ok()) status = CheckTimestamp(view);
-  if (!status.ok()) return Reject(header, std::move(status), std::move(done));
+  if (Status status = validator_.CheckScanLimit(scan.limit); !status.ok()) {
+    return Reject(header, std::move(status), std::move(done));
+  }
   if (const mvcc::Timestamp at = HighestTimestamp({view.at}); !verifier_.Allows(at)) {
     return verifier_.VerifyAndRetry(at, std::move(done), this, &TxnReads::Scan, header,
                                     std::move(scan), std::move(view));
@@ -232,8 +229,9 @@ void TxnReads::Scan(const store::RequestHeader& header, TxnScan scan, mvcc::View
 
 void TxnReads::Walk(const store::RequestHeader& header, const KeyRange& range, mvcc::View view,
                     Walker walker, TxnDone<Walked> done) {
-  if (Status status = CheckTimestamp(view); !status.ok()) {
-    return Reject(header, std::move(status), std::move(done));
+  if (view.at.IsZero()) {
+    return Reject(header, Status(Code::kInvalidArgument, "a read at timestamp zero"),
+                  std::move(done));
   }
   if (const mvcc::Timestamp at = HighestTimestamp({view.at}); !verifier_.Allows(at)) {
     return verifier_.VerifyAndRetry(at, std::move(done), this, &TxnReads::Walk, header, range,
@@ -260,7 +258,6 @@ std::optional<store::LeaseState> TxnReads::SeekRegion(std::string_view key) cons
 
 void TxnReads::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan,
                          TxnDone<std::vector<mvcc::KeyIsLocked>> done) {
-  if (scan.limit == 0) scan.limit = validator_.max_scan_limit();
   // GC scans locks in pages of up to this size, and a small max-scan-limit must not stop it.
   constexpr std::size_t kMaxGcLockPage = 1024;
   if (Status status = validator_.CheckScanLimit(scan.limit);
@@ -285,6 +282,7 @@ void TxnReads::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan
   if (const std::optional<store::LeaseState> lease_state = store_.GetLeaseState(header.region)) {
     in_memory.merge(pessimistic_locks_.Scan(header.region, lease_state->term, scan));
   }
+  if (scan.limit == 0) scan.limit = SIZE_MAX;
   const std::size_t limit = scan.limit;
   ReadAtLeader<std::vector<mvcc::KeyIsLocked>>(
       header, mvcc::kMaxTimestamp, std::move(done),
@@ -314,9 +312,8 @@ void TxnReads::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan
 
 void TxnReads::GetFlushed(const store::RequestHeader& header, std::vector<std::string> keys,
                           mvcc::Timestamp start, TxnDone<std::vector<FlushedKey>> done) {
-  Status status = validator_.CheckKeys(keys);
-  if (status.ok()) status = CheckTimestamp({.at = start});
-  if (!status.ok()) return Reject(header, std::move(status), std::move(done));
+  std::ranges::sort(keys);
+  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   using Reply = TxnReply<std::vector<FlushedKey>>;
   ReadAtLeader<std::vector<FlushedKey>>(
       header, start, std::move(done),
@@ -346,9 +343,6 @@ void TxnReads::GetFlushed(const store::RequestHeader& header, std::vector<std::s
 
 void TxnReads::Inspect(const store::RequestHeader& header, std::string key,
                        TxnDone<mvcc::KeyRecords> done) {
-  if (Status status = validator_.CheckKey(key); !status.ok()) {
-    return Reject(header, std::move(status), std::move(done));
-  }
   using Reply = TxnReply<mvcc::KeyRecords>;
   auto inspect = [key = std::move(key), limits = inspect_limits_,
                   is_first = true](const store::ReadView& data) mutable -> std::optional<Reply> {
@@ -363,9 +357,6 @@ void TxnReads::Inspect(const store::RequestHeader& header, std::string key,
 
 void TxnReads::InspectFirst(const store::RequestHeader& header, mvcc::Timestamp start,
                             TxnDone<std::optional<InspectedKey>> done) {
-  if (start.IsZero()) {
-    return done(Status(Code::kInvalidArgument, "a transaction of timestamp zero"));
-  }
   using Reply = TxnReply<std::optional<InspectedKey>>;
   ReadAtLeader<std::optional<InspectedKey>>(
       header, mvcc::kMaxTimestamp, std::move(done),

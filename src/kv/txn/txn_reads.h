@@ -66,6 +66,7 @@ class TxnReads {
   void BatchGet(const store::RequestHeader& header, std::vector<std::string> keys, mvcc::View view,
                 TxnDone<TxnItems> done);
   // Stops at the region's boundary. A range whose boundaries are in the wrong order is empty.
+  // With View::must_be_latest, it may also stop after any item that is not a pair.
   void Scan(const store::RequestHeader& header, TxnScan scan, mvcc::View view,
             TxnDone<TxnItems> done);
   // Reads NoKeys() or a range that starts in the region, with an iterator that the caller supplies,
@@ -81,11 +82,11 @@ class TxnReads {
   // --- Reads on the leader.
 
   // Returns the locks in a range, including those in memory. An empty lower bound means the start
-  // of the region, and a limit of zero means the maximum. It counts as a read at `scan.latest`: a
+  // of the region, and a limit of zero means no limit. It counts as a read at `scan.latest`: a
   // transaction whose locks it does not return commits above that timestamp.
   void ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan,
                  TxnDone<std::vector<mvcc::KeyIsLocked>> done);
-  // Returns what the pipelined transaction `start` has flushed to `keys`, in request order. It
+  // Returns what the pipelined transaction `start` has flushed to `keys`, in key order. It
   // ignores committed data and the locks of other transactions.
   void GetFlushed(const store::RequestHeader& header, std::vector<std::string> keys,
                   mvcc::Timestamp start, TxnDone<std::vector<FlushedKey>> done);

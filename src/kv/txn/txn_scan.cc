@@ -17,10 +17,9 @@ namespace {
 using Locks = txn::ConcurrencyManager::Locks;
 
 // Returns an error if a reverse scan from `upper` does not start in the region, because the keys
-// just below it belong to another. An empty `upper` means the region's end.
+// just below it belong to another.
 std::optional<store::RegionError> UpperOutside(const store::Region& region,
                                                const std::string& upper) {
-  if (upper.empty()) return std::nullopt;
   const std::string boundary = codec::EncodeMemcomparable(upper);
   if (boundary > region.start_key && (region.end_key.empty() || boundary <= region.end_key)) {
     return std::nullopt;
@@ -43,8 +42,7 @@ std::unique_ptr<mvcc::Scanner> NewScanner(const store::ReadView& data, const Txn
 }
 
 const std::string& KeyOf(const mvcc::Scanner::Item& item) {
-  const auto* pair = std::get_if<mvcc::Scanner::Pair>(&item);
-  return pair != nullptr ? pair->key : std::get<mvcc::KeyIsLocked>(item).key;
+  return std::visit([](const auto& one) -> const std::string& { return one.key; }, item);
 }
 
 // Merges the in-memory locks that lie in the region into the items of a scan. Each lock replaces
@@ -72,12 +70,13 @@ TxnItems WithLocks(const store::Region& region, const TxnScan& scan, TxnItems it
 
 std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& data,
                                                        const mvcc::View& view, const Locks& locks) {
+  if (scan_.reverse && scan_.start.empty()) return TxnItems();
   auto error =
       scan_.reverse ? UpperOutside(data.region, scan_.start) : KeyOutside(data.region, scan_.start);
   if (error) return *std::move(error);
   SampleTxnKey(data, scan_.start);
   if (scanner_ == nullptr) scanner_ = NewScanner(data, scan_, view);
-  const Result<bool> is_complete = FillItems(*data.time_slice);
+  const Result<bool> is_complete = FillItems(view, *data.time_slice);
   if (!is_complete.ok()) return is_complete.status();
   if (!is_complete.value()) {
     if (data.time_slice->is_first()) {
@@ -90,7 +89,7 @@ std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& da
   return WithLocks(data.region, scan_, std::move(items_), locks);
 }
 
-Result<bool> TxnScanner::FillItems(store::TimeSlice& time_slice) {
+Result<bool> TxnScanner::FillItems(const mvcc::View& view, store::TimeSlice& time_slice) {
   scanner_->SetKeyBudget(time_slice.records_left());
   while (items_.size() < scan_.limit) {
     if (time_slice.IsExhausted()) return false;
@@ -100,6 +99,7 @@ Result<bool> TxnScanner::FillItems(store::TimeSlice& time_slice) {
     if (!next.value()) return !scanner_->has_paused();
     items_.push_back(*std::move(next).value());
     CountItem(items_.back(), time_slice);
+    if (view.must_be_latest && !std::holds_alternative<mvcc::Scanner::Pair>(items_.back())) break;
   }
   return true;
 }
@@ -112,10 +112,10 @@ std::size_t HeapBytesOf(const mvcc::Lock& lock) {
 }
 
 void CountItem(const mvcc::Scanner::Item& item, store::TimeSlice& time_slice) {
-  const auto* pair = std::get_if<mvcc::Scanner::Pair>(&item);
-  const std::size_t bytes =
-      KeyOf(item).size() +
-      (pair != nullptr ? pair->value.size() : HeapBytesOf(std::get<mvcc::KeyIsLocked>(item).lock));
+  std::size_t bytes = KeyOf(item).size();
+  if (const auto* pair = std::get_if<mvcc::Scanner::Pair>(&item)) bytes += pair->value.size();
+  if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(&item))
+    bytes += HeapBytesOf(locked->lock);
   time_slice.CountRecord(bytes);
   time_slice.CountResponseBytes(sizeof(item) + bytes);
 }

@@ -28,7 +28,7 @@ class TxnScanner {
 
  private:
   // Appends items until the time slice ends. Returns whether the scan is complete.
-  Result<bool> FillItems(store::TimeSlice& time_slice);
+  Result<bool> FillItems(const mvcc::View& view, store::TimeSlice& time_slice);
 
   TxnScan scan_;
   std::unique_ptr<mvcc::Scanner> scanner_;  // Null if the scan has to start from the beginning.

@@ -25,7 +25,7 @@ using TxnDone = UniqueFunction<void(TxnReply<T>)>;
 //
 // A forward scan covers [start, end). `start` must be in the region, and an empty `end` is
 // unbounded. A reverse scan covers [end, start) in descending order. Its `start` must be in the
-// region or equal to the region's end key, which an empty `start` also stands for.
+// region or equal to the region's end key. As in TiKV, it finds nothing below an empty `start`.
 struct TxnScan {
   std::string start = {};
   std::string end = {};
@@ -35,7 +35,7 @@ struct TxnScan {
   std::uint32_t sample_step = 0;  // See mvcc::Scanner::Options.
 };
 
-// The pairs that a read found and the locks that blocked it.
+// The pairs that a read found and the locks or newer records that it met instead.
 using TxnItems = std::vector<mvcc::Scanner::Item>;
 
 // A write that a pipelined transaction has flushed.

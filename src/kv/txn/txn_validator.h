@@ -26,7 +26,6 @@ class TxnValidator {
   explicit TxnValidator(const Limits& limits) : limits_(limits) {}
 
   void SetLimits(const Limits& limits) { limits_ = limits; }
-  std::uint32_t max_scan_limit() const { return limits_.max_scan_limit; }
 
   // A key must not be empty.
   Status CheckKey(std::string_view key) const;

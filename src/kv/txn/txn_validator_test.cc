@@ -40,7 +40,7 @@ TEST_F(TxnValidatorTest, NewLimitsApplyToTheNextCheck) {
   validator_.SetLimits({.max_key_bytes = 4, .max_value_bytes = 1, .max_scan_limit = 9});
   EXPECT_TRUE(validator_.CheckKey("abcd").ok());
   EXPECT_FALSE(validator_.CheckValue("12").ok());
-  EXPECT_EQ(validator_.max_scan_limit(), 9u);
+  EXPECT_TRUE(validator_.CheckScanLimit(9).ok());
 }
 
 }  // namespace
