@@ -198,6 +198,8 @@ class KvEngine {
   // Returns a snapshot that later range deletions and ingestions leave intact, for a reader that
   // cannot retry. While it is open, they take time in proportion to the number of keys.
   virtual std::unique_ptr<const Snapshot> GetLastingSnapshot() const { return GetSnapshot(); }
+  // Returns a snapshot whose reads do not fill the block cache, except in kMeta.
+  virtual std::unique_ptr<const Snapshot> GetBulkSnapshot() const { return GetSnapshot(); }
   // Reads the latest value, without the cost of creating a snapshot.
   virtual Result<std::optional<std::string>> Get(ColumnFamily family,
                                                  std::string_view key) const = 0;

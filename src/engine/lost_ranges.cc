@@ -137,10 +137,14 @@ class LostRangeEngine final : public ForwardingEngine {
   }
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
-    return std::make_unique<GuardedSnapshot>(*this, /*is_lasting=*/false);
+    return std::make_unique<GuardedSnapshot>(*this, &KvEngine::GetSnapshot);
   }
   std::unique_ptr<const Snapshot> GetLastingSnapshot() const override {
-    return std::make_unique<GuardedSnapshot>(*this, /*is_lasting=*/true);
+    return std::make_unique<GuardedSnapshot>(*this, &KvEngine::GetLastingSnapshot,
+                                             /*is_lasting=*/true);
+  }
+  std::unique_ptr<const Snapshot> GetBulkSnapshot() const override {
+    return std::make_unique<GuardedSnapshot>(*this, &KvEngine::GetBulkSnapshot);
   }
   Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
     const std::uint64_t before = deletions_.now();
@@ -200,11 +204,12 @@ class LostRangeEngine final : public ForwardingEngine {
   // unreadable for it. The engine must outlive it.
   class GuardedSnapshot final : public Snapshot {
    public:
-    GuardedSnapshot(const LostRangeEngine& engine, bool is_lasting)
+    GuardedSnapshot(const LostRangeEngine& engine, decltype(&KvEngine::GetSnapshot) take,
+                    bool is_lasting = false)
         : engine_(engine), is_lasting_(is_lasting) {
       if (is_lasting_) engine_.deletions_.AddLastingSnapshot();
       taken_.earliest = engine_.deletions_.now();
-      base_ = is_lasting_ ? engine_.base().GetLastingSnapshot() : engine_.base().GetSnapshot();
+      base_ = (engine_.base().*take)();
       taken_.latest = engine_.deletions_.now();
     }
     ~GuardedSnapshot() override {

@@ -161,6 +161,7 @@ store::RequestHeader ToHeader(const kvrpcpb::Context& context) {
                               .stale = context.stale_read(),
                               .is_retry = context.is_retry_request(),
                               .uses_reserve = context.disk_full_opt() != kvrpcpb::NotAllowedOnFull,
+                              .fills_cache = !context.not_fill_cache(),
                               .priority = PriorityOf(context.priority()),
                               .time_limit = ToTimeLimit(context.max_execution_duration_ms())};
   header.trace = RequestTrace::Current();

@@ -346,6 +346,7 @@ std::optional<CoprocessorTask::Lookup> CoprocessorTask::PlanLookup(cop::Query& q
         .header = {.region = region.id,
                    .epoch = region.epoch,
                    .is_query = true,
+                   .fills_cache = header_.fills_cache,
                    .priority = header_.priority},
         .span = {.lower = std::string(keys[begin]), .upper = std::string(keys[end - 1]) + '\0'},
         .keys = end - begin};

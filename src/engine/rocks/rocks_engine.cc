@@ -58,8 +58,8 @@ auto WithMetaRepair(const RocksColumnFamilies& families, ColumnFamily family, Re
 class RocksSnapshot final : public Snapshot {
  public:
   // `families` and `open`, the count of open snapshots, belong to the engine.
-  RocksSnapshot(const RocksColumnFamilies& families, std::atomic<std::uint64_t>& open)
-      : families_(families), open_(open), snapshot_(families.db.GetSnapshot()) {
+  RocksSnapshot(const RocksColumnFamilies& families, std::atomic<std::uint64_t>& open, bool is_bulk)
+      : families_(families), open_(open), snapshot_(families.db.GetSnapshot()), is_bulk_(is_bulk) {
     open_.fetch_add(1, std::memory_order_relaxed);
   }
   ~RocksSnapshot() override {
@@ -71,21 +71,28 @@ class RocksSnapshot final : public Snapshot {
 
   Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
     return WithMetaRepair(families_, family,
-                          [&] { return GetFromRocks(families_.Of(family), snapshot_, key); });
+                          [&] { return GetFromRocks(Of(family), snapshot_, key); });
   }
 
   std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const override {
-    return NewRocksIterator(families_.Of(family), snapshot_, std::move(bounds));
+    return NewRocksIterator(Of(family), snapshot_, std::move(bounds));
   }
 
   std::unique_ptr<Cursor> NewVersionCursor() const override {
-    return NewRocksVersionCursor(families_.Of(ColumnFamily::kWrite), snapshot_);
+    return NewRocksVersionCursor(Of(ColumnFamily::kWrite), snapshot_);
   }
 
  private:
+  RocksColumnFamily Of(ColumnFamily family) const {
+    RocksColumnFamily rocks = families_.Of(family);
+    rocks.fills_cache = !is_bulk_ || family == ColumnFamily::kMeta;
+    return rocks;
+  }
+
   const RocksColumnFamilies& families_;
   std::atomic<std::uint64_t>& open_;
   const rocksdb::Snapshot* const snapshot_;
+  const bool is_bulk_;
 };
 
 using NamedValues = std::vector<std::pair<std::string, std::uint64_t>>;
@@ -151,7 +158,11 @@ class RocksEngine final : public KvEngine {
   }
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
-    return std::make_unique<RocksSnapshot>(families_, open_snapshots_);
+    return std::make_unique<RocksSnapshot>(families_, open_snapshots_, /*is_bulk=*/false);
+  }
+
+  std::unique_ptr<const Snapshot> GetBulkSnapshot() const override {
+    return std::make_unique<RocksSnapshot>(families_, open_snapshots_, /*is_bulk=*/true);
   }
 
   Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {

@@ -154,6 +154,7 @@ Status RocksColumnFamily::ToReadStatus(const rocksdb::Status& status) const {
 
 std::unique_ptr<rocksdb::Iterator> NewCheckedIterator(const RocksColumnFamily& family,
                                                       rocksdb::ReadOptions options) {
+  if (!family.fills_cache) options.fill_cache = false;
   if (family.may_have_range_tombstones) return NewCrossCheckedIterator(family, options);
   options.ignore_range_deletions = true;
   DisablePerfCounters();
@@ -166,6 +167,7 @@ Result<std::optional<std::string>> GetFromRocks(const RocksColumnFamily& family,
   DisablePerfCounters();
   rocksdb::ReadOptions options;
   options.snapshot = snapshot;
+  options.fill_cache = family.fills_cache;
   // The value is copied only once: RocksDB pins one that is in the block cache, and copies one from
   // a memtable into `copy`.
   std::string copy;

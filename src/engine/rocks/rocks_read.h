@@ -37,6 +37,7 @@ struct RocksColumnFamily {
   RocksSuspects& suspects;
   // Whether SSTs may contain range tombstones; see rocks_range_tombstones.h.
   bool may_have_range_tombstones = true;
+  bool fills_cache = true;  // Whether reads may add blocks to the block cache.
 };
 
 // The handles are indexed by the value of ColumnFamily.

@@ -17,6 +17,11 @@ constexpr TimeSlice::Limits kShortSlice = {.records = 1, .bytes = 1};
 // Bounds a read without a time limit, because its engine snapshot keeps deleted data alive.
 constexpr Duration kDefaultReadTimeout = Seconds(600);
 
+std::unique_ptr<const engine::Snapshot> SnapshotFor(const RequestHeader& header,
+                                                    const engine::KvEngine& engine) {
+  return header.fills_cache ? engine.GetSnapshot() : engine.GetBulkSnapshot();
+}
+
 // Wraps `reader` so that the read is timed and each of its time slices is added to `samples`.
 Reader WithSampling(Reader reader, const Clock& clock, Histogram& times, LoadSamples& samples) {
   return
@@ -105,7 +110,7 @@ void LocalReader::Read(const RequestHeader& header, Reader reader, std::string a
   const Term ready = replica->ready_term();
   const std::uint64_t metadata_version = replica->metadata_cache().version();
   std::unique_ptr<const engine::Snapshot> snapshot;
-  if (ready != Term()) snapshot = deps_.store.engine.GetSnapshot();
+  if (ready != Term()) snapshot = SnapshotFor(header, deps_.store.engine);
   const LeaseState state = replica->lease_state();
   if (const auto error = CheckHeader(header, state)) return reject(*error);
   const bool term_fits = header.term == Term() || header.term == state.term;
@@ -124,7 +129,7 @@ bool LocalReader::ReadApplied(const RequestHeader& header, Reader& reader) {
   if (replica == nullptr) return false;
   const LeaseState before = replica->lease_state();
   const std::uint64_t metadata_version = replica->metadata_cache().version();
-  std::unique_ptr<const engine::Snapshot> snapshot = deps_.store.engine.GetSnapshot();
+  std::unique_ptr<const engine::Snapshot> snapshot = SnapshotFor(header, deps_.store.engine);
   const LeaseState state = replica->lease_state();
   if (!before.has_consistent_data || !state.has_consistent_data ||
       before.generation != state.generation)
@@ -212,7 +217,7 @@ void LocalReader::ServeConfirmed(ConfirmedRead read, Reader reader) {
     return reader(nullptr, &error);
   }
   const std::uint64_t metadata_version = replica->metadata_cache().version();
-  std::unique_ptr<const engine::Snapshot> snapshot = deps_.store.engine.GetSnapshot();
+  std::unique_ptr<const engine::Snapshot> snapshot = SnapshotFor(header, deps_.store.engine);
   const LeaseState state = replica->lease_state();
   // In a new generation the read must be confirmed again. Either this replica may have applied
   // entries that a new leader has not, and that leader does not know of this read, or the engine
