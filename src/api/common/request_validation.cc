@@ -12,11 +12,19 @@ std::string ApiVersionError(kvrpcpb::APIVersion requested, const char* why) {
 
 }  // namespace
 
+Status CheckCluster(const kvrpcpb::Context& context, ClusterId cluster) {
+  if (context.cluster_id() == 0 || context.cluster_id() == cluster.value()) return {};
+  // client::IsOtherCluster() matches the first words.
+  return Status(
+      Code::kInvalidArgument,
+      fmt::format("mismatch cluster id: the request is for cluster {}, this is cluster {}",
+                  context.cluster_id(), ToString(cluster)));
+}
+
 std::optional<std::string> ValidateRequest(const kvrpcpb::Context& context,
                                            const ServingConfig& config, codec::KeyMode mode) {
-  if (context.cluster_id() != 0 && context.cluster_id() != config.cluster.value()) {
-    return fmt::format("the request is for cluster {}, this is cluster {}", context.cluster_id(),
-                       ToString(config.cluster));
+  if (const Status status = CheckCluster(context, config.cluster); !status.ok()) {
+    return std::string(status.message());
   }
   const kvrpcpb::APIVersion requested = context.api_version();
   if (config.api == codec::ApiVersion::kV2) {

@@ -23,6 +23,21 @@ struct ServingConfig {
   std::function<bool()> txn_source_enabled = {};
 };
 
+// Returns kInvalidArgument if `context` names another cluster.
+Status CheckCluster(const kvrpcpb::Context& context, ClusterId cluster);
+
+// Applies CheckCluster() to any request of tikvpb.Tikv. As in TiKV, a mismatch fails the gRPC call
+// itself.
+struct ClusterCheck {
+  template <class Request>
+  Status operator()(const Request& request) const {
+    if constexpr (requires { request.context(); }) return CheckCluster(request.context(), cluster);
+    return {};
+  }
+
+  ClusterId cluster = {};
+};
+
 // Checks the cluster id and API version in `context`. Returns an error message for the user, or
 // nothing if the request is acceptable.
 std::optional<std::string> ValidateRequest(const kvrpcpb::Context& context,

@@ -190,6 +190,9 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   void Accept(const Request& request, Destination destination);
   void Start(const Request& request, Destination destination, std::size_t bytes);
   void Reject(int command, const Destination& destination, const std::string& why);
+  // Ends the stream because of a command that was about to start.
+  void EndStream(const Status& status, int command, const Destination& destination,
+                 const BatchResponses::Charge& charge);
   // Returns null if the command is not recorded.
   CallRecorder* RecorderOf(int command) const {
     const auto index = static_cast<std::size_t>(command);
@@ -212,6 +215,10 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   bool Call(int command, Service& service, Handle call, const In& request, Member member,
             Destination& destination, const BatchResponses::Charge& charge, const More&... more) {
     static const std::string_view name = CallNameOf(*In::descriptor());
+    if (const Status status = ClusterCheck{deps_.raw.cluster()}(request); !status.ok()) {
+      EndStream(status, command, destination, charge);
+      return true;
+    }
     // An exception destroys the pending response, which notifies the client.
     static_cast<void>(CatchExceptions("starting a command of BatchCommands", [&] {
       PendingResponse pending(responses_, std::move(destination), charge);
@@ -245,7 +252,7 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   std::size_t partial_commands_ = 0;    // The commands of `partial_` received so far.
   std::size_t partial_ids_ = 0;         // The ids of `partial_` received so far.
   std::size_t partial_read_bytes_ = 0;  // The size of its reads, which are all deferred.
-  bool has_ended_ = false;              // A message was too large, and the rest of it is ignored.
+  bool has_ended_ = false;              // The stream has failed, and further commands are ignored.
 };
 
 bool BatchStream::CheckIds(std::size_t requests, std::size_t ids) {
@@ -317,6 +324,7 @@ bool BatchStream::ProcessPending() {
 }
 
 void BatchStream::Accept(const Request& request, Destination destination) {
+  if (has_ended_) return;
   responses_->Expect();
   if (const auto denial = caller_ ? caller_->Admit(kBatchCommands, &request) : std::nullopt) {
     RecordRejection(request.cmd_case(), grpc_code::kPermissionDenied);
@@ -364,6 +372,14 @@ void BatchStream::Start(const Request& request, Destination destination, std::si
     }
   }
   responses_->Add(destination, std::move(response), charge);
+}
+
+void BatchStream::EndStream(const Status& status, int command, const Destination& destination,
+                            const BatchResponses::Charge& charge) {
+  RecordRejection(command, grpc_code::kInvalidArgument);
+  if (!std::exchange(has_ended_, true)) sender_->Finish(status);
+  // This releases the charge. The response is not sent any more.
+  responses_->Add(destination, ErrorTextResponse(command, std::string(status.message())), charge);
 }
 
 void BatchStream::Reject(int command, const Destination& destination, const std::string& why) {

@@ -118,6 +118,9 @@ class CoprocessorStream final : public SingleRequestStream<coprocessor::Request>
       : deps_(std::move(deps)), sender_(std::move(sender)) {}
 
   void OnRequest(const coprocessor::Request& request) override {
+    if (Status status = CheckCluster(request.context(), deps_.config.cluster); !status.ok()) {
+      return sender_->Finish(std::move(status));
+    }
     Result<mvcc::View> view = ViewOfQuery(deps_.config, request);
     if (!view.ok()) return Reject(std::string(view.status().message()));
     if (request.tp() != cop::Request::kDag || request.tasks_size() > 0) {

@@ -259,7 +259,8 @@ void RawService::Coprocessor(const kvrpcpb::RawCoprocessorRequest& request,
 
 void RawService::Register(Methods* methods) {
   const auto add = [this, methods](const char* name, auto call) {
-    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call);
+    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call,
+                          ClusterCheck{config_.cluster});
   };
   add("RawGet", &RawService::Get);
   add("RawBatchGet", &RawService::BatchGet);

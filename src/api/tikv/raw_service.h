@@ -16,7 +16,7 @@ namespace rutile::rpc {
 //
 // Each method uses its request only during the call, fills `response` later and then runs `done`
 // once, on any thread. Routing errors go into `region_error` and all other errors into `error`; the
-// gRPC call itself never fails. Thread-safe.
+// gRPC call itself fails only for another cluster. Thread-safe.
 class RawService {
  public:
   using Finished = UniqueFunction<void()>;
@@ -26,6 +26,7 @@ class RawService {
 
   // Registers all methods as unary calls. The service outlives the server.
   void Register(Methods* methods);
+  ClusterId cluster() const { return config_.cluster; }
 
   void Get(const kvrpcpb::RawGetRequest&, kvrpcpb::RawGetResponse*, Finished done);
   void BatchGet(const kvrpcpb::RawBatchGetRequest&, kvrpcpb::RawBatchGetResponse*, Finished done);

@@ -145,7 +145,8 @@ void StoreService::Coprocessor(const coprocessor::Request& request, coprocessor:
 
 void StoreService::Register(Methods* methods) {
   const auto add = [this, methods](const char* name, auto call) {
-    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call);
+    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call,
+                          ClusterCheck{config_.cluster});
   };
   add("SplitRegion", &StoreService::SplitRegion);
   add("GetStoreSafeTS", &StoreService::GetStoreSafeTs);

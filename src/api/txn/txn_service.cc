@@ -550,7 +550,8 @@ void TxnService::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& reques
 
 void TxnService::Register(Methods* methods) {
   const auto add = [this, methods](const char* name, auto call) {
-    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call);
+    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call,
+                          ClusterCheck{config_.cluster});
   };
   add("KvGet", &TxnService::Get);
   add("KvBatchGet", &TxnService::BatchGet);

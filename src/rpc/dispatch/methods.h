@@ -135,23 +135,30 @@ class Methods {
         });
   }
 
-  // Registers a member function that fills the response and then runs its callback.
-  template <class Service, class Request, class Response>
+  // Registers a member function that fills the response and then runs its callback. A call fails
+  // instead if `check(request)` returns an error.
+  template <class Service, class Request, class Response, class Check>
   void HandleMember(std::string name, Service* service,
-                    void (Service::*call)(const Request&, Response*, UniqueFunction<void()>)) {
+                    void (Service::*call)(const Request&, Response*, UniqueFunction<void()>),
+                    Check check) {
     Handle<Request, Response>(
-        std::move(name), [service, call](const Request& request, Response* response, Done done) {
+        std::move(name),
+        [service, call, check](const Request& request, Response* response, Done done) {
+          if (Status status = check(request); !status.ok()) return done(std::move(status));
           (service->*call)(request, response, std::move(done));
         });
   }
 
   // Registers a member function that also needs the client's identity.
-  template <class Service, class Request, class Response>
+  template <class Service, class Request, class Response, class Check>
   void HandleMember(std::string name, Service* service,
                     void (Service::*call)(const Request&, Response*, UniqueFunction<void()>,
-                                          std::shared_ptr<const transport::Caller>)) {
+                                          std::shared_ptr<const transport::Caller>),
+                    Check check) {
     Handle<Request, Response>(
-        std::move(name), [service, call](const Request& request, Response* response, Done done) {
+        std::move(name),
+        [service, call, check](const Request& request, Response* response, Done done) {
+          if (Status status = check(request); !status.ok()) return done(std::move(status));
           std::shared_ptr<const transport::Caller> caller = done.caller();
           (service->*call)(request, response, std::move(done), std::move(caller));
         });
