@@ -32,16 +32,16 @@ RegionId RegionOf(std::string_view key, char suffix) {
 
 }  // namespace
 
-std::string DataKey(std::string_view user_key) {
+std::string DataKey(std::string_view user_key, RawCf cf) {
   std::string key;
   key.reserve(1 + user_key.size());
-  key.push_back(kDataPrefix);
+  key.push_back(static_cast<char>(cf));
   key.append(user_key);
   return key;
 }
 
-std::string DataEndKey(std::string_view user_key) {
-  return user_key.empty() ? PrefixEnd(kDataPrefix) : DataKey(user_key);
+std::string DataEndKey(std::string_view user_key, RawCf cf) {
+  return user_key.empty() ? PrefixEnd(static_cast<char>(cf)) : DataKey(user_key, cf);
 }
 
 std::string RegionKey(RegionId region) { return KeyOfRegion(region, kDescriptor); }

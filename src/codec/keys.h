@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -12,6 +13,7 @@ namespace rutile::codec {
 // Builds and parses the keys of the storage engine. See docs/formats/keys.md.
 //
 //   Column families default, lock and write:  'z' + user key
+//   Column family default:                    'x' or 'y' + user key, see RawCf
 //   Column family write:                      'h' + ...  the history of raw keys
 //   Column family meta:
 //     'L' u8(family) start     a key range that was lost with a damaged SST
@@ -27,14 +29,20 @@ namespace rutile::codec {
 inline constexpr char kDataPrefix = 'z';
 inline constexpr char kRawHistoryPrefix = 'h';
 
+// The column family that a raw request names. Each is a key space in the engine's default CF, so
+// raw keys never mix with locks and write records. The value is the prefix of its engine keys. The
+// prefixes are adjacent, so that every key between two of them belongs to a region.
+enum class RawCf : char { kLock = 'x', kWrite = 'y', kDefault = kDataPrefix };
+inline constexpr std::array kExtraRawCfs = {RawCf::kLock, RawCf::kWrite};
+
 // Returns the engine key for a user key. The mapping preserves order.
-std::string DataKey(std::string_view user_key);
+std::string DataKey(std::string_view user_key, RawCf cf = RawCf::kDefault);
 // Returns the engine key for the exclusive upper bound `user_key`. An empty bound means the end of
 // all user keys.
-std::string DataEndKey(std::string_view user_key);
+std::string DataEndKey(std::string_view user_key, RawCf cf = RawCf::kDefault);
 // Returns the user key inside `data_key`, which must have been built by DataKey.
-inline std::string_view UserKey(std::string_view data_key) {
-  RUTILE_CHECK(data_key.starts_with(kDataPrefix));
+inline std::string_view UserKey(std::string_view data_key, RawCf cf = RawCf::kDefault) {
+  RUTILE_CHECK(data_key.starts_with(static_cast<char>(cf)));
   return data_key.substr(1);
 }
 

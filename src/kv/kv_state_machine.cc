@@ -27,15 +27,16 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
   for (store::Mutation& mutation : command.mutations) {
     switch (mutation.kind) {
       case store::Mutation::Kind::kPut:
-        batch.changes().Put(mutation.family, codec::DataKey(mutation.key),
+        batch.changes().Put(mutation.family, codec::DataKey(mutation.key, mutation.raw_cf),
                             std::move(mutation.value));
         break;
       case store::Mutation::Kind::kDelete:
-        batch.changes().Delete(mutation.family, codec::DataKey(mutation.key));
+        batch.changes().Delete(mutation.family, codec::DataKey(mutation.key, mutation.raw_cf));
         break;
       case store::Mutation::Kind::kDeleteRange:
-        RUTILE_RETURN_IF_ERROR(batch.DeleteRange(mutation.family, codec::DataKey(mutation.key),
-                                                 codec::DataEndKey(mutation.value)));
+        RUTILE_RETURN_IF_ERROR(
+            batch.DeleteRange(mutation.family, codec::DataKey(mutation.key, mutation.raw_cf),
+                              codec::DataEndKey(mutation.value, mutation.raw_cf)));
         break;
       case store::Mutation::Kind::kCompareAndSwap: {
         RUTILE_ASSIGN_OR_RETURN(result, ApplyCompareAndSwap(command, mutation, batch));
@@ -65,7 +66,7 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
 Result<store::CommandResult> KvStateMachine::ApplyCompareAndSwap(const store::Command& command,
                                                                  const store::Mutation& mutation,
                                                                  store::ApplyBatch& batch) const {
-  const std::string key = codec::DataKey(mutation.key);
+  const std::string key = codec::DataKey(mutation.key, mutation.raw_cf);
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored, batch.Get(mutation.family, key));
   store::CommandResult result;
   if (stored) {
@@ -155,6 +156,10 @@ std::vector<store::DataRange> KvStateMachine::Ranges(const store::Region& region
   ranges.push_back({engine::ColumnFamily::kMeta, safe_point, safe_point + '\0'});
   // These come last, because consistency checks name a range by its index across releases.
   RegionHistory::AppendRanges(region, &ranges);
+  for (const codec::RawCf cf : codec::kExtraRawCfs) {
+    ranges.push_back({engine::ColumnFamily::kDefault, codec::DataKey(region.start_key, cf),
+                      codec::DataEndKey(region.end_key, cf)});
+  }
   return ranges;
 }
 

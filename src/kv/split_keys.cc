@@ -14,9 +14,24 @@
 namespace rutile::kv {
 namespace {
 
-// The column families that count toward a region's size. The lock CF is small, so it is ignored.
-constexpr std::array kSizedColumnFamilies = {engine::ColumnFamily::kDefault,
-                                             engine::ColumnFamily::kWrite};
+struct KeySpace {
+  engine::ColumnFamily family = engine::ColumnFamily::kDefault;
+  codec::RawCf cf = codec::RawCf::kDefault;
+
+  // Converts a data key, or the end of all data keys, to this key space.
+  std::string From(const std::string& data_key) const {
+    if (data_key == codec::DataEndKey("")) return codec::DataEndKey("", cf);
+    return codec::DataKey(codec::UserKey(data_key), cf);
+  }
+  std::string ToDataKey(std::string_view key) const {
+    return codec::DataKey(codec::UserKey(key, cf));
+  }
+};
+
+// The key spaces that count toward a region's size. The lock CF is small, so it is ignored.
+constexpr std::array kSizedKeySpaces = {
+    KeySpace{}, KeySpace{.family = engine::ColumnFamily::kWrite},
+    KeySpace{.cf = codec::RawCf::kLock}, KeySpace{.cf = codec::RawCf::kWrite}};
 // The maximum number of binary search steps for one split key.
 constexpr int kMaxBisections = 40;
 // The number of bytes after the common prefix of two keys with which their midpoint is computed.
@@ -26,8 +41,9 @@ std::uint64_t BytesBetween(const engine::KvEngine& engine, const std::string& lo
                            const std::string& upper) {
   if (lower >= upper) return 0;
   std::uint64_t bytes = 0;
-  for (const engine::ColumnFamily family : kSizedColumnFamilies) {
-    bytes += engine.ApproximateBytes(family, {.lower = lower, .upper = upper});
+  for (const KeySpace& space : kSizedKeySpaces) {
+    bytes += engine.ApproximateBytes(space.family,
+                                     {.lower = space.From(lower), .upper = space.From(upper)});
   }
   // Raw history counts like the old versions of a transactional key.
   const std::string_view end = upper == codec::DataEndKey("") ? "" : codec::UserKey(upper);
@@ -58,23 +74,28 @@ std::string Midpoint(std::string_view low, std::string_view high) {
   return middle;
 }
 
-// Finds keys of a region in one snapshot, across the column families that count toward its size.
+// Finds keys of a region in one snapshot, across the key spaces that count toward its size. It
+// takes and returns data keys.
 class RegionKeys {
  public:
   RegionKeys(const engine::KvEngine& engine, const engine::Bounds& bounds)
       : snapshot_(engine.GetSnapshot()) {
-    for (const engine::ColumnFamily family : kSizedColumnFamilies) {
-      iterators_.push_back(snapshot_->NewIterator(family, bounds));
+    for (const KeySpace& space : kSizedKeySpaces) {
+      iterators_.emplace_back(
+          space, snapshot_->NewIterator(space.family, {.lower = space.From(bounds.lower),
+                                                       .upper = space.From(bounds.upper)}));
     }
   }
   const engine::Snapshot& snapshot() const { return *snapshot_; }
   // Returns the first key at or after `from`, or nullopt if there is none.
   Result<std::optional<std::string>> FirstAtOrAfter(const std::string& from) {
     std::optional<std::string> lowest;
-    for (const auto& iterator : iterators_) {
-      iterator->Seek(from);
+    for (const auto& [space, iterator] : iterators_) {
+      iterator->Seek(space.From(from));
       RUTILE_RETURN_IF_ERROR(iterator->status());
-      if (iterator->Valid() && (!lowest || iterator->key() < *lowest)) lowest = iterator->key();
+      if (!iterator->Valid()) continue;
+      std::string found = space.ToDataKey(iterator->key());
+      if (!lowest || found < *lowest) lowest = std::move(found);
     }
     return lowest;
   }
@@ -82,17 +103,17 @@ class RegionKeys {
   // string if there is none.
   Result<std::string> LastBefore(const std::string& key) {
     std::string greatest;
-    for (const auto& iterator : iterators_) {
-      iterator->SeekBefore(key);
+    for (const auto& [space, iterator] : iterators_) {
+      iterator->SeekBefore(key.empty() ? key : space.From(key));
       RUTILE_RETURN_IF_ERROR(iterator->status());
-      if (iterator->Valid()) greatest = std::max(greatest, std::string(iterator->key()));
+      if (iterator->Valid()) greatest = std::max(greatest, space.ToDataKey(iterator->key()));
     }
     return greatest;
   }
 
  private:
   const std::unique_ptr<const engine::Snapshot> snapshot_;
-  std::vector<std::unique_ptr<engine::Iterator>> iterators_;
+  std::vector<std::pair<KeySpace, std::unique_ptr<engine::Iterator>>> iterators_;
 };
 
 }  // namespace

@@ -21,6 +21,8 @@ struct ServingConfig {
   // Returns whether all nodes can read records that have a transaction source. An empty function
   // means that they can.
   std::function<bool()> txn_source_enabled = {};
+  // Returns whether all nodes know codec::kExtraRawCfs. An empty function means that they do.
+  std::function<bool()> extra_raw_cfs_enabled = {};
 };
 
 // Returns kInvalidArgument if `context` names another cluster.

@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -33,16 +34,29 @@ void SetRawError(const std::string& text, Response* response) {
   }
 }
 
+// An unknown name yields the default; see CheckRawCf().
+kv::RawCf RawCfOf(std::string_view name) {
+  if (name == "lock") return kv::RawCf::kLock;
+  return name == "write" ? kv::RawCf::kWrite : kv::RawCf::kDefault;
+}
+
+// Returns an error message unless raw requests may use the column family.
+std::optional<std::string> CheckRawCf(const std::string& name, const ServingConfig& config) {
+  if (name == "default") return std::nullopt;
+  if (RawCfOf(name) == kv::RawCf::kDefault || config.api != codec::ApiVersion::kV1) {
+    return "column family '" + name + "' does not hold raw data; use default";
+  }
+  if (!config.extra_raw_cfs_enabled || config.extra_raw_cfs_enabled()) return std::nullopt;
+  return "column family '" + name + "' needs cluster version 7; upgrade all nodes, or use default";
+}
+
 // If the request is invalid, sets the error, runs `done` and returns true.
 template <class Request, class Response>
 bool RejectIfInvalidRaw(const Request& request, const ServingConfig& config, Response* response,
                         RawService::Finished& done) {
   std::optional<std::string> why = ValidateRequest(request, config, codec::KeyMode::kRaw);
   if constexpr (requires { request.cf(); }) {
-    if (const std::string& cf_name = request.cf();
-        !why && !cf_name.empty() && cf_name != "default") {
-      why = "column family '" + cf_name + "' does not hold raw data; use default";
-    }
+    if (!why && !request.cf().empty()) why = CheckRawCf(request.cf(), config);
   }
   if (!why) return false;
   SetRawError(*why, response);
@@ -76,6 +90,18 @@ std::vector<kv::RawRange> RawRangesOf(const auto& request) {
   return ranges;
 }
 
+// A range without an end stops at the start of the next one. Returns nullopt if one is reversed.
+std::optional<std::vector<kv::RawRange>> BatchScanRangesOf(
+    const kvrpcpb::RawBatchScanRequest& request) {
+  std::vector<kv::RawRange> ranges = RawRangesOf(request);
+  for (std::size_t i = 0; i < ranges.size(); ++i) {
+    auto& [start, end] = ranges[i];
+    if (end.empty() && i + 1 < ranges.size()) end = ranges[i + 1].start;
+    if (!end.empty() && (request.reverse() ? start < end : start > end)) return std::nullopt;
+  }
+  return ranges;
+}
+
 template <class Pairs>
 void FillPairs(std::vector<kv::KeyValue> found, Pairs* pairs) {
   pairs->Reserve(static_cast<int>(found.size()));
@@ -105,17 +131,20 @@ void RawService::Get(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetRespo
                                                      } else {
                                                        out->set_not_found(true);
                                                      }
-                                                   }));
+                                                   }),
+           RawCfOf(request.cf()));
 }
 
 void RawService::BatchGet(const kvrpcpb::RawBatchGetRequest& request,
                           kvrpcpb::RawBatchGetResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  raw_.BatchGet(ToHeader(request.context()), ToVector(request.keys()),
-                RawCallback<std::vector<kv::KeyValue>>(
-                    response, std::move(done), [](std::vector<kv::KeyValue> found, auto* out) {
-                      FillPairs(std::move(found), out->mutable_pairs());
-                    }));
+  raw_.BatchGet(
+      ToHeader(request.context()), ToVector(request.keys()),
+      RawCallback<std::vector<kv::KeyValue>>(response, std::move(done),
+                                             [](std::vector<kv::KeyValue> found, auto* out) {
+                                               FillPairs(std::move(found), out->mutable_pairs());
+                                             }),
+      RawCfOf(request.cf()));
 }
 
 void RawService::Put(const kvrpcpb::RawPutRequest& request, kvrpcpb::RawPutResponse* response,
@@ -123,7 +152,8 @@ void RawService::Put(const kvrpcpb::RawPutRequest& request, kvrpcpb::RawPutRespo
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   std::vector<kv::RawPair> pairs;
   pairs.push_back({request.key(), request.value(), request.ttl()});
-  raw_.Put(ToHeader(request.context()), std::move(pairs), RawCallback(response, std::move(done)));
+  raw_.Put(ToHeader(request.context()), std::move(pairs), RawCallback(response, std::move(done)),
+           RawCfOf(request.cf()));
 }
 
 void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
@@ -148,27 +178,29 @@ void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
                                   : request.ttls(request.ttls_size() == 1 ? 0 : i);
     pairs.push_back({request.pairs(i).key(), request.pairs(i).value(), ttl});
   }
-  raw_.Put(ToHeader(request.context()), std::move(pairs), RawCallback(response, std::move(done)));
+  raw_.Put(ToHeader(request.context()), std::move(pairs), RawCallback(response, std::move(done)),
+           RawCfOf(request.cf()));
 }
 
 void RawService::Delete(const kvrpcpb::RawDeleteRequest& request,
                         kvrpcpb::RawDeleteResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  raw_.Delete(ToHeader(request.context()), {request.key()}, RawCallback(response, std::move(done)));
+  raw_.Delete(ToHeader(request.context()), {request.key()}, RawCallback(response, std::move(done)),
+              RawCfOf(request.cf()));
 }
 
 void RawService::BatchDelete(const kvrpcpb::RawBatchDeleteRequest& request,
                              kvrpcpb::RawBatchDeleteResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Delete(ToHeader(request.context()), ToVector(request.keys()),
-              RawCallback(response, std::move(done)));
+              RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
 
 void RawService::DeleteRange(const kvrpcpb::RawDeleteRangeRequest& request,
                              kvrpcpb::RawDeleteRangeResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.DeleteRange(ToHeader(request.context()), request.start_key(), request.end_key(),
-                   RawCallback(response, std::move(done)));
+                   RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
 
 void RawService::ScanInto(const kvrpcpb::RawScanRequest& request,
@@ -178,7 +210,7 @@ void RawService::ScanInto(const kvrpcpb::RawScanRequest& request,
   raw_.Scan(
       ToHeader(request.context()), {{request.start_key(), request.end_key()}},
       {.limit = request.limit(), .key_only = request.key_only(), .reverse = request.reverse()},
-      std::move(sink), RawCallback(response, std::move(done)));
+      std::move(sink), RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
 
 void RawService::Scan(const kvrpcpb::RawScanRequest& request, kvrpcpb::RawScanResponse* response,
@@ -201,22 +233,31 @@ void RawService::EncodedScan(const kvrpcpb::RawScanRequest& request, std::string
 void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,
                            kvrpcpb::RawBatchScanResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  std::optional<std::vector<kv::RawRange>> ranges = BatchScanRangesOf(request);
+  if (!ranges) {
+    SetRawError(
+        "Invalid KeyRanges: a range ends before its start; one without an end key ends at the "
+        "start of the next",
+        response);
+    return done();
+  }
   raw_.Scan(
-      ToHeader(request.context()), RawRangesOf(request),
+      ToHeader(request.context()), *std::move(ranges),
       {.limit = request.each_limit(), .key_only = request.key_only(), .reverse = request.reverse()},
       std::make_unique<MessagePairSink>(response->mutable_kvs()),
-      RawCallback(response, std::move(done)));
+      RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
 
 void RawService::GetKeyTtl(const kvrpcpb::RawGetKeyTTLRequest& request,
                            kvrpcpb::RawGetKeyTTLResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  raw_.GetTtl(
-      ToHeader(request.context()), request.key(),
-      RawCallback<kv::RawTtl>(response, std::move(done), [](const kv::RawTtl& ttl, auto* out) {
-        out->set_not_found(!ttl.found);
-        out->set_ttl(ttl.seconds);
-      }));
+  raw_.GetTtl(ToHeader(request.context()), request.key(),
+              RawCallback<kv::RawTtl>(response, std::move(done),
+                                      [](const kv::RawTtl& ttl, auto* out) {
+                                        out->set_not_found(!ttl.found);
+                                        out->set_ttl(ttl.seconds);
+                                      }),
+              RawCfOf(request.cf()));
 }
 
 void RawService::CompareAndSwap(const kvrpcpb::RawCASRequest& request,
@@ -228,19 +269,25 @@ void RawService::CompareAndSwap(const kvrpcpb::RawCASRequest& request,
                              .ttl_seconds = request.ttl(),
                              .delete_key = request.delete_()};
   if (!request.previous_not_exist()) swap.expected = request.previous_value();
-  raw_.CompareAndSwap(ToHeader(request.context()), std::move(swap),
-                      RawCallback<store::CommandResult>(
-                          response, std::move(done), [](store::CommandResult result, auto* out) {
-                            out->set_succeed(result.swapped);
-                            out->set_previous_not_exist(!result.previous);
-                            if (result.previous)
-                              out->set_previous_value(std::move(*result.previous));
-                          }));
+  raw_.CompareAndSwap(
+      ToHeader(request.context()), std::move(swap),
+      RawCallback<store::CommandResult>(response, std::move(done),
+                                        [](store::CommandResult result, auto* out) {
+                                          out->set_succeed(result.swapped);
+                                          out->set_previous_not_exist(!result.previous);
+                                          if (result.previous)
+                                            out->set_previous_value(std::move(*result.previous));
+                                        }),
+      RawCfOf(request.cf()));
 }
 
 void RawService::Checksum(const kvrpcpb::RawChecksumRequest& request,
                           kvrpcpb::RawChecksumResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  if (request.algorithm() != kvrpcpb::Crc64_Xor) {
+    SetRawError("unknown checksum algorithm; use Crc64_Xor", response);
+    return done();
+  }
   raw_.Checksum(ToHeader(request.context()), RawRangesOf(request),
                 RawCallback<kv::RawChecksum>(response, std::move(done),
                                              [](const kv::RawChecksum& sum, auto* out) {

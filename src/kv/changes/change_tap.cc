@@ -67,6 +67,7 @@ Result<TappedCommand> Summarize(Index index, const store::Command& command,
   TappedCommand tapped{.index = index};
   const bool has_history = command.timestamp != 0 && IsRawWrite(command);
   for (const store::Mutation& mutation : command.mutations) {
+    if (mutation.raw_cf != codec::RawCf::kDefault) continue;
     const bool is_put = mutation.kind == MutationKind::kPut;
     if (mutation.kind == MutationKind::kDeleteRange) {
       tapped.deletes_range = true;
@@ -328,6 +329,7 @@ Status ChangeTap::RecordRaw(Index index, const store::Command& command, store::A
   }
   bool is_transactional = false;
   for (const store::Mutation& mutation : command.mutations) {
+    if (mutation.raw_cf != codec::RawCf::kDefault) continue;
     if (mutation.family != engine::ColumnFamily::kDefault) {
       is_transactional = true;
     } else if (mutation.kind == MutationKind::kDeleteRange) {

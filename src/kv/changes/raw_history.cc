@@ -20,6 +20,7 @@ constexpr std::uint8_t kChangeHasOldValue = 2;
 bool IsRawMutation(const store::Mutation& mutation) {
   using Kind = store::Mutation::Kind;
   return mutation.family == engine::ColumnFamily::kDefault &&
+         mutation.raw_cf == codec::RawCf::kDefault &&
          (mutation.kind == Kind::kPut || mutation.kind == Kind::kDelete ||
           mutation.kind == Kind::kCompareAndSwap || mutation.kind == Kind::kDeleteRange);
 }

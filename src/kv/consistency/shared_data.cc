@@ -23,9 +23,9 @@ std::string PositionAfter(ColumnFamily family, std::string_view key) {
   return std::string(key) + '\0';
 }
 
-bool IsHistoryRange(RegionId region, const store::DataRange& range) {
-  return range.begin.starts_with(codec::kRawHistoryPrefix) ||
-         range.begin == codec::HistoryMetadataKey(region);
+bool IsInEveryRelease(RegionId region, const store::DataRange& range) {
+  return range.begin.starts_with(codec::kDataPrefix) ||
+         (range.family == ColumnFamily::kMeta && range.begin != codec::HistoryMetadataKey(region));
 }
 
 }  // namespace
@@ -64,8 +64,8 @@ Result<std::optional<DataHash>> DataHasher::Resume(std::size_t bytes) {
                                                .upper = range().end,
                                                .is_bulk = true});
       iterator_->Seek({});
-      // Earlier releases lack the ranges of the history, and must get the same hash.
-      if (!IsHistoryRange(region_, range())) result_.hash = result_.hash * 31 + 1;
+      // Earlier releases lack the other ranges, and must get the same hash.
+      if (IsInEveryRelease(region_, range())) result_.hash = result_.hash * 31 + 1;
     }
     for (; iterator_->Valid(); iterator_->Next()) {
       const std::string_view key = iterator_->key(), value = iterator_->value();

@@ -29,28 +29,25 @@ std::optional<store::RegionError> NotInRegion(const store::Region& region, std::
 
 // Returns the part of `range` that lies in the region, as ascending bounds of engine keys, or
 // nullopt if the range does not start in the region.
-std::optional<engine::Bounds> Clip(const store::Region& region, const RawRange& range,
-                                   bool reverse) {
+std::optional<engine::Bounds> Clip(const store::Region& region, const RawRange& range, bool reverse,
+                                   RawCf cf) {
   std::string_view lower = range.start;
   std::string_view upper = range.end;
   if (reverse) std::swap(lower, upper);
   if (!reverse && !region.Contains(lower)) return std::nullopt;
-  if (reverse && ((!upper.empty() && upper <= region.start_key) ||
-                  (!region.end_key.empty() && (upper.empty() || upper > region.end_key)))) {
+  if (reverse &&
+      (upper <= region.start_key || (!region.end_key.empty() && upper > region.end_key))) {
     return std::nullopt;
   }
   if (lower < region.start_key) lower = region.start_key;
   if (!region.end_key.empty() && (upper.empty() || upper > region.end_key)) upper = region.end_key;
-  return engine::Bounds{.lower = codec::DataKey(lower), .upper = codec::DataEndKey(upper)};
+  return engine::Bounds{.lower = codec::DataKey(lower, cf), .upper = codec::DataEndKey(upper, cf)};
 }
 
-Status CheckRange(const RawRange& range, bool reverse) {
-  const std::string& low = reverse ? range.end : range.start;
-  const std::string& high = reverse ? range.start : range.end;
-  if (high.empty() || low < high) return {};
-  return Status(Code::kInvalidArgument,
-                low == high ? "the range is empty: its start and end keys are equal"
-                            : "the range is reversed: its lower bound is above its upper bound");
+void DropEmptyRanges(std::vector<RawRange>& ranges, bool reverse) {
+  std::erase_if(ranges, [reverse](const RawRange& range) {
+    return reverse ? range.start <= range.end : !range.end.empty() && range.start >= range.end;
+  });
 }
 
 // The settings of a RawRangeScanner.
@@ -59,6 +56,7 @@ struct RawScanMode {
   bool is_encoded = false;        // Stored keys are memcomparable-encoded.
   std::uint64_t now_seconds = 0;  // Zero means that the time is unknown.
   bool includes_expired = false;
+  RawCf cf = RawCf::kDefault;
 };
 
 Status MalformedRawKey(std::string_view stored) {
@@ -142,7 +140,8 @@ class RawRangeScanner {
     for (; next_ < ranges_.size(); ++next_, iterator_ = nullptr) {
       if (view.time_slice->IsExhausted()) return std::nullopt;
       if (iterator_ == nullptr) {
-        std::optional<engine::Bounds> bounds = Clip(view.region, ranges_[next_], mode_.reverse);
+        std::optional<engine::Bounds> bounds =
+            Clip(view.region, ranges_[next_], mode_.reverse, mode_.cf);
         if (!bounds)
           return store::RegionError(store::KeyNotInRegionError(view.region, ranges_[next_].start));
         view.time_slice->RecordKey(ranges_[next_].start);
@@ -175,7 +174,8 @@ class RawRangeScanner {
     const std::string_view engine_key = iterator_->key();
     const std::string_view stored = iterator_->value();
     view.time_slice->CountRecord(engine_key.size() + stored.size());
-    if (!mode_.is_encoded && stored.size() > mvcc::kShortValueMaxBytes) {
+    if (!mode_.is_encoded && stored.size() > mvcc::kShortValueMaxBytes &&
+        mode_.cf == RawCf::kDefault) {
       RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, IsTxnValue(view, engine_key, stored));
       if (is_transactional) return Step();
     }
@@ -183,7 +183,7 @@ class RawRangeScanner {
     const bool may_expire = raw.expires_at != 0 && !mode_.includes_expired;
     if (may_expire && mode_.now_seconds == 0) return UnknownTimeError();
     if (!may_expire || raw.IsLive(mode_.now_seconds)) {
-      const std::string_view key = codec::UserKey(engine_key);
+      const std::string_view key = codec::UserKey(engine_key, mode_.cf);
       if (mode_.is_encoded && !decoder_.Decode(key)) return MalformedRawKey(key);
       visit(mode_.is_encoded ? decoder_.decoded() : key, raw.value);
       if (--remaining_ == 0) return {};
@@ -223,10 +223,10 @@ std::uint64_t SecondsUntil(std::uint64_t expires_at, std::uint64_t now_millis) {
 constexpr std::size_t kPairBytes = sizeof(KeyValue);
 
 // Returns the key's value unless it is absent or expired. The result points into `*stored`.
-Result<std::optional<RawValue>> Find(const store::ReadView& view, std::string_view key,
+Result<std::optional<RawValue>> Find(const store::ReadView& view, RawCf cf, std::string_view key,
                                      std::uint64_t now_seconds, std::string* stored) {
   RUTILE_ASSIGN_OR_RETURN(std::optional<std::string> found,
-                          view.snapshot.Get(kFamily, codec::DataKey(key)));
+                          view.snapshot.Get(kFamily, codec::DataKey(key, cf)));
   view.time_slice->RecordKey(key);
   if (!found) return std::optional<RawValue>();
   *stored = std::move(*found);
@@ -300,19 +300,16 @@ std::uint64_t RawKv::ExpiryOf(std::uint64_t ttl_seconds) const {
 }
 
 void RawKv::Get(const store::RequestHeader& header, std::string key,
-                RawDone<std::optional<std::string>> done) {
+                RawDone<std::optional<std::string>> done, RawCf cf) {
   using Reply = RawReply<std::optional<std::string>>;
-  if (Status status = CheckKey(key); !status.ok()) {
-    return Reject(header, std::move(status), std::move(done));
-  }
   Read<std::optional<std::string>>(header, std::move(done),
-                                   [key = EncodeForStorage(std::move(key)),
+                                   [cf, key = EncodeForStorage(std::move(key)),
                                     now = NowSeconds()](const store::ReadView& view) -> Reply {
                                      if (auto error = NotInRegion(view.region, key))
                                        return std::move(*error);
                                      std::string stored;
                                      Result<std::optional<RawValue>> found =
-                                         Find(view, key, now, &stored);
+                                         Find(view, cf, key, now, &stored);
                                      if (!found.ok()) return found.status();
                                      if (!found.value()) return std::optional<std::string>();
                                      view.time_slice->CountRecord(stored.size());
@@ -323,16 +320,11 @@ void RawKv::Get(const store::RequestHeader& header, std::string key,
 }
 
 void RawKv::BatchGet(const store::RequestHeader& header, std::vector<std::string> keys,
-                     RawDone<std::vector<KeyValue>> done) {
+                     RawDone<std::vector<KeyValue>> done, RawCf cf) {
   using Reply = RawReply<std::vector<KeyValue>>;
-  for (const std::string& key : keys) {
-    if (Status status = CheckKey(key); !status.ok()) {
-      return Reject(header, std::move(status), std::move(done));
-    }
-  }
   Read<std::vector<KeyValue>>(
       header, std::move(done),
-      [this, keys = std::move(keys), now = NowSeconds(), next = std::size_t{0},
+      [this, cf, keys = std::move(keys), now = NowSeconds(), next = std::size_t{0},
        pairs =
            std::vector<KeyValue>()](const store::ReadView& view) mutable -> std::optional<Reply> {
         for (; next < keys.size(); ++next) {
@@ -341,7 +333,7 @@ void RawKv::BatchGet(const store::RequestHeader& header, std::vector<std::string
           const std::string at = EncodeForStorage(key);
           if (auto error = NotInRegion(view.region, at)) return std::move(*error);
           std::string stored;
-          Result<std::optional<RawValue>> found = Find(view, at, now, &stored);
+          Result<std::optional<RawValue>> found = Find(view, cf, at, now, &stored);
           if (!found.ok()) return found.status();
           view.time_slice->CountLookup(stored.size());
           if (!found.value()) continue;
@@ -374,7 +366,9 @@ void RawKv::Propose(const store::RequestHeader& header, std::vector<store::Mutat
   hold_.RunOrDefer([this, header, command = std::move(command), reply = std::move(reply),
                     fence = std::move(fence)]() mutable {
     // A range deletion that began without history gets no timestamp, which restarts the history.
-    if (!keeps_history() || command.mutations.front().kind == store::Mutation::Kind::kDeleteRange) {
+    const store::Mutation& first = command.mutations.front();
+    if (!keeps_history() || first.kind == store::Mutation::Kind::kDeleteRange ||
+        first.raw_cf != RawCf::kDefault) {
       return store_.Write(header, std::move(command), std::move(reply));
     }
     timestamped_writes_->Write(header, std::move(command), std::move(reply));
@@ -406,7 +400,8 @@ void RawKv::Write(const store::RequestHeader& header, std::vector<store::Mutatio
                   RawDone<T> done) {
   std::vector<std::string> suspects;
   for (const store::Mutation& mutation : mutations) {
-    if (!IsEncoded() && HasVersionSuffix(mutation.key)) suspects.push_back(mutation.key);
+    if (!IsEncoded() && HasVersionSuffix(mutation.key) && mutation.raw_cf == RawCf::kDefault)
+      suspects.push_back(mutation.key);
   }
   if (suspects.empty() || transactions_ == nullptr) {
     return Propose(header, std::move(mutations), std::move(done));
@@ -442,8 +437,8 @@ void RawKv::Write(const store::RequestHeader& header, std::vector<store::Mutatio
   Read<Done>(pinned, std::move(propose), std::move(check));
 }
 
-void RawKv::Put(const store::RequestHeader& header, std::vector<RawPair> pairs,
-                RawDone<Done> done) {
+void RawKv::Put(const store::RequestHeader& header, std::vector<RawPair> pairs, RawDone<Done> done,
+                RawCf cf) {
   std::vector<store::Mutation> mutations;
   mutations.reserve(pairs.size());
   for (RawPair& pair : pairs) {
@@ -455,6 +450,7 @@ void RawKv::Put(const store::RequestHeader& header, std::vector<RawPair> pairs,
     }
     mutations.push_back({.kind = store::Mutation::Kind::kPut,
                          .family = kFamily,
+                         .raw_cf = cf,
                          .key = EncodeForStorage(std::move(pair.key)),
                          .value = EncodeRawValue(pair.value, ExpiryOf(pair.ttl_seconds))});
   }
@@ -463,7 +459,7 @@ void RawKv::Put(const store::RequestHeader& header, std::vector<RawPair> pairs,
 }
 
 void RawKv::Delete(const store::RequestHeader& header, std::vector<std::string> keys,
-                   RawDone<Done> done) {
+                   RawDone<Done> done, RawCf cf) {
   std::vector<store::Mutation> mutations;
   mutations.reserve(keys.size());
   for (std::string& key : keys) {
@@ -472,6 +468,7 @@ void RawKv::Delete(const store::RequestHeader& header, std::vector<std::string> 
     }
     mutations.push_back({.kind = store::Mutation::Kind::kDelete,
                          .family = kFamily,
+                         .raw_cf = cf,
                          .key = EncodeForStorage(std::move(key))});
   }
   if (mutations.empty()) return done(Done{});
@@ -608,17 +605,29 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
 };
 
 void RawKv::DeleteRange(const store::RequestHeader& header, std::string start, std::string end,
-                        RawDone<Done> done) {
-  if (Status status = CheckRange({start, end}, false); !status.ok()) {
-    return Reject(header, std::move(status), std::move(done));
+                        RawDone<Done> done, RawCf cf) {
+  if (!end.empty() && start >= end) {
+    const char* why = start == end
+                          ? "the range is empty: its start and end keys are equal"
+                          : "the range is reversed: its lower bound is above its upper bound";
+    return Reject(header, Status(Code::kInvalidArgument, why), std::move(done));
   }
   KeyRange range{.lower = EncodeForStorage(std::move(start)),
                  .upper = EncodeForStorage(std::move(end))};
+  if (cf != RawCf::kDefault) {
+    return Propose(header,
+                   {{.kind = store::Mutation::Kind::kDeleteRange,
+                     .raw_cf = cf,
+                     .key = range.lower,
+                     .value = range.upper}},
+                   std::move(done));
+  }
   std::make_shared<RangeDeletion>(*this, header, std::move(range), std::move(done))->Start();
 }
 
 void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> ranges,
-                 RawScanOptions options, std::unique_ptr<RawPairSink> sink, RawDone<Done> done) {
+                 RawScanOptions options, std::unique_ptr<RawPairSink> sink, RawDone<Done> done,
+                 RawCf cf) {
   RawPairSink& pairs = *sink;
   // The read can also fail between time slices, where only this callback learns of it.
   RawDone<Done> finish = [sink = std::move(sink),
@@ -634,12 +643,9 @@ void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> range
                            options.limit, limits_.max_scan_limit)),
         std::move(finish));
   }
-  // A reversed range yields no pairs instead of an error, because clients do not check scan
-  // responses for errors.
-  std::erase_if(ranges,
-                [&](const RawRange& range) { return !CheckRange(range, options.reverse).ok(); });
+  DropEmptyRanges(ranges, options.reverse);
   const RawScanMode mode{
-      .reverse = options.reverse, .is_encoded = IsEncoded(), .now_seconds = NowSeconds()};
+      .reverse = options.reverse, .is_encoded = IsEncoded(), .now_seconds = NowSeconds(), .cf = cf};
   Read<Done>(header, std::move(finish),
              [scanner = RawRangeScanner(EncodeForStorage(std::move(ranges)), options.limit, mode),
               key_only = options.key_only, &pairs](const store::ReadView& view) mutable {
@@ -654,18 +660,16 @@ void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> range
              });
 }
 
-void RawKv::GetTtl(const store::RequestHeader& header, std::string key, RawDone<RawTtl> done) {
+void RawKv::GetTtl(const store::RequestHeader& header, std::string key, RawDone<RawTtl> done,
+                   RawCf cf) {
   using Reply = RawReply<RawTtl>;
-  if (Status status = CheckKey(key); !status.ok()) {
-    return Reject(header, std::move(status), std::move(done));
-  }
   Read<RawTtl>(header, std::move(done),
-               [key = EncodeForStorage(std::move(key)),
+               [cf, key = EncodeForStorage(std::move(key)),
                 now = clock_.IsWallTimeKnown() ? clock_.WallMillis()
                                                : 0](const store::ReadView& view) -> Reply {
                  if (auto error = NotInRegion(view.region, key)) return std::move(*error);
                  std::string stored;
-                 Result<std::optional<RawValue>> found = Find(view, key, now / 1000, &stored);
+                 Result<std::optional<RawValue>> found = Find(view, cf, key, now / 1000, &stored);
                  if (!found.ok()) return found.status();
                  if (!found.value()) return RawTtl{};
                  const std::uint64_t expires_at = found.value()->expires_at;
@@ -675,7 +679,7 @@ void RawKv::GetTtl(const store::RequestHeader& header, std::string key, RawDone<
 }
 
 void RawKv::CompareAndSwap(const store::RequestHeader& header, RawCompareAndSwap request,
-                           RawDone<store::CommandResult> done) {
+                           RawDone<store::CommandResult> done, RawCf cf) {
   Status status =
       request.delete_key ? CheckKey(request.key) : CheckValue(request.key, request.value);
   if (status.ok() && !clock_.IsWallTimeKnown()) status = UnknownTimeError();
@@ -683,6 +687,7 @@ void RawKv::CompareAndSwap(const store::RequestHeader& header, RawCompareAndSwap
   std::vector<store::Mutation> mutations;
   mutations.push_back({.kind = store::Mutation::Kind::kCompareAndSwap,
                        .family = kFamily,
+                       .raw_cf = cf,
                        .key = EncodeForStorage(std::move(request.key)),
                        .value = EncodeRawValue(request.value, ExpiryOf(request.ttl_seconds)),
                        .expected = std::move(request.expected),
@@ -693,11 +698,7 @@ void RawKv::CompareAndSwap(const store::RequestHeader& header, RawCompareAndSwap
 void RawKv::Checksum(const store::RequestHeader& header, std::vector<RawRange> ranges,
                      RawDone<RawChecksum> done) {
   using Reply = RawReply<RawChecksum>;
-  for (const RawRange& range : ranges) {
-    if (Status status = CheckRange(range, false); !status.ok()) {
-      return Reject(header, std::move(status), std::move(done));
-    }
-  }
+  DropEmptyRanges(ranges, /*reverse=*/false);
   const RawScanMode mode{.is_encoded = IsEncoded(), .now_seconds = NowSeconds()};
   Read<RawChecksum>(
       header, std::move(done),

@@ -16,6 +16,7 @@
 #include "base/status.h"
 #include "base/task.h"
 #include "codec/api_version.h"
+#include "codec/keys.h"
 #include "env/env.h"
 #include "kv/bulk/write_hold.h"
 #include "store/region/region_error.h"
@@ -25,6 +26,8 @@ namespace rutile::kv {
 
 class TimestampedWrites;
 class TxnScheduler;
+
+using codec::RawCf;
 
 // The node's limits on raw requests.
 struct RawLimits {
@@ -54,7 +57,7 @@ struct RawPair {
 };
 
 // The range of a scan, as the protocol defines it. A forward scan covers [start, end), and a
-// reverse scan covers [end, start) in descending order. An empty boundary means unbounded.
+// reverse scan covers [end, start) in descending order. An empty `end` means unbounded.
 struct RawRange {
   std::string start = {};
   std::string end = {};
@@ -110,6 +113,7 @@ struct Done {};
 // and range boundaries are in raw mode.
 //
 // In API V1, the long values of transactions lie between the raw keys. No raw write touches them.
+// The column families other than RawCf::kDefault hold nothing else, and have no history.
 //
 // Thread-safe. `done` runs exactly once, possibly before the call returns.
 class RawKv {
@@ -127,26 +131,29 @@ class RawKv {
         transactions_(transactions) {}
 
   void Get(const store::RequestHeader& header, std::string key,
-           RawDone<std::optional<std::string>> done);
+           RawDone<std::optional<std::string>> done, RawCf cf = RawCf::kDefault);
   // Returns the keys that exist, in request order.
   void BatchGet(const store::RequestHeader& header, std::vector<std::string> keys,
-                RawDone<std::vector<KeyValue>> done);
-  void Put(const store::RequestHeader& header, std::vector<RawPair> pairs, RawDone<Done> done);
-  void Delete(const store::RequestHeader& header, std::vector<std::string> keys,
-              RawDone<Done> done);
+                RawDone<std::vector<KeyValue>> done, RawCf cf = RawCf::kDefault);
+  void Put(const store::RequestHeader& header, std::vector<RawPair> pairs, RawDone<Done> done,
+           RawCf cf = RawCf::kDefault);
+  void Delete(const store::RequestHeader& header, std::vector<std::string> keys, RawDone<Done> done,
+              RawCf cf = RawCf::kDefault);
   // Deletes [start, end), which must lie in the region. With history, or among transactional keys,
   // it deletes key by key, which is not atomic, and fails with Undetermined if it has deleted only
   // a part.
   void DeleteRange(const store::RequestHeader& header, std::string start, std::string end,
-                   RawDone<Done> done);
+                   RawDone<Done> done, RawCf cf = RawCf::kDefault);
   // Scans the ranges in order, each clipped to the region and limited to `options.limit` pairs. A
   // range whose boundaries are in the wrong order is empty. When `done` runs, `sink` has all the
   // pairs, or none if the scan has failed.
   void Scan(const store::RequestHeader& header, std::vector<RawRange> ranges,
-            RawScanOptions options, std::unique_ptr<RawPairSink> sink, RawDone<Done> done);
-  void GetTtl(const store::RequestHeader& header, std::string key, RawDone<RawTtl> done);
+            RawScanOptions options, std::unique_ptr<RawPairSink> sink, RawDone<Done> done,
+            RawCf cf = RawCf::kDefault);
+  void GetTtl(const store::RequestHeader& header, std::string key, RawDone<RawTtl> done,
+              RawCf cf = RawCf::kDefault);
   void CompareAndSwap(const store::RequestHeader& header, RawCompareAndSwap request,
-                      RawDone<store::CommandResult> done);
+                      RawDone<store::CommandResult> done, RawCf cf = RawCf::kDefault);
   void Checksum(const store::RequestHeader& header, std::vector<RawRange> ranges,
                 RawDone<RawChecksum> done);
 

@@ -31,6 +31,8 @@ inline constexpr std::uint64_t kStoreLabels = 7;
 inline constexpr std::uint64_t kClockErrors = 7;
 // The same version adds Raft entries above kLargeEntryBytes.
 inline constexpr std::uint64_t kLargeEntries = 7;
+// The same version adds raw keys in the column families `lock` and `write`.
+inline constexpr std::uint64_t kRawColumnFamilies = 7;
 inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version

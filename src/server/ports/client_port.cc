@@ -42,20 +42,19 @@ rpc::Methods ClientPort::CreateServices(const ServerOptions& options) {
 void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* methods) {
   node::Node& node = deps_.node;
   const node::Identity& identity = membership_.identity();
-  const auto shares_locks = [&node] {
-    return node.placement().View()->cluster_version >= placement::cluster_version::kSplits;
-  };
-  const auto records_sources = [&node] {
-    return node.placement().View()->cluster_version >= placement::cluster_version::kChangeFeeds;
+  const auto from_version = [&node](std::uint64_t version) {
+    return [&node, version] { return node.placement().View()->cluster_version >= version; };
   };
   const auto split = [&node](const store::RequestHeader& header, std::vector<std::string> keys,
                              store::SplitDone done) {
     node.splitter().Split(header, std::move(keys), std::move(done));
   };
-  const rpc::ServingConfig served{.cluster = identity.cluster,
-                                  .api = identity.api,
-                                  .shared_locks_enabled = shares_locks,
-                                  .txn_source_enabled = records_sources};
+  const rpc::ServingConfig served{
+      .cluster = identity.cluster,
+      .api = identity.api,
+      .shared_locks_enabled = from_version(placement::cluster_version::kSplits),
+      .txn_source_enabled = from_version(placement::cluster_version::kChangeFeeds),
+      .extra_raw_cfs_enabled = from_version(placement::cluster_version::kRawColumnFamilies)};
   raw_ = std::make_unique<rpc::RawService>(node.raw(), served);
   raw_->Register(methods);
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);

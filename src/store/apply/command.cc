@@ -15,6 +15,14 @@ constexpr std::uint8_t kTimestampedCommandFormat = 4;
 constexpr std::uint8_t kIsImport = 1;
 constexpr std::uint8_t kHasExpected = 1;
 constexpr std::uint8_t kSwapDeletes = 2;
+// These follow the values of engine::ColumnFamily.
+constexpr std::uint8_t kRawLockFamily = 4;
+constexpr std::uint8_t kRawWriteFamily = 5;
+
+std::uint8_t EncodeFamily(const Mutation& mutation) {
+  if (mutation.raw_cf == codec::RawCf::kDefault) return static_cast<std::uint8_t>(mutation.family);
+  return mutation.raw_cf == codec::RawCf::kLock ? kRawLockFamily : kRawWriteFamily;
+}
 
 }  // namespace
 
@@ -43,7 +51,7 @@ std::string EncodeCommand(const Command& command) {
   codec::PutVarint(&out, command.mutations.size());
   for (const Mutation& mutation : command.mutations) {
     codec::PutFixed8(&out, static_cast<std::uint8_t>(mutation.kind));
-    codec::PutFixed8(&out, static_cast<std::uint8_t>(mutation.family));
+    codec::PutFixed8(&out, EncodeFamily(mutation));
     codec::PutBytes(&out, mutation.key);
     if (mutation.kind != Mutation::Kind::kDelete) codec::PutBytes(&out, mutation.value);
     if (mutation.kind != Mutation::Kind::kCompareAndSwap) continue;
@@ -77,11 +85,15 @@ Result<Command> DecodeCommand(std::string_view bytes) {
     Mutation mutation;
     const std::uint8_t kind = reader.Fixed8();
     const std::uint8_t family = reader.Fixed8();
-    if (kind < 1 || kind > 9 || family >= engine::kAllColumnFamilies.size()) {
+    if (kind < 1 || kind > 9 || family > kRawWriteFamily) {
       return Status(Code::kCorruption, "command: unknown mutation");
     }
     mutation.kind = static_cast<Mutation::Kind>(kind);
-    mutation.family = static_cast<engine::ColumnFamily>(family);
+    if (family < kRawLockFamily) {
+      mutation.family = static_cast<engine::ColumnFamily>(family);
+    } else {
+      mutation.raw_cf = family == kRawLockFamily ? codec::RawCf::kLock : codec::RawCf::kWrite;
+    }
     mutation.key = reader.Bytes();
     if (mutation.kind != Mutation::Kind::kDelete) mutation.value = reader.Bytes();
     if (mutation.kind == Mutation::Kind::kCompareAndSwap) {

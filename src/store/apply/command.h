@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "codec/keys.h"
 #include "engine/kv_engine.h"
 #include "store/region/region.h"
 
@@ -38,6 +39,7 @@ struct Mutation {
   };
   Kind kind = Kind::kPut;
   engine::ColumnFamily family = engine::ColumnFamily::kDefault;
+  codec::RawCf raw_cf = codec::RawCf::kDefault;  // Any other value requires the default `family`.
   std::string key = {};
   std::string value = {};
   // The remaining fields are used only by kCompareAndSwap.

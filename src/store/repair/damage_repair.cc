@@ -17,19 +17,20 @@ constexpr Duration kRepairRetryInterval = Milliseconds(200);
 // A damaged replica asks for a new confirmation every second.
 constexpr Duration kConfirmationLifetime = Seconds(5);
 
-// Converts an exclusive upper bound from an engine key to a user key.
-std::string UserEndOf(const std::string& end) {
-  return end >= codec::DataEndKey("") ? std::string() : std::string(codec::UserKey(end));
-}
-
 // Returns the user keys whose raw history or data may lie in the engine keys [begin, end).
 std::vector<KeyRange> UserKeysBetween(const std::string& begin, const std::string& end) {
   std::vector<KeyRange> ranges;
   if (auto keys = codec::UserKeysOfRawHistory(begin, end)) ranges.push_back(*std::move(keys));
-  const std::string first = std::max(begin, codec::DataKey(""));
-  if (first < end && first < codec::DataEndKey("")) {
-    ranges.push_back({std::string(codec::UserKey(first)), UserEndOf(end)});
-  }
+  const auto add = [&](codec::RawCf cf) {
+    const std::string first = std::max(begin, codec::DataKey("", cf));
+    const std::string last = codec::DataEndKey("", cf);
+    if (first >= end || first >= last) return;
+    ranges.push_back({std::string(codec::UserKey(first, cf)),
+                      std::string(end >= last ? "" : codec::UserKey(end, cf))});
+  };
+  add(codec::RawCf::kDefault);
+  // A range that begins in the raw history is in the write CF, which has no other raw keys.
+  if (!begin.starts_with(codec::kRawHistoryPrefix)) std::ranges::for_each(codec::kExtraRawCfs, add);
   return ranges;
 }
 
@@ -48,6 +49,10 @@ std::vector<DataRange> UserDataOf(const Region& region) {
   }
   ranges.push_back({engine::ColumnFamily::kWrite, codec::RawHistoryStartKey(region.start_key),
                     codec::RawHistoryEndKey(region.end_key)});
+  for (const codec::RawCf cf : codec::kExtraRawCfs) {
+    ranges.push_back({engine::ColumnFamily::kDefault, codec::DataKey(region.start_key, cf),
+                      codec::DataEndKey(region.end_key, cf)});
+  }
   return ranges;
 }
 

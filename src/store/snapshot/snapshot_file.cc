@@ -199,11 +199,10 @@ Status SnapshotFileWriter::AppendToFile(std::string_view block) {
 
 Status SnapshotFileWriter::AppendRecordToSst(engine::ColumnFamily family, std::string_view key,
                                              std::string_view value) {
-  // Raw history follows the data keys of its column family, but sorts far before them.
-  const bool is_history = key.starts_with(codec::kRawHistoryPrefix);
-  if (sst_writer_ != nullptr &&
-      (sst_bytes_ >= kTargetSstBytes || ssts_.back().file.family != family ||
-       sst_has_history_ != is_history)) {
+  // Raw history and the extra raw column families follow the data keys, but sort far before them.
+  const std::string_view prefix = key.substr(0, 1);
+  if (sst_writer_ != nullptr && (sst_bytes_ >= kTargetSstBytes ||
+                                 ssts_.back().file.family != family || sst_prefix_ != prefix)) {
     RUTILE_RETURN_IF_ERROR(FinishSst());
   }
   if (sst_writer_ == nullptr) {
@@ -211,7 +210,7 @@ Status SnapshotFileWriter::AppendRecordToSst(engine::ColumnFamily family, std::s
         {.file = {.family = family, .path = SstPath(path_ + kUnfinishedSuffix, ssts_.size())}});
     RUTILE_ASSIGN_OR_RETURN(sst_writer_, engine_.NewSstWriter(ssts_.back().file));
     sst_bytes_ = 0;
-    sst_has_history_ = is_history;
+    sst_prefix_ = prefix;
   }
   ++ssts_.back().records;
   sst_bytes_ += key.size() + value.size();

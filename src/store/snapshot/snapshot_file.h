@@ -124,7 +124,7 @@ class SnapshotFileWriter {
   std::vector<SnapshotSst> ssts_;
   std::unique_ptr<engine::SstWriter> sst_writer_;  // Writes the last of `ssts_`. Null between SSTs.
   std::uint64_t sst_bytes_ = 0;
-  bool sst_has_history_ = false;  // The last SST holds raw history instead of data keys.
+  std::string sst_prefix_;  // The first byte of all keys in the last SST.
 };
 
 }  // namespace rutile::store
