@@ -134,8 +134,10 @@ rutile_test(api
     tikv/api_version_test.cc
     tikv/batch_service_test.cc
     tikv/pair_sinks_test.cc
+    tikv/raw_service_test.cc
     tikv/store_service_test.cc
     txn/dead_transaction_test.cc
+    txn/read_responses_test.cc
     txn/shared_lock_test.cc
     txn/txn_assertion_test.cc
     txn/txn_context_test.cc

@@ -66,5 +66,11 @@ TEST(KeysDeathTest, UserKeyRequiresADataKey) {
   EXPECT_DEATH(UserKey(""), "check failed");
 }
 
+TEST(RawCfKeys, EachColumnFamilyHasAPrefix) {
+  EXPECT_EQ(DataKey("k", RawCf::kLock), "xk");
+  EXPECT_EQ(DataKey("k", RawCf::kWrite), "yk");
+  EXPECT_EQ(DataEndKey("", RawCf::kWrite), DataKey(""));
+}
+
 }  // namespace
 }  // namespace rutile::codec

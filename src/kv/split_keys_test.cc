@@ -91,5 +91,13 @@ TEST_F(SplitKeys, AnUnsplittableRegionHasNoSplitKeys) {
   EXPECT_TRUE(Split({.id = RegionId(2), .start_key = "u"}, 1).empty());
 }
 
+TEST_F(SplitKeys, EveryRawColumnFamilyCounts) {
+  for (const char* key : {"a", "b"})
+    Put(engine::ColumnFamily::kDefault, codec::DataKey(key, codec::RawCf::kWrite), 1000);
+  for (const char* key : {"c", "d"})
+    Put(engine::ColumnFamily::kDefault, codec::DataKey(key, codec::RawCf::kLock), 1000);
+  EXPECT_EQ(Split(region_, 1900), std::vector<std::string>{"c"});
+}
+
 }  // namespace
 }  // namespace rutile::kv

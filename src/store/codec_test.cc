@@ -259,5 +259,14 @@ TEST(PeerMessageLimits, TooManyPeersAreRejected) {
   EXPECT_FALSE(DecodePeerMessage(Encode(chunk)).ok());
 }
 
+TEST(CommandCodec, TheExtraRawColumnFamiliesAreFourAndFive) {
+  const Command command{
+      .mutations = {{.kind = Mutation::Kind::kDelete, .raw_cf = codec::RawCf::kLock, .key = "k"},
+                    {.kind = Mutation::Kind::kDelete, .raw_cf = codec::RawCf::kWrite, .key = "k"}}};
+  const std::string bytes("\1\0\0\0\2\2\4\1k\2\5\1k", 13);
+  EXPECT_EQ(EncodeCommand(command), bytes);
+  EXPECT_EQ(EncodeCommand(DecodeCommand(bytes).value()), bytes);
+}
+
 }  // namespace
 }  // namespace rutile::store

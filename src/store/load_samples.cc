@@ -18,6 +18,9 @@ constexpr Duration kWriteCostPerByte{15};
 
 void LoadSamples::AddRead(RegionId region, std::string key, std::size_t bytes,
                           Duration engine_time) {
+  // A read may name a key of any size.
+  constexpr std::size_t kMaxKeyBytes = std::size_t{64} << 10;
+  if (key.size() > kMaxKeyBytes) return;
   MutexLock lock(mutex_);
   Add({.region = region,
        .key = std::move(key),

@@ -191,7 +191,7 @@ TEST_F(BatchTest, AScanRespondsWithEachPairOnceOrWithOnlyAnError) {
   Command misrouted = Scan("zpairs", 5);
   misrouted.mutable_rawscan()->mutable_context()->set_region_id(999);
   Command invalid = Scan("zpairs", 5);
-  invalid.mutable_rawscan()->set_cf("lock");
+  invalid.mutable_rawscan()->set_cf("raft");
   Send({Scan("zpairs", 5), Scan("zq", 5), misrouted, invalid});
   const std::vector<CommandResponse> responses = Receive(4);
   const kvrpcpb::RawScanResponse& found = responses[0].rawscan();
@@ -202,6 +202,16 @@ TEST_F(BatchTest, AScanRespondsWithEachPairOnceOrWithOnlyAnError) {
   EXPECT_TRUE(responses[2].rawscan().region_error().has_region_not_found());
   ASSERT_EQ(responses[3].rawscan().kvs_size(), 1);
   EXPECT_THAT(responses[3].rawscan().kvs(0).error().abort(), HasSubstr("column family"));
+}
+
+TEST_F(BatchTest, ACommandForAnotherClusterEndsTheStream) {
+  Serve();
+  Command foreign = Put("foreign", 1);
+  foreign.mutable_rawput()->mutable_context()->set_cluster_id(99);
+  Send({foreign, Get("foreign")});
+  const Status status = client_->closed.Take();
+  EXPECT_EQ(status.code(), Code::kInvalidArgument);
+  EXPECT_THAT(status.ToString(), HasSubstr("mismatch cluster id"));
 }
 
 TEST_F(BatchTest, AScanOfMoreThanSixtyFourMebibytesIsAnsweredBesideSmallCalls) {

@@ -100,6 +100,20 @@ TEST_F(CoprocessorCalls, ARequestWithoutATimestampUsesThatOfItsPlan) {
   EXPECT_EQ(plans::FormatResponse(RunQuery(request).data()), "10 ");
 }
 
+TEST_F(CoprocessorCalls, RcCheckTsFailsAtALaterLockOrVersionThatTheQueryNeeds) {
+  Write(Keys(10), plans::RowOf(1, ""));
+  coprocessor::Request request = RequestOf(Sum());
+  request.mutable_context()->set_isolation_level(kvrpcpb::RCCheckTS);
+  Write({plans::RowKey(8)}, plans::RowOf(2, ""));
+  EXPECT_THAT(RunQuery(request).other_error(), ::testing::HasSubstr("write conflict"));
+  SetRange(request.mutable_ranges(0), 8, 9);
+  EXPECT_THAT(RunQuery(request).other_error(), ::testing::HasSubstr("write conflict"));
+  SetRange(request.mutable_ranges(0), 0, 8);
+  EXPECT_EQ(plans::FormatResponse(RunQuery(request).data()), "8 ");
+  Must(Await(&kv::TxnKv::Prewrite, Puts({plans::RowKey(5)}, plans::RowOf(3, ""), Now())));
+  EXPECT_THAT(RunQuery(request).other_error(), ::testing::HasSubstr("write conflict"));
+}
+
 TEST_F(CoprocessorCalls, TheResponseCountsTheKeysAndVersionsThatWereRead) {
   const std::string small = plans::RowOf(1, ""), large = plans::RowOf(2, std::string(1000, 'v'));
   Write(Keys(11), small);

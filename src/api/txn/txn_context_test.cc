@@ -103,13 +103,13 @@ TEST_F(TxnContextTest, ReadCommittedIgnoresLocks) {
 
 TEST_F(TxnContextTest, AnUnsupportedIsolationLevelIsRejected) {
   const Change check = [](kvrpcpb::Context* context) {
-    context->set_isolation_level(kvrpcpb::RCCheckTS);
+    context->set_isolation_level(static_cast<kvrpcpb::IsolationLevel>(3));
   };
-  EXPECT_THAT(Get(check), HasSubstr("isolation level 2"));
+  EXPECT_THAT(Get(check), HasSubstr("isolation level 3"));
   kvrpcpb::ScanRequest scan;
   scan.set_limit(1);
   EXPECT_THAT(Call(&TxnService::Scan, With(scan, check)).error().abort(),
-              HasSubstr("isolation level 2"));
+              HasSubstr("isolation level 3"));
 }
 
 TEST_F(TxnContextTest, ReadsSucceedAtEveryPriorityWithinTheTimeLimit) {

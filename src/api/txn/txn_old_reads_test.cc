@@ -73,6 +73,7 @@ TEST_F(TxnOldReadsTest, TheErrorIsInTheResponseAndInThePairs) {
   ExpectGcErrorAlsoInPairs(Call(&TxnService::Scan, scan));
   scan.set_reverse(true);
   ExpectGcErrorAlsoInPairs(Call(&TxnService::Scan, scan));
+  EXPECT_TRUE(Get(key, 0).not_found()) << "no version is needed to answer at timestamp zero";
 }
 
 }  // namespace

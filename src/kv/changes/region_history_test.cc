@@ -280,5 +280,13 @@ TEST_F(RegionHistoryTest, HistoryCountsTowardTheSizeAndLeavesSplitKeysUnencoded)
               ElementsAre(::testing::AnyOf("b", "c")));
 }
 
+TEST_F(RegionHistoryTest, AWriteToAnExtraRawColumnFamilyIsHashedAndKeepsTheHistory) {
+  Apply(10, {RawPut("a", "1")});
+  const auto before = HashOf(machine_->Ranges(region_)).records;
+  Apply(0, {{.raw_cf = codec::RawCf::kLock, .key = "a", .value = EncodeRawValue("2", 0)}});
+  EXPECT_EQ(Stored().raw_since, mvcc::Timestamp(10));
+  EXPECT_EQ(HashOf(machine_->Ranges(region_)).records, before + 1);
+}
+
 }  // namespace
 }  // namespace rutile::kv

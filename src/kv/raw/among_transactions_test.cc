@@ -178,5 +178,30 @@ TEST_F(RawAmongTransactions, WritesAtTheKeyOfAValueAreRefused) {
   EXPECT_EQ(Outcome(), "done");
 }
 
+TEST_F(RawAmongTransactions, DamageInTheExtraColumnFamiliesIsRepairedFromASnapshot) {
+  Write({key_}, long_value_);
+  const std::string key = StartKeyOf(0) + "raw";
+  for (const RawCf cf : codec::kExtraRawCfs) {
+    // These values are large enough for a snapshot with SSTs.
+    raw_->Put(Header(), {{key, std::string(900'000, 'v')}}, Reply(), cf);
+    ASSERT_EQ(Outcome(), "done");
+  }
+  auto& follower = processes_[(leader_ + 1) % kStores];
+  for (const RawCf last : {RawCf::kLock, RawCf::kDefault}) {
+    world_.RunFor(Seconds(1));
+    follower.damage->push_back({.first = codec::DataKey(key, RawCf::kLock),
+                                .last = codec::DataKey(key, last),
+                                .what = "a bad block"});
+    world_.RunFor(Seconds(40));
+    EXPECT_TRUE(follower.damage->empty());
+    EXPECT_TRUE(follower.engine->LostRanges().empty());
+    for (const RawCf cf : codec::kExtraRawCfs) {
+      const auto stored =
+          follower.engine->Get(engine::ColumnFamily::kDefault, codec::DataKey(key, cf));
+      EXPECT_TRUE(stored.ok() && stored.value());
+    }
+  }
+}
+
 }  // namespace
 }  // namespace rutile::kv

@@ -161,5 +161,15 @@ TEST_F(FollowerReads, WorkAcrossLeaderChanges) {
   }
 }
 
+TEST_F(FollowerReads, AFollowerReportsANewerRecordToAReadThatMustBeTheLatest) {
+  const Timestamp before = Now();
+  Write({Key("a")}, "1");
+  std::optional<TxnReply<mvcc::ReadResult>> reply;
+  follower().Get(FromFollower(), Key("a"), {.at = before, .must_be_latest = true},
+                 [&](TxnReply<mvcc::ReadResult> read) { reply = std::move(read); });
+  ASSERT_TRUE(world_.RunUntil([&] { return reply.has_value(); }, Seconds(10)));
+  EXPECT_TRUE(std::holds_alternative<mvcc::NewerRecord>(std::get<mvcc::ReadResult>(*reply)));
+}
+
 }  // namespace
 }  // namespace rutile::kv

@@ -136,8 +136,10 @@ TEST_F(TxnAsyncTest, ReadersSeeTheLocksOfUnappliedPrewrites) {
               ElementsAre("a=0", "b=0", "d=0"));
   EXPECT_THAT(scan({.start = Key("f"), .end = Key("b"), .limit = 3, .reverse = true}, now),
               ElementsAre("e locked", "d=0", "c locked"));
-  EXPECT_THAT(scan({.limit = 9, .reverse = true}, now),
+  EXPECT_THAT(scan({.start = KeyOf(1), .limit = 9, .reverse = true}, now),
               ElementsAre("e locked", "d=0", "c locked", "b locked", "a=0"));
+  kv().BatchGet(Header(), {Key("a"), Key("b")}, {.at = before, .must_be_latest = true}, record);
+  EXPECT_THAT(seen, ElementsAre("a=0", "b locked"));
   kv().BatchGet(Header(), {Key("d"), Key("c"), Key("a")}, {.at = now}, record);
   EXPECT_THAT(seen, ElementsAre("d=0", "c locked", "a=0"));
   // A reader that bypasses a transaction ignores its in-memory locks.

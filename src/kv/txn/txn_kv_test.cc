@@ -55,7 +55,7 @@ TEST_F(TxnKvTest, AScanShowsPairsAndLocksOfItsRange) {
 TEST_F(TxnKvTest, AReverseScanShowsTheLastFirst) {
   Write({Key("a"), Key("b"), Key("d")}, "1");
   Must(Await(&TxnKv::Prewrite, Puts({Key("c"), Key("e")}, "2", Now())));
-  EXPECT_THAT(Show(Scan({.limit = 10, .reverse = true})),
+  EXPECT_THAT(Show(Scan({.start = KeyOf(1), .limit = 10, .reverse = true})),
               ElementsAre("e locked", "d=1", "c locked", "b=1", "a=1"));
   EXPECT_THAT(
       Show(Scan(
@@ -75,11 +75,12 @@ TEST_F(TxnKvTest, AScanStaysWithinItsRegion) {
   const auto reversed = ElementsAre("z=1", "=1");
   EXPECT_THAT(Show(Scan({.start = Key(""), .limit = 10})), both);
   EXPECT_THAT(Show(Scan({.start = Key(""), .end = KeyOf(2), .limit = 10})), both);
-  EXPECT_THAT(Show(Scan({.limit = 10, .reverse = true})), reversed);
+  EXPECT_THAT(Show(Scan({.limit = 9, .reverse = true})), IsEmpty());
   EXPECT_THAT(Show(Scan({.start = KeyOf(1), .limit = 10, .reverse = true})), reversed);
   EXPECT_THAT(Show(Scan({.start = KeyOf(1), .end = "0", .limit = 10, .reverse = true})), reversed);
   // The lower bound is above the region, so all keys of the range belong to other regions.
-  EXPECT_THAT(Show(Scan({.end = KeyOf(2), .limit = 10, .reverse = true})), IsEmpty());
+  EXPECT_THAT(Show(Scan({.start = KeyOf(1), .end = KeyOf(2), .limit = 10, .reverse = true})),
+              IsEmpty());
 }
 
 TEST_F(TxnKvTest, AScanThatDoesNotBeginInItsRegionIsRefused) {
@@ -99,7 +100,7 @@ TEST_F(TxnKvTest, ASampleHasTheFirstAndEveryNthPairAndAllLocks) {
   EXPECT_THAT(Show(Scan({.start = Key("a"), .limit = 10, .sample_step = 1})), all);
   EXPECT_THAT(Show(Scan({.start = Key("a"), .limit = 10, .sample_step = 3})),
               ElementsAre("a=1", "c locked", "e=1"));
-  EXPECT_THAT(Show(Scan({.limit = 10, .reverse = true, .sample_step = 2})),
+  EXPECT_THAT(Show(Scan({.start = KeyOf(1), .limit = 10, .reverse = true, .sample_step = 2})),
               ElementsAre("f=1", "d=1", "c locked", "a=1"));
   // The limit applies to the returned items.
   EXPECT_THAT(Show(Scan({.start = Key("a"), .limit = 3, .sample_step = 2})),
@@ -127,7 +128,7 @@ TEST_F(TxnKvTest, AReadReturnsTheCommitTimestamp) {
   kv().BatchGet(Header(), {Key("b"), Key("x")}, {.at = Now()}, items);
   world_.RunFor(Seconds(1));
   items(Scan({.start = Key("a"), .limit = 1}));
-  items(Scan({.limit = 1, .key_only = true, .reverse = true}));
+  items(Scan({.start = KeyOf(1), .limit = 1, .key_only = true, .reverse = true}));
   EXPECT_THAT(commits, ElementsAre(commit, commit, commit, commit));
 }
 
@@ -297,7 +298,6 @@ TEST_F(TxnKvTest, RejectsInvalidRequests) {
                                                                 .start_ts = Timestamp(9),
                                                                 .commit_ts = Timestamp(9)})),
               HasSubstr("not after its start"));
-  EXPECT_THAT(Read(Key("a"), Timestamp()), HasSubstr("timestamp zero"));
   // This key is in another region.
   EXPECT_THAT(Read(KeyOf(1), Now()), HasSubstr("not in region"));
   const auto outside = Await(&TxnKv::Prewrite, Puts({KeyOf(1)}, "x", Now()));
@@ -540,6 +540,16 @@ TEST_F(Counters, NothingIsLostWhileLeadersChange) {
     for (const auto& [counter, count] : marks)
       EXPECT_EQ(std::to_string(count), Read(counter, Now()));
   }
+}
+
+TEST_F(TxnKvTest, ALockScanWithoutALimitIsNotShortenedToTheMaximumLimit) {
+  Must(Await(&TxnKv::Prewrite, Puts({Key("a"), Key("b"), Key("c")}, "1", Now())));
+  kv().SetLimits({.max_scan_limit = 2});
+  std::size_t locks = 0;
+  kv().ScanLocks(Header(), {.latest = Now()},
+                 [&](const auto& reply) { locks = std::get<0>(reply).size(); });
+  world_.RunFor(Seconds(1));
+  EXPECT_EQ(locks, 3U);
 }
 
 }  // namespace

@@ -183,8 +183,8 @@ func TestOtherClusterIsRefused(t *testing.T) {
 	c.ClusterId++
 	answer, err := l.tikv.RawPut(callContext(t),
 		&kvrpcpb.RawPutRequest{Context: c, Key: key(t, "k"), Value: []byte("v")})
-	if err == nil && answer.RegionError == nil && answer.Error == "" {
-		t.Error("a put meant for another cluster was taken")
+	if status.Code(err) != codes.InvalidArgument {
+		t.Errorf("a put meant for another cluster: %v, %v", answer, err)
 	}
 	expect(t, key(t, "k"), nil)
 	c.ClusterId = 0 // What clients send that do not know the field.

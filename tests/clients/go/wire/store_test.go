@@ -165,7 +165,7 @@ func TestReversedRanges(t *testing.T) {
 	}
 	batch, err := l.tikv.RawBatchScan(callContext(t), &kvrpcpb.RawBatchScanRequest{
 		Context: l.context(), Ranges: reversed, EachLimit: 10})
-	if err != nil || batch.RegionError != nil || len(batch.Kvs) != 0 {
+	if err != nil || batch.RegionError != nil || len(batch.Kvs) != 1 || batch.Kvs[0].Error == nil {
 		t.Errorf("batch scan: %v, %v", batch, err)
 	}
 	sum, err := l.tikv.RawChecksum(callContext(t),
