@@ -31,6 +31,7 @@ class CoprocessorReader : public std::enable_shared_from_this<CoprocessorReader>
     request.set_start_ts(rest_.at.value());
     request.set_paging_size(rest_.page_rows);
     request.add_ranges();
+    if (rest_.must_be_latest) request.mutable_context()->set_isolation_level(kvrpcpb::RCCheckTS);
     request.mutable_context()->set_stale_read(core_->txn_options().follower_reads);
     for (const client::Timestamp start : bypassed_) {
       request.mutable_context()->add_resolved_locks(start.value());

@@ -19,6 +19,7 @@ namespace rutile::sim {
 // A DAG request for a range of keys, which may span regions.
 struct CoprocessorRead {
   client::Timestamp at = {};
+  bool must_be_latest = false;  // Reads at the isolation level RCCheckTS.
   std::string plan = {};
   KeyRange range = {};  // It must have an upper bound.
   bool is_descending = false;

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "api/testing/coprocessor_cache.h"
@@ -38,6 +39,7 @@ struct SqlWorkload::Query {
   Duration invoked = {};
   std::size_t imported_rows = 0;  // The rows that had been imported when it began.
   TableRows rows = {};
+  bool has_read_totals = false;
 };
 
 SqlWorkload::SqlWorkload(World& world, Cluster& cluster, std::size_t clients,
@@ -139,19 +141,31 @@ Status SqlWorkload::CheckRows(Query& query) {
 void SqlWorkload::ReadTotals(const std::shared_ptr<Query>& query) {
   query->read.plan = PlanOfTotals();
   query->read.is_descending = false;
-  RunCoprocessorRead(core_, query->read, [this, query](const PartialResults& results) {
-    Status status = results.status();
-    RowTotals totals;
-    for (std::size_t i = 0; status.ok() && i < results.value().size(); ++i) {
-      status = AddTotals(results.value()[i], &totals);
-    }
-    if (const RowTotals expected = TotalsOf(query->rows); status.ok() && totals != expected) {
-      status = Status(Code::kCorruption,
-                      fmt::format("COUNT and SUM are {} and {} instead of {} and {}", totals.count,
-                                  totals.sum, expected.count, expected.sum));
-    }
-    EndQuery(*query, status);
-  });
+  // Some queries try the timestamp of an earlier one first. If RCCheckTS lets that succeed, it must
+  // see the rows that were just read.
+  CoprocessorRead read = query->read;
+  if (!std::exchange(query->has_read_totals, true) && query->table == SqlTable::kTransactional &&
+      history_.size() % 3 == 0) {
+    read.at = std::min(read.at, client::Timestamp(history_[history_.size() - 2].start));
+    read.must_be_latest = true;
+  }
+  RunCoprocessorRead(
+      core_, read,
+      [this, query, may_conflict = read.must_be_latest](const PartialResults& results) {
+        Status status = results.status();
+        if (may_conflict && status.message().starts_with("write conflict"))
+          return ReadTotals(query);
+        RowTotals totals;
+        for (std::size_t i = 0; status.ok() && i < results.value().size(); ++i) {
+          status = AddTotals(results.value()[i], &totals);
+        }
+        if (const RowTotals expected = TotalsOf(query->rows); status.ok() && totals != expected) {
+          status = Status(Code::kCorruption,
+                          fmt::format("COUNT and SUM are {} and {} instead of {} and {}",
+                                      totals.count, totals.sum, expected.count, expected.sum));
+        }
+        EndQuery(*query, status);
+      });
 }
 
 void SqlWorkload::EndQuery(const Query& query, const Status& status) {

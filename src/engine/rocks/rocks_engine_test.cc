@@ -100,6 +100,26 @@ TEST(RocksStatistics, CompactionDebtBelongsToItsColumnFamily) {
   EXPECT_EQ(StatisticOf(*engine, "lock_pending_compaction_bytes"), 0U);
 }
 
+TEST(RocksSnapshots, ABulkSnapshotDoesNotFillTheBlockCache) {
+  TemporaryDirectory directory;
+  const auto engine = OpenRocksEngine({.directory = directory.path()}).value();
+  constexpr std::size_t kBytes = 100'000;
+  const std::string key = "key-12345678";
+  WriteBatch batch;
+  batch.Put(ColumnFamily::kWrite, key, std::string(kBytes, 'v'));
+  ASSERT_TRUE(engine->Write(batch).ok());
+  ASSERT_TRUE(engine->Flush().ok());
+  const std::uint64_t before = StatisticOf(*engine, "block_cache_bytes");
+  const auto cached_after_reading = [&](const Snapshot& snapshot) {
+    EXPECT_TRUE(snapshot.Get(ColumnFamily::kWrite, key).value());
+    snapshot.NewIterator(ColumnFamily::kWrite, {})->Seek(key);
+    snapshot.NewVersionCursor()->Seek(key);
+    return StatisticOf(*engine, "block_cache_bytes");
+  };
+  EXPECT_LT(cached_after_reading(*engine->GetBulkSnapshot()), before + kBytes);
+  EXPECT_GE(cached_after_reading(*engine->GetSnapshot()), before + kBytes);
+}
+
 TEST(RocksIterators, SkipSstsWithoutNewerVersions) {
   TemporaryDirectory directory;
   const auto engine =

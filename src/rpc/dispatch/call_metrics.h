@@ -19,6 +19,7 @@ namespace rutile::rpc {
 namespace grpc_code {
 inline constexpr int kOk = 0;
 inline constexpr int kCanceled = 1;
+inline constexpr int kInvalidArgument = 3;
 inline constexpr int kPermissionDenied = 7;
 inline constexpr int kResourceExhausted = 8;
 inline constexpr int kUnimplemented = 12;
