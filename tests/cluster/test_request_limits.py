@@ -38,7 +38,7 @@ LOCK = {'mutations': {'key': b'k'}, 'primary_lock': b'k', 'start_version': 10, '
 # where a request has one. The test then makes each string as long, and each list as full, as a message allows.
 METHODS = {
     TIKV + 'KvGet': {**KEY, 'version': 9},
-    TIKV + 'KvScan': {'version': 9, 'limit': 100_000},
+    TIKV + 'KvScan': {'version': 9, 'limit': 2**32 - 1},
     TIKV + 'KvBatchGet': {**KEYS, 'version': 9},
     TIKV + 'KvBufferBatchGet': {**KEYS, 'version': 9},
     TIKV + 'KvPrewrite': {**LOCK, 'use_async_commit': 1},
@@ -67,7 +67,7 @@ METHODS = {
     TIKV + 'RawBatchPut': {'pairs': KEY},
     TIKV + 'RawDelete': KEY,
     TIKV + 'RawBatchDelete': KEYS,
-    TIKV + 'RawScan': {'limit': 100_000},
+    TIKV + 'RawScan': {'limit': 2**32 - 1},
     TIKV + 'RawBatchScan': {'each_limit': 1},
     TIKV + 'RawDeleteRange': RANGE,
     TIKV + 'RawGetKeyTTL': KEY,
@@ -293,10 +293,12 @@ class Amplification(CappedNodeTest):
         self.start()
         self.call(TIKV + 'RawPut', key=b'raw', value=LARGE_VALUE)
         self.assert_refused(b'fewer', TIKV + 'RawBatchGet', keys=(b'raw', 2000))
-        self.assert_refused(b'fewer', TIKV + 'RawBatchScan', ranges=({'start_key': b'raw'}, 2000), each_limit=1)
+        self.assert_refused(b'fewer', TIKV + 'RawBatchScan', each_limit=1,
+                            ranges=({'start_key': b'raw', 'end_key': b'rax'}, 2000))
         self.call(TIKV + 'KvFlush', mutations={**KEY, 'value': LARGE_VALUE}, primary_key=b'k', start_ts=10,
                   generation=1)
-        self.assert_refused(b'fewer', TIKV + 'KvBufferBatchGet', keys=(b'k', 2000), version=10)
+        flushed = self.call(TIKV + 'KvBufferBatchGet', keys=(b'k', 2000), version=10)
+        self.assertEqual(flushed.size // len(LARGE_VALUE), 1)
         self.call(TIKV + 'KvCommit', **KEYS, start_version=10, commit_version=12)
         self.assert_refused(b'fewer', TIKV + 'KvBatchGet', keys=(b'k', 2000), version=20)
         self.assert_healthy()
