@@ -57,15 +57,22 @@ rutile_library(cop
     expr/node_factory.cc
     expr/numeric/arithmetic.cc
     expr/numeric/math.cc
+    expr/regexp/alphabet.cc
+    expr/regexp/classes.cc
+    expr/regexp/dfa.cc
+    expr/regexp/nfa.cc
+    expr/regexp/pattern_parser.cc
+    expr/regexp/regexp.cc
+    expr/regexp/regexp_functions.cc
+    expr/regexp/scanner.cc
+    expr/regexp/set_parser.cc
+    expr/regexp/tree.cc
     expr/signatures.cc
     expr/string/charsets.cc
     expr/string/concatenation.cc
     expr/string/hashes.cc
     expr/string/matching.cc
     expr/string/radix.cc
-    expr/string/regexp.cc
-    expr/string/regexp_functions.cc
-    expr/string/regexp_syntax.cc
     expr/string/results.cc
     expr/string/substrings.cc
     expr/string/transforms.cc
@@ -91,7 +98,7 @@ rutile_library(cop
     types/time_zone.cc
     types/vector.cc
   DEPS base codec codec_crc env crypto engine mvcc proto
-  LIBS ${CCTZ} ${FARMHASH} ${GMP} ${RE2} ICU::uc ICU::data ZLIB::ZLIB)
+  LIBS ${CCTZ} ${FARMHASH} ${GMP} ICU::uc ICU::data ZLIB::ZLIB)
 
 rutile_test(cop
   SOURCES
@@ -103,6 +110,7 @@ rutile_test(cop
     expr/golden_test.cc
     expr/json/json_test.cc
     expr/numeric/numeric_test.cc
+    expr/regexp/regexp_test.cc
     expr/string/strings_test.cc
     expr/tikv_edge_cases_test.cc
     expr/time/time_test.cc
@@ -111,4 +119,5 @@ rutile_test(cop
     testing/tikv_rules.cc
     types/date_time_test.cc
     types/decimal_test.cc
-  DEPS base codec crypto cop proto testing)
+  DEPS base codec crypto cop proto testing
+  LIBS ${RE2})

@@ -157,13 +157,15 @@ inline Int128 Widen(std::int64_t bits, const FieldType& type) {
   return type.is_unsigned ? Int128{static_cast<std::uint64_t>(bits)} : Int128{bits};
 }
 
-// Compares two values of `type`. REQUIRES: type.has_order().
+// Compares two values of `type` in their sort order. REQUIRES: type.has_order().
 template <class T>
 std::partial_ordering CompareValues(const T& a, const T& b, const FieldType& type) {
   if constexpr (std::is_same_v<T, std::int64_t>) {
     return Widen(a, type) <=> Widen(b, type);
   } else if constexpr (std::is_same_v<T, StringRef>) {
     return type.collation.Compare(a, b);
+  } else if constexpr (std::is_same_v<T, Json>) {
+    return CompareForSorting(a, b);
   } else {
     return a <=> b;
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <cfloat>
 #include <cmath>
 #include <cstring>
 
@@ -11,9 +12,6 @@
 
 namespace rutile::cop {
 namespace {
-
-// TiDB limits documents to 100 levels, but some of its functions wrap a value without checking.
-constexpr int kMaxStoredJsonDepth = 400;
 
 template <class Number>
 Number LoadJsonField(std::string_view body, std::size_t offset) {
@@ -64,7 +62,7 @@ bool IsWellFormed(const Json& json, int depth) {
   if (body.empty()) return false;
   if (json.type() == JsonType::kLiteral) return static_cast<std::uint8_t>(body.front()) <= 2;
   if (!json.is_container()) return true;
-  if (depth > kMaxStoredJsonDepth || body.size() < Json::kHeaderBytes) return false;
+  if (depth > Json::kMaxDepth || body.size() < Json::kHeaderBytes) return false;
   const std::size_t count = json.size();
   std::size_t end = ValueEntryOffset(json, count);  // The end of what has been checked.
   if (end > body.size()) return false;
@@ -135,24 +133,52 @@ Int128 IntegerOfJson(const Json& json) {
   return static_cast<std::int64_t>(json.bits());
 }
 
-std::partial_ordering CompareJsonNumbers(const Json& a, const Json& b) {
+enum class JsonOrder : std::uint8_t { kTikv, kTidb };
+
+std::partial_ordering CompareJson(const Json& a, const Json& b, JsonOrder rules);
+
+std::partial_ordering CompareJsonNumbers(const Json& a, const Json& b, JsonOrder rules) {
   const int doubles = int{a.type() == JsonType::kDouble} + int{b.type() == JsonType::kDouble};
   if (doubles == 0) return IntegerOfJson(a) <=> IntegerOfJson(b);
-  constexpr double kTolerance = 1e-8;
-  const bool is_close = doubles == 1 && std::abs(a.ToDouble() - b.ToDouble()) < kTolerance;
+  const double distance = std::abs(a.ToDouble() - b.ToDouble());
+  const bool is_close =
+      rules == JsonOrder::kTikv ? distance < DBL_EPSILON : doubles == 1 && distance < 1e-8;
   return is_close ? std::partial_ordering::equivalent : a.ToDouble() <=> b.ToDouble();
 }
 
 // Arrays are ordered by their elements first, and objects by their sizes first.
-std::partial_ordering CompareJsonContainers(const Json& a, const Json& b) {
+std::partial_ordering CompareJsonContainers(const Json& a, const Json& b, JsonOrder rules) {
+  if (a.is_object() && rules == JsonOrder::kTikv) return a.body() <=> b.body();
   const std::size_t common =
       a.is_object() && a.size() != b.size() ? 0 : std::min(a.size(), b.size());
   for (std::size_t i = 0; i < common; ++i) {
     if (a.is_object() && a.key(i) != b.key(i)) return a.key(i) <=> b.key(i);
-    const std::partial_ordering order = a.element(i) <=> b.element(i);
+    const std::partial_ordering order = CompareJson(a.element(i), b.element(i), rules);
     if (std::is_neq(order)) return order;
   }
   return a.size() <=> b.size();
+}
+
+std::partial_ordering CompareJson(const Json& a, const Json& b, JsonOrder rules) {
+  const JsonRank rank = RankOf(a);
+  const bool ignores_rank =
+      rules == JsonOrder::kTikv && a.type() == JsonType::kOpaque && b.type() == JsonType::kOpaque;
+  if (rank != RankOf(b) && !ignores_rank) return rank <=> RankOf(b);
+  switch (rank) {
+    case JsonRank::kNull:
+    case JsonRank::kBoolean: return a.is_true() <=> b.is_true();
+    case JsonRank::kNumber: return CompareJsonNumbers(a, b, rules);
+    case JsonRank::kObject:
+    case JsonRank::kArray: return CompareJsonContainers(a, b, rules);
+    case JsonRank::kDate:
+    case JsonRank::kDateTime: return a.bits() >> 4 <=> b.bits() >> 4;
+    case JsonRank::kTime: return IntegerOfJson(a) <=> IntegerOfJson(b);
+    case JsonRank::kString:
+    case JsonRank::kOpaque:
+    case JsonRank::kBit:
+    case JsonRank::kBlob: break;
+  }
+  return a.string() <=> b.string();
 }
 
 }  // namespace
@@ -243,23 +269,11 @@ void Json::AppendGroupKey(std::string* out) const {
 }
 
 std::partial_ordering operator<=>(const Json& a, const Json& b) {
-  const JsonRank rank = RankOf(a);
-  if (rank != RankOf(b)) return rank <=> RankOf(b);
-  switch (rank) {
-    case JsonRank::kNull:
-    case JsonRank::kBoolean: return a.is_true() <=> b.is_true();
-    case JsonRank::kNumber: return CompareJsonNumbers(a, b);
-    case JsonRank::kObject:
-    case JsonRank::kArray: return CompareJsonContainers(a, b);
-    case JsonRank::kDate:
-    case JsonRank::kDateTime: return a.bits() >> 4 <=> b.bits() >> 4;
-    case JsonRank::kTime: return IntegerOfJson(a) <=> IntegerOfJson(b);
-    case JsonRank::kString:
-    case JsonRank::kOpaque:
-    case JsonRank::kBit:
-    case JsonRank::kBlob: break;
-  }
-  return a.string() <=> b.string();
+  return CompareJson(a, b, JsonOrder::kTikv);
+}
+
+std::partial_ordering CompareForSorting(const Json& a, const Json& b) {
+  return CompareJson(a, b, JsonOrder::kTidb);
 }
 
 }  // namespace rutile::cop

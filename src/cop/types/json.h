@@ -35,6 +35,8 @@ enum class JsonType : std::uint8_t {
 // It is immutable and does not own its bytes, which are usually in an Arena.
 class Json {
  public:
+  // This many arrays and objects may be nested, which bounds recursion. TiDB stores about 100.
+  static constexpr int kMaxDepth = 400;
   static constexpr std::size_t kHeaderBytes = 8;
   static constexpr std::size_t kKeyEntryBytes = 6;    // An offset and a length.
   static constexpr std::size_t kValueEntryBytes = 5;  // A type code, and an offset or a literal.
@@ -83,10 +85,13 @@ class Json {
   // long as the body.
   void AppendGroupKey(std::string* out) const;
 
-  // Values of different types are ordered by their types, except for numbers. As in TiDB, an
-  // integer equals every double within 1e-8 of it.
+  // Values of different types are ordered by their types, except for numbers. As in TiKV, a double
+  // equals every number within 2^-52 of it, and objects compare by their bytes.
   friend std::partial_ordering operator<=>(const Json& a, const Json& b);
   friend bool operator==(const Json& a, const Json& b) { return std::is_eq(a <=> b); }
+  // Compares as TiDB does. Sorting needs this order, because TiDB merges the results of regions by
+  // it.
+  friend std::partial_ordering CompareForSorting(const Json& a, const Json& b);
 
  private:
   JsonType type_ = JsonType::kLiteral;

@@ -43,14 +43,6 @@ void WriteAsElements(const Json& json, JsonWriter& writer) {
   json.is_array() ? WriteChildren(json, writer) : writer.Add(json);
 }
 
-std::optional<Json> WithAppended(const Json& document, const Json& target, const Json& value,
-                                 JsonWriter& writer) {
-  return WithContainer(document, target, JsonType::kArray, writer, [&] {
-    WriteAsElements(target, writer);
-    writer.Add(value);
-  });
-}
-
 // Adds an object for the union of the keys of `a` and `b`. For each key, it calls `combine` with
 // the key and both values, of which one may be absent. A value that is not an object has no keys.
 template <class Combine>
@@ -103,7 +95,12 @@ std::optional<Json> InsertJson(const Json& document, const JsonPath& path, const
   const std::optional<Json> parent = path.FindParent(document);
   const JsonLeg& leg = path.legs().back();
   if (!parent || (leg.is_member() && !parent->is_object())) return document;
-  if (!leg.is_member()) return WithAppended(document, *parent, value, writer);
+  if (!leg.is_member()) {
+    return WithContainer(document, *parent, JsonType::kArray, writer, [&] {
+      WriteAsElements(*parent, writer);
+      writer.Add(value);
+    });
+  }
   return WithContainer(document, *parent, JsonType::kObject, writer, [&] {
     WriteChildren(*parent, writer);
     writer.AddKey(leg.key);
@@ -127,7 +124,11 @@ std::optional<Json> SetJson(const Json& document, const JsonPath& path, const Js
 std::optional<Json> AppendJson(const Json& document, const JsonPath& path, const Json& value,
                                JsonWriter& writer) {
   const std::optional<Json> target = path.Find(document);
-  return target ? WithAppended(document, *target, value, writer) : document;
+  if (!target) return document;
+  return WithContainer(document, *target, JsonType::kArray, writer, [&] {
+    WriteAsElements(*target, writer);
+    WriteAsElements(value, writer);
+  });
 }
 
 std::optional<Json> RemoveJson(const Json& document, const JsonPath& path, JsonWriter& writer) {

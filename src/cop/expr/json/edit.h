@@ -19,6 +19,7 @@ std::optional<Json> ReplaceJson(const Json& document, const JsonPath& path, cons
 std::optional<Json> SetJson(const Json& document, const JsonPath& path, const Json& value,
                             JsonWriter& writer);
 // Appends to the array at `path`. Any other value there first becomes an array of one element.
+// As in TiKV, a `value` that is an array contributes its elements.
 std::optional<Json> AppendJson(const Json& document, const JsonPath& path, const Json& value,
                                JsonWriter& writer);
 // REQUIRES: the path has a leg.

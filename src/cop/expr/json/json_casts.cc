@@ -1,6 +1,4 @@
 // The CAST functions to and from JSON.
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -13,7 +11,6 @@
 #include "cop/expr/json/printer.h"
 #include "cop/expr/signatures.h"
 #include "cop/expr/time/conversions.h"
-#include "cop/types/ascii.h"
 
 namespace rutile::cop {
 namespace {
@@ -32,8 +29,7 @@ Json JsonOfBits(const Function& call, JsonType type, std::uint64_t bits) {
 std::optional<Json> CastIntAsJson(const Function& call, const Int& bits) {
   const FieldType& from = call.argument_type(0);
   if (from.is_boolean) return Json::Boolean(bits != 0);
-  const bool is_unsigned = from.is_unsigned || from.sql == SqlType::kYear;
-  return JsonOfBits(call, is_unsigned ? JsonType::kUnsigned : JsonType::kInt,
+  return JsonOfBits(call, from.is_unsigned ? JsonType::kUnsigned : JsonType::kInt,
                     static_cast<std::uint64_t>(bits));
 }
 
@@ -49,8 +45,7 @@ std::optional<Json> CastTimeAsJson(const Function& call, const DateTime& time) {
   JsonType type = JsonType::kDateTime;
   if (time.type() == SqlType::kDate) type = JsonType::kDate;
   if (time.type() == SqlType::kTimestamp) type = JsonType::kTimestamp;
-  // The lowest four bits hold the type and the fsp, which JSON does not keep there.
-  return JsonOfBits(call, type, time.bits() >> 4 << 4);
+  return JsonOfBits(call, type, time.bits());
 }
 
 std::optional<Json> CastDurationAsJson(const Function& call, const Duration& duration) {
@@ -79,10 +74,11 @@ std::optional<Json> CastStringAsJson(JsonRow& row) {
 
 std::optional<Json> CastJsonAsJson(const Function& /*call*/, const Json& json) { return json; }
 
+// As in TiKV, the length of the result type is ignored.
 std::optional<StringRef> CastJsonAsString(JsonRow& row) {
   const std::optional<Json> json = row.argument<Json>(0);
   if (!json) return std::nullopt;
-  return TruncateString(row.call(), row.context().CopyString(row.Print(*json)));
+  return row.context().CopyString(row.Print(*json));
 }
 
 bool IsJsonDate(const Json& json) {
@@ -98,25 +94,23 @@ std::nullopt_t RejectJson(const Function& call, std::string_view type, const Jso
 }
 
 // Returns the number for any value but a double or a string. What is neither an integer nor a
-// boolean is reported, and becomes zero.
+// literal is reported, and becomes zero.
 Int128 JsonToInteger(const Function& call, std::string_view type, const Json& json) {
   if (json.type() == JsonType::kInt) return static_cast<Int>(json.bits());
   if (json.type() == JsonType::kUnsigned) return json.bits();
-  if (json.type() != JsonType::kLiteral || json.is_null()) RejectJson(call, type, json);
+  if (json.type() != JsonType::kLiteral) RejectJson(call, type, json);
   return BoolToInt(json.is_true());
 }
 
-// Unlike a cast of a SQL string, this rounds a fraction. The first character decides whether the
-// range is signed, and the result keeps its bits whatever the target type is.
-Int JsonStringToInt(std::string_view given, Context& context) {
-  const bool is_signed = given.size() > 1 && given.front() == '-';
+// Unlike a cast of a SQL string, this rounds a fraction.
+Int JsonStringToInt(std::string_view given, bool is_signed, Context& context) {
   const std::string_view text = TrimSpace(given);
   const Decimal::Outcome parsed = Decimal::Parse(text);
   // The text is checked as that of a real.
   if (parsed.loss != Decimal::Loss::kOverflow) ParseReal(text, context);
   const Int128 whole = parsed.value.Rounded(0).ToInteger();
-  const Int128 nearest =
-      is_signed ? std::max<Int128>(whole, INT64_MIN) : std::clamp<Int128>(whole, 0, UINT64_MAX);
+  const Int128 nearest = is_signed ? std::clamp<Int128>(whole, INT64_MIN, INT64_MAX)
+                                   : std::clamp<Int128>(whole, 0, UINT64_MAX);
   if (nearest != whole) {
     context.HandleTruncation(SqlError::OutOfRange(is_signed ? "BIGINT" : "BIGINT UNSIGNED", text));
   }
@@ -125,17 +119,10 @@ Int JsonStringToInt(std::string_view given, Context& context) {
 
 std::optional<Int> CastJsonAsInt(const Function& call, const Json& json) {
   if (json.type() == JsonType::kDouble) return CastRealAsInt(call, json.ToDouble());
-  if (json.type() == JsonType::kString) return JsonStringToInt(json.string(), call.context());
-  const Int128 whole = JsonToInteger(call, "INTEGER", json);
-  Int128 kept = call.type().is_unsigned ? whole : std::min<Int128>(whole, INT64_MAX);
-  if (call.type().is_unsigned && call.context().session().clamps_negative_to_unsigned()) {
-    kept = std::max<Int128>(whole, 0);
+  if (json.type() == JsonType::kString) {
+    return JsonStringToInt(json.string(), !call.type().is_unsigned, call.context());
   }
-  if (kept != whole) {
-    call.context().HandleTruncation(
-        {.code = 1690, .message = fmt::format("constant {} overflows bigint", whole)});
-  }
-  return static_cast<Int>(kept);
+  return static_cast<Int>(JsonToInteger(call, "INTEGER", json));
 }
 
 std::optional<double> CastJsonAsReal(const Function& call, const Json& json) {
@@ -144,26 +131,25 @@ std::optional<double> CastJsonAsReal(const Function& call, const Json& json) {
   return static_cast<double>(JsonToInteger(call, "FLOAT", json));
 }
 
-// Unlike a cast of a SQL string, this has a code of its own for a number that loses its end.
-std::optional<Decimal> JsonTextToDecimal(const Function& call, std::string_view text) {
-  const Decimal::Outcome parsed = Decimal::Parse(TrimSpace(text));
-  const std::size_t digit = text.find_first_not_of(" \t+-.");
-  const bool has_number = digit < text.size() && ascii::IsDigit(text[digit]);
-  if (parsed.loss != Decimal::Loss::kTruncated || !has_number)
-    return CastStringAsDecimal(call, text);
-  // TiDB does not fill in this message.
-  call.context().HandleTruncation(
-      {.code = 1265, .message = "Data truncated for column '%s' at row %d"});
-  return CastDecimalAsDecimal(call, parsed.value);
-}
-
+// As in TiKV, an integer goes through a double, and a string with any fault becomes zero.
 std::optional<Decimal> CastJsonAsDecimal(const Function& call, const Json& json) {
-  if (json.type() == JsonType::kDouble) return JsonTextToDecimal(call, FormatReal(json.ToDouble()));
-  if (json.type() == JsonType::kString) return JsonTextToDecimal(call, json.string());
-  return CastDecimalAsDecimal(call, Decimal(JsonToInteger(call, "DECIMAL", json)));
+  if (json.type() != JsonType::kString) {
+    return CastStringAsDecimal(call, FormatReal(*CastJsonAsReal(call, json)));
+  }
+  const std::optional<Decimal::Outcome> parsed = ParseDecimal(json.string());
+  if (parsed && parsed->loss == Decimal::Loss::kNone)
+    return CastDecimalAsDecimal(call, parsed->value);
+  call.context().HandleTruncation(
+      {.code = 1105, .message = SqlError::Truncated("DECIMAL", json.string()).message});
+  return CastDecimalAsDecimal(call, Decimal());
 }
 
-// In this cast and the next, a datetime is not rounded to the precision of the result type.
+// TiKV replaces the escape sequences in a string once more before it parses a time.
+StringRef TimeTextOfJson(const Json& json, Context& context) {
+  return UnescapeJson(json.string(), context.arena()).value_or(json.string());
+}
+
+// A datetime is not rounded to the precision of the result type.
 std::optional<DateTime> CastJsonAsTime(const Function& call, const Json& json) {
   const FieldType& type = call.type();
   if (IsJsonDate(json)) {
@@ -175,20 +161,17 @@ std::optional<DateTime> CastJsonAsTime(const Function& call, const Json& json) {
   if (json.type() != JsonType::kString) {
     return RejectJson(call, type.sql == SqlType::kDate ? "date" : "datetime", json);
   }
-  const std::optional<StringRef> text = UnquoteJson(json.string(), call.context());
-  return text ? StringToDateTime(*text, type, call.context()) : std::nullopt;
+  return StringToDateTime(TimeTextOfJson(json, call.context()), type, call.context());
 }
 
 std::optional<Duration> CastJsonAsDuration(const Function& call, const Json& json) {
   const int fsp = call.type().scale;
   if (json.type() == JsonType::kDuration) return DurationOfJson(json);
   if (IsJsonDate(json)) {
-    return DateTime(CivilOfJson(json), SqlType::kDateTime, fsp).time_of_day();
+    return RoundDuration(DateTime(CivilOfJson(json), SqlType::kDateTime, fsp).time_of_day(), fsp);
   }
   if (json.type() != JsonType::kString) return RejectJson(call, "time", json);
-  const std::optional<StringRef> text = UnquoteJson(json.string(), call.context());
-  if (!text) return std::nullopt;
-  return StringToDuration(*text, fsp, call.context()).value_or(Duration());
+  return StringToDuration(TimeTextOfJson(json, call.context()), fsp, call.context());
 }
 
 }  // namespace

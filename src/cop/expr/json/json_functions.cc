@@ -1,21 +1,27 @@
-// The JSON functions. As in TiDB, paths are parsed from left to right, and only while no argument
+// The JSON functions. As in TiKV, paths are parsed from left to right, and only while no argument
 // before them is NULL.
 #include "cop/expr/json/edit.h"
 #include "cop/expr/json/json_function.h"
 #include "cop/expr/json/parser.h"
 #include "cop/expr/signatures.h"
+#include "cop/expr/string/results.h"
 
 namespace rutile::cop {
 namespace {
 
-// Returns the first argument if it is not NULL and all paths, at every `step`th argument after it,
-// are valid.
-std::optional<Json> DocumentWithPaths(JsonRow& row, std::size_t step) {
-  const std::optional<Json> document = row.argument<Json>(0);
-  for (std::size_t i = 1; document && i < row.size(); i += step) {
-    if (!row.ParsePath(i)) return std::nullopt;
+// Parses every `step`th argument after the first as a path. Returns false if one is NULL or
+// invalid.
+bool ParseJsonPaths(JsonRow& row, std::size_t step) {
+  for (std::size_t i = 1; i < row.size(); i += step) {
+    if (!row.ParsePath(i)) return false;
   }
-  return document;
+  return true;
+}
+
+// Returns the first argument if it is not NULL and all others are valid paths.
+std::optional<Json> DocumentWithPaths(JsonRow& row) {
+  const std::optional<Json> document = row.argument<Json>(0);
+  return document && ParseJsonPaths(row, 1) ? document : std::nullopt;
 }
 
 // Fails the statement and returns false if `path` may select several values.
@@ -32,7 +38,7 @@ std::optional<Json> DocumentAtPath(JsonRow& row, std::size_t index) {
   const std::optional<Json> document = row.argument<Json>(0);
   if (!document || index == row.size()) return document;
   const JsonPath& path = row.paths()[index];
-  if (!row.ParsePath(index) || !RequireSinglePath(path, row.context())) return std::nullopt;
+  if (!row.ParsePath(index) || path.has_wildcard()) return std::nullopt;
   return path.Extract(*document, row.writer());
 }
 
@@ -52,19 +58,21 @@ std::optional<Int> JsonValidType(const Function& /*call*/, const T& /*value*/) {
   return BoolToInt(kIsValid);
 }
 
-std::optional<Int> JsonValidText(const Function& /*call*/, const StringRef& text) {
+std::optional<Int> JsonValidText(const Function& call, const StringRef& text) {
+  if (!RequireUtf8(call.context(), text)) return std::nullopt;
   return BoolToInt(IsValidJson(text));
 }
 
 std::optional<StringRef> JsonUnquote(const Function& call, const StringRef& text) {
-  if (IsQuoted(text) && !IsValidJsonString(text.substr(1, text.size() - 2))) {
-    return FailJsonSyntax(call.context());
-  }
-  return UnquoteJson(text, call.context());
+  if (!RequireUtf8(call.context(), text)) return std::nullopt;
+  if (text.size() < 2 || !text.starts_with('"') || !text.ends_with('"')) return text;
+  const StringRef body = text.substr(1, text.size() - 2);
+  if (!IsValidJsonString(body)) return FailJsonSyntax(call.context());
+  return UnescapeJson(body, call.context().arena());
 }
 
 std::optional<Json> JsonExtract(JsonRow& row) {
-  const std::optional<Json> document = DocumentWithPaths(row, 1);
+  const std::optional<Json> document = DocumentWithPaths(row);
   if (!document) return std::nullopt;
   if (row.size() == 2) return row.paths()[1].Extract(*document, row.writer());
   return ExtractAll(*document, row.paths().subspan(1), row.writer());
@@ -126,6 +134,7 @@ std::optional<Json> JsonContainer(JsonRow& row) {
     if (kType == JsonType::kArray || i % 2 == 1) {
       writer.Add(row.value(i));
     } else if (const std::optional<StringRef> key = row.argument<StringRef>(i)) {
+      if (!RequireUtf8(row.context(), *key)) return std::nullopt;
       writer.AddKey(*key);
     } else {
       return row.context().Fail(
@@ -136,13 +145,14 @@ std::optional<Json> JsonContainer(JsonRow& row) {
   return CheckJsonDepth(writer.Finish(), row.context());
 }
 
-// Implements JSON_SET, JSON_INSERT and JSON_REPLACE.
+// Implements JSON_SET, JSON_INSERT and JSON_REPLACE. TiKV takes a NULL document for JSON's null.
 template <auto kEdit>
 std::optional<Json> JsonModify(JsonRow& row) {
-  std::optional<Json> document = DocumentWithPaths(row, 2);
+  if (!ParseJsonPaths(row, 2)) return std::nullopt;
+  std::optional<Json> document = row.value(0);
   for (std::size_t i = 1; document && i < row.size(); i += 2) {
     if (!RequireSinglePath(row.paths()[i], row.context())) return std::nullopt;
-    // TiDB checks only the final depth. Checking every step keeps recursion bounded.
+    // Checking every step keeps recursion bounded.
     document = CheckJsonDepth(kEdit(*document, row.paths()[i], row.value(i + 1), row.writer()),
                               row.context());
   }
@@ -153,7 +163,9 @@ std::optional<Json> JsonArrayAppend(JsonRow& row) {
   std::optional<Json> document = row.argument<Json>(0);
   for (std::size_t i = 1; document && i < row.size(); i += 2) {
     const JsonPath& path = row.paths()[i];
-    if (!row.ParsePath(i) || !RequireSinglePath(path, row.context())) return std::nullopt;
+    if (!row.ParsePath(i)) return std::nullopt;
+    if (path.is_multiple() && !path.Find(*document)) continue;
+    if (!RequireSinglePath(path, row.context())) return std::nullopt;
     document =
         CheckJsonDepth(AppendJson(*document, path, row.value(i + 1), row.writer()), row.context());
   }
@@ -161,7 +173,7 @@ std::optional<Json> JsonArrayAppend(JsonRow& row) {
 }
 
 std::optional<Json> JsonRemove(JsonRow& row) {
-  std::optional<Json> document = DocumentWithPaths(row, 1);
+  std::optional<Json> document = DocumentWithPaths(row);
   for (const JsonPath& path : row.paths().subspan(1)) {
     if (!document || !RequireSinglePath(path, row.context())) return std::nullopt;
     if (path.legs().empty()) {
@@ -173,11 +185,10 @@ std::optional<Json> JsonRemove(JsonRow& row) {
   return document;
 }
 
-// Adjacent objects are merged with each other first, even if an array precedes them.
+// Adjacent objects are merged with each other first, even if an array precedes them. TiKV takes a
+// NULL after the first argument for JSON's null.
 std::optional<Json> JsonMerge(JsonRow& row) {
-  for (std::size_t i = 0; i < row.size(); ++i) {
-    if (!row.argument<Json>(i)) return std::nullopt;
-  }
+  if (!row.argument<Json>(0)) return std::nullopt;
   std::optional<Json> merged;
   for (std::size_t i = 0; i < row.size();) {
     if (merged) merged = row.writer().Keep(*merged);
@@ -188,9 +199,6 @@ std::optional<Json> JsonMerge(JsonRow& row) {
     merged = merged && run ? MergeJson(*merged, *run, row.writer()) : run;
     if (!merged) return std::nullopt;
   }
-  row.context().Warn(
-      {.code = 1681,
-       .message = "JSON_MERGE is deprecated and will be removed in a future release."});
   return merged;
 }
 

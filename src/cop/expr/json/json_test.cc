@@ -1,5 +1,5 @@
-// The golden files compare the JSON functions with TiDB. These tests cover corrupt input and
-// limits.
+// The golden files compare the JSON functions with TiDB. These tests cover corrupt input,
+// limits, and where TiKV differs from TiDB.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -50,6 +50,23 @@ class JsonTest : public ::testing::Test {
     return bytes;
   }
   static bool IsAccepted(std::string_view bytes) { return Json::Consume(&bytes).has_value(); }
+  tipb::Expr Document(std::string_view text) {
+    return Node(tipb::MysqlJson, TypeOf(SqlType::kJson), Encoded(Parse(text)));
+  }
+  // Returns the result of a call and its warnings. JSON is shown as text.
+  static std::string Evaluate(int signature, std::initializer_list<tipb::Expr> arguments,
+                              const tipb::FieldType& type = TypeOf(SqlType::kJson)) {
+    const tipb::Expr call = Apply(signature, arguments, type);
+    if (static_cast<SqlType>(type.tp()) == SqlType::kJson) {
+      return Evaluate(tipb::CastJsonAsString, {call}, TypeOf(SqlType::kVarString));
+    }
+    tipb::DAGRequest plan = ScanOfRows(1);
+    *AddExecutor(&plan, tipb::TypeProjection)->mutable_projection()->add_exprs() = call;
+    return Select(plan, {{RowKey(1), RowOf(0, "")}});
+  }
+  std::string Extract(std::string_view document, const std::string& path) {
+    return Evaluate(tipb::JsonExtractSig, {Document(document), StringConstant(path)});
+  }
 
   MemoryBudget memory_{std::size_t{4} << 20};
   HurryingClock clock_;
@@ -88,26 +105,28 @@ TEST_F(JsonTest, OverlappingElementsAreRejected) {
   EXPECT_FALSE(IsAccepted(bytes));
 }
 
-TEST_F(JsonTest, StoredDocumentsHaveABoundedDepth) {
+TEST_F(JsonTest, StoredAndComputedDocumentsHaveABoundedDepth) {
   const auto nested = [this](std::size_t depth) {
     for (std::size_t i = 0; i < depth; ++i) writer_.Open(JsonType::kArray);
     while (depth > 0) writer_.Close(--depth);
-    return Encoded(writer_.Finish().value());
+    return writer_.Finish().value();
   };
-  EXPECT_TRUE(IsAccepted(nested(400)));
-  EXPECT_FALSE(IsAccepted(nested(401)));
+  EXPECT_TRUE(IsAccepted(Encoded(nested(400))));
+  EXPECT_FALSE(IsAccepted(Encoded(nested(401))));
+  EXPECT_TRUE(CheckJsonDepth(nested(400), context_));
+  EXPECT_FALSE(CheckJsonDepth(nested(401), context_));
 }
 
-TEST_F(JsonTest, DeepTextIsCheckedWithoutRecursion) {
+TEST_F(JsonTest, TextHasAtMost127Levels) {
   const auto nested = [](int depth) { return Repeated("[", depth) + Repeated("]", depth); };
-  EXPECT_FALSE(IsValidJson(nested(10001)));
-  EXPECT_TRUE(IsValidJson(nested(10000)));
+  EXPECT_FALSE(IsValidJson(nested(128)));
+  EXPECT_TRUE(ParseJson(nested(127), writer_));
   EXPECT_FALSE(ParseJson(nested(10000), writer_));
-  EXPECT_EQ(context_.error().value().code, 3157);
+  EXPECT_EQ(context_.error().value().code, 3140);
 }
 
-TEST_F(JsonTest, InvalidUtf8IsReplaced) {
-  EXPECT_EQ(Parse("\"\xff\\n\xc3\"").string(), "\uFFFD\n\uFFFD");
+TEST_F(JsonTest, InvalidUtf8IsNotParsedButPrinted) {
+  EXPECT_FALSE(ParseJson("\"\xff\"", writer_));
   EXPECT_EQ(Print(Json(JsonType::kString, "\2\xff!")), R"("\ufffd!")");
 }
 
@@ -162,13 +181,10 @@ TEST_F(JsonTest, ParsingALargeFlatArrayMeetsTheDeadline) {
 }
 
 TEST_F(JsonTest, SearchingManyObjectsForALongKeyMeetsTheDeadline) {
-  const auto constant = [this](const std::string& text) {
-    return Node(tipb::MysqlJson, TypeOf(SqlType::kJson), Encoded(Parse(text)));
-  };
   const auto search = [&](const std::string& wanted) {
     tipb::DAGRequest plan = ScanOfRows(1);
     *AddExecutor(&plan, tipb::TypeSelection)->mutable_selection()->add_conditions() = Apply(
-        tipb::JsonContainsSig, {constant("[" + Repeated("{},", 1000) + "1]"), constant(wanted)});
+        tipb::JsonContainsSig, {Document("[" + Repeated("{},", 1000) + "1]"), Document(wanted)});
     const Resources resources{.memory = AmpleResources().memory, .clock = clock_};
     return RunHandler(MakeDagHandler(plan.SerializeAsString(), resources, {}),
                       {{RowKey(1), RowOf(0, "")}})
@@ -213,6 +229,85 @@ TEST_F(JsonTest, StoredDocumentsAreSortedGroupedAndValidated) {
 
   pairs.emplace_back(RowKey(5), RowOf(0, "\3corrupt"));
   EXPECT_EQ(RunDag(sorted, pairs).status().code(), Code::kCorruption);
+}
+
+TEST_F(JsonTest, UnpairedSurrogatesAndHugeNumbersAreInvalid) {
+  EXPECT_FALSE(IsValidJson(R"("\ud83d")"));
+  EXPECT_FALSE(IsValidJson("[1e999]"));
+  EXPECT_TRUE(IsValidJson(R"(["\ud83d\ude00", 1e-999])"));
+}
+
+TEST_F(JsonTest, ParsedNumbersHaveTheTypesOfTikv) {
+  EXPECT_EQ(Parse("-0").type(), JsonType::kDouble);
+  EXPECT_EQ(Parse("9223372036854775807").type(), JsonType::kUnsigned);
+}
+
+TEST_F(JsonTest, DoublesAndLineSeparatorsArePrintedAsInTikv) {
+  EXPECT_EQ(Print(Parse(R"([1e-5, 1e-6, 1e-100, 1e15, 1e16, "\u2028"])")),
+            "[0.00001, 1e-6, 1e-100, 1000000000000000.0, 1e16, \"\u2028\"]");
+}
+
+TEST_F(JsonTest, PathsHaveTheSyntaxOfTikv) {
+  EXPECT_EQ(Extract(R"({"名": 1})", "$.名"), "'1' ");
+  EXPECT_EQ(Extract(R"({"x": 1})", R"($."\x")"), "'1' ");
+  EXPECT_EQ(Extract("[1, 2]", "$[last to 1]"), "'[2]' ");
+  EXPECT_EQ(Extract("[1, 2]", "$[1 to]"), "error 3143");
+}
+
+TEST_F(JsonTest, AQuotedAsteriskIsAKey) {
+  EXPECT_EQ(Extract(R"({"*": 1, "a": 2})", R"($."*")"), "'1' ");
+}
+
+TEST_F(JsonTest, OnlyAnArrayHasALastElement) { EXPECT_EQ(Extract("7", "$[last]"), "NULL "); }
+
+TEST_F(JsonTest, TheLengthOfAWildcardIsNullAndThatOfARangeIsItsSize) {
+  const tipb::FieldType type = TypeOf(SqlType::kBigInt);
+  EXPECT_EQ(Evaluate(tipb::JsonLengthSig, {Document("[1]"), StringConstant("$[*]")}, type),
+            "NULL ");
+  EXPECT_EQ(Evaluate(tipb::JsonLengthSig, {Document("[1, 2]"), StringConstant("$[0 to 5]")}, type),
+            "2 ");
+}
+
+TEST_F(JsonTest, SetAndMergeTakeNullForTheNullOfJson) {
+  const tipb::Expr null = Node(tipb::Null, TypeOf(SqlType::kJson));
+  EXPECT_EQ(Evaluate(tipb::JsonSetSig, {null, StringConstant("$[1]"), Document("1")}),
+            "'[null, 1]' ");
+  EXPECT_EQ(Evaluate(tipb::JsonMergeSig, {Document("1"), null}), "'[1, null]' ");
+}
+
+TEST_F(JsonTest, AppendingAnArrayAppendsItsElements) {
+  EXPECT_EQ(Evaluate(tipb::JsonArrayAppendSig,
+                     {Document("[1]"), StringConstant("$"), Document("[2, 3]")}),
+            "'[1, 2, 3]' ");
+}
+
+TEST_F(JsonTest, ComparisonsFollowTikvAndSortingFollowsTidb) {
+  EXPECT_TRUE(Parse("1") < Parse("1.000000001"));
+  EXPECT_TRUE(Parse("1e-20") == Parse("2e-20"));
+  const Json a = Parse(R"({"k": 1})");
+  const Json b = Parse(R"({"k": 256})");
+  EXPECT_TRUE(a > b);
+  EXPECT_TRUE(std::is_lt(CompareValues(a, b, FieldType())));
+}
+
+TEST_F(JsonTest, ACastToAStringIsNotTruncated) {
+  EXPECT_EQ(Evaluate(tipb::CastJsonAsString, {Document("true")}, TypeOf(SqlType::kVarString, 2)),
+            "'true' ");
+}
+
+TEST_F(JsonTest, CastsToIntegersWrapNumbersAndClampStrings) {
+  const tipb::FieldType type = TypeOf(SqlType::kBigInt);
+  EXPECT_EQ(Evaluate(tipb::CastJsonAsInt, {Document("null")}, type), "0 ");
+  EXPECT_EQ(Evaluate(tipb::CastJsonAsInt, {Document("18446744073709551615")}, type), "-1 ");
+  EXPECT_EQ(Evaluate(tipb::CastJsonAsInt, {Document(R"("18446744073709551615")")}, type),
+            "9223372036854775807 warning 1690 ");
+}
+
+TEST_F(JsonTest, CastsToDecimalsRoundIntegersAndDropFaultyStrings) {
+  const tipb::FieldType type = TypeOf(SqlType::kDecimal, 20, 0);
+  EXPECT_EQ(Evaluate(tipb::CastJsonAsDecimal, {Document("9007199254740993")}, type),
+            "9007199254740992 ");
+  EXPECT_EQ(Evaluate(tipb::CastJsonAsDecimal, {Document(R"("12abc")")}, type), "0 warning 1105 ");
 }
 
 TEST(VectorTest, AnIncompleteVectorIsRejected) {

@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <bit>
 #include <bitset>
+#include <cfloat>
 #include <charconv>
 #include <string>
 
 #include "base/utf8.h"
+#include "cop/types/ascii.h"
 #include "cop/types/decimal.h"
 
 namespace rutile::cop {
@@ -30,7 +32,7 @@ std::optional<std::uint32_t> UnicodeEscapeAt(std::string_view text) {
 
 // Removes a \uXXXX or a surrogate pair from `text`, and returns its code point. On an error, it
 // leaves `text` unchanged.
-std::optional<std::uint32_t> ConsumeUnicodeEscape(std::string_view* text, Unescaping rules) {
+std::optional<std::uint32_t> ConsumeUnicodeEscape(std::string_view* text) {
   constexpr std::uint32_t kHigh = 0xD800;
   constexpr std::uint32_t kLow = 0xDC00;
   constexpr std::uint32_t kCount = 0x400;  // There are as many high as low surrogates.
@@ -41,10 +43,9 @@ std::optional<std::uint32_t> ConsumeUnicodeEscape(std::string_view* text, Unesca
     return first;
   }
   const std::optional<std::uint32_t> second = UnicodeEscapeAt(text->substr(kUnicodeEscapeBytes));
-  if (!second && rules == Unescaping::kUnquote) return std::nullopt;
-  const bool is_pair = second && *first < kLow && *second - kLow < kCount;
-  text->remove_prefix((is_pair || rules == Unescaping::kUnquote ? 2 : 1) * kUnicodeEscapeBytes);
-  return is_pair ? 0x10000 + (*first - kHigh) * kCount + (*second - kLow) : kReplacementCharacter;
+  if (!second || *first >= kLow || *second - kLow >= kCount) return std::nullopt;
+  text->remove_prefix(2 * kUnicodeEscapeBytes);
+  return 0x10000 + (*first - kHigh) * kCount + (*second - kLow);
 }
 
 // Returns the size of the longest prefix of `text` that may be inside a string.
@@ -53,8 +54,8 @@ std::size_t JsonStringBodySize(std::string_view text) {
   while (size < text.size() && text[size] != '"' && static_cast<unsigned char>(text[size]) >= ' ') {
     if (text[size] != '\\') {
       ++size;
-    } else if (UnicodeEscapeAt(text.substr(size))) {
-      size += kUnicodeEscapeBytes;
+    } else if (std::string_view rest = text.substr(size); ConsumeUnicodeEscape(&rest)) {
+      size = text.size() - rest.size();
     } else if (size + 1 < text.size() &&
                kEscapeLetters.find(text[size + 1]) != std::string_view::npos) {
       size += 2;
@@ -126,10 +127,7 @@ class JsonLexer {
 };
 
 std::nullopt_t FailJsonText(std::string_view reason, Context& context) {
-  constexpr std::size_t kMaxReasonBytes = 192;
-  return context.Fail(
-      {.code = 3140,
-       .message = fmt::format("Invalid JSON text: {}", reason.substr(0, kMaxReasonBytes))});
+  return context.Fail({.code = 3140, .message = fmt::format("Invalid JSON text: {}", reason)});
 }
 
 // Returns the value of `token` if all of it is a `Number` within that type's range.
@@ -140,33 +138,33 @@ std::optional<Number> NumberOfToken(std::string_view token) {
   return read.ec == std::errc() && read.ptr == token.end() ? std::optional(number) : std::nullopt;
 }
 
-// Adds a number as the first of the three numeric types that can represent it.
+// Returns whether a token is a number above the range of a double. One below it becomes zero.
+bool OverflowsDouble(std::string_view token) {
+  if (token.front() != '-' && !ascii::IsDigit(token.front())) return false;
+  if (token.size() <= DBL_MAX_10_EXP && std::ranges::max(token) <= '9') return false;
+  return !NumberOfToken<double>(token) && !Decimal::Parse(token).value.Truncated(0).is_zero();
+}
+
+// Adds a number as the first of the three numeric types that can represent it. In TiKV, the largest
+// signed integer is unsigned, and -0 is a double.
 void WriteJsonNumber(std::string_view token, JsonWriter& writer) {
-  if (const std::optional<std::int64_t> number = NumberOfToken<std::int64_t>(token)) {
-    return writer.AddBits(JsonType::kInt, static_cast<std::uint64_t>(*number));
-  }
   if (const std::optional<std::uint64_t> number = NumberOfToken<std::uint64_t>(token)) {
-    return writer.AddBits(JsonType::kUnsigned, *number);
+    return writer.AddBits(*number < INT64_MAX ? JsonType::kInt : JsonType::kUnsigned, *number);
+  }
+  if (const std::int64_t number = NumberOfToken<std::int64_t>(token).value_or(0); number < 0) {
+    return writer.AddBits(JsonType::kInt, static_cast<std::uint64_t>(number));
   }
   const std::optional<double> real = NumberOfToken<double>(token);
-  // A number that is too small becomes zero, but one that is too large is an error.
-  if (!real && !Decimal::Parse(token).value.Truncated(0).is_zero()) {
-    FailJsonText(
-        fmt::format("strconv.ParseFloat: parsing \"{}\": value out of range", token.substr(0, 200)),
-        writer.context());
-  }
   const double zero = token.starts_with('-') ? -0.0 : 0.0;
   writer.AddBits(JsonType::kDouble, std::bit_cast<std::uint64_t>(real.value_or(zero)));
 }
 
 // Adds the value that starts with `token`. REQUIRES: the text is valid.
-void WriteJsonValue(std::string_view token, JsonLexer& lexer, int depth, JsonWriter& writer) {
+void WriteJsonValue(std::string_view token, JsonLexer& lexer, JsonWriter& writer) {
   Context& context = writer.context();
   const auto unescape = [&context](std::string_view quoted) {
-    return UnescapeJson(quoted.substr(1, quoted.size() - 2), Unescaping::kDocument, context.arena())
-        .text;
+    return UnescapeJson(quoted.substr(1, quoted.size() - 2), context.arena()).value_or("");
   };
-  if (depth > kMaxJsonDepth) FailJsonTooDeep(context);
   if (!context.CheckTimeAfter(token.size())) return;
   switch (token.front()) {
     case 'n': return writer.Add(Json());
@@ -186,7 +184,7 @@ void WriteJsonValue(std::string_view token, JsonLexer& lexer, int depth, JsonWri
       lexer.Next();  // This is the colon.
       token = lexer.Next();
     }
-    WriteJsonValue(token, lexer, depth + 1, writer);
+    WriteJsonValue(token, lexer, writer);
     if (context.has_failed()) return;
   }
   writer.Close(container);
@@ -195,8 +193,8 @@ void WriteJsonValue(std::string_view token, JsonLexer& lexer, int depth, JsonWri
 }  // namespace
 
 bool IsValidJson(std::string_view text) {
-  constexpr std::size_t kMaxNesting = 10000;  // Go's parser considers deeper text invalid.
-  std::bitset<kMaxNesting> is_object;         // This is the stack of the open containers.
+  constexpr std::size_t kMaxNesting = 127;
+  std::bitset<kMaxNesting> is_object;  // This is the stack of the open containers.
   std::size_t depth = 0;
   const auto closer = [&] { return is_object[depth - 1] ? "}" : "]"; };
   JsonLexer lexer(text);
@@ -207,6 +205,7 @@ bool IsValidJson(std::string_view text) {
       token = lexer.Next();
     }
     if (token.empty() || token == "]" || token == "}" || token == "," || token == ":") return false;
+    if (OverflowsDouble(token)) return false;
     const bool opens = token == "[" || token == "{";
     if (opens && depth == kMaxNesting) return false;
     if (opens) is_object[depth++] = token == "{";
@@ -227,49 +226,32 @@ std::nullopt_t FailJsonSyntax(Context& context) {
 
 std::optional<Json> ParseJson(std::string_view text, JsonWriter& writer) {
   if (text.empty()) return FailJsonText("The document is empty", writer.context());
-  if (!IsValidJson(text)) return FailJsonSyntax(writer.context());
+  if (!IsValidUtf8(text) || !IsValidJson(text)) return FailJsonSyntax(writer.context());
   JsonLexer lexer(text);
-  WriteJsonValue(lexer.Next(), lexer, 0, writer);
+  WriteJsonValue(lexer.Next(), lexer, writer);
   return writer.Finish();
 }
 
-Unescaped UnescapeJson(std::string_view body, Unescaping rules, Arena& arena) {
-  const bool repairs = rules == Unescaping::kDocument && !IsValidUtf8(body);
-  if (!repairs && body.find('\\') == std::string_view::npos) return {.text = body};
-  // Only a repair makes the string longer.
-  const std::span<char> buffer =
-      arena.Allocate(body.size() * (repairs ? CharacterBytes(kReplacementCharacter) : 1));
-  if (buffer.empty()) return {};
+std::optional<StringRef> UnescapeJson(std::string_view body, Arena& arena) {
+  if (body.find('\\') == std::string_view::npos) return body;
+  const std::span<char> buffer = arena.Allocate(body.size());
+  if (buffer.empty()) return std::nullopt;
   char* out = buffer.data();
   while (!body.empty()) {
     if (body.starts_with("\\u") || body == "\\") {
-      const std::optional<std::uint32_t> code_point = ConsumeUnicodeEscape(&body, rules);
-      if (!code_point) return {.invalid = body};
+      const std::optional<std::uint32_t> code_point = ConsumeUnicodeEscape(&body);
+      if (!code_point) return std::nullopt;
       out = WriteCharacter(*code_point, out);
     } else if (body.starts_with('\\')) {
       const std::size_t index = kEscapeLetters.find(body[1]);
       *out++ = index == std::string_view::npos ? body[1] : kEscapeMeanings[index];
       body.remove_prefix(2);
-    } else if (repairs) {
-      out = WriteCharacter(ConsumeCharacter(&body), out);
     } else {
       *out++ = body.front();
       body.remove_prefix(1);
     }
   }
-  return {.text = {buffer.data(), out}};
-}
-
-std::optional<StringRef> UnquoteJson(StringRef text, Context& context) {
-  if (!IsQuoted(text)) return text;
-  const Unescaped result =
-      UnescapeJson(text.substr(1, text.size() - 2), Unescaping::kUnquote, context.arena());
-  if (result.invalid.empty()) return result.text;
-  return context.Fail(
-      {.code = 1105,
-       .message = result.invalid == "\\"
-                      ? "Missing a closing quotation mark in string"
-                      : fmt::format("Invalid unicode: {}", result.invalid.substr(2, 4))});
+  return StringRef(buffer.data(), out);
 }
 
 }  // namespace rutile::cop

@@ -1,8 +1,7 @@
-// Parses JSON text. TiDB uses Go's parser, which differs from the C++ libraries in what it accepts:
-// invalid UTF-8 and unpaired surrogates become U+FFFD, and a number of any size is valid.
+// Parses JSON text. As in TiKV, unpaired surrogates, numbers that a double cannot hold, and more
+// than 127 levels of nesting are invalid.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string_view>
 
@@ -21,28 +20,9 @@ std::optional<Json> ParseJson(std::string_view text, JsonWriter& writer);
 // Fails the statement with TiDB's error for every kind of syntax error.
 std::nullopt_t FailJsonSyntax(Context& context);
 
-// The rules for what JSON's grammar allows but Unicode does not.
-enum class Unescaping : std::uint8_t {
-  kDocument,  // Invalid UTF-8 and unpaired surrogates become U+FFFD.
-  kUnquote,   // Invalid UTF-8 is kept. A surrogate that no other \u follows is an error.
-};
-
-// A string whose escape sequences have been replaced.
-struct Unescaped {
-  std::string_view text = {};  // It views the input or the arena.
-  // If there is an error, this is the rest of the input, from the invalid escape sequence on.
-  std::string_view invalid = {};
-};
-
 // Replaces the escape sequences in what was between the quotes of a string. A backslash before any
-// other character is dropped.
-Unescaped UnescapeJson(std::string_view body, Unescaping rules, Arena& arena);
-
-// Returns whether `text` starts and ends with a double quote.
-inline bool IsQuoted(std::string_view text) {
-  return text.size() >= 2 && text.starts_with('"') && text.ends_with('"');
-}
-// Removes the quotes and escape sequences of `text` if it is quoted, or fails the statement.
-std::optional<StringRef> UnquoteJson(StringRef text, Context& context);
+// other character is dropped. The result views `body` or the arena. Returns nullopt for an invalid
+// \u or a final backslash, or if the query has failed.
+std::optional<StringRef> UnescapeJson(std::string_view body, Arena& arena);
 
 }  // namespace rutile::cop

@@ -19,11 +19,10 @@ using LegKind = JsonLeg::Kind;
 // This bounds the recursion of matching. A path to an existing value has at most 100 legs.
 constexpr std::size_t kMaxJsonLegs = 1000;
 
-// Returns whether a key needs no quotes. TiDB checks each byte as if it were Latin-1.
+// Returns whether a key needs no quotes. TiKV accepts all characters beyond ASCII.
 bool IsJsonIdentifier(std::string_view key) {
   return !key.empty() && !ascii::IsDigit(key.front()) && std::ranges::all_of(key, [](char c) {
-    return c == '$' || c == '_' || ascii::IsDigit(c) ||
-           u_isalpha(static_cast<unsigned char>(c)) != 0;
+    return c == '$' || c == '_' || (c & 0x80) != 0 || u_isalnum(static_cast<unsigned char>(c)) != 0;
   });
 }
 
@@ -49,7 +48,7 @@ class JsonPathReader {
   std::optional<JsonLeg> ReadLeg() {
     if (Skip(".")) return ReadMember();
     if (Skip("[")) return ReadElements();
-    if (!Skip("*") || !Expect('*') || rest_.empty() || rest_.starts_with('*')) return std::nullopt;
+    if (!Skip("*") || !Expect('*') || rest_.empty()) return std::nullopt;
     return Wildcard(LegKind::kDescendants);
   }
 
@@ -78,12 +77,10 @@ class JsonPathReader {
       if (ConsumeCharacter(&rest_) == '\\' && is_quoted && !rest_.empty()) ConsumeCharacter(&rest_);
     }
     const std::string_view body(begin, rest_.data());
-    if ((is_quoted && !Skip("\"")) || !IsValidJsonString(body)) return std::nullopt;
-    const Unescaped key = UnescapeJson(body, Unescaping::kUnquote, arena_);
-    if (!key.invalid.empty() || (!is_quoted && !IsJsonIdentifier(key.text))) return std::nullopt;
-    // In TiDB, ."*" also selects all members, although it does not count as a wildcard.
-    return JsonLeg{.kind = key.text == "*" ? LegKind::kAllMembers : LegKind::kMember,
-                   .key = std::string(key.text)};
+    if (is_quoted ? !Skip("\"") : !IsJsonIdentifier(body)) return std::nullopt;
+    const std::optional<StringRef> key = UnescapeJson(body, arena_);
+    if (!key || !IsValidUtf8(*key)) return std::nullopt;
+    return JsonLeg{.key = std::string(*key)};
   }
 
   std::optional<JsonLeg> ReadElements() {
@@ -101,8 +98,9 @@ class JsonPathReader {
     JsonLeg leg{.kind = LegKind::kElements,
                 .first = *first,
                 .last = *first,
-                .selects_non_array = *first == 0 || *first == -1};
-    if (!SkipSpace() || rest_ == "to" || !Skip("to") || !SkipSpace()) return leg;
+                .selects_non_array = *first == 0};
+    if (!SkipSpace() || !Skip("to")) return leg;
+    if (!SkipSpace()) return std::nullopt;
     const std::optional<std::int64_t> last = ReadIndex();
     if (!last || ((*first < 0) == (*last < 0) && *first > *last)) return std::nullopt;
     is_multiple_ = true;
@@ -116,9 +114,12 @@ class JsonPathReader {
     const std::string_view start = rest_;
     const bool is_from_end = rest_ != "last" && Skip("last");
     if (is_from_end) {
-      // As in TiDB, this makes "last to 2" invalid, because no space is left before "to".
+      const std::string_view after_last = rest_;
       SkipSpace();
-      if (!Skip("-")) return -1;
+      if (!Skip("-")) {
+        rest_ = after_last;
+        return -1;
+      }
       SkipSpace();
     }
     std::uint32_t number = 0;
@@ -230,6 +231,10 @@ bool JsonPath::Has(JsonLeg::Kind kind) const {
   return std::ranges::find(legs_, kind, &JsonLeg::kind) != legs_.end();
 }
 
+bool JsonPath::has_wildcard() const {
+  return Has(LegKind::kAllMembers) || Has(LegKind::kAllElements) || Has(LegKind::kDescendants);
+}
+
 std::optional<Json> JsonPath::Find(const Json& root) const {
   return FirstMatch(root, legs(), context_);
 }
@@ -252,9 +257,7 @@ void JsonPath::WriteMatches(const Json& root, JsonWriter& writer) const {
 }
 
 std::optional<Json> JsonPath::Extract(const Json& root, JsonWriter& writer) const {
-  if (!is_multiple_ && !Has(LegKind::kAllMembers)) return Find(root);
-  const std::optional<Json> all = ExtractAll(root, {this, 1}, writer);
-  return all && !is_multiple_ && all->size() == 1 ? all->element(0) : all;
+  return is_multiple_ ? ExtractAll(root, {this, 1}, writer) : Find(root);
 }
 
 std::optional<Json> ExtractAll(const Json& root, std::span<const JsonPath> paths,

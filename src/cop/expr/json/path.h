@@ -32,13 +32,13 @@ struct JsonLeg {
   // Whether it treats a value that is not an array as the only element of one, and selects it.
   bool selects_non_array = false;
 
-  bool is_member() const { return kind == Kind::kMember || kind == Kind::kAllMembers; }
+  bool is_member() const { return kind == Kind::kMember; }
 };
 
 // A parsed JSON path, such as $.a[0 to 2]**.b.
 //
 // It remembers its text, so a path that is the same for all rows is parsed once, and only when a
-// row needs it. An invalid constant is therefore no error for an empty table, as in TiDB.
+// row needs it. An invalid constant is therefore no error for an empty table, as in TiKV.
 //
 // Not thread-safe: it belongs to one argument of one function call.
 class JsonPath {
@@ -49,6 +49,7 @@ class JsonPath {
   bool Parse(std::string_view text);
 
   std::span<const JsonLeg> legs() const { return legs_; }
+  bool has_wildcard() const;
   // Returns whether the path has a wildcard or a range.
   bool is_multiple() const { return is_multiple_; }
 

@@ -30,20 +30,21 @@ void PrintJsonNumber(const Json& json, Scratch<char>& out) {
     out.Append(FormatJsonNumber(buffer, static_cast<std::int64_t>(json.bits())));
   } else if (json.type() == JsonType::kUnsigned) {
     out.Append(FormatJsonNumber(buffer, json.bits()));
-  } else if (real == 0 || (std::abs(real) >= 1e-15 && std::abs(real) < 1e15)) {
+  } else if (real == 0 || (std::abs(real) >= 1e-5 && std::abs(real) < 1e16)) {
     out.Append(FormatJsonNumber(buffer, real, std::chars_format::fixed));
     if (real == std::trunc(real)) out.Append(".0");
   } else {
+    // An exponent has neither a plus sign nor a leading zero.
     for (const char c : FormatJsonNumber(buffer, real, std::chars_format::scientific)) {
-      if (c != '+') out.Push(c);
+      if (c != '+' && (c != '0' || !out.view().ends_with("e-"))) out.Push(c);
     }
   }
 }
 
-// Besides what JSON requires, Go escapes invalid bytes and the line and paragraph separators.
+// Besides what JSON requires, an invalid byte is escaped, as U+FFFD.
 bool NeedsJsonEscape(Utf8Character character) {
   const std::uint32_t c = character.code_point;
-  return c < ' ' || c == '"' || c == '\\' || c == 0x2028 || c == 0x2029 || !character.is_valid();
+  return c < ' ' || c == '"' || c == '\\' || !character.is_valid();
 }
 
 void PrintJsonEscape(std::uint32_t code_point, Scratch<char>& out) {
@@ -105,7 +106,10 @@ void PrintJsonContainer(const Json& json, Scratch<char>& out) {
   out.Push(json.is_object() ? '}' : ']');
 }
 
-void PrintJsonDate(const Json& json, SqlType type, Scratch<char>& out) {
+// TiKV takes the type from the value's bits. TiDB leaves it out of them, so a stored DATE has a
+// time.
+void PrintJsonDate(const Json& json, Scratch<char>& out) {
+  const SqlType type = std::bit_cast<DateTime>(json.bits()).type();
   PrintJsonString(DateTime(CivilOfJson(json), type, kJsonFsp).ToString(), out);
 }
 
@@ -120,9 +124,9 @@ void PrintJson(const Json& json, Scratch<char>& out) {
     case JsonType::kDouble: return PrintJsonNumber(json, out);
     case JsonType::kString: return PrintJsonString(json.string(), out);
     case JsonType::kOpaque: return PrintJsonOpaque(json, out);
-    case JsonType::kDate: return PrintJsonDate(json, SqlType::kDate, out);
+    case JsonType::kDate:
     case JsonType::kDateTime:
-    case JsonType::kTimestamp: return PrintJsonDate(json, SqlType::kDateTime, out);
+    case JsonType::kTimestamp: return PrintJsonDate(json, out);
     case JsonType::kDuration:
       return PrintJsonString(DurationToString(DurationOfJson(json), kJsonFsp), out);
     case JsonType::kLiteral:

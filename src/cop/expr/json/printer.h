@@ -6,7 +6,7 @@
 
 namespace rutile::cop {
 
-// Appends the text of a JSON value, as TiDB prints it.
+// Appends the text of a JSON value, as TiKV prints it.
 void PrintJson(const Json& json, Scratch<char>& out);
 
 // Returns the fields of a date inside JSON. REQUIRES: it is a kDate, kDateTime or kTimestamp.

@@ -13,21 +13,20 @@ namespace rutile::cop {
 namespace {
 
 bool FitsJsonDepth(const Json& json, int allowed) {
-  for (std::size_t i = 0; json.is_container() && i < json.size(); ++i) {
-    if (allowed == 0 || !FitsJsonDepth(json.element(i), allowed - 1)) return false;
+  if (!json.is_container()) return true;
+  if (allowed == 0) return false;
+  for (std::size_t i = 0; i < json.size(); ++i) {
+    if (!FitsJsonDepth(json.element(i), allowed - 1)) return false;
   }
   return true;
 }
 
 }  // namespace
 
-std::nullopt_t FailJsonTooDeep(Context& context) {
-  return context.Fail({.code = 3157, .message = "The JSON document exceeds the maximum depth."});
-}
-
 std::optional<Json> CheckJsonDepth(const std::optional<Json>& json, Context& context) {
   if (!json || !context.CheckTimeAfter(json->body().size())) return std::nullopt;
-  return FitsJsonDepth(*json, kMaxJsonDepth) ? json : FailJsonTooDeep(context);
+  if (FitsJsonDepth(*json, Json::kMaxDepth)) return json;
+  return context.Fail({.code = 3157, .message = "The JSON document exceeds the maximum depth."});
 }
 
 bool IsWithin(std::string_view part, std::string_view bytes) {

@@ -12,12 +12,7 @@
 
 namespace rutile::cop {
 
-// TiDB allows a value to be inside this many arrays and objects.
-inline constexpr int kMaxJsonDepth = 100;
-
-// These two functions fail the statement with the error for a document that is too deep. The second
-// does so only if `json` is too deep, and otherwise returns it.
-std::nullopt_t FailJsonTooDeep(Context& context);
+// Returns `json`, or fails the statement if it is nested more deeply than Json::kMaxDepth.
 std::optional<Json> CheckJsonDepth(const std::optional<Json>& json, Context& context);
 
 // Builds binary JSON from a sequence of calls, in the order of the document's text.

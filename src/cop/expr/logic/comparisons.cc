@@ -14,6 +14,8 @@ std::partial_ordering CompareArguments(const Function& call, const T& a, const T
                                        std::size_t index = 1) {
   if constexpr (std::is_same_v<T, Int>) {
     return Widen(a, call.argument_type(0)) <=> Widen(b, call.argument_type(index));
+  } else if constexpr (std::is_same_v<T, Json>) {
+    return a <=> b;
   } else {
     return CompareValues(a, b, call.type());
   }
@@ -99,6 +101,8 @@ class In final : public Predicate<T> {
     return [this](const Key& a, const Key& b) {
       if constexpr (std::is_same_v<T, StringRef>) {
         return std::is_lt(this->type().collation.CompareAsKeys(a, b));
+      } else if constexpr (std::is_same_v<T, Json>) {
+        return a < b;
       } else {
         return std::is_lt(CompareValues(a, b, this->type()));
       }

@@ -17,10 +17,9 @@ bool IsGbCharset(Charset charset) {
 
 // Returns whether `text` is the same in `charset` as in UTF-8, and valid.
 bool NeedsNoConversion(Charset charset, StringRef text) {
-  if (charset == Charset::kBinary || charset == Charset::kLatin1) return true;
-  // TiDB accepts characters of four bytes in utf8 too.
-  const bool is_utf8 = charset == Charset::kUtf8 || charset == Charset::kUtf8mb4;
-  return is_utf8 ? IsValidUtf8(text) : IsAscii(text);
+  if (charset == Charset::kBinary) return true;
+  // TiKV accepts characters of four bytes in utf8 too, and takes latin1 for UTF-8.
+  return charset == Charset::kAscii || IsGbCharset(charset) ? IsAscii(text) : IsValidUtf8(text);
 }
 
 // Allocates the result of a conversion, in which no character more than doubles in size. Returns

@@ -1,4 +1,4 @@
-// CONCAT, CONCAT_WS and SPACE, whose results are limited by max_allowed_packet.
+// CONCAT, CONCAT_WS and SPACE. As in TiKV, max_allowed_packet does not limit their results.
 #include <algorithm>
 #include <utility>
 
@@ -24,7 +24,6 @@ class Concat final : public Variadic<StringRef> {
       const std::optional<StringRef> part = row.Get<StringRef>(index);
       if (!part) return std::nullopt;
       size += part->size();
-      if (size > kMaxAllowedPacket) return context().HandlePacketOverflow("concat");
     }
     return BuildString(context(), size, [&](char* out) {
       for (std::size_t index = 0; index < row.size(); ++index) {
@@ -55,18 +54,14 @@ class ConcatWs final : public Variadic<StringRef> {
         }
       }
     };
-    std::size_t size = 0;
-    for_each_piece([&](StringRef piece) { size += piece.size(); });
-    if (size > kMaxAllowedPacket) return context().HandlePacketOverflow("concat_ws");
     return JoinPieces(context(), for_each_piece);
   }
 };
 
 std::optional<StringRef> RepeatSpace(const Function& call, const Int& count) {
-  // Above the size of a MEDIUMBLOB, TiDB returns NULL without a warning.
+  // Above the size of a MEDIUMBLOB, the result is NULL without a warning.
   constexpr std::size_t kMaxSpaces = std::size_t{16} << 20;
   const auto size = static_cast<std::size_t>(std::max<Int>(count, 0));
-  if (size > kMaxAllowedPacket) return call.context().HandlePacketOverflow("space");
   if (size > kMaxSpaces) return std::nullopt;
   return BuildString(call.context(), size, [size](char* out) { std::fill_n(out, size, ' '); });
 }

@@ -63,13 +63,18 @@ class Sha2Digest final : public HexDigest {
 
  private:
   std::optional<StringRef> ComputeRow(ArgumentRow row) override {
-    switch (row.Get<Int>(1).value_or(-1)) {
+    const std::optional<Int> bits = row.Get<Int>(1);
+    if (!bits || !row.Get<StringRef>(0)) return std::nullopt;
+    switch (*bits) {
       case 224: return DigestOf(HashAlgorithm::kSha224, row);
       case 0:
       case 256: return DigestOf(HashAlgorithm::kSha256, row);
       case 384: return DigestOf(HashAlgorithm::kSha384, row);
       case 512: return DigestOf(HashAlgorithm::kSha512, row);
-      default: return std::nullopt;
+      default:
+        context().Warn({.code = 1583,
+                        .message = "Incorrect parameters in the call to native function 'sha2'"});
+        return std::nullopt;
     }
   }
 };

@@ -1,11 +1,11 @@
 #include "cop/expr/string/results.h"
 
-#include <functional>
-
 namespace rutile::cop {
 
-std::optional<StringRef> RepairUtf8(Context& context, StringRef text) {
-  return IsValidUtf8(text) ? text : MapCharacters(context, text, std::identity());
+bool RequireUtf8(Context& context, StringRef text) {
+  if (IsValidUtf8(text)) return true;
+  context.Fail({.code = 1105, .message = "invalid input value: a string is not valid UTF-8"});
+  return false;
 }
 
 std::optional<StringRef> EncodeHex(Context& context, StringRef bytes, std::string_view digits) {

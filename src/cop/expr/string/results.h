@@ -46,9 +46,9 @@ std::optional<StringRef> MapCharacters(Context& context, StringRef text, const M
   });
 }
 
-// Returns `text` with each byte that is not valid UTF-8 replaced by U+FFFD, as TiDB does wherever
-// it splits a string into characters. Valid text is not copied.
-std::optional<StringRef> RepairUtf8(Context& context, StringRef text);
+// Fails the statement and returns false unless `text` is valid UTF-8, as TiKV does wherever it
+// splits a string into characters. TiDB stores any bytes in a latin1 column.
+bool RequireUtf8(Context& context, StringRef text);
 
 // Returns two of the sixteen `digits` for each of `bytes`.
 std::optional<StringRef> EncodeHex(Context& context, StringRef bytes, std::string_view digits);

@@ -1,4 +1,4 @@
-// Checks what the golden files cannot show: limits, UUID(), and inputs on which TiDB itself fails.
+// Checks what the golden files cannot show: limits, UUID(), and where TiKV differs from TiDB.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -90,25 +90,18 @@ TEST_F(StringFunctions, ResultsThatExceedTheQueryMemoryFailIt) {
 TEST_F(StringFunctions, RegexpsReserveMemoryByTheirSize) {
   memory_bytes_ = std::size_t{4} << 20;
   EXPECT_EQ(Evaluate(Matches(StringConstant("ab"), "^[a-z]{2}$")), "1 ");
-  for (const std::string& pattern : {std::string("\\pL{50}"), Repeated("\\pL", 1000)}) {
+  for (const std::string& pattern : {std::string("a{100000}"), Repeated("a", 100'000)}) {
     EXPECT_THAT(Evaluate(Matches(Spaces(1), pattern)), HasSubstr("MiB of coprocessor memory"));
   }
 }
 
-TEST_F(StringFunctions, RegexpsBeyondTheLimitsAreRejected) {
-  EXPECT_THAT(Evaluate(Matches(Spaces(1), std::string(70'000, 'a'))), HasSubstr("longer than"));
-  EXPECT_THAT(Evaluate(Matches(Spaces(1), "\\pL{1000}")), HasSubstr("compiles to more than"));
-  EXPECT_THAT(Evaluate(Matches(Spaces(260'000), ".{1000}x")), HasSubstr("too complex"));
+TEST_F(StringFunctions, OneSlowRegexpSearchEndsAtTheTimeLimit) {
+  EXPECT_THAT(Evaluate(Matches(Spaces(1'000'000), ".{100000}x")), HasSubstr("spent more than"));
 }
 
-TEST_F(StringFunctions, RegexpsThatWouldCompileForMinutesAreRejected) {
-  const std::string group = "(?:" + Repeated("a?", 300) + ")";
-  for (const std::string& pattern : {Repeated("a{0,1000}", 300), group + "{1000}",
-                                     group + "?(?i)\\Q\\E{1000,}", "(" + group + "{30}){2,30}"}) {
-    EXPECT_THAT(Evaluate(Matches(Spaces(1), pattern)), HasSubstr("expands to more than"));
-  }
-  EXPECT_EQ(Evaluate(Matches(Spaces(1), Repeated("\\x{1000}[a{999}]", 100))), "0 ");
-  EXPECT_EQ(Evaluate(Matches(Spaces(1), Repeated("[[:^xdigit:]{999}]", 100))), "0 ");
+TEST_F(StringFunctions, ARegexpThatCompilesSlowlyEndsAtTheTimeLimit) {
+  EXPECT_THAT(Evaluate(Matches(Spaces(1), Repeated("(?i)\\p{Any}", 10'000))),
+              HasSubstr("spent more than"));
 }
 
 TEST_F(StringFunctions, ARegexpThatRescansItsTextEndsAtTheTimeLimit) {
@@ -118,26 +111,70 @@ TEST_F(StringFunctions, ARegexpThatRescansItsTextEndsAtTheTimeLimit) {
               HasSubstr("spent more than"));
 }
 
-TEST_F(StringFunctions, AGroupOutsideOfTheMatchIsReplacedByNothing) {
+TEST_F(StringFunctions, AReplacementCannotUseAGroupOutsideOfTheMatch) {
   EXPECT_EQ(
-      Evaluate(StringCall(tipb::RegexpReplaceSig, {StringConstant("ab"), StringConstant("(a)|(b)"),
-                                                   StringConstant("[\\1,\\2]")})),
-      "'[a,][,b]' ");
+      Evaluate(StringCall(tipb::RegexpReplaceSig,
+                          {StringConstant("ab"), StringConstant("(a)|b"), StringConstant("\\1")})),
+      "error 1139");
 }
 
-TEST_F(StringFunctions, RegexpErrorsHaveTheMessagesOfGo) {
-  const auto message = [](const std::string& pattern) {
-    tipb::DAGRequest plan = ScanOfRows(1);
-    *AddExecutor(&plan, tipb::TypeProjection)->mutable_projection()->add_exprs() =
-        Matches(Spaces(1), pattern);
-    tipb::SelectResponse response;
-    EXPECT_TRUE(response.ParseFromString(RunDag(plan, {{RowKey(1), RowOf(0, "")}}).value()));
-    return response.error().msg();
-  };
-  EXPECT_EQ(message("(?<n>a"),
-            "Got error 'error parsing regexp: missing closing ): `(?<n>a`' from regexp");
-  EXPECT_EQ(message("a\\1"),
-            "Got error 'error parsing regexp: invalid escape sequence: `\\1`' from regexp");
+TEST_F(StringFunctions, AnEmptyStringHasOnlyOneRegexpPosition) {
+  EXPECT_EQ(Evaluate(Apply(tipb::RegexpInStrSig,
+                           {StringConstant(""), StringConstant("x*"), IntConstant(1)})),
+            "1 ");
+  EXPECT_EQ(Evaluate(Apply(tipb::RegexpInStrSig,
+                           {StringConstant(""), StringConstant("x*"), IntConstant(2)})),
+            "error 1139");
+}
+
+TEST_F(StringFunctions, FunctionsOfCharactersRejectInvalidUtf8) {
+  const tipb::Expr text = StringConstant("a\xFF");
+  for (const tipb::Expr& expr :
+       {Matches(text, "a"), Matches(Spaces(1), "\xFF"), Apply(tipb::CharLengthUTF8, {text}),
+        StringCall(tipb::UpperUTF8, {text}), StringCall(tipb::ReverseUTF8, {text}),
+        StringCall(tipb::RightUTF8, {text, IntConstant(1)}),
+        StringCall(tipb::Substring3ArgsUTF8, {text, IntConstant(1), IntConstant(1)}),
+        StringCall(tipb::JsonUnquoteSig, {text}), Apply(tipb::JsonValidStringSig, {text})}) {
+    EXPECT_EQ(Evaluate(expr), "error 1105") << expr.sig();
+  }
+  EXPECT_EQ(Evaluate(StringCall(tipb::RightUTF8, {text, IntConstant(0)})), "'' ");
+}
+
+TEST_F(StringFunctions, ASubstringOfTheLargestLengthIsTheRest) {
+  EXPECT_EQ(Evaluate(StringCall(tipb::Substring3Args,
+                                {StringConstant("abc"), IntConstant(2), IntConstant(INT64_MAX)})),
+            "'bc' ");
+}
+
+TEST_F(StringFunctions, MaxAllowedPacketDoesNotLimitResults) {
+  const tipb::Expr x = StringConstant("x");
+  EXPECT_EQ(
+      Evaluate(Apply(tipb::Length, {StringCall(tipb::ConcatWS, {Spaces(1 << 24), x, x, x, x, x})})),
+      "67108869 ");
+  EXPECT_EQ(Evaluate(Spaces(1 << 30)), "NULL ");
+}
+
+TEST_F(StringFunctions, Sha2WarnsAboutAnUnknownSize) {
+  EXPECT_EQ(Evaluate(StringCall(tipb::SHA2, {StringConstant("a"), IntConstant(1)})),
+            "NULL warning 1583 ");
+}
+
+TEST_F(StringFunctions, ASignedResultOfConvHasTheSignOfItsText) {
+  EXPECT_EQ(Evaluate(StringCall(tipb::Conv, {StringConstant("FFFFFFFFFFFFFFFF"), IntConstant(16),
+                                             IntConstant(-10)})),
+            "'18446744073709551615' ");
+  EXPECT_EQ(
+      Evaluate(StringCall(tipb::Conv, {StringConstant("-0"), IntConstant(10), IntConstant(-10)})),
+      "'-0' ");
+}
+
+TEST_F(StringFunctions, AnInvalidUuidHasNoVersion) {
+  EXPECT_EQ(Evaluate(Apply(tipb::UUIDVersion,
+                           {StringConstant("{00000000-0000-4000-8000-000000000000}")})),
+            "4 ");
+  EXPECT_EQ(Evaluate(Apply(tipb::UUIDVersion,
+                           {StringConstant("(00000000-0000-4000-8000-000000000000)")})),
+            "NULL ");
 }
 
 }  // namespace

@@ -1,5 +1,4 @@
-// The functions that measure a string or return a part of it. A part is a view of the argument,
-// unless it has invalid UTF-8.
+// The functions that measure a string or return a part of it. A part is a view of the argument.
 #include <algorithm>
 #include <cstdint>
 
@@ -13,19 +12,18 @@ namespace {
 struct ByteUnits {
   static std::size_t Count(StringRef text) { return text.size(); }
   static StringRef First(StringRef text, std::size_t count) { return text.substr(0, count); }
-  static std::optional<StringRef> ToResult(Context& /*context*/, StringRef part) { return part; }
+  static bool Validate(Context& /*context*/, StringRef /*text*/) { return true; }
 };
 
 struct CharacterUnits {
   static std::size_t Count(StringRef text) { return CountCharacters(text); }
   static StringRef First(StringRef text, std::size_t count) { return FirstCharacters(text, count); }
-  static std::optional<StringRef> ToResult(Context& context, StringRef part) {
-    return RepairUtf8(context, part);
-  }
+  static bool Validate(Context& context, StringRef text) { return RequireUtf8(context, text); }
 };
 
 template <class Units>
-std::optional<Int> LengthIn(const Function& /*call*/, const StringRef& text) {
+std::optional<Int> LengthIn(const Function& call, const StringRef& text) {
+  if (!Units::Validate(call.context(), text)) return std::nullopt;
   return static_cast<Int>(Units::Count(text));
 }
 
@@ -53,26 +51,25 @@ Int UnitsBefore(StringRef text, Int position) {
 template <class Units>
 std::optional<StringRef> SubstringToEnd(const Function& call, const StringRef& text,
                                         const Int& position) {
+  if (position != 0 && !Units::Validate(call.context(), text)) return std::nullopt;
   const Int start = UnitsBefore<Units>(text, position);
-  if (start < 0) return StringRef();
-  return Units::ToResult(call.context(), SkipUnits<Units>(text, start));
+  return start < 0 ? StringRef() : SkipUnits<Units>(text, start);
 }
 
 template <class Units>
 std::optional<StringRef> SubstringOfLength(const Function& call, const StringRef& text,
                                            const Int& position, const Int& length) {
-  const Int start = UnitsBefore<Units>(text, position);
-  // TiDB also returns an empty string if the end position overflows.
-  if (start < 0 || length < 0 || length > INT64_MAX - start) return StringRef();
-  return Units::ToResult(call.context(), Units::First(SkipUnits<Units>(text, start),
-                                                      static_cast<std::size_t>(length)));
+  if (length <= 0) return StringRef();
+  const std::optional<StringRef> rest = SubstringToEnd<Units>(call, text, position);
+  if (!rest) return std::nullopt;
+  return Units::First(*rest, static_cast<std::size_t>(length));
 }
 
 template <class Units>
 std::optional<StringRef> RightPart(const Function& call, const StringRef& text, const Int& length) {
-  const auto count = static_cast<Int>(Units::Count(text));
-  return Units::ToResult(call.context(),
-                         SkipUnits<Units>(text, count - std::clamp<Int>(length, 0, count)));
+  if (length <= 0) return StringRef();
+  if (!Units::Validate(call.context(), text)) return std::nullopt;
+  return SkipUnits<Units>(text, std::max<Int>(UnitsBefore<Units>(text, -length), 0));
 }
 
 std::optional<StringRef> TrimLeadingSpaces(const Function& /*call*/, const StringRef& text) {

@@ -19,6 +19,7 @@ std::optional<StringRef> KeepCase(const Function& /*call*/, const StringRef& byt
 template <std::uint32_t (*kMap)(Charset, std::uint32_t), char kFirstLetter>
 std::optional<StringRef> ChangeCase(const Function& call, const StringRef& text) {
   if (!IsAscii(text)) {
+    if (!RequireUtf8(call.context(), text)) return std::nullopt;
     const Charset charset = call.argument_type(0).charset;
     return MapCharacters(call.context(), text,
                          [charset](std::uint32_t code_point) { return kMap(charset, code_point); });
@@ -38,10 +39,9 @@ std::optional<StringRef> ReverseBytes(const Function& call, const StringRef& byt
 
 std::optional<StringRef> ReverseCharacters(const Function& call, const StringRef& text) {
   if (IsAscii(text)) return ReverseBytes(call, text);
-  const std::optional<StringRef> valid = RepairUtf8(call.context(), text);
-  if (!valid) return std::nullopt;
-  return BuildString(call.context(), valid->size(), [&](char* out) {
-    for (StringRef rest = *valid; !rest.empty();) {
+  if (!RequireUtf8(call.context(), text)) return std::nullopt;
+  return BuildString(call.context(), text.size(), [&](char* out) {
+    for (StringRef rest = text; !rest.empty();) {
       const std::size_t size = FirstCharacter(rest).size;
       rest.copy(out + rest.size() - size, size);
       rest.remove_prefix(size);
@@ -57,7 +57,7 @@ std::size_t FindBytes(StringRef text, StringRef part) {
   return found == nullptr ? StringRef::npos : static_cast<std::size_t>(found - text.data());
 }
 
-// REPLACE compares bytes in every collation, and TiDB does not limit the size of its result.
+// REPLACE compares bytes in every collation.
 std::optional<StringRef> ReplaceBytes(const Function& call, const StringRef& text,
                                       const StringRef& from, const StringRef& to) {
   const std::size_t first = from.empty() ? StringRef::npos : FindBytes(text, from);

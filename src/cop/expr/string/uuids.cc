@@ -1,7 +1,6 @@
 // UUID, UUID_VERSION and UUID_TIMESTAMP. RFC 9562 defines the fields of a UUID.
 #include <fmt/core.h>
 
-#include <algorithm>
 #include <charconv>
 #include <cstdint>
 
@@ -30,13 +29,13 @@ struct UuidHead {
   Int version() const { return static_cast<Int>(bits >> 12 & 0xF); }
 };
 
-// Removes a URN prefix or braces. Like TiDB, it takes any two characters for braces.
+// Removes a URN prefix or braces.
 StringRef UnwrapUuid(StringRef text) {
   constexpr std::string_view kUrn = "urn:uuid:";
-  if (text.size() == kGroupedUuid.size() + 2) return text.substr(1, kGroupedUuid.size());
-  const auto lowercase = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
-  const bool is_urn = text.size() == kUrn.size() + kGroupedUuid.size() &&
-                      std::ranges::equal(text.substr(0, kUrn.size()), kUrn, {}, lowercase);
+  if (text.size() == kGroupedUuid.size() + 2 && text.starts_with('{') && text.ends_with('}')) {
+    return text.substr(1, kGroupedUuid.size());
+  }
+  const bool is_urn = text.size() == kUrn.size() + kGroupedUuid.size() && text.starts_with(kUrn);
   return is_urn ? text.substr(kUrn.size()) : text;
 }
 
@@ -56,23 +55,14 @@ std::optional<UuidHead> ParseUuid(StringRef text) {
   return head;
 }
 
-// Parses the argument of `function`, and fails the statement if it is not a UUID.
-std::optional<UuidHead> ParseUuidArgument(Context& context, StringRef text,
-                                          std::string_view function) {
-  if (const std::optional<UuidHead> head = ParseUuid(UnwrapUuid(text))) return head;
-  return context.Fail({.code = 1411,
-                       .message = fmt::format("Incorrect string value: '{}' for function {}",
-                                              FirstCharacters(text, 128), function)});
-}
-
-std::optional<Int> VersionOfUuid(const Function& call, const StringRef& text) {
-  const std::optional<UuidHead> head = ParseUuidArgument(call.context(), text, "uuid_version");
+std::optional<Int> VersionOfUuid(const Function& /*call*/, const StringRef& text) {
+  const std::optional<UuidHead> head = ParseUuid(UnwrapUuid(text));
   return head ? std::optional(head->version()) : std::nullopt;
 }
 
 // Returns the seconds since the Unix epoch, or NULL for a version that has no timestamp.
-std::optional<Decimal> TimestampOfUuid(const Function& call, const StringRef& text) {
-  const std::optional<UuidHead> head = ParseUuidArgument(call.context(), text, "uuid_timestamp");
+std::optional<Decimal> TimestampOfUuid(const Function& /*call*/, const StringRef& text) {
+  const std::optional<UuidHead> head = ParseUuid(UnwrapUuid(text));
   if (!head) return std::nullopt;
   const auto from_ticks = [](std::uint64_t ticks) {
     return Decimal((Int128{ticks} - kUuidTicksAtUnixEpoch) / 10, /*scale=*/6);

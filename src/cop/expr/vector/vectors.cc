@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "cop/expr/cast/casts.h"
 #include "cop/expr/cast/number_text.h"
 #include "cop/expr/scratch.h"
 #include "cop/expr/signatures.h"
@@ -82,19 +81,9 @@ std::optional<StringRef> VectorAsText(const Function& call, const Vector& vector
   return call.context().CopyString(text.view());
 }
 
-std::optional<StringRef> CastVectorAsString(const Function& call, const Vector& vector) {
-  const std::optional<StringRef> text = VectorAsText(call, vector);
-  if (!text) return std::nullopt;
-  return TruncateString(call, *text);
-}
-
-std::optional<Vector> CastVectorAsVector(const Function& call, const Vector& vector) {
-  const int length = call.type().length;
-  if (length < 0 || vector.size() == static_cast<std::size_t>(length)) return vector;
-  return call.context().Fail(
-      {.code = kVectorErrorCode,
-       .message = fmt::format("vector has {} dimensions, does not fit VECTOR({})", vector.size(),
-                              length)});
+// As in TiKV, the casts of a vector ignore the length of their result type.
+std::optional<Vector> CastVectorAsVector(const Function& /*call*/, const Vector& vector) {
+  return vector;
 }
 
 }  // namespace
@@ -109,7 +98,7 @@ void AddVectors(Signatures* all) {
                                                    "vec_cosine_distance");
   all->Add<Strict<VectorNorm>>(tipb::VecL2NormSig, "vec_l2_norm");
   all->Add<Strict<VectorAsText>>(tipb::VecAsTextSig, "vec_as_text");
-  all->Add<Strict<CastVectorAsString>>(tipb::CastVectorFloat32AsString, "cast");
+  all->Add<Strict<VectorAsText>>(tipb::CastVectorFloat32AsString, "cast");
   all->Add<Strict<CastVectorAsVector>>(tipb::CastVectorFloat32AsVectorFloat32, "cast");
 }
 

@@ -1,12 +1,15 @@
 // REGEXP_LIKE, which also implements the REGEXP operator, REGEXP_SUBSTR, REGEXP_INSTR and
 // REGEXP_REPLACE. TiDB pushes them down only for UTF-8 strings.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <variant>
 
+#include "cop/expr/regexp/regexp.h"
 #include "cop/expr/scratch.h"
 #include "cop/expr/signatures.h"
-#include "cop/expr/string/regexp.h"
+#include "cop/expr/string/results.h"
 #include "cop/expr/string/variadic.h"
 #include "cop/types/ascii.h"
 
@@ -27,16 +30,22 @@ struct RegexpArguments {
 // Names the field that receives an argument.
 using RegexpParameter = std::variant<StringRef RegexpArguments::*, Int RegexpArguments::*>;
 
+std::nullopt_t FailRegexp(Context& context, std::string message) {
+  return context.Fail({.code = regexp::kErrorCode, .message = std::move(message)});
+}
+
 // Applies the letters of a `match_type` argument to the flags that the collation implies.
-std::optional<Regexp::Flags> ParseMatchType(const Function& call, StringRef match_type) {
-  Regexp::Flags flags{.ignores_case = call.type().collation.is_case_insensitive()};
-  for (const char letter : match_type) {
-    switch (letter) {
+std::optional<regexp::Flags> ParseMatchType(const Function& call, StringRef match_type) {
+  regexp::Flags flags{.ignores_case = call.type().collation.is_case_insensitive()};
+  for (; !match_type.empty(); match_type.remove_prefix(1)) {
+    switch (match_type.front()) {
       case 'c': flags.ignores_case = false; break;
       case 'i': flags.ignores_case = true; break;
       case 'm': flags.is_multiline = true; break;
       case 's': flags.dot_matches_newline = true; break;
-      default: return call.context().Fail(RegexpError("Invalid match type"));
+      default:
+        return FailRegexp(call.context(), fmt::format("Invalid match type: {} in regexp",
+                                                      FirstCharacters(match_type, 1)));
     }
   }
   return flags;
@@ -50,7 +59,8 @@ std::optional<StringRef> TextToSearch(Context& context, const RegexpArguments& c
     const StringRef rest = call.text.substr(FirstCharacters(call.text, skipped).size());
     if (!rest.empty()) return rest;
   }
-  return context.Fail(RegexpError("Index out of bounds in regular expression search"));
+  return FailRegexp(context, fmt::format("Invalid pos: {} in regexp, count: {}", call.position,
+                                         CountCharacters(call.text)));
 }
 
 // Implements one of the functions, all of which are NULL if an argument is. The pattern is compiled
@@ -81,7 +91,8 @@ class RegexpFunction final : public Variadic<typename Kernel::Value> {
       };
       if (!std::visit(assign, Kernel::kParameters[index])) return std::nullopt;
     }
-    const std::optional<Regexp::Flags> flags = ParseMatchType(*this, call.match_type);
+    if (!RequireUtf8(this->context(), call.text)) return std::nullopt;
+    const std::optional<regexp::Flags> flags = ParseMatchType(*this, call.match_type);
     if (!flags || !regexp_.Compile(call.pattern, *flags)) return std::nullopt;
     return Kernel::Apply(this->context(), regexp_, call);
   }
@@ -127,18 +138,15 @@ struct RegexpInstr {
       &RegexpArguments::occurrence, &RegexpArguments::return_option, &RegexpArguments::match_type};
 
   static std::optional<Int> Apply(Context& context, Regexp& regexp, const RegexpArguments& call) {
-    // Only this function accepts any positive position in an empty string.
-    const std::optional<StringRef> text =
-        call.text.empty() && call.position > 0 ? call.text : TextToSearch(context, call);
+    const std::optional<StringRef> text = TextToSearch(context, call);
     if (!text) return std::nullopt;
     if (call.return_option != 0 && call.return_option != 1) {
-      return context.Fail(
-          RegexpError("Incorrect arguments to regexp_instr: return_option must be 1 or 0"));
+      return FailRegexp(context,
+                        fmt::format("Invalid regexp return option: {}", call.return_option));
     }
     Regexp::Search search(regexp, *text, /*groups=*/1);
     if (!search.Advance(std::max<Int>(call.occurrence, 1))) return 0;
-    const std::size_t end =
-        search.offset() + (call.return_option == 1 ? search.group(0).size() : 0);
+    const std::size_t end = call.return_option == 1 ? search.end() : search.begin();
     return call.position + static_cast<Int>(CountCharacters(text->substr(0, end)));
   }
 };
@@ -178,19 +186,23 @@ struct RegexpReplace {
         [&](std::size_t index) { groups = std::max(groups, index + 1); });
     Regexp::Search search(regexp, *text, groups);
     if (!search.Advance(std::max<Int>(call.occurrence, 1))) return call.text;
-    if (groups > regexp.group_count()) {
-      return context.Fail(RegexpError("Substitution number is out of range"));
-    }
 
     Scratch<char> result(context.memory());
     result.Append(call.text.substr(0, call.text.size() - text->size()));
+    // A group that took no part in the match is an error too.
+    const auto append_group = [&](std::size_t index) {
+      if (const std::optional<StringRef> group = search.group(index)) {
+        result.Append(*group);
+      } else if (!context.has_failed()) {
+        FailRegexp(context, fmt::format("Substitution number is out of range: {}", index));
+      }
+    };
     std::size_t done = 0;  // The bytes of `text` that were copied or replaced.
     do {
-      result.Append(text->substr(done, search.offset() - done));
+      result.Append(text->substr(done, search.begin() - done));
       ForEachReplacementPart(
-          call.replacement, [&](StringRef literal) { result.Append(literal); },
-          [&](std::size_t index) { result.Append(search.group(index)); });
-      done = search.offset() + search.group(0).size();
+          call.replacement, [&](StringRef literal) { result.Append(literal); }, append_group);
+      done = search.end();
     } while (call.occurrence == 0 && context.CheckTimeAfter(call.replacement.size()) &&
              search.Advance());
     result.Append(text->substr(done));
