@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "api/pd_http/config_change.h"
 #include "api/pd_http/pd_requests.h"
 #include "api/pd_http/pd_rule_json.h"
 #include "base/check.h"
@@ -53,11 +54,10 @@ void Check(std::string_view body) {
     rules.pauses = patch.value().sets;
     rules.isolations = patch.value().isolations;
   }
-  const auto limit = rpc::ParseScheduleConfig(body);
-  CheckError(limit.status());
-  if (limit.ok()) rules.merge_limit = limit.value();
+  const auto config = rpc::ParseConfigChange(body);
+  CheckError(config.status());
+  if (config.ok()) rules.merge_limit = config.value().merge_limit;
   CheckError(rpc::ParseRuleIds(body).status());
-  CheckError(rpc::ParseReplicationConfig(body).status());
   CheckError(rpc::ParseEvictLeaderScheduler(body).status());
   CheckError(rpc::ParseTemporaryConfig(body, /*is_removal=*/false).status());
   CheckError(rpc::ParseSchedulerDelay(body).status());

@@ -1,4 +1,5 @@
 // Tests that temporary limits stop balancing and merges until they expire, but no repair or drain.
+// Also tests the permanent limits and the weights of PdSettings.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,6 +12,8 @@
 #include <vector>
 
 #include "codec/memcomparable.h"
+#include "placement/change_setting.h"
+#include "placement/pd_settings.h"
 #include "schedule/plan/temporary_limits.h"
 #include "sim/cluster/cluster.h"
 
@@ -64,6 +67,14 @@ class SchedulerPause : public ::testing::Test {
   void PauseEverything() {
     StartWithLimits({TemporaryLimits::kLeaderScheduler, TemporaryLimits::kRegionScheduler,
                      TemporaryLimits::kMergeLimit});
+  }
+
+  void Configure(const placement::PdSettings& settings) {
+    ChangeSetting(
+        *cluster_.AnyPlacement(), placement::PdSettings::kSettingName,
+        [settings](const placement::Settings&) { return std::optional(settings.Encode()); },
+        [](const Status& stored) { EXPECT_TRUE(stored.ok()); });
+    world_.RunFor(Seconds(1));
   }
 
   std::vector<placement::Route> Routes() {
@@ -121,6 +132,51 @@ TEST_F(SchedulerPause, ANodeIsStillDrainedAndADeadOneReplaced) {
   cluster_.CutPower(first_leader_);
   EXPECT_TRUE(world_.RunUntil([this] { return ReplicasOn(first_leader_) == 0; }, kPlanningTime));
   EXPECT_EQ(ReplicasOn(kSpare), kRegions);
+}
+
+TEST_F(SchedulerPause, StoreLimitsPaceADecommission) {
+  PauseEverything();
+  Configure({.default_limit = {.add_peer = 6}});
+  cluster_.SetState(first_leader_, placement::StoreState::kDecommissioning);
+  world_.RunFor(Seconds(35));
+  EXPECT_EQ(ReplicasOn(kSpare), 4U);
+  Configure({.stores = {{cluster_.store(first_leader_), {.limit = {.remove_peer = 3}}}}});
+  world_.RunFor(Seconds(30));
+  EXPECT_EQ(ReplicasOn(kSpare), 6U);
+  Configure({});
+  EXPECT_TRUE(world_.RunUntil([this] { return ReplicasOn(first_leader_) == 0; }, Seconds(15)));
+}
+
+TEST_F(SchedulerPause, TheNextPlacementLeaderKeepsTheReplicaLimit) {
+  PauseEverything();
+  Configure({.schedule = {{"replica-schedule-limit", 0}}});
+  cluster_.CutPower(cluster_.AnyPlacement()->self().value() - 1);
+  world_.RunFor(kPlanningTime);
+  EXPECT_EQ(ReplicasOn(kSpare), 0U);
+  // The limit on removals does not apply to the store that is down.
+  Configure({.schedule = {{"replica-schedule-limit", 2}}, .default_limit = {.remove_peer = 1}});
+  EXPECT_TRUE(world_.RunUntil([this] { return ReplicasOn(kSpare) == kRegions; }, kPlanningTime));
+}
+
+TEST_F(SchedulerPause, WeightsOfZeroEmptyTheirStoresAfterRandomSettings) {
+  StartWithLimits({TemporaryLimits::kMergeSize});
+  SeededRandom random(1);
+  const auto draw = [&random](std::uint64_t bound) {
+    return static_cast<double>(random.Below(bound));
+  };
+  for (int round = 0; round < 8; ++round) {
+    placement::PdSettings settings;
+    for (const std::string kind : {"leader", "region", "replica"})
+      settings.schedule[kind + "-schedule-limit"] = random.Below(4);
+    for (std::size_t i = 0; i < kMachines; ++i)
+      settings.stores[cluster_.store(i)] = {draw(4), draw(4), {draw(90), draw(90)}};
+    Configure(settings);
+    world_.RunFor(Seconds(4));
+  }
+  Configure({.stores = {{cluster_.store(0), {.leader_weight = 0}},
+                        {cluster_.store(1), {.region_weight = 0}}}});
+  EXPECT_TRUE(world_.RunUntil([this] { return LeadersOn(0) + ReplicasOn(1) == 0; }, kPlanningTime));
+  EXPECT_THAT(cluster_.violations(), ::testing::IsEmpty());
 }
 
 }  // namespace

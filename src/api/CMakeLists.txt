@@ -58,6 +58,8 @@ rutile_library(api_admin
     admin/node_service.cc
     admin/replacement_guard.cc
     admin/split_calls.cc
+    pd_http/config_change.cc
+    pd_http/config_update.cc
     pd_http/pd_affinity_routes.cc
     pd_http/pd_api.cc
     pd_http/pd_body.cc
@@ -78,6 +80,7 @@ rutile_library(api_admin
     pd_http/pd_rule_json.cc
     pd_http/pd_rule_routes.cc
     pd_http/pd_safe_point_routes.cc
+    pd_http/pd_store_setting_routes.cc
     pd_http/pd_timestamp_routes.cc
     pd_http/region_operators.cc
     pd_http/region_statistics.cc

@@ -135,7 +135,11 @@ class FieldReader : public Reader {
   }
   template <class T>
   void Get(Fixed<T>& field) {
-    field.number = static_cast<T>(sizeof(T) == 1 ? Fixed8() : Fixed64());
+    if constexpr (sizeof(T) == 1) {
+      field.number = static_cast<T>(Fixed8());
+    } else {
+      field.number = std::bit_cast<T>(Fixed64());
+    }
   }
   template <class T>
   void Get(Rest<T>& field) {

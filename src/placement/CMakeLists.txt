@@ -28,6 +28,7 @@ rutile_library(placement
     group/proposer.cc
     keyspace/keyspace.cc
     keyspace/keyspace_gc.cc
+    pd_settings.cc
     placement.cc
     reset_timestamp.cc
     rules/policy.cc
@@ -75,6 +76,7 @@ rutile_test(placement
     group/leadership_test.cc
     group/proposer_test.cc
     keyspace/keyspace_test.cc
+    pd_settings_test.cc
     rules/rules_test.cc
     state_machine_test.cc
     tso/clock_sync_test.cc

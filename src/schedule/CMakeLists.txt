@@ -8,6 +8,7 @@ rutile_library(schedule
     balance/operator_step.cc
     balance/peer_disks.cc
     balance/rule_status.cc
+    balance/store_limiter.cc
     balance/stuck_operations.cc
     load/hot_ranges.cc
     load/key_counter.cc
@@ -22,6 +23,7 @@ rutile_library(schedule
     plan/planner.cc
     plan/planner_ranges.cc
     plan/rule_checker.cc
+    plan/schedule_limits.cc
     plan/scheduling_rules.cc
     plan/temporary_limits.cc
     region/boundary_splitter.cc

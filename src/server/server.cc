@@ -1,6 +1,7 @@
 #include "server/server.h"
 
 #include <atomic>
+#include <filesystem>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "api/txn/txn_safe_point.h"
 #include "base/entry_limits.h"
 #include "base/exceptions.h"
+#include "base/printable.h"
 #include "base/random.h"
 #include "base/version.h"
 #include "config/gc_life.h"
@@ -374,12 +376,15 @@ void Server::Impl::AnnounceProcess(const Process& process) {
   if (status_port_ != nullptr && !security_->has_tls()) {
     config_address = ReachableAddress(options_.status_listen, status_port_->port(), config_address);
   }
+  std::error_code ignored;  // Without /proc, the path is empty.
+  const std::filesystem::path binary = std::filesystem::read_symlink("/proc/self/exe", ignored);
   node_->placement().heartbeats().SetProcessInfo(
       {.started_ms = started_ms_,
        .commit = process.commit,
        .config_address = std::move(config_address),
        .disk_mib = FileSystemBytes(directory_.path()) >> 20,
-       .version = kVersion});
+       .version = kVersion,
+       .deploy_path = Printable(binary.parent_path().string())});
 }
 
 // Starts the checks for unreachable addresses, encryption key problems, deleted files and peers

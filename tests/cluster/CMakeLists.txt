@@ -22,6 +22,8 @@ set(extended_cases
     test_join.Join.test_a_node_on_its_own_becomes_a_cluster
     test_join.Join.test_a_rolling_restart_shows_clients_no_error
     test_join.Together.test_a_node_follows_a_placement_leader_that_joined_after_it
+    test_pd_ctl.Requests.test_no_merge_or_transfer_waits_for_a_silent_store
+    test_pd_ctl.Requests.test_strict_labels_store_limits_and_tombstones
     test_kept.Kept.test_by_a_node_whose_disk_is_filled_while_it_starts
     test_large_rows.Large
     test_large_rows.Mixed

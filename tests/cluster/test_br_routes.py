@@ -119,7 +119,7 @@ class Routes(ClusterTest):
             self.rejected(node, 'schedulers/all', {'delay': delay}, "'delay'")
         self.rejected(node, 'schedulers/all', {'delay': 2**63}, 'at most')
         self.rejected(node, 'config?ttlSecond=soon', {}, 'ttlSecond')
-        for item, value in (('replica-schedule-limit', 0), ('leader-schedule-limit', 40), ('merge-schedule-limit', -1)):
+        for item, value in (('replica-schedule-limit', 0), ('leader-schedule-limit', ''), ('merge-schedule-limit', -1)):
             self.rejected(node, 'config?ttlSecond=300', {'max-merge-region-size': 0, item: value}, item)
         self.assertEqual(pd(node, 'schedulers?status=paused'), [])
         self.assertGreater(pd(node, 'config/schedule')['max-merge-region-size'], 0)

@@ -17,6 +17,7 @@ from features import without
 from harness import PATIENCE_SECONDS, ClusterTest, endpoints, run, wait_until
 
 PD_CTL = os.environ.get('PD_CTL') or shutil.which('pd-ctl')
+UNLIMITED = 10**8
 EVICT = 'evict-leader-scheduler'
 
 # The members of each operator's request, in the order of the command's arguments.
@@ -29,15 +30,10 @@ OPERATORS = {
 
 # A command, its request, and what its error must say.
 UNSUPPORTED = [
-    ('store weight 1 2 2', 'POST store/1/weight', 'no equivalent'),
-    ('store limit', 'GET stores/limit', 'no equivalent'),
-    ('store limit 1 5', 'POST store/1/limit', 'no equivalent'),
-    ('store remove-tombstone', 'DELETE stores/remove-tombstone', 'no equivalent'),
     ('member delete name n1', 'DELETE members/name/n1', 'rutile node remove'),
     ('member leader_priority n1 5', 'POST members/name/n1', 'no priorities'),
     ('region keyspace id 1', 'GET regions/keyspace/id/1', 'rutile region list'),
     ('hot buckets', 'GET hotspot/buckets', 'rutile status --hot'),
-    ('log debug', 'POST admin/log', 'rutile config set log-level'),
     ('plugin load p.so', 'POST plugin', 'no equivalent'),
     ('unsafe remove-failed-stores 9', 'POST admin/unsafe/remove-failed-stores', 'rutile recover'),
     ('unsafe remove-failed-stores show', 'GET admin/unsafe/remove-failed-stores/show', 'rutile recover'),
@@ -47,8 +43,6 @@ UNSUPPORTED = [
     ('scheduler config balance-leader-scheduler', 'GET scheduler-config/balance-leader-scheduler/list', 'always on'),
     (f'scheduler config {EVICT} set batch 5', f'POST scheduler-config/{EVICT}/config', 'no settings'),
     ('scheduler describe balance-region-scheduler', 'GET schedulers/diagnostic/balance-region-scheduler', 'always on'),
-    ('config placement-rules disable', 'POST config', 'always enabled'),
-    ('config set leader-schedule-limit 5', 'POST config', 'rutile config set'),
     ('config set cluster-version 9.0.0', 'POST config/cluster-version', 'no equivalent'),
     ('config show server', 'GET config/pd-server', 'rutile config show'),
     ('config show label-property', 'GET config/label-property', 'rutile node drain'),
@@ -62,6 +56,15 @@ UNSUPPORTED = [
     ('microservice tso primary', 'GET //pd/api/v2/ms/primary/tso', 'no equivalent'),
     ('resource-manager config controller show', 'GET /resource-manager/api/v1/config/controller', 'no equivalent'),
 ]
+
+# Each item of `config show`, a new value, and an invalid one.
+ITEMS = {
+    'max-replicas': (5, 0), 'location-labels': ('zone,rack', 'a%'), 'isolation-level': ('zone', 'host'),
+    'strictly-match-label': ('true', 'yes'), 'enable-placement-rules': ('false', 0),
+    'leader-schedule-limit': (8, 1.5), 'region-schedule-limit': (0, 'none'), 'replica-schedule-limit': (64, 0.5),
+    'merge-schedule-limit': (16, 'x'), 'max-merge-region-size': (20, '20MiB'),
+    'max-store-down-time': ('1800s', 30), 'split-merge-interval': ('90s', '1d'),
+}
 
 
 def stores_of(region, role='Voter'):
@@ -126,6 +129,114 @@ class Commands:
 
     def await_operators(self):
         wait_until('the operators to end', lambda: self.ctl('operator show', 'GET operators') == [])
+
+    def config(self):
+        shown = self.ctl('config show', 'GET config')
+        return shown['schedule'] | shown['replication']
+
+    def set_config(self, name, value, error=None):
+        if error is not None:
+            return self.fails(f'config set {name} {value}', 'POST config', error, {name: value})
+        return self.ctl(f'config set {name} {value}', 'POST config', {name: value})
+
+    def limits(self):
+        shown = self.ctl('store limit', 'GET stores/limit')
+        return [(shown[store]['add-peer'], shown[store]['remove-peer']) for store in sorted(shown, key=int)]
+
+    def test_every_shown_item_can_be_set_and_outlasts_a_restart(self):
+        self.start(1)
+        self.assertCountEqual(self.config(), ITEMS)
+        for name, (value, invalid) in ITEMS.items():
+            before = self.config()
+            self.assertNotEqual(before[name], value)
+            self.set_config(name, invalid, error='')
+            self.assertEqual(self.config(), before)
+            self.set_config(name, value)
+            self.assertEqual(self.config(), before | {name: value})
+        self.ctl('store limit all 20', 'POST stores/limit', {'rate': 20})
+        self.ctl('store weight 1 0.5 2', 'POST store/1/weight', {'leader': 0.5, 'region': 2})
+        self.at.kill()
+        self.at.start().await_listening()
+        schedule = self.ctl('config show schedule', 'GET config/schedule')
+        self.assertEqual(schedule, self.ctl('config show', 'GET config')['schedule'])
+        self.assertEqual(self.config(), {name: value for name, (value, _) in ITEMS.items()})
+        self.assertEqual(self.limits(), [(20, 20)])
+        store = self.ctl('store 1', 'GET store/1')
+        self.assertEqual((store['status']['leader_weight'], store['status']['region_weight']), (0.5, 2))
+        self.assertIn(store['status']['slow_score'], (1, 100))
+        wait_until('the path', lambda: os.path.isdir(self.ctl('store 1', 'GET store/1')['store']['deploy_path']))
+        self.ctl('log warn', 'POST admin/log', 'warn')
+        self.assertEqual(self.ctl('config show all', 'GET config')['log']['level'], 'warn')
+
+    def test_a_change_that_would_be_hidden_is_refused_and_leaves_an_event(self):
+        self.at = self.serving('data', '--replace-after-seconds', '60')
+        name = 'region-schedule-limit'
+        self.set_config(name, 7)
+
+        def as_br(seconds):
+            path, body = f'/pd/api/v1/config?ttlSecond={seconds}', json.dumps({'schedule.' + name: 40})
+            self.assertEqual(test_statistics.request(self.at, 'POST', path, body)[0], 200)
+            return self.config()[name]
+        self.assertEqual(as_br(300), 40)
+        self.set_config(name, 9, error='clean up TTL')
+        self.assertEqual(as_br(0), 7)
+        self.set_config('max-store-down-time', '1h', error='its own flag')
+        self.set_config('low-space-ratio', 0.9, error='not found')
+        self.fails('plugin load p.so', 'POST plugin', 'no equivalent', {})
+        for text in ('setting changed', 'clean up TTL', 'its own flag', 'low-space-ratio', 'POST /pd/api/v1/plugin'):
+            wait_until(text, lambda: text in run('events', '--kind', 'setting', at=self.at.address).stdout)
+
+    def test_strict_labels_store_limits_and_tombstones(self):
+        self.start(3)
+        self.set_config('strictly-match-label', 'true')
+        self.fails('store label 1 rack=a', 'POST store/1/label', 'strictly-match-label', {'rack': 'a'})
+        self.assertIn('strictly-match-label', self.refused('--join', self.at.address).stderr)
+
+        self.assertEqual(self.limits(), 3 * [(UNLIMITED, UNLIMITED)])
+        for command, route, body, limits in (
+                ('1 5', 'store/1', {'rate': 5}, [(5, 5), (UNLIMITED, UNLIMITED)]),
+                ('all 9 add-peer', 'stores', {'rate': 9, 'type': 'add-peer'}, [(9, 5), (9, UNLIMITED)]),
+                ('2 0.5 remove-peer', 'store/2', {'rate': 0.5, 'type': 'remove-peer'}, [(9, 5), (9, 0.5)]),
+                ('all zone zone-n2 7', 'stores', {'rate': 7, 'labels': {'zone': 'zone-n2'}}, [(9, 5), (7, 7)]),
+                ('all engine tikv 8', 'stores', {'rate': 8, 'labels': {'engine': 'tikv'}}, [(8, 8), (8, 8)])):
+            self.ctl('store limit ' + command, f'POST {route}/limit', body)
+            self.assertEqual(self.limits()[:2], limits)
+        self.fails('store limit 1 0', 'POST store/1/limit', 'rate', {'rate': 0})
+        self.fails('store limit 1 5 x', 'POST store/1/limit', 'add-peer', {'rate': 5, 'type': 'x'})
+        self.fails('store weight 9 1 1', 'POST store/9/weight', 'not found', {'leader': 1, 'region': 1})
+        self.fails('store weight 1 x 1', 'POST store/1/weight', 'number', {'leader': 'x', 'region': 1})
+        self.set_config('max-store-down-time', '3s')
+        self.lead_placement(self.nodes[1])
+        self.at = self.nodes[1]
+        self.assertEqual(self.config()['max-store-down-time'], '3s')
+
+        joined = self.serving('n4', '--join', self.at.address, '--zone', 'z', name='n4')
+        self.assertEqual(self.limits()[3], (9, UNLIMITED))
+        store = max(one['store']['id'] for one in self.ctl('store', 'GET stores')['stores'])
+        joined.kill()
+        wait_until('Down', lambda: self.ctl(f'store {store}', f'GET store/{store}')['store']['state_name'] == 'Down')
+        self.ctl(f'store delete {store}', f'DELETE store/{store}')
+        tombstones = ('store --state Tombstone', 'GET stores?state=2')
+        wait_until('the tombstone', lambda: self.ctl(*tombstones)['count'] == 1)
+        self.ctl('store remove-tombstone', 'DELETE stores/remove-tombstone')
+        self.assertEqual(self.ctl(*tombstones)['count'], 0)
+        self.assertEqual(self.ctl('store', 'GET stores')['count'], 3)
+        self.fails(f'store {store}', f'GET store/{store}', 'not found')
+        joined.start()
+        wait_until('the removed node to stop', lambda: not joined.running())
+        self.assertIn('removed', joined.output())
+
+    def test_no_merge_or_transfer_waits_for_a_silent_store(self):
+        self.start(3)
+        wire.split_at(self.at.address, ['c'])
+        wait_until('both halves', lambda: self.region('a')['id'] != self.region()['id'])
+        left, right = self.region('a')['id'], self.region()['id']
+        self.lead_placement(self.at)
+        self.nodes[2].kill()
+        wait_until('the silence', lambda: not self.ctl('health', 'GET health')[2]['health'])
+        wait_until('leaders', lambda: all(self.region(key)['leader'].get('store_id') in (1, 2) for key in 'ak'))
+        self.operator('merge-region', left, right, error='store 3 has missed heartbeats')
+        self.operator('transfer-leader', left, 3, error='store 3 ')
 
     def test_members_and_evicting_leaders(self):
         self.start(3)
@@ -280,6 +391,10 @@ class Commands:
         self.assertEqual(services()['cdc'], 1 << 62)
         self.ctl('service-gc-safepoint delete cdc', 'DELETE gc/safepoint/cdc')
         self.assertNotIn('cdc', services())
+        self.ctl('service-gc-safepoint delete cdc', 'DELETE gc/safepoint/cdc')
+        self.assertEqual(self.ctl('operator show admin', 'GET operators?kind=admin'), [])
+        self.assertEqual(self.ctl('keyspace show id 0', 'GET /pd/api/v2/keyspaces/id/0')['name'], 'DEFAULT')
+        self.assertLessEqual({'cpu_usage', 'approximate_kv_size'}, set(self.region()))
 
         for command, request, message in UNSUPPORTED:
             with self.subTest(command):
@@ -293,6 +408,9 @@ class Commands:
 
         def rules(command, request, body=None):
             return self.ctl('config placement-rules ' + command, request, body)
+        rules('disable', 'POST config', {'enable-placement-rules': 'false'})
+        rule = json.dumps({'group_id': 'g', 'id': 'r', 'start_key': '', 'end_key': '', 'role': 'voter', 'count': 1})
+        self.assertIn('is disabled', test_statistics.request(self.at, 'POST', '/pd/api/v1/config/rule', rule)[1])
         rules('enable', 'POST config', {'enable-placement-rules': 'true'})
         (default,) = rules('show', 'GET config/rules')
         self.assertEqual((default['count'], default['location_labels']), (5, ['zone', 'rack']))
@@ -300,6 +418,7 @@ class Commands:
         rules(f'save --in {self.file("rules", json.dumps(saved))}', 'POST config/rules/batch',
               [rule | {'action': 'add'} for rule in saved])
         self.assertEqual(self.ctl('config show replication', 'GET config/replicate')['max-replicas'], 3)
+        self.set_config('enable-placement-rules', 'false', error='extra/default')
         rules('rule-group set extra 7 true', 'POST config/rule_group', {'id': 'extra', 'index': 7, 'override': True})
         self.assertEqual(rules('rule-bundle get extra', 'GET config/placement-rule/extra'),
                          {'group_id': 'extra', 'group_index': 7, 'group_override': True, 'rules': saved[1:]})
@@ -327,6 +446,8 @@ class Requests(Commands, ClusterTest):
         with mock.patch.dict(os.environ, RUTILE_TOKEN_FILE=self.file('ada', token)):
             self.assertEqual(self.leader(), 'n1')
             for request in ('POST leader/resign', 'POST leader/transfer/n1', 'DELETE store/1', 'POST operators',
+                            'POST stores/limit', 'POST store/1/limit', 'POST store/1/weight', 'POST admin/log',
+                            'DELETE stores/remove-tombstone',
                             'DELETE operators/2', 'POST schedulers', f'POST scheduler-config/{EVICT}/config',
                             f'DELETE scheduler-config/{EVICT}/delete/1', 'DELETE gc/safepoint/cdc'):
                 self.fails(request, request, "'admin'")

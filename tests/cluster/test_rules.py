@@ -266,6 +266,7 @@ class Secured(RuleTest):
             self.send('POST', BUNDLES, [bundle(1, {})], 403)
             self.send('POST', 'config/rule_group', {'id': 'pd', 'index': 9999, 'override': True}, 403)
             self.send('POST', 'config', {'max-replicas': 1}, 403)
+            self.send('POST', 'config/schedule', {'replica-schedule-limit': 0}, 403)
             self.send('POST', 'config/rule_group', {'id': 'tiflash', 'index': 120})
             self.assertEqual(set(self.states()), {'pd', 'shop'})
 

@@ -77,16 +77,17 @@ class ClusterTables(SqlTest):
             self.assertRegex(uptime, r'\ds$')
             self.assertGreater(int(capacity.removesuffix('MiB')), int(available.removesuffix('MiB')))
 
-    def test_settings_are_shown_and_cannot_be_set(self):
+    def test_settings_are_shown_and_only_those_of_pd_can_be_set(self):
         def values(kind, name):
             return [row[3] for row in self.quiet(f"show config where type = '{kind}' and name = '{name}'")]
         self.assertEqual(values('tikv', 'coprocessor.region-split-size'), 3 * ['256MiB'])
         self.assertEqual(values('tikv', 'rutile.election-timeout-ms'), 3 * ['1000'])
         self.assertEqual(values('pd', 'replication.max-replicas'), 3 * ['3'])
-        for kind in ('tikv', 'pd'):
-            self.sql(f"set config {kind} `log.level` = 'debug'")
-            self.assertEqual(['rutile config set' in row[2] for row in self.sql('show warnings')], 3 * [True])
-            self.assertEqual(values(kind, 'log.level'), 3 * ['info'])
+        self.sql("set config tikv `log.level` = 'debug'")
+        self.assertEqual(['rutile config set' in row[2] for row in self.sql('show warnings')], 3 * [True])
+        self.assertEqual(values('tikv', 'log.level'), 3 * ['info'])
+        self.quiet('set config pd `schedule.leader-schedule-limit` = 8')
+        self.assertEqual(values('pd', 'schedule.leader-schedule-limit'), 3 * ['8'])
 
     def test_machines_and_logs_are_described(self):
         for table, condition in (('cluster_load', "name = 'load1'"),

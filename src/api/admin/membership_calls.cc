@@ -17,6 +17,7 @@
 #include "codec/api_version.h"
 #include "env/posix/posix_clock.h"
 #include "placement/cluster/replacement.h"
+#include "placement/pd_settings.h"
 #include "proto/rutile/node.pb.h"
 #include "store/repair/unsafe_recovery.h"
 #include "store/store.h"
@@ -238,6 +239,11 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     } else if (placement_.View()->stores.contains(info_.id)) {
       commands_ = {placement::PutStore{info_}};
     } else {
+      placement::Labels labels;
+      for (const std::string& key : request_.label_keys()) {
+        if (labels.size() <= placement::kMaxLabels) labels.try_emplace(Printable(key));
+      }
+      RUTILE_RETURN_IF_ERROR(CheckStrictLabels(*placement_.View(), labels));
       commands_ = {placement::AddStore{info_}};
     }
     return {};

@@ -14,6 +14,7 @@
 #include "api/etcd/etcd_service.h"
 #include "api/pd/placement_call.h"
 #include "api/pd/tso_stream.h"
+#include "placement/pd_settings.h"
 #include "placement/tso/timestamp_lead.h"
 #include "proto/pdpb.pb.h"
 
@@ -61,6 +62,7 @@ void FillStore(const placement::StoreStatus& status, std::uint64_t now_ms, metap
   out->set_status_address(status.heartbeat.config_address());
   const placement::ProcessInfo& process = status.heartbeat.process_info;
   out->set_git_hash(process.commit);
+  out->set_deploy_path(process.deploy_path);
   out->set_start_timestamp(static_cast<std::int64_t>(process.started_ms / 1000));
   // A disconnected store is still reported as up. Clients detect unreachable stores themselves.
   ToProto(status.state, out);
@@ -299,7 +301,8 @@ void RegisterStores(const PlacementCalls& pd, const Clock& clock) {
   const Placement& placement = pd.placement;
   pd.Handle<pdpb::GetStoreRequest, pdpb::GetStoreResponse>(
       "GetStore", [&placement, &clock](const auto& request, auto* response, Done done) {
-        const auto stores = placement.Stores(/*with_tombstones=*/true);
+        const auto stores =
+            ListedStores(*placement.View(), placement.Stores(/*with_tombstones=*/true));
         for (const placement::StoreStatus& store : stores) {
           if (store.info.id.value() != request.store_id()) continue;
           FillStore(store, HeartbeatClockMillis(stores, placement, clock),
@@ -315,7 +318,7 @@ void RegisterStores(const PlacementCalls& pd, const Clock& clock) {
   pd.HandleLocal<pdpb::GetAllStoresRequest, pdpb::GetAllStoresResponse>(
       "GetAllStores", [&placement, &clock](const auto& request, auto* response) {
         const bool with_tombstones = !request.exclude_tombstone_stores();
-        const auto stores = placement.Stores(with_tombstones);
+        const auto stores = ListedStores(*placement.View(), placement.Stores(with_tombstones));
         const std::uint64_t now_ms = HeartbeatClockMillis(stores, placement, clock);
         for (const placement::StoreStatus& store : stores) {
           FillStore(store, now_ms, response->add_stores());

@@ -5,7 +5,10 @@
 #include <future>
 #include <thread>
 
+#include "base/diagnostics/event.h"
+#include "base/printable.h"
 #include "base/text.h"
+#include "base/trim.h"
 #include "placement/tso/timekeeper.h"
 #include "rpc/server/guard.h"
 
@@ -47,6 +50,20 @@ std::optional<HttpResponse> AuthorizeHttp(Guard& guard, const HttpRequest& reque
   return response;
 }
 
+void ReportFailedChange(const PdApiOptions& options, const HttpRequest& request,
+                        const HttpResponse& response, Logger& logger) {
+  if (request.is_read() || response.status < 400 || request.Param("dry_run")) return;
+  if (request.path().find("/api/v") == std::string_view::npos) return;
+  // Strangers and web pages must not be able to fill the event log.
+  const bool is_stranger =
+      options.guard == nullptr && (options.is_encrypted || options.has_access_control());
+  if (is_stranger || RejectBrowser(request)) return;
+  RUTILE_EVENT(logger, kWarn, kSetting, "PD request failed",
+               response.status < 500 ? "refused" : "unavailable",
+               {"request", Printable(request.method + " " + std::string(request.path()))},
+               {"error", Printable(Trim(response.body))});
+}
+
 void PdApi::Get(std::string_view pattern, HttpHandler handler, RouteCost cost) {
   Add("GET", pattern, cost, std::move(handler));
 }
@@ -78,6 +95,15 @@ void PdApi::Reject(std::string method, std::string_view pattern, std::string rea
 }
 
 void PdApi::Add(std::string method, std::string_view pattern, RouteCost cost, HttpHandler handler) {
+  if (method != "GET") {
+    handler = [options = options_, &logger = logger_,
+               serve = std::move(handler)](const HttpRequest& request) {
+      Result<HttpResponse> result = serve(request);
+      ReportFailedChange(options, request,
+                         result.ok() ? result.value() : HttpError(result.status()), logger);
+      return result;
+    };
+  }
   router_.Add({.method = std::move(method),
                .pattern = (pattern.starts_with('/') ? "" : "/pd/api/v1/") + std::string(pattern),
                .cost = cost,

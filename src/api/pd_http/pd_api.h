@@ -55,12 +55,17 @@ struct PdApiOptions {
 std::optional<HttpResponse> AuthorizeHttp(Guard& guard, const HttpRequest& request,
                                           std::string_view method);
 
+// Reports an event if `response` fails a change, because pd-ctl exits with 0 all the same.
+void ReportFailedChange(const PdApiOptions& options, const HttpRequest& request,
+                        const HttpResponse& response, Logger& logger);
+
 // Adds PD's routes to a router, each with the access check that its kind needs. A pattern that does
 // not begin with a slash is relative to /pd/api/v1/.
 class PdApi {
  public:
-  // `router` outlives this object. The routes do not refer to it.
-  PdApi(HttpRouter& router, PdApiOptions options) : router_(router), options_(std::move(options)) {}
+  // `router` outlives this object. The routes do not refer to it, but to `logger`.
+  PdApi(HttpRouter& router, PdApiOptions options, Logger& logger)
+      : router_(router), options_(std::move(options)), logger_(logger) {}
 
   const PdApiOptions& options() const { return options_; }
   // Returns a copy whose routes take large bodies. They must parse those as an ItemizedBody.
@@ -88,6 +93,7 @@ class PdApi {
 
   HttpRouter& router_;
   const PdApiOptions options_;
+  Logger& logger_;
   bool takes_large_bodies_ = false;
 };
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <utility>
@@ -28,6 +29,11 @@ const BodyJson& MemberOf(const BodyJson& object, const char* name) {
   return found == object.end() ? absent : *found;
 }
 
+BodyJson GoNumber(double number) {
+  if (number != std::floor(number) || std::abs(number) > 1e18) return number;
+  return static_cast<std::int64_t>(number);
+}
+
 bool IsList(const BodyJson& json) { return json.is_array() || json.is_null(); }
 
 Result<std::string> StringMember(const BodyJson& object, const char* name) {
@@ -41,6 +47,12 @@ Result<std::string> IdMember(const BodyJson& object, const char* name) {
   RUTILE_ASSIGN_OR_RETURN(std::string id, StringMember(object, name));
   if (!id.empty() && id.size() <= kMaxIdBytes) return id;
   return MalformedBody(fmt::format("'{}' must have 1 to {} bytes", name, kMaxIdBytes));
+}
+
+Result<std::uint64_t> UnsignedMember(const BodyJson& object, const char* name) {
+  const BodyJson& member = MemberOf(object, name);
+  if (member.is_number_unsigned()) return member.get<std::uint64_t>();
+  return MalformedBody(std::string("'") + name + "' must be an integer of at least 0");
 }
 
 Result<std::int64_t> IntegerMember(const BodyJson& object, const char* name) {

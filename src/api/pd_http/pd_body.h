@@ -22,6 +22,8 @@ Result<BodyJson> ParseBody(std::string_view body, BodyType type);
 
 // Returns null if the member is absent, or if `object` is not an object.
 const BodyJson& MemberOf(const BodyJson& object, const char* name);
+// Go encodes a whole float without a fraction, and some tools decode it as an integer.
+BodyJson GoNumber(double number);
 // Go encodes an empty slice as null.
 bool IsList(const BodyJson& json);
 Result<std::vector<std::string>> ReadStrings(const BodyJson& list, std::string_view what);
@@ -29,6 +31,7 @@ Result<std::vector<std::string>> ReadStrings(const BodyJson& list, std::string_v
 Result<std::string> StringMember(const BodyJson& object, const char* name);
 Result<std::string> IdMember(const BodyJson& object, const char* name);
 Result<std::string> HexMember(const BodyJson& object, const char* name);
+Result<std::uint64_t> UnsignedMember(const BodyJson& object, const char* name);
 // These members are optional. As in Go, an absent one is empty, zero or false.
 Result<std::string> OptionalStringMember(const BodyJson& object, const char* name);
 Result<std::int64_t> IntegerMember(const BodyJson& object, const char* name);

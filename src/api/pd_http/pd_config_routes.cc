@@ -12,15 +12,15 @@
 #include <string_view>
 #include <utility>
 
-#include "api/admin/node_changes.h"
-#include "api/pd_http/pd_json.h"
-#include "api/pd_http/pd_requests.h"
+#include "api/pd_http/config_update.h"
+#include "api/pd_http/pd_region_json.h"
 #include "api/pd_http/pd_routes.h"
-#include "api/pd_http/pd_rule_json.h"
-#include "api/pd_http/rule_update.h"
 #include "base/json.h"
 #include "base/units.h"
 #include "config/setting.h"
+#include "placement/rules/rule_set.h"
+#include "schedule/plan/schedule_limits.h"
+#include "schedule/plan/temporary_limits.h"
 
 namespace rutile::rpc {
 namespace {
@@ -51,71 +51,69 @@ ConfigJson ReplicationConfig(const placement::Placement& placement) {
   const std::shared_ptr<const placement::State> state = placement.View();
   const placement::Rule* stored = placement::RuleSet::Of(*state).FindDefaultRule();
   const placement::Rule rule = stored != nullptr ? *stored : placement::DefaultRule();
+  const auto pd = placement::PdSettings::Of(*state->settings);
   return {{"max-replicas", placement.replicas()},
           {"location-labels", fmt::format("{}", fmt::join(rule.replicas.location_labels, ","))},
           {"isolation-level", rule.replicas.isolation_level},
-          {"strictly-match-label", "false"},
-          {"enable-placement-rules", "true"}};
+          {"strictly-match-label", pd.has_strict_labels ? "true" : "false"},
+          {"enable-placement-rules", pd.allows_rules ? "true" : "false"}};
 }
 
-Result<placement::RulePatch> EditDefaultRule(const ReplicationChange& change,
-                                             const CurrentRules& current,
-                                             schedule::SchedulingRules* /*scheduling*/) {
-  const placement::Rule* stored = current.rules.FindDefaultRule();
-  if (stored == nullptr || stored->replicas.count != 0) {
-    return Status(Code::kFailedPrecondition,
-                  "the rule pd/default was deleted, or no longer follows the replication "
-                  "configuration; please update rule instead");
-  }
-  placement::Rule rule = *stored;
-  rule.replicas.count = change.replicas.value_or(0);
-  if (change.location_labels) rule.replicas.location_labels = *change.location_labels;
-  if (change.isolation_level) rule.replicas.isolation_level = *change.isolation_level;
-  return placement::RulePatch{.rules = {rule}};
+// BR changes only the items that it finds here.
+ConfigJson ScheduleConfig(node::Node& node, const PdApiOptions& options) {
+  const auto limits =
+      schedule::ScheduleLimits::Of(*node.placement().View(), node.cluster_clock().WallMillis());
+  return {{"leader-schedule-limit", limits.transfers},
+          {"region-schedule-limit", limits.moves},
+          {"replica-schedule-limit", limits.repairs},
+          {"merge-schedule-limit", limits.merges},
+          {"max-merge-region-size", limits.merge_mib.value_or(PdMib(RegionBytesOf(options) / 5))}};
 }
 
-Result<HttpResponse> SetReplicationConfig(StoreCaller& stores, const HttpRequest& request) {
-  node::Node& node = stores.node();
-  constexpr char kSuccess[] = "The config is updated.";
-  RUTILE_ASSIGN_OR_RETURN(const ReplicationChange change, ParseReplicationConfig(request.body));
-  if (change.location_labels || change.isolation_level) {
-    return UpdateRules(stores, /*guard=*/nullptr, request, kSuccess,
-                       std::bind_front(EditDefaultRule, change));
+// A value with a TTL would hide the change.
+Status CheckNoTemporaryValue(node::Node& node, const ConfigChange& change) {
+  RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
+  const auto temporary =
+      schedule::ReadTemporaryLimits(state->etcd, node.cluster_clock().WallMillis());
+  for (const auto& [name, limit] : temporary.by_name) {
+    if (change.limits.contains(name) ||
+        (change.merge_limit && name == schedule::TemporaryLimits::kMergeLimit)) {
+      return Status(Code::kFailedPrecondition,
+                    fmt::format("need to clean up TTL first for schedule.{}; wait for BR or "
+                                "Lightning, or post the item with ttlSecond=0",
+                                name));
+    }
   }
-  if (change.replicas) {
-    RUTILE_RETURN_IF_ERROR(AwaitStatus(
-        [&](auto done) { SetReplicas(node.placement(), *change.replicas, std::move(done)); }));
-    // GET config reads this node's copy. The change is made even if the wait fails.
-    static_cast<void>(AwaitCurrentState(node.placement()));
-  }
-  return HttpMessage(200, kSuccess);
+  return {};
 }
 
 Result<HttpResponse> SetPdConfig(Guard* guard, StoreCaller& stores, const HttpRequest& request) {
   if (request.Param("ttlSecond")) return SetTemporaryConfig(stores.node(), request);
-  if (guard != nullptr) {
+  RUTILE_ASSIGN_OR_RETURN(const ConfigChange change, ParseConfigChange(request.body));
+  // FLASHBACK CLUSTER sets the merge limit to zero and restores it, with the rights of a client.
+  if (guard != nullptr && change != ConfigChange{.merge_limit = change.merge_limit}) {
     if (auto denial = AuthorizeHttp(*guard, request, kOperatorRights)) return *std::move(denial);
   }
-  return SetReplicationConfig(stores, request);
+  // As in PD, the routes of single sections do not check this.
+  if (request.path().ends_with("/config"))
+    RUTILE_RETURN_IF_ERROR(CheckNoTemporaryValue(stores.node(), change));
+  RUTILE_RETURN_IF_ERROR(UpdateConfig(stores, change));
+  return HttpMessage(200, "The config is updated.");
 }
 
-// FLASHBACK CLUSTER reads the merge limit, sets it to zero, and restores it at the end.
-Result<HttpResponse> SetScheduleConfig(StoreCaller& stores, const HttpRequest& request) {
-  if (request.Param("ttlSecond")) return SetTemporaryConfig(stores.node(), request);
-  RUTILE_ASSIGN_OR_RETURN(const auto limit, ParseScheduleConfig(request.body));
-  const auto edit = [&limit](const CurrentRules&, schedule::SchedulingRules* rules) {
-    rules->merge_limit = limit;
-    return placement::RulePatch();
-  };
-  return UpdateRules(stores, /*guard=*/nullptr, request, "The config is updated.", edit);
+Result<HttpResponse> SetPdLogLevel(StoreCaller& stores, const HttpRequest& request) {
+  const auto level = ParseJson<ConfigJson>(request.body);
+  if (!level.is_string()) return HttpMessage(400, "the body must be the level as a JSON string");
+  RUTILE_ASSIGN_OR_RETURN(const ConfigChange change,
+                          ParseConfigChange(DumpJson(ConfigJson{{"log.level", level}})));
+  RUTILE_RETURN_IF_ERROR(UpdateConfig(stores, change));
+  return HttpMessage(200, "The log level is updated.");
 }
 
 ConfigJson PdConfig(node::Node& node, const PdApiOptions& options) {
-  const std::string schedule = PdScheduleConfig(
-      node.placement().View()->etcd, node.cluster_clock().WallMillis(), RegionBytesOf(options));
   ConfigJson config = {{"cluster-version", node::kReportedVersion},
                        {"replication", ReplicationConfig(node.placement())},
-                       {"schedule", ParseJson<ConfigJson>(schedule)}};
+                       {"schedule", ScheduleConfig(node, options)}};
   const SettingValues values = options.settings();
   const config::Registry registry;
   for (const config::Setting& setting : registry.settings()) {
@@ -175,17 +173,16 @@ void AddPdConfigRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   api.Get("/config", [&node, options = api.options()](const HttpRequest& request) {
     return GetTikvConfig(node, options, request);
   });
-  api.GetBlocking(
-      "config/schedule",
-      [&node, options = api.options()](const HttpRequest&) -> Result<HttpResponse> {
-        RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
-        return HttpResponse{.body = PdScheduleConfig(state->etcd, node.cluster_clock().WallMillis(),
-                                                     RegionBytesOf(options))};
-      });
-  api.ClientChange("POST", "config", kRuleRights,
-                   WithStores(stores, std::bind_front(SetPdConfig, api.options().guard)));
-  api.ClientChange("POST", "config/schedule", kRuleRights, WithStores(stores, SetScheduleConfig));
-  api.OperatorChange("POST", "config/replicate", WithStores(stores, SetReplicationConfig));
+  api.GetBlocking("config/schedule",
+                  [&node, options = api.options()](const HttpRequest&) -> Result<HttpResponse> {
+                    RUTILE_RETURN_IF_ERROR(AwaitCurrentState(node.placement()).status());
+                    return HttpResponse{.body = DumpJson(PdConfig(node, options)["schedule"])};
+                  });
+  const HttpHandler set = WithStores(stores, std::bind_front(SetPdConfig, api.options().guard));
+  api.ClientChange("POST", "config", kRuleRights, set);
+  api.ClientChange("POST", "config/schedule", kRuleRights, set);
+  api.OperatorChange("POST", "config/replicate", set);
+  api.OperatorChange("POST", "admin/log", WithStores(stores, SetPdLogLevel));
   api.Reject("POST", "/config", "Rutile does not support TiKV's settings; use `rutile config set`");
 }
 

@@ -11,13 +11,13 @@
 #include <utility>
 
 #include "api/common/convert.h"
+#include "api/pd_http/pd_body.h"
 #include "api/pd_http/pd_region_json.h"
 #include "base/diagnostics/log.h"
 #include "base/hex.h"
 #include "base/json.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/metapb.pb.h"
-#include "schedule/plan/planner.h"
 
 namespace rutile::rpc {
 namespace {
@@ -71,7 +71,8 @@ Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& sto
                {"peer_address", store.info.address},
                {"status_address", store.heartbeat.config_address()},
                {"git_hash", process.commit},
-               {"state_name", PdStateName(store)}};
+               {"deploy_path", process.deploy_path},
+               {"state_name", PdStateName(store, cluster_info.max_down_time)}};
   const auto store_index = cluster_info.store_indexes.find(store.info.id);
   const schedule::ClusterInfo::StoreTotals totals = store_index == cluster_info.store_indexes.end()
                                                         ? schedule::ClusterInfo::StoreTotals()
@@ -80,17 +81,25 @@ Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& sto
   // Earlier releases do not report the size of their disk.
   const std::uint64_t disk_mib =
       process.disk_mib != 0 ? process.disk_mib : store.heartbeat.free_mib + used_mib;
+  const placement::PdSettings::Store settings = cluster_info.settings.StoreOf(store.info.id);
+  const auto score = [](std::uint64_t amount, double weight) {
+    return GoNumber(static_cast<double>(amount) / std::max(weight, 1e-6));
+  };
+  const placement::NodeLoad& load = store.heartbeat.load;
   Json status = {{"capacity", fmt::format("{}MiB", disk_mib)},
                  {"available", fmt::format("{}MiB", store.heartbeat.free_mib)},
                  {"used_size", fmt::format("{}MiB", used_mib)},
                  {"leader_count", totals.leaders},
-                 {"leader_weight", 1},
-                 {"leader_score", totals.leaders},
+                 {"leader_weight", GoNumber(settings.leader_weight)},
+                 {"leader_score", score(totals.leaders, settings.leader_weight)},
                  {"leader_size", PdMib(totals.led_bytes)},
                  {"region_count", totals.regions},
-                 {"region_weight", 1},
-                 {"region_score", used_mib},
-                 {"region_size", used_mib}};
+                 {"region_weight", GoNumber(settings.region_weight)},
+                 {"region_score", score(used_mib, settings.region_weight)},
+                 {"region_size", used_mib},
+                 {"slow_score", store.heartbeat.is_slow ? 100 : 1}};
+  status["slow_trend"] = {{"cause_value", load.write_p99_us},
+                          {"result_value", load.requests_per_second}};
   if (process.started_ms != 0) {
     json["start_timestamp"] = process.started_ms / 1000;
     status["start_ts"] = Utc(process.started_ms);
@@ -144,14 +153,11 @@ std::string PdMembers(const std::string& scheme, const Placement& placement) {
   return DumpJson(json);
 }
 
-std::string_view PdStateName(const StoreStatus& store) {
-  // These are PD's thresholds.
-  constexpr Duration kDisconnected = Seconds(20);
-  constexpr Duration kDown = Seconds(1800);
+std::string_view PdStateName(const StoreStatus& store, Duration max_down_time) {
   if (store.state == StoreState::kTombstone) return "Tombstone";
   if (store.state == StoreState::kDecommissioning) return "Offline";
-  if (!store.heartbeat_age || *store.heartbeat_age > kDown) return "Down";
-  return *store.heartbeat_age > kDisconnected ? "Disconnected" : "Up";
+  if (!store.heartbeat_age || *store.heartbeat_age > max_down_time) return "Down";
+  return *store.heartbeat_age > schedule::kDisconnectedAfter ? "Disconnected" : "Up";
 }
 
 std::string PdStores(const schedule::ClusterInfo& cluster_info,
@@ -204,22 +210,6 @@ std::string PdEvictedStores(const std::vector<StoreStatus>& stores) {
     ranges[ToString(store.info.id)] = {{{"start-key", ""}, {"end-key", ""}}};
   }
   return DumpJson(Json{{"store-id-ranges", std::move(ranges)}});
-}
-
-std::string PdScheduleConfig(const placement::EtcdStore& etcd, std::uint64_t now_ms,
-                             std::uint64_t region_bytes) {
-  using schedule::TemporaryLimits;
-  Json json = Json::object();
-  json[std::string(TemporaryLimits::kMergeLimit)] =
-      schedule::ReadSchedulingRules(etcd, now_ms)
-          .merge_limit.value_or(schedule::Planner::Limits().merges);
-  // The smaller of two regions that merge has at most a fifth of the split size.
-  json[std::string(TemporaryLimits::kMergeSize)] = PdMib(region_bytes / 5);
-  const TemporaryLimits limits = schedule::ReadTemporaryLimits(etcd, now_ms);
-  for (const auto& [name, limit] : limits.by_name) {
-    if (std::ranges::count(kPausableSchedulers, name) == 0) json[name] = limit.value;
-  }
-  return DumpJson(json);
 }
 
 std::string PdKeyspace(const placement::Keyspace& keyspace) {

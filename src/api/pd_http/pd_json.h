@@ -23,7 +23,7 @@ std::string PdMember(const std::string& scheme, const placement::Member& member,
 std::string PdMembers(const std::string& scheme, const placement::Placement& placement);
 
 // Returns "Up", "Disconnected", "Down", "Offline" or "Tombstone".
-std::string_view PdStateName(const placement::StoreStatus& store);
+std::string_view PdStateName(const placement::StoreStatus& store, Duration max_down_time);
 std::string PdStores(const schedule::ClusterInfo& cluster_info,
                      const std::vector<placement::StoreStatus>& stores, std::uint64_t now_ms);
 std::string PdStore(const schedule::ClusterInfo& cluster_info, const placement::StoreStatus& store,
@@ -41,10 +41,6 @@ std::string PdSchedulers(const std::vector<placement::StoreStatus>& stores);
 std::string PdPausedSchedulers(const schedule::TemporaryLimits& limits, bool with_times);
 // Renders the configuration of evict-leader-scheduler, which lists the draining stores.
 std::string PdEvictedStores(const std::vector<placement::StoreStatus>& stores);
-
-// Shows the limits that are in force at `now_ms`. BR changes only the items that it finds here.
-std::string PdScheduleConfig(const placement::EtcdStore& etcd, std::uint64_t now_ms,
-                             std::uint64_t region_bytes);
 
 std::string PdKeyspace(const placement::Keyspace& keyspace);
 // `stores` is null if the request had no scope.

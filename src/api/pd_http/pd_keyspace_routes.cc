@@ -31,11 +31,22 @@ Result<HttpResponse> GetKeyspaceByName(node::Node& node, const HttpRequest& requ
   return HttpResponse{.body = PdKeyspace(*keyspace)};
 }
 
+Result<HttpResponse> GetKeyspaceById(node::Node& node, const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
+                          ParseUnsignedParam("the keyspace id", request.captures[0]));
+  RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
+  const auto found = state->keyspaces.find(static_cast<std::uint32_t>(id));
+  if (found == state->keyspaces.end() || found->first != id)
+    return HttpMessage(404, "keyspace does not exist: " + std::to_string(id));
+  return HttpResponse{.body = PdKeyspace(found->second)};
+}
+
 }  // namespace
 
 void AddPdKeyspaceRoutes(PdApi& api, node::Node& node) {
   api.ClientChange("POST", "/pd/api/v2/keyspaces", "/rutile.Node/CreateKeyspace",
                    [&node](const HttpRequest& request) { return PostKeyspace(node, request); });
+  api.GetBlocking("/pd/api/v2/keyspaces/id/{}", std::bind_front(GetKeyspaceById, std::ref(node)));
   api.GetBlocking("/pd/api/v2/keyspaces/{}", std::bind_front(GetKeyspaceByName, std::ref(node)));
 }
 

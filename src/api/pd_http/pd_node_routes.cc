@@ -104,10 +104,14 @@ Result<HttpResponse> ChangeStoreState(placement::Placement& placement, StoreId s
   return HttpMessage(200, success);
 }
 
+std::vector<StoreStatus> StoresAndTombstones(const placement::Placement& placement) {
+  return ListedStores(*placement.View(), placement.Stores(/*with_tombstones=*/true));
+}
+
 // Lists the stores that `is_wanted` selects, which may be tombstones.
 template <class Predicate>
 HttpResponse ListStoresIf(node::Node& node, const Predicate& is_wanted) {
-  std::vector<StoreStatus> stores = node.placement().Stores(/*with_tombstones=*/true);
+  std::vector<StoreStatus> stores = StoresAndTombstones(node.placement());
   std::erase_if(stores, std::not_fn(is_wanted));
   return {.body = PdStores(node.GetClusterInfo(), stores, node.cluster_clock().WallMillis())};
 }
@@ -139,8 +143,8 @@ HttpResponse ListStoresByStateName(node::Node& node, const HttpRequest& request)
     }
     states.insert(AsciiLower(value));
   }
-  return ListStoresIf(node, [&states](const StoreStatus& store) {
-    return states.empty() || states.contains(AsciiLower(PdStateName(store)));
+  return ListStoresIf(node, [&](const StoreStatus& store) {
+    return states.empty() || states.contains(AsciiLower(PdStateName(store, node.max_down_time())));
   });
 }
 
@@ -178,6 +182,8 @@ Result<HttpResponse> Relabel(placement::Placement& placement, const StoreStatus&
   change.store = store.info.id;
   // If the configuration of a node that has just started were stored later, it would win.
   change.configured = store.ConfiguredLabels();
+  const std::shared_ptr<const placement::State> state = placement.View();
+  RUTILE_RETURN_IF_ERROR(CheckStrictLabels(*state, change.AppliedTo(*state).effective));
   RUTILE_RETURN_IF_ERROR(AwaitCommand(placement, change).status());
   // The caller may read the labels from this node next. The change is made even if the wait fails.
   static_cast<void>(AwaitCurrentState(placement));
@@ -255,7 +261,7 @@ void AddStoreRoutes(PdApi& api, node::Node& node) {
   api.GetBlocking("store/{}/removable", std::bind_front(GetRemovable, std::ref(placement)));
   api.Get("store/{}", [&node](const HttpRequest& request) -> Result<HttpResponse> {
     RUTILE_ASSIGN_OR_RETURN(const StoreId id, ParseStoreId(request.captures[0]));
-    for (const StoreStatus& store : node.placement().Stores(/*with_tombstones=*/true)) {
+    for (const StoreStatus& store : StoresAndTombstones(node.placement())) {
       if (store.info.id != id) continue;
       return HttpResponse{
           .body = PdStore(node.GetClusterInfo(), store, node.cluster_clock().WallMillis())};

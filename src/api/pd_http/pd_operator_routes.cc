@@ -27,13 +27,11 @@ std::string DescribeReplicaMove(RegionId region, const placement::Move& move) {
 
 HttpResponse ListOperators(const placement::Placement& placement, const HttpRequest& request) {
   const std::string kind = request.Param("kind").value_or("region");
-  if (kind != "region" && kind != "leader" && kind != "waiting") {
-    return HttpMessage(400,
-                       "kind must be region, leader or waiting; `rutile events --kind move` shows "
-                       "why each move was started");
-  }
   // Leader transfers take no time, and operators are not queued.
-  if (kind != "region") return {.body = "[]"};
+  if (kind == "leader" || kind == "waiting") return {.body = "[]"};
+  // A move does not record who asked for it. A script that waits for its own must not end early.
+  if (kind != "region" && kind != "admin")
+    return HttpMessage(400, "kind must be admin, region, leader or waiting");
   nlohmann::json operators = nlohmann::json::array();
   const std::shared_ptr<const placement::State> state = placement.View();
   for (const auto& [region, move] : state->moves)

@@ -15,6 +15,7 @@
 #include "base/json.h"
 #include "base/range_gaps.h"
 #include "node/health/health.h"
+#include "schedule/plan/schedule_limits.h"
 
 namespace rutile::rpc {
 namespace {
@@ -42,6 +43,7 @@ struct CheckedRegion {
   const std::map<StoreId, Duration>& disconnected;
   std::uint64_t replicas = 0;      // The voters that its rules ask for.
   std::uint64_t region_bytes = 0;  // The setting. If it is zero, regions have no target size.
+  std::optional<std::uint64_t> merge_mib = {};  // See schedule::ScheduleLimits.
 };
 
 struct RegionCheck {
@@ -59,7 +61,10 @@ constexpr RegionCheck kRegionChecks[] = {
     {"empty-region", [](const CheckedRegion& r) { return PdMib(r.bytes) <= 1; }},
     {"oversized-region",
      [](const CheckedRegion& r) { return r.region_bytes > 0 && r.bytes > r.region_bytes / 2 * 3; }},
-    {"undersized-region", [](const CheckedRegion& r) { return r.bytes < r.region_bytes / 5; }},
+    {"undersized-region",
+     [](const CheckedRegion& r) {
+       return r.merge_mib ? (r.bytes >> 20) < *r.merge_mib : r.bytes < r.region_bytes / 5;
+     }},
 };
 
 HttpResponse RunRegionCheck(StoreCaller& stores, const RegionCheck& check,
@@ -69,13 +74,16 @@ HttpResponse RunRegionCheck(StoreCaller& stores, const RegionCheck& check,
   const std::map<StoreId, Duration> disconnected = FindDisconnectedStores(stores.node());
   const auto rules = PoliciesOf(*state, placement.replicas());
   std::vector<placement::Route> routes = placement.regions().ScanRoutes("", "", 0);
+  const auto limits =
+      schedule::ScheduleLimits::Of(*state, stores.node().cluster_clock().WallMillis());
   std::erase_if(routes, [&](const placement::Route& route) {
     return !check.matches({.region = route.region,
                            .bytes = placement.regions().BytesOf(route.region.id),
                            .state = *state,
                            .disconnected = disconnected,
                            .replicas = node::WantedVoters(*rules, route.region.start_key),
-                           .region_bytes = region_bytes});
+                           .region_bytes = region_bytes,
+                           .merge_mib = limits.merge_mib});
   });
   return {.body = PdRegions(CollectRegionStatistics(stores, std::move(routes)))};
 }

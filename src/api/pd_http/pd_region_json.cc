@@ -5,6 +5,7 @@
 
 #include "base/hex.h"
 #include "base/json.h"
+#include "placement/cluster/store_heartbeat.h"
 #include "schedule/load/traffic_history.h"
 
 namespace rutile::rpc {
@@ -55,6 +56,8 @@ Json RegionJson(const RegionStatistics& statistics) {
   json["written_keys"] = traffic.written.keys;
   json["read_keys"] = traffic.read.keys;
   json["approximate_size"] = PdMib(statistics.bytes);
+  json["approximate_kv_size"] = PdMib(statistics.bytes);
+  json["cpu_usage"] = statistics.load * 100 / placement::kRequestsPerCpu;
   json["approximate_keys"] = statistics.keys.value_or(0);
   return json;
 }

@@ -115,14 +115,6 @@ Status ReadLabelRule(const BodyJson& json, std::uint64_t now_ms, LabelRulePatch*
   return {};
 }
 
-Result<std::uint64_t> ReadMergeLimit(const BodyJson& limit) {
-  constexpr std::uint64_t kMaxLimit = 4096;
-  if (!limit.is_number_unsigned() || limit.get<std::uint64_t>() > kMaxLimit) {
-    return MalformedBody(fmt::format("merge-schedule-limit must be 0 to {}", kMaxLimit));
-  }
-  return limit.get<std::uint64_t>();
-}
-
 Status CheckAffinityGroupId(std::string_view id) {
   constexpr std::size_t kMaxIdBytes = 64;
   constexpr std::string_view kAllowed =
@@ -199,7 +191,7 @@ Status ReadSplitKey(const BodyJson& object, std::optional<std::string>* out) {
 
 }  // namespace
 
-Result<std::uint64_t> ParseTtlMillis(std::string_view text) {
+std::optional<std::uint64_t> ParseGoMillis(std::string_view text) {
   constexpr std::array<std::pair<std::string_view, double>, 7> kUnits = {{{"ns", 1e-6},
                                                                           {"us", 1e-3},
                                                                           {"\xC2\xB5s", 1e-3},
@@ -207,10 +199,10 @@ Result<std::uint64_t> ParseTtlMillis(std::string_view text) {
                                                                           {"s", 1e3},
                                                                           {"m", 6e4},
                                                                           {"h", 36e5}}};
-  constexpr double kMaxMillis = 365 * 24 * 36e5;
+  constexpr double kMaxMillis = 9.2e12;  // Go counts nanoseconds in 63 bits.
   constexpr std::string_view kDigits = "0123456789.";
-  const Status malformed =
-      MalformedBody("'ttl' must be a positive duration of at most a year, such as 5m0s");
+  if (text.empty()) return std::nullopt;
+  if (text == "0") return 0;
   double total = 0;
   while (!text.empty()) {
     const std::string_view digits = text.substr(0, text.find_first_not_of(kDigits));
@@ -221,12 +213,19 @@ Result<std::uint64_t> ParseTtlMillis(std::string_view text) {
     const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
     const auto* unit = std::ranges::find(kUnits, name, &std::pair<std::string_view, double>::first);
     if (error != std::errc() || end != digits.data() + digits.size() || unit == kUnits.end()) {
-      return malformed;
+      return std::nullopt;
     }
     total += number * unit->second;
   }
-  if (total <= 0 || total > kMaxMillis) return malformed;
+  if (total > kMaxMillis) return std::nullopt;
   return static_cast<std::uint64_t>(std::ceil(total));
+}
+
+Result<std::uint64_t> ParseTtlMillis(std::string_view text) {
+  constexpr std::uint64_t kYearMillis = std::uint64_t{365} * 24 * 3'600'000;
+  const std::uint64_t millis = ParseGoMillis(text).value_or(0);
+  if (millis > 0 && millis <= kYearMillis) return millis;
+  return MalformedBody("'ttl' must be a positive duration of at most a year, such as 5m0s");
 }
 
 Result<LabelRulePatch> ParseLabelRule(std::string_view body, std::uint64_t now_ms) {
@@ -280,21 +279,6 @@ Result<AffinityGroupDeletion> ParseAffinityGroupDeletion(std::string_view body) 
   return deletion;
 }
 
-Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body) {
-  constexpr char kItem[] = "merge-schedule-limit";
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson config, ParseBody(body, BodyType::kObject));
-  if (config.size() != 1 || !config.contains(kItem)) {
-    return Status(Code::kUnimplemented,
-                  "merge-schedule-limit is the only PD schedule setting that Rutile supports; see "
-                  "`rutile config` for its own settings");
-  }
-  const BodyJson& limit = MemberOf(config, kItem);
-  // TiDB restores null after a flashback that began on a version without this item.
-  if (limit.is_null()) return std::optional<std::uint64_t>();
-  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t value, ReadMergeLimit(limit));
-  return std::optional(value);
-}
-
 Result<LimitValues> ParseTemporaryConfig(std::string_view body, bool is_removal) {
   using schedule::TemporaryLimits;
   constexpr std::string_view kPrefix = "schedule.";
@@ -308,13 +292,13 @@ Result<LimitValues> ParseTemporaryConfig(std::string_view body, bool is_removal)
     const bool is_known = std::ranges::count(kItems, name) > 0;
     if (is_known && (is_removal || *item == 0)) {
       values[name] = 0;
-    } else if (name == TemporaryLimits::kMergeLimit) {
-      RUTILE_ASSIGN_OR_RETURN(values[name], ReadMergeLimit(*item));
+    } else if (is_known) {
+      RUTILE_ASSIGN_OR_RETURN(values[name], UnsignedMember(config, item.key().c_str()));
     } else {
       return Status(Code::kUnimplemented,
-                    fmt::format("Rutile does not support this value of '{:.100}'; with ttlSecond, "
-                                "set merge-schedule-limit, or set max-merge-region-size, "
-                                "leader-schedule-limit or region-schedule-limit to 0",
+                    fmt::format("'{:.100}' cannot have a TTL; only merge-schedule-limit, "
+                                "max-merge-region-size, leader-schedule-limit and "
+                                "region-schedule-limit can",
                                 name));
     }
   }

@@ -44,10 +44,6 @@ struct AffinityGroupDeletion {
 };
 Result<AffinityGroupDeletion> ParseAffinityGroupDeletion(std::string_view body);
 
-// Returns the new merge-schedule-limit, which is the only supported item. nullopt means the
-// default.
-Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body);
-
 // Values by the names in schedule::TemporaryLimits.
 using LimitValues = std::map<std::string, std::uint64_t>;
 // Parses configuration items that have a TTL. Their names may have the prefix "schedule.". A
@@ -106,7 +102,9 @@ struct HotHistoryFilter {
 // An empty body selects everything.
 Result<HotHistoryFilter> ParseHotHistoryFilter(std::string_view body);
 
-// Parses a positive duration in Go's notation, such as "1m30s", into milliseconds. It rounds up.
+// Parses a duration in Go's notation, such as "1m30s", into milliseconds. It rounds up.
+std::optional<std::uint64_t> ParseGoMillis(std::string_view text);
+// The same for a positive duration of at most a year.
 Result<std::uint64_t> ParseTtlMillis(std::string_view text);
 
 }  // namespace rutile::rpc

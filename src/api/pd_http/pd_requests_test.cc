@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "api/pd_http/config_change.h"
+
 namespace rutile::rpc {
 namespace {
 
@@ -66,11 +68,22 @@ TEST(PdRequests, GoEncodesEmptyListsAsNull) {
   EXPECT_FALSE(ParseRuleIds("[").ok());
 }
 
-TEST(PdRequests, OnlyTheMergeLimitCanBeSet) {
-  EXPECT_EQ(ParseScheduleConfig(R"({"merge-schedule-limit":0})").value(), 0U);
-  EXPECT_EQ(ParseScheduleConfig(R"({"merge-schedule-limit":null})").value(), std::nullopt);
-  EXPECT_FALSE(ParseScheduleConfig(R"({"merge-schedule-limit":-1})").ok());
-  EXPECT_FALSE(ParseScheduleConfig(R"({"merge-schedule-limit":0,"leader-schedule-limit":0})").ok());
+TEST(PdRequests, ConfigItemsHaveThePdTypes) {
+  EXPECT_EQ(ParseConfigChange(R"({"merge-schedule-limit":0})").value().merge_limit, 0U);
+  EXPECT_EQ(ParseConfigChange(R"({"merge-schedule-limit":null})").value().merge_limit, 256U);
+  for (const char* body : {R"({"merge-schedule-limit":-1})", R"({"leader-schedule-limit":1.5})",
+                           R"({"max-store-down-time":30})", R"({"max-store-down-time":"1d"})",
+                           R"({"max-store-down-time":"99999h"})", R"({"schedule.max-replicas":3})",
+                           R"({"strictly-match-label":true})", R"({"name":"a"})", R"({"":"a"})"}) {
+    EXPECT_FALSE(ParseConfigChange(body).ok()) << body;
+  }
+}
+
+TEST(PdRequests, AMergeIntervalOfZeroDoesNotDisableMerging) {
+  EXPECT_EQ(ParseConfigChange(R"({"split-merge-interval":"0s"})")
+                .value()
+                .settings.at("merge-after-seconds"),
+            "1");
 }
 
 TEST(PdRequests, AKeyspaceNeedsAValidNameAndASmallConfig) {

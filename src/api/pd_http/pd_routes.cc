@@ -72,7 +72,6 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
 
 HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   HttpService service;
-  service.fallback = std::bind_front(HandleUnknownRoute, options.unsupported);
   if (Guard* guard = options.guard) {
     // The read routes expose the same information as this gRPC method and similar ones, so they
     // need the same rights.
@@ -80,11 +79,18 @@ HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
       return AuthorizeHttp(*guard, request, "/pdpb.PD/GetAllStores");
     };
   }
-  PdApi api(service.router, options);
+  Logger& logger = node.regions().logger();
+  service.fallback = [options, &logger](const HttpRequest& request) {
+    HttpResponse response = HandleUnknownRoute(options.unsupported, request);
+    ReportFailedChange(options, request, response, logger);
+    return response;
+  };
+  PdApi api(service.router, options, logger);
   AddClusterRoutes(api, node);
   const auto stores = std::make_shared<StoreCaller>(node, options.connect);
   AddPdConfigRoutes(api, stores);
   AddPdNodeRoutes(api, stores);
+  AddPdStoreSettingRoutes(api, node);
   AddPdOperatorRoutes(api, stores);
   AddPdSafePointRoutes(api, node);
   AddPdTimestampRoutes(api, node);

@@ -31,6 +31,7 @@ Result<HttpResponse> SetTemporaryConfig(node::Node& node, const HttpRequest& req
 
 // These add one group of routes each. NewPdService calls all of them.
 void AddPdNodeRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
+void AddPdStoreSettingRoutes(PdApi& api, node::Node& node);
 void AddPdOperatorRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdSafePointRoutes(PdApi& api, node::Node& node);
 void AddPdTimestampRoutes(PdApi& api, node::Node& node);

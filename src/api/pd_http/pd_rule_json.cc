@@ -12,7 +12,6 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "base/trim.h"
 
 namespace rutile::rpc {
 namespace {
@@ -212,37 +211,6 @@ Result<RulePatch> ParseRuleBundles(std::string_view body) {
     RUTILE_RETURN_IF_ERROR(reader.ReadBundle(json, bundle, {}, &patch));
   }
   return patch;
-}
-
-Result<ReplicationChange> ParseReplicationConfig(std::string_view body) {
-  constexpr std::string_view kPrefix = "replication.";
-  const Status unsupported(
-      Code::kUnimplemented,
-      "of PD's settings, Rutile can change only max-replicas, location-labels and isolation-level, "
-      "and placement rules are always enabled; use `rutile config set` for its own settings");
-  RUTILE_ASSIGN_OR_RETURN(const BodyJson config, ParseBody(body, BodyType::kObject));
-  if (config.empty()) return unsupported;
-  ReplicationChange change;
-  for (const auto& [key, value] : config.items()) {
-    const std::string name = key.substr(key.starts_with(kPrefix) ? kPrefix.size() : 0);
-    if (name == "max-replicas") {
-      if (!value.is_number_unsigned() || value == 0 || value > placement::kMaxReplicas) {
-        return MalformedBody(fmt::format("max-replicas must be 1 to {}", placement::kMaxReplicas));
-      }
-      change.replicas = value.get<std::uint64_t>();
-    } else if (name == "location-labels") {
-      RUTILE_ASSIGN_OR_RETURN(const std::string text, StringMember(config, key.c_str()));
-      std::vector<std::string>& labels = change.location_labels.emplace();
-      for (std::string_view rest = text; !rest.empty();)
-        labels.emplace_back(Trim(TakeField(&rest, ',')));
-    } else if (name == "isolation-level") {
-      RUTILE_ASSIGN_OR_RETURN(change.isolation_level, StringMember(config, key.c_str()));
-    } else if (!(name == "enable-placement-rules" && value == "true") &&
-               !(name == "strictly-match-label" && value == "false")) {
-      return unsupported;
-    }
-  }
-  return change;
 }
 
 std::string PdRule(const Rule& rule, std::uint64_t replicas) {

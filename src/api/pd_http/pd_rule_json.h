@@ -24,14 +24,6 @@ Result<placement::RulePatch> ParseRuleBatch(std::string_view body,
 Result<placement::RulePatch> ParseRuleBundle(std::string_view body, const std::string& group);
 Result<placement::RulePatch> ParseRuleBundles(std::string_view body);
 
-// The items of PD's replication configuration that a request sets.
-struct ReplicationChange {
-  std::optional<std::uint64_t> replicas = {};
-  std::optional<std::vector<std::string>> location_labels = {};
-  std::optional<std::string> isolation_level = {};
-};
-Result<ReplicationChange> ParseReplicationConfig(std::string_view body);
-
 // Renders an array without building a tree of it. `render` returns the JSON text of one item.
 std::string PdArray(const auto& items, const auto& render) {
   std::string text = "[";

@@ -37,10 +37,6 @@ Result<HttpResponse> DeleteServiceSafePoint(node::Node& node, const HttpRequest&
     return HttpMessage(400,
                        "the safe point of gc_worker cannot be deleted; `rutile gc` advances it");
   }
-  RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
-  if (!state->service_safe_points.contains(service)) {
-    return HttpMessage(404, "the service '" + service + "' has no safe point");
-  }
   // A safe point that has already expired replaces the service's, which removes it.
   const placement::SetServiceSafePoint removal{
       .service = service, .now_seconds = node.cluster_clock().WallMillis() / 1000};

@@ -81,11 +81,20 @@ Status CallRegionLeader(StoreCaller& stores, const placement::Route& route,
                 response.error());
 }
 
+Status CheckHeartbeats(const placement::Placement& placement, StoreId store) {
+  for (const placement::StoreStatus& status : placement.Stores()) {
+    if (status.info.id == store && !schedule::HasMissedHeartbeats(status)) return {};
+  }
+  return Status(Code::kUnavailable,
+                "store " + ToString(store) + " has missed heartbeats; see `rutile status`");
+}
+
 Status RequestLeaderTransfer(StoreCaller& stores, const store::Region& region, StoreId from,
                              StoreId to) {
   RUTILE_ASSIGN_OR_RETURN(const PeerId peer, FindVoterOn(region, to));
   if (from == to) return {};
   RUTILE_RETURN_IF_ERROR(CheckTargetStore(stores.placement(), to));
+  RUTILE_RETURN_IF_ERROR(CheckHeartbeats(stores.placement(), to));
   TransferLeadershipRequest request;
   request.set_region_id(region.id.value());
   request.set_peer_id(peer.value());
@@ -156,7 +165,8 @@ Status RemovePeerOn(StoreCaller& stores, placement::Route route, StoreId store) 
   if (route.leader->store == store) {
     const auto successor = std::ranges::find_if(region.peers, [&](const store::Peer& other) {
       return other.store != store && other.role == store::PeerRole::kVoter &&
-             CheckTargetStore(stores.placement(), other.store).ok();
+             CheckTargetStore(stores.placement(), other.store).ok() &&
+             CheckHeartbeats(stores.placement(), other.store).ok();
     });
     if (successor == region.peers.end()) {
       return CannotRun("no other voter can take over the leadership of region " +
@@ -201,6 +211,8 @@ Status MergeTwoRegions(StoreCaller& stores, const placement::Route& source, Regi
         "the regions must have their replicas on the same stores, no learners except those of a "
         "rule, and no change in progress; move them with transfer-peer first");
   }
+  for (const store::Peer& peer : from.peers)
+    RUTILE_RETURN_IF_ERROR(CheckHeartbeats(stores.placement(), peer.store));
   const std::uint64_t max_bytes = schedule::Balancer::MaxMergedBytes(region_bytes);
   const placement::RegionDirectory& directory = stores.placement().regions();
   if (directory.BytesOf(from.id) + directory.BytesOf(target_id) > max_bytes) {

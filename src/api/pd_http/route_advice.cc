@@ -15,7 +15,6 @@ constexpr std::string_view kNoMicroservices =
 
 // The first entry that matches applies.
 constexpr RouteAdvice kRouteAdvice[] = {
-    {"pd/api/v1/admin/log", "", "use `rutile config set log-level LEVEL`"},
     {"pd/api/v1/admin/unsafe/", "", "use `rutile recover NODE...`"},
     {"pd/api/v1/config/cluster-version", "",
      "there is no equivalent, because the cluster raises its own version; `rutile status` shows "
@@ -36,13 +35,6 @@ constexpr RouteAdvice kRouteAdvice[] = {
     {"pd/api/v1/scheduler", "", kSchedulerAdvice},
     {"pd/api/v1/service-middleware/", "",
      "there is no equivalent, because requests have no rate limits"},
-    {"pd/api/v1/store/", "/weight",
-     "there is no equivalent, because stores are weighted by the size of their disks"},
-    {"pd/api/v1/store", "/limit",
-     "there is no equivalent, because replica moves are limited by the data in flight; `rutile "
-     "node list` shows them"},
-    {"pd/api/v1/stores/remove-tombstone", "",
-     "there is no equivalent, because the record of a removed node keeps it from rejoining"},
     {"pd/api/v2/affinity-groups", "",
      "there is no equivalent, because the scheduler chooses the stores of an affinity group"},
     {"pd/api/v2/keyspaces/", "/config",

@@ -14,6 +14,7 @@
 #include "base/hex.h"
 #include "codec/memcomparable.h"
 #include "node/health/health_monitor.h"
+#include "placement/pd_settings.h"
 #include "placement/rules/rule_change.h"
 
 namespace rutile::rpc {
@@ -157,6 +158,14 @@ Result<bool> CommitRuleUpdate(placement::Placement& placement, const CurrentRule
 
 }  // namespace
 
+bool IsReplicationConfig(const placement::Rule& rule) {
+  placement::Rule plain = placement::DefaultRule();
+  plain.replicas.count = rule.replicas.count;
+  plain.replicas.location_labels = rule.replicas.location_labels;
+  plain.replicas.isolation_level = rule.replicas.isolation_level;
+  return rule == plain;
+}
+
 Result<CurrentRules> ReadCurrentRules(node::Node& node) {
   RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
   // An update drops the label rules that have expired by this time.
@@ -182,6 +191,12 @@ Result<HttpResponse> UpdateRules(StoreCaller& stores, Guard* guard, const HttpRe
     RUTILE_ASSIGN_OR_RETURN(RulePatch patch, edit(current, &scheduling));
     RUTILE_RETURN_IF_ERROR(CheckRulePatch(patch));
     TrimRulePatch(current.rules, &patch);
+    if (!placement::PdSettings::Of(*current.state->settings).allows_rules &&
+        !std::ranges::all_of(patch.rules, IsReplicationConfig)) {
+      return Status(
+          Code::kFailedPrecondition,
+          "placement rules feature is disabled; run `pd-ctl config placement-rules enable`");
+    }
     const std::string effect = FindEffectOnRegions(current.rules, patch);
     if (!effect.empty()) {
       if (guard != nullptr) {

@@ -25,6 +25,9 @@ struct CurrentRules {
 // Reads the rules linearizably, even on a follower.
 Result<CurrentRules> ReadCurrentRules(node::Node& node);
 
+// Returns whether `rule` says no more than max-replicas, location-labels and isolation-level can.
+bool IsReplicationConfig(const placement::Rule& rule);
+
 // Returns the patch that a request makes of the current rules. It may also edit the second
 // argument, which is a copy of `scheduling`. It is called again if another change comes first.
 using RuleEdit =

@@ -33,6 +33,8 @@ inline constexpr std::uint64_t kClockErrors = 7;
 inline constexpr std::uint64_t kLargeEntries = 7;
 // The same version adds raw keys in the column families `lock` and `write`.
 inline constexpr std::uint64_t kRawColumnFamilies = 7;
+// The same version adds schedule limits, store limits and store weights.
+inline constexpr std::uint64_t kPdSettings = 7;
 inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version

@@ -37,6 +37,7 @@ enum HeartbeatField : std::uint64_t {
   kWasSlow = 36,
   kLabel = 37,
   kClusterMs = 39,
+  kDeployPath = 40,
 };
 
 // A condition that only a later release knows counts as the worst.
@@ -101,6 +102,7 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
     PutField(kConfigAddress, process.config_address, &out);
     PutField(kDiskMib, codec::EncodeFields(process.disk_mib), &out);
     PutField(kRutileVersion, process.version, &out);
+    if (!process.deploy_path.empty()) PutField(kDeployPath, process.deploy_path, &out);
   }
   return out;
 }
@@ -148,6 +150,7 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kConfigAddress: process.config_address = Printable(value, kMaxAddressBytes); break;
       case kDiskMib: process.disk_mib = number.Varint(); break;
       case kRutileVersion: process.version = Printable(value); break;
+      case kDeployPath: process.deploy_path = Printable(value); break;
       default: break;
     }
   }

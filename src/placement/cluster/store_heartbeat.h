@@ -36,6 +36,8 @@ struct ProcessInfo {
   std::string config_address = {};
   std::uint64_t disk_mib = 0;  // The capacity of the file system that holds its data.
   std::string version = {};    // Its release of Rutile. StoreInfo has the version that TiDB reads.
+  // The directory of its binary.
+  std::string deploy_path = {};
 
   friend bool operator==(const ProcessInfo&, const ProcessInfo&) = default;
 };

@@ -45,12 +45,6 @@ constexpr Duration kLeaderWarmup = Seconds(20);
 // heartbeat is from a current leader.
 constexpr Duration kStaleRouteMargin = Seconds(2);
 
-// A leader rejects writes while it waits for its successor, so leadership is not transferred to a
-// store that may be frozen.
-bool HasMissedHeartbeats(const placement::StoreStatus& store) {
-  return store.heartbeat_age.value_or(Duration::max()) > Seconds(2);
-}
-
 bool HasData(const std::optional<store::LeaseState>& replica, PeerId peer) {
   return replica && replica->self == peer && replica->has_consistent_data &&
          !replica->region->IsUninitialized();
@@ -63,14 +57,15 @@ void Deliver(Balancer& local, store::Store& store, StoreId to, const std::string
 
 using ReasonedOperator = std::pair<Operator, std::string_view>;
 
-// Runs one planning pass under the rules and limits that clients have stored in `etcd`.
+// Runs one planning pass under the rules and limits in `state`.
 std::vector<ReasonedOperator> PlanOperators(const ClusterInfo& cluster,
-                                            const placement::EtcdStore& etcd, std::uint64_t now_ms,
+                                            const placement::State& state, std::uint64_t now_ms,
                                             std::uint64_t max_merged_bytes) {
-  const SchedulingRules rules = ReadSchedulingRules(etcd, now_ms);
-  const TemporaryLimits temporary = ReadTemporaryLimits(etcd, now_ms);
-  Planner::Limits limits;
-  limits.merges = temporary.MergeLimit().value_or(rules.merge_limit.value_or(limits.merges));
+  const SchedulingRules rules = ReadSchedulingRules(state.etcd, now_ms);
+  const TemporaryLimits temporary = ReadTemporaryLimits(state.etcd, now_ms);
+  ScheduleLimits limits = ScheduleLimits::Of(state, now_ms);
+  if (temporary.by_name.contains(TemporaryLimits::kRegionScheduler)) limits.moves = 0;
+  if (temporary.by_name.contains(TemporaryLimits::kLeaderScheduler)) limits.transfers = 0;
   Planner planner(cluster.view, cluster.in_progress, limits);
   for (const std::uint32_t region : FindPausedRegions(rules, cluster.regions))
     planner.Pause(region);
@@ -85,20 +80,17 @@ std::vector<ReasonedOperator> PlanOperators(const ClusterInfo& cluster,
   const auto add = [&ops](const std::vector<Operator>& planned, std::string_view reason) {
     for (const Operator& op : planned) ops.emplace_back(op, reason);
   };
-  const bool moves_replicas = !temporary.PausesReplicaBalance();
-  const bool moves_leaders = !temporary.PausesLeaderBalance();
+  const bool moves_replicas = limits.moves > 0;
   if (moves_replicas) add(planner.Spread(), "zone balance");
   // Unlike a pause, this attribute lasts, so it must not keep a region from spreading.
   for (std::uint32_t i = 0; i < cluster.regions.size(); ++i) {
     if (cluster.rules->Find(cluster.regions[i].region.start_key).denies_scheduling)
       planner.Pause(i);
   }
-  if (moves_replicas && moves_leaders) add(planner.Colocate(), "affinity group");
+  if (moves_replicas && limits.transfers > 0) add(planner.Colocate(), "affinity group");
   add(planner.Merge(static_cast<std::uint32_t>(max_merged_bytes >> 20)), "merge");
   add(planner.Scatter(), "scatter");
   if (moves_replicas) add(planner.BalanceReplicas(), "balance");
-  // The leaders of paused regions are still evicted from stores that must not lead.
-  for (std::uint32_t i = 0; !moves_leaders && i < cluster.regions.size(); ++i) planner.Pause(i);
   add(planner.BalanceLeaders(), "balance");
   return ops;
 }
@@ -221,7 +213,8 @@ bool Balancer::IsPlanDue(const placement::State& state, Instant now) {
   last_move_count_ = state.moves.size();
   last_changing_count_ = changing;
   // Only a plan clears a reported problem, which should happen soon after its cause is resolved.
-  if (stuck_count_ > 0 && pending_proposals_ == 0)
+  // Likewise, only a plan uses the tokens of a store limit.
+  if ((stuck_count_ > 0 || limiter_.IsExhausted()) && pending_proposals_ == 0)
     return now - last_plan_at_ >= kBusyPauseFactor * last_plan_duration_ &&
            (needs_plan_ || now - last_plan_at_ >= kTickInterval);
   // The next plan must see the operators of the last one in the replicated state.
@@ -434,6 +427,7 @@ void Balancer::BeginMove(const Operator& op, std::string_view reason, const Clus
   const Move move{.kind = op.kind, .from = store(op.from), .to = store(op.to)};
   const RegionId region = cluster.regions[op.region].region.id;
   ReportMove("starting a replica move", reason, region, move, deps_.logger);
+  limiter_.Charge(move);
   needs_plan_ = true;
   ++pending_proposals_;
   deps_.placement.ExecuteInTerm(tenure_.term(),
@@ -496,9 +490,10 @@ void Balancer::Plan(const placement::State& state) {
   MarkCandidates(&cluster);
   FinishDecommissions(cluster);
   cluster.view.affinities = FindAffinitySpans(ReadAffinityGroups(state.etcd), cluster.regions);
+  limiter_.GrantQuotas(deps_.clock.Now(), &cluster);
   const std::vector<ReasonedOperator> ops =
-      PlanOperators(cluster, state.etcd, deps_.clock.WallMillis(), MaxMergedBytes());
-  FinishPreparing(cluster, ops.empty() && cluster.in_progress.empty());
+      PlanOperators(cluster, state, deps_.clock.WallMillis(), MaxMergedBytes());
+  FinishPreparing(cluster, ops.empty() && cluster.in_progress.empty() && !limiter_.IsExhausted());
   // Plans follow each other quickly only while merges succeed, because each failed merge blocks
   // clients for a while.
   is_merging_ = cluster.regions.size() < std::exchange(last_region_count_, cluster.regions.size());
@@ -506,7 +501,6 @@ void Balancer::Plan(const placement::State& state) {
     const Route& route = cluster.regions[op.region];
     OperatorStep step{.region = route.region.id, .epoch = route.region.epoch};
     if (op.kind == Operator::Kind::kMerge) {
-      // The source would reject requests until the merge has timed out.
       const auto is_silent = [&](ClusterView::StoreIndex store) {
         return HasMissedHeartbeats(cluster.stores[store]);
       };

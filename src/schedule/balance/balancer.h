@@ -17,6 +17,7 @@
 #include "schedule/balance/leader_tenure.h"
 #include "schedule/balance/move_history.h"
 #include "schedule/balance/operator_step.h"
+#include "schedule/balance/store_limiter.h"
 #include "schedule/plan/leader_handover.h"
 #include "schedule/region/region_merger.h"
 #include "store/admin/member_change.h"
@@ -142,6 +143,7 @@ class Balancer {
   // Since when each decommissioning store has seemed to have no replicas.
   std::map<StoreId, Instant> empty_since_ = {};
   LeaderHandover handover_;
+  StoreLimiter limiter_;
   bool is_changing_group_ = false;  // A membership change of placement's group is in flight.
 };
 

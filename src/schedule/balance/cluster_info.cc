@@ -39,6 +39,9 @@ void AddStores(Duration max_down_time, Duration unreported_age, ClusterInfo* clu
                                     .capacity_mib = status.heartbeat.free_mib,
                                     .free_mib = status.heartbeat.free_mib});
     ClusterView::Store& added = cluster->view.stores.back();
+    const placement::PdSettings::Store settings = cluster->settings.StoreOf(status.info.id);
+    added.leader_weight = settings.leader_weight;
+    added.region_weight = settings.region_weight;
     if (added.state != ClusterView::Store::State::kDown && HasFailedDisk(status, max_down_time)) {
       added.state = ClusterView::Store::State::kDecommissioning;
     }
@@ -123,7 +126,9 @@ ClusterInfo BuildClusterInfo(const placement::Placement& placement, Duration max
   ClusterInfo cluster{.view = {.voters = placement.replicas()},
                       .stores = placement.Stores(/*with_tombstones=*/true),
                       .regions = std::move(regions),
-                      .rules = PoliciesOf(*state, placement.replicas())};
+                      .rules = PoliciesOf(*state, placement.replicas()),
+                      .settings = placement::PdSettings::Of(*state->settings),
+                      .max_down_time = max_down_time};
   cluster.view.policies = cluster.rules->policies;
   cluster.view.rules_own_learners = state->etcd.Find(kRulesOwnLearnersKey) != nullptr;
   // A tombstone store stays in the view while regions still have peers on it, as after a forced

@@ -7,6 +7,7 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "placement/pd_settings.h"
 #include "placement/placement.h"
 #include "schedule/plan/cluster_view.h"
 
@@ -43,10 +44,18 @@ struct ClusterInfo {
   bool has_all_keys = false;                    // The regions cover all keys without a gap.
   std::map<RegionId, Duration> move_ages = {};  // The caller fills this from its MoveHistory.
   std::shared_ptr<const placement::PolicyMap> rules = {};
+  placement::PdSettings settings = {};
+  Duration max_down_time = {};  // See BuildClusterInfo().
 
   // Returns the record that `view` would have for this region, without its size and load.
   ClusterView::Region ViewOf(const placement::Route& route) const;
 };
+
+// Returns whether the store may be frozen. A region rejects requests while a leader transfer or a
+// merge waits for such a store, so neither is started.
+inline bool HasMissedHeartbeats(const placement::StoreStatus& store) {
+  return store.heartbeat_age.value_or(Duration::max()) > Seconds(2);
+}
 
 // Returns whether the store's disk has been blocked for so long that its replicas are replaced like
 // those of a store that is down.

@@ -130,7 +130,11 @@ std::string StuckOperations::WhyReplicaStays(std::uint32_t region) const {
   switch (planner_.DelayOf(region)) {
     case Planner::Delay::kInProgress:
       return WhyMoveIsStuck(*std::ranges::find(cluster_.in_progress, region, &Operator::region));
-    case Planner::Delay::kQueued: break;
+    case Planner::Delay::kQueued: {
+      const auto limit = cluster_.settings.schedule.find(ScheduleLimits::kReplicaLimit);
+      if (limit == cluster_.settings.schedule.end() || limit->second > 0) break;
+      return "replica-schedule-limit is 0; raise it with `pd-ctl config set`";
+    }
     case Planner::Delay::kNoQuorum:
     case Planner::Delay::kChanging: return WhyNoMembershipChange(region);
     case Planner::Delay::kNoTarget: return WhyNoTarget(region);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <climits>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -36,6 +37,12 @@ struct ClusterView {
     placement::Labels labels = {};
     std::uint64_t capacity_mib = 0;
     std::uint64_t free_mib = 0;
+    // PD's store weights, which multiply the store's share of the leaders and of the data.
+    double leader_weight = 1;
+    double region_weight = 1;
+    // How many replicas its store limit lets this pass add and remove.
+    int add_quota = INT_MAX;
+    int remove_quota = INT_MAX;
 
     // Returns whether the store keeps its replicas.
     bool Stays() const { return state == State::kUp || state == State::kDraining; }

@@ -85,26 +85,57 @@ bool Planner::CanLead(StoreIndex store) const {
          !one.has_unhealthy_disk;
 }
 
-Planner::Planner(const ClusterView& view, const std::vector<Operator>& in_progress, Limits limits)
+bool Planner::HasAddQuota(StoreIndex store) const {
+  return loads_[store].mib_in < kMaxMibInFlight &&
+         loads_[store].added < view_.stores[store].add_quota;
+}
+
+bool Planner::HasRemoveQuota(StoreIndex store) const {
+  return store == ClusterView::kNoStore || loads_[store].removed < view_.stores[store].remove_quota;
+}
+
+double Planner::CostPerMib(StoreIndex from, StoreIndex to) const {
+  // Any factor above a half lowers the potential. At 1, a store would keep its last replica.
+  const double factor = view_.stores[from].region_weight == 0 ? 0.75 : 1;
+  return factor / loads_[from].weight + 1 / loads_[to].weight;
+}
+
+void Planner::WeighStores() {
+  // The bounds keep all levels finite.
+  const auto bounded = [](double weight) { return std::clamp(weight, 1e-6, 1e6); };
+  const auto count = static_cast<double>(loads_.size());
+  double capacity = 0, leader_weights = 0, region_weights = 0;
+  for (const ClusterView::Store& store : view_.stores) {
+    capacity += static_cast<double>(store.capacity_mib);
+    leader_weights += bounded(store.leader_weight);
+    region_weights += bounded(store.region_weight);
+    has_weights_ |= store.leader_weight != 1 || store.region_weight != 1;
+  }
+  for (std::size_t i = 0; i < loads_.size(); ++i) {
+    const ClusterView::Store& store = view_.stores[i];
+    const auto own = static_cast<double>(store.capacity_mib);
+    loads_[i].weight = own > 0 ? own / (capacity / count) : 1;
+    loads_[i].weight *= bounded(store.region_weight) * count / region_weights;
+    loads_[i].leader_share = bounded(store.leader_weight) * count / leader_weights;
+  }
+}
+
+Planner::Planner(const ClusterView& view, const std::vector<Operator>& in_progress,
+                 const ScheduleLimits& limits)
     : view_(view),
       limits_(limits),
       loads_(view.stores.size()),
       has_operator_(view.regions.size()),
       is_pinned_(view.regions.size()),
       is_paused_(view.regions.size()) {
-  double capacity = 0;
-  for (const ClusterView::Store& store : view.stores) {
-    capacity += static_cast<double>(store.capacity_mib);
-  }
+  WeighStores();
   for (std::size_t i = 0; i < loads_.size(); ++i) {
-    const double mean = capacity / static_cast<double>(loads_.size());
-    const auto own = static_cast<double>(view.stores[i].capacity_mib);
-    loads_[i].weight = mean > 0 && own > 0 ? own / mean : 1;
     if (CanTakeReplica(static_cast<StoreIndex>(i))) targets_.push_back(static_cast<StoreIndex>(i));
   }
   ScanAffinities();
   ScanRegions();
   for (const Operator& op : in_progress) RecordInfluence(op);
+  for (StoreLoad& load : loads_) load.added = load.removed = 0;  // Earlier passes were charged.
   std::map<std::uint64_t, std::vector<StoreIndex>> by_class;
   for (const StoreIndex store : targets_) by_class[fitter_.ClassOf(store)].push_back(store);
   for (const auto& [id, stores] : by_class) classes_.push_back({.stores = stores, .open = stores});
@@ -141,11 +172,15 @@ void Planner::ScanRegions() {
   mean_size_ = replicas > 0 ? mib / replicas : kMinRegionMib;
 }
 
+double Planner::RankingLevelOf(StoreIndex store) const {
+  // An empty store with a tiny weight has the lowest level, but would not after one more replica.
+  return (loads_[store].mib + (has_weights_ ? mean_size_ : 0)) / loads_[store].weight;
+}
+
 void Planner::SortTargets() {
-  const auto rank = [this](StoreIndex store) { return std::pair(loads_[store].level(), store); };
+  const auto rank = [this](StoreIndex store) { return std::pair(RankingLevelOf(store), store); };
   for (TargetClass& targets : classes_) {
-    std::erase_if(targets.open,
-                  [this](StoreIndex store) { return loads_[store].mib_in >= limits_.mib; });
+    std::erase_if(targets.open, [this](StoreIndex store) { return !HasAddQuota(store); });
     if (!std::ranges::is_sorted(targets.open, {}, rank)) std::ranges::sort(targets.open, {}, rank);
   }
   std::ranges::sort(classes_, {}, [&](const TargetClass& targets) {
@@ -168,12 +203,20 @@ void Planner::RecordInfluence(const Operator& op) {
     loads_[op.to].leaders += LeaderWeightOf(op.region);
     return;
   }
+  // An operator does not record why it was started.
+  const bool is_repair =
+      op.kind != Kind::kReplace || op.from == ClusterView::kNoStore ||
+      !view_.stores[op.from].Stays() ||
+      fitter_.Score(region).voters < fitter_.DemandOf(region.policy).wanted_voters;
+  ++(is_repair ? repairs_ : moves_);
   if (op.from != ClusterView::kNoStore) {
+    ++loads_[op.from].removed;
     if (op.to == ClusterView::kNoStore) ++removals_;
     if (op.kind != Kind::kDemote) loads_[op.from].mib -= SizeOf(region);
     if (op.kind == Kind::kReplace) loads_[op.from].mib_out += SizeOf(region);
   }
   if (op.to != ClusterView::kNoStore) {
+    ++loads_[op.to].added;
     loads_[op.to].mib += SizeOf(region);
     loads_[op.to].mib_in += SizeOf(region);
   }
@@ -198,6 +241,7 @@ std::vector<Operator> Planner::Repair() {
   std::vector<Operator> ops;
   FruitlessLayouts fruitless;
   for (std::size_t waiting = 0; !repairs.empty() && waiting < kMaxWaiting; repairs.pop_back()) {
+    if (std::max(repairs_, ops.size()) >= limits_.repairs) break;
     std::ranges::pop_heap(repairs, std::greater());
     const std::uint32_t i = std::get<2>(repairs.back());
     const auto choice =
@@ -211,6 +255,7 @@ bool Planner::Start(const RuleChecker::Choice& choice, std::vector<Operator>* op
   is_pinned_[choice.op.region] = 1;
   if (choice.must_wait || (choice.op.to == ClusterView::kNoStore && removals_ >= kMaxRemovals))
     return false;
+  if (!HasRemoveQuota(choice.op.from)) return false;
   RecordInfluence(choice.op);
   ops->push_back(choice.op);
   return true;
@@ -257,7 +302,7 @@ std::vector<Operator> Planner::Spread() {
   std::size_t waiting = 0;
   FruitlessLayouts fruitless;
   for (const std::uint32_t i : spread_candidates_) {
-    if (waiting == kMaxWaiting) break;
+    if (waiting == kMaxWaiting || moves_ >= limits_.moves) break;
     if (is_paused_[i] != 0 || has_operator_[i] != 0 || view_.regions[i].is_changing) continue;
     const auto choice =
         fruitless.SearchOnce(view_.regions[i], [&] { return RuleChecker(checker_, i).Spread(); });
@@ -269,7 +314,7 @@ std::vector<Operator> Planner::Spread() {
 ClusterView::StoreIndex Planner::FindEmptierStore(const ClusterView::Region& region,
                                                   StoreIndex from, double threshold) const {
   const auto is_worth_it = [&](StoreIndex to) {
-    const double cost = SizeOf(region) * (1 / loads_[from].weight + 1 / loads_[to].weight);
+    const double cost = SizeOf(region) * CostPerMib(from, to);
     return loads_[from].level() - loads_[to].level() > cost + threshold;
   };
   for (const TargetClass& targets : classes_) {
@@ -286,7 +331,7 @@ ClusterView::StoreIndex Planner::FindEmptierStore(const ClusterView::Region& reg
 
 std::vector<Operator> Planner::PickSourceRegions(double threshold) const {
   if (classes_.empty() || classes_.front().open.empty()) return {};
-  const StoreLoad& emptiest = loads_[classes_.front().open.front()];
+  const StoreIndex emptiest = classes_.front().open.front();
   struct Candidate {
     double size = 0;
     // A region of this size or more is too large to move to any store. For most stores this rules
@@ -297,9 +342,10 @@ std::vector<Operator> Planner::PickSourceRegions(double threshold) const {
   std::vector<Candidate> best(loads_.size());
   for (std::size_t from = 0; from < best.size(); ++from) {
     const StoreLoad& load = loads_[from];
-    if (load.mib_out >= limits_.mib || !IsLive(static_cast<StoreIndex>(from))) continue;
+    const auto store = static_cast<StoreIndex>(from);
+    if (load.mib_out >= kMaxMibInFlight || !IsLive(store) || !HasRemoveQuota(store)) continue;
     best[from].too_large =
-        (load.level() - emptiest.level() - threshold) / (1 / load.weight + 1 / emptiest.weight);
+        (load.level() - loads_[emptiest].level() - threshold) / CostPerMib(store, emptiest);
   }
   for (std::size_t i = 0; i < view_.regions.size(); ++i) {
     const ClusterView::Region& region = view_.regions[i];
@@ -308,8 +354,8 @@ std::vector<Operator> Planner::PickSourceRegions(double threshold) const {
     const double size = SizeOf(region);
     for (const StoreIndex from : region.voter_stores()) {
       if (size <= best[from].size || size >= best[from].too_large) continue;
-      // Leader balancing usually frees such a replica, but a rule may keep the leader there.
-      if (from == region.leader_store() && region.voters > 1 &&
+      // Leader balancing usually frees such a replica, but a rule or weight may keep it the leader.
+      if (from == region.leader_store() && region.voters > 1 && !has_weights_ &&
           !fitter_.DemandOf(region.policy).prefers_leaders)
         continue;
       if (FindEmptierStore(region, from, threshold) == ClusterView::kNoStore) continue;
@@ -331,6 +377,7 @@ std::vector<Operator> Planner::BalanceReplicas() {
   const double threshold = std::max(kToleranceRegions * mean_size_, kToleranceRatio * MeanLevel());
   std::vector<Operator> ops;
   for (Operator& op : PickSourceRegions(threshold)) {
+    if (moves_ >= limits_.moves) break;
     if (has_operator_[op.region] != 0) continue;
     // Earlier moves may have filled the store that was the emptiest.
     op.to = FindEmptierStore(view_.regions[op.region], op.from, threshold);
@@ -348,7 +395,8 @@ ClusterView::StoreIndex Planner::FindNextLeader(const ClusterView::Region& regio
   for (const StoreIndex store : region.voter_stores()) {
     if (store == region.leader_store() || !CanLead(store)) continue;
     if (view_.stores[store].was_slow && !is_evicted) continue;
-    const std::pair rank(fitter_.LeaderRank(region, store), -loads_[store].leaders);
+    const std::pair rank(fitter_.LeaderRank(region, store),
+                         -(loads_[store].leaders + 1) / loads_[store].leader_share);
     if (rank <= best_rank) continue;
     best = store;
     best_rank = rank;
@@ -361,8 +409,13 @@ std::vector<Operator> Planner::BalanceLeaders() {
   // A restarted store regains its share of leaders within this many passes, for any number of
   // regions.
   constexpr std::size_t kPasses = 16;
-  const std::size_t max_transfers = std::max(
-      limits_.transfers, view_.regions.size() / std::max<std::size_t>(loads_.size(), 1) / kPasses);
+  constexpr std::size_t kDefault = ScheduleLimits().transfers;
+  const std::size_t scaled =
+      std::max(kDefault, view_.regions.size() / std::max<std::size_t>(loads_.size(), 1) / kPasses);
+  const std::size_t max_balanced =
+      std::min<std::size_t>(limits_.transfers, view_.regions.size()) * scaled / kDefault;
+  // A low limit does not slow evictions.
+  const std::size_t max_transfers = std::max(scaled, max_balanced);
   std::vector<std::size_t> moved(loads_.size());
   std::vector<Operator> ops;
   for (std::uint32_t i = 0; i < view_.regions.size(); ++i) {
@@ -384,9 +437,12 @@ std::vector<Operator> Planner::BalanceLeaders() {
       continue;
     // The difference must exceed the region's weight, or the two stores would only swap roles. The
     // margin allows for measurement noise.
-    const bool is_worth_it = loads_[from].leaders - loads_[to].leaders > 1.25 * weight + tolerance;
+    const double cost = weight * (1 / loads_[from].leader_share + 1 / loads_[to].leader_share) / 2;
+    const bool is_worth_it =
+        loads_[from].leader_level() - loads_[to].leader_level() > 1.25 * cost + tolerance;
     const bool follows_anchor = AnchorOf(i).value_or(i) != i;
-    const bool balances = gain == 0 && is_worth_it && is_paused_[i] == 0 && !follows_anchor;
+    const bool balances = gain == 0 && is_worth_it && is_paused_[i] == 0 && !follows_anchor &&
+                          moved[from] < max_balanced;
     if (!is_evicted && gain <= 0 && !balances) continue;
     const Operator op{.kind = Kind::kLead, .region = i, .from = from, .to = to};
     RecordInfluence(op);
@@ -410,7 +466,8 @@ double Planner::LeaderPotential() const {
   const double mean = MeanLeaders();
   std::vector<double> deviations;
   deviations.reserve(loads_.size());
-  for (const StoreLoad& load : loads_) deviations.push_back(load.leaders - mean);
+  for (const StoreLoad& load : loads_)
+    deviations.push_back(std::sqrt(load.leader_share) * (load.leader_level() - mean));
   return SumOfSquares(deviations);
 }
 

@@ -10,6 +10,7 @@
 #include "schedule/plan/cluster_view.h"
 #include "schedule/plan/fitter.h"
 #include "schedule/plan/rule_checker.h"
+#include "schedule/plan/schedule_limits.h"
 
 namespace rutile::schedule {
 
@@ -28,22 +29,9 @@ namespace rutile::schedule {
 // Not thread-safe. An object is used for one planning pass.
 class Planner {
  public:
-  struct Limits {
-    // Limits the MiB in flight to a store, and also from a store. The next region is sent as soon
-    // as one has arrived, so moves run as fast as disk and network allow. The last region may
-    // exceed the limit.
-    double mib = 512;
-    // Limits the leader transfers from one store in one call. The limit grows if stores have
-    // thousands of regions.
-    std::size_t transfers = 4;
-    // Limits the operators of one Merge() call. Concurrent merges share a flush, and all their
-    // source regions are unavailable meanwhile.
-    std::size_t merges = 256;
-  };
   // `view` must outlive the object.
-  Planner(const ClusterView& view, const std::vector<Operator>& in_progress, Limits limits);
-  Planner(const ClusterView& view, const std::vector<Operator>& in_progress)
-      : Planner(view, in_progress, Limits()) {}
+  Planner(const ClusterView& view, const std::vector<Operator>& in_progress,
+          const ScheduleLimits& limits = {});
 
   Planner(const Planner&) = delete;
   Planner& operator=(const Planner&) = delete;
@@ -101,14 +89,22 @@ class Planner {
 
  private:
   using StoreIndex = ClusterView::StoreIndex;
+  // Limits the MiB in flight to a store, and also from a store. The next region is sent as soon as
+  // one has arrived, so moves run as fast as disk and network allow. The last region may exceed it.
+  static constexpr double kMaxMibInFlight = 512;
+
   // The load of a store once all operators have finished.
   struct StoreLoad {
-    double weight = 1;  // Its capacity relative to the mean capacity.
+    double weight = 1;        // Its capacity times its region weight, relative to the mean.
+    double leader_share = 1;  // Its leader weight relative to the mean.
     double mib = 0;
     double leaders = 0;  // The sum of LeaderWeightOf() over the regions that it leads.
     double mib_in = 0;   // These two are the data in flight to and from the store.
     double mib_out = 0;
+    int added = 0;  // These two count the replicas that this pass has added and removed.
+    int removed = 0;
     double level() const { return mib / weight; }
+    double leader_level() const { return leaders / leader_share; }
   };
 
   // A region in an affinity group.
@@ -125,7 +121,13 @@ class Planner {
   // Returns the anchor of the region's affinity group, or nullopt if it is in none.
   std::optional<std::uint32_t> AnchorOf(std::uint32_t region) const;
   bool IsLive(StoreIndex store) const { return view_.stores[store].IsLive(); }
-  bool CanTakeReplica(StoreIndex store) const;  // Ignores Limits::mib.
+  bool CanTakeReplica(StoreIndex store) const;  // Ignores the quotas.
+  bool HasAddQuota(StoreIndex store) const;
+  bool HasRemoveQuota(StoreIndex store) const;
+  // Returns the level by which stores are chosen as targets.
+  double RankingLevelOf(StoreIndex store) const;
+  // Returns by how much two stores' levels must differ for each MiB that moves between them.
+  double CostPerMib(StoreIndex from, StoreIndex to) const;
   bool CanLead(StoreIndex store) const;
   std::size_t LiveVoters(const ClusterView::Region& region) const;
   // Returns the voter that should lead instead of the current leader, or kNoStore.
@@ -146,6 +148,7 @@ class Planner {
   // Returns a transfer of the leadership of `region` to the store that leads `neighbor`, if one is
   // needed and possible now.
   std::optional<Operator> TransferToward(std::uint32_t region, std::uint32_t neighbor) const;
+  void WeighStores();
   void ScanAffinities();
   void ScanRegions();
   void SortTargets();
@@ -157,7 +160,7 @@ class Planner {
   double MeanLeaders() const;
 
   const ClusterView& view_;
-  const Limits limits_;
+  const ScheduleLimits limits_;
   const Fitter fitter_{view_};
   std::vector<StoreLoad> loads_;
   std::vector<char> has_operator_;  // These three are indexed by region.
@@ -173,9 +176,12 @@ class Planner {
   double mean_size_ = 0;              // The mean size of a replica, in MiB.
   std::size_t without_quorum_ = 0;
   std::size_t removals_ = 0;  // The number of operators that have no target.
+  std::size_t moves_ = 0;     // These two count the operators against the limits of the same names.
+  std::size_t repairs_ = 0;
+  bool has_weights_ = false;  // Some store has a weight other than 1.
   const RuleChecker::Deps checker_{
       .view = view_, .fitter = fitter_, .targets = classes_, .level_of = [this](StoreIndex store) {
-        return loads_[store].level();
+        return RankingLevelOf(store);
       }};
 };
 

@@ -10,7 +10,7 @@
 namespace rutile::schedule {
 namespace {
 
-// Two regions merge only if the smaller one has at most 1/kSmallDivisor of the size limit.
+// By default, the smaller of two merging regions has at most 1/kSmallDivisor of the size limit.
 constexpr std::uint32_t kSmallDivisor = 4;
 // Limits the regions that move or wait to be scattered in one pass.
 constexpr std::size_t kMaxScattered = 1024;
@@ -34,7 +34,7 @@ bool Planner::IsIdle(std::uint32_t index) const {
 std::optional<Operator> Planner::MoveToward(std::uint32_t index, std::uint32_t neighbor) const {
   const ClusterView::Region &region = view_.regions[index], &other = view_.regions[neighbor];
   const auto is_allowed = [&](const Operator& op) {
-    if (!CanTakeReplica(op.to) || loads_[op.to].mib_in >= limits_.mib) return false;
+    if (!CanTakeReplica(op.to) || !HasAddQuota(op.to) || !HasRemoveQuota(op.from)) return false;
     const Fit fit = fitter_.Score(After(region, op));
     return fit.voters == region.voters && fit >= fitter_.Score(region);
   };
@@ -96,7 +96,7 @@ std::vector<Operator> Planner::Colocate() {
     for (std::uint32_t index = anchor + 1; index < end && ops.size() < kMaxColocated; ++index) {
       if (!is_settled(index) || is_paused_[index] != 0) continue;
       std::optional<Operator> op;
-      if (IsIdle(anchor) && IsIdle(index)) op = MoveToward(index, anchor);
+      if (moves_ < limits_.moves && IsIdle(anchor) && IsIdle(index)) op = MoveToward(index, anchor);
       if (!op) op = TransferToward(index, anchor);
       if (!op) continue;
       RecordInfluence(*op);
@@ -107,6 +107,8 @@ std::vector<Operator> Planner::Colocate() {
 }
 
 std::vector<Operator> Planner::Merge(std::uint32_t max_mib) {
+  if (limits_.merges == 0 || limits_.merge_mib == 0U) return {};
+  const std::uint64_t small_mib = limits_.merge_mib.value_or(max_mib / kSmallDivisor);
   std::vector<Operator> ops;
   for (std::uint32_t next = 1; next < view_.regions.size(); ++next) {
     const std::uint32_t left = next - 1, right = next;
@@ -115,7 +117,7 @@ std::vector<Operator> Planner::Merge(std::uint32_t max_mib) {
       continue;
     if (is_paused_[left] != 0 || is_paused_[right] != 0) continue;
     if (AnchorOf(left) != AnchorOf(right) || kept_end_keys_.contains(left)) continue;
-    if (std::min(source.size_mib, target.size_mib) > max_mib / kSmallDivisor) continue;
+    if (std::min(source.size_mib, target.size_mib) > small_mib) continue;
     // The two are paired even if they cannot merge yet, so that the next pass forms the same pairs.
     ++next;
     is_pinned_[left] = is_pinned_[right] = 1;
@@ -158,7 +160,8 @@ std::vector<Operator> Planner::Scatter() {
       }
     }
     if (gain > 0) ++unsettled;
-    if (gain == 0 || loads_[best.to].mib_in >= limits_.mib) continue;
+    // Store limits do not apply, because importers scatter empty regions and wait for that.
+    if (gain == 0 || loads_[best.to].mib_in >= kMaxMibInFlight) continue;
     RecordInfluence(best);
     ops.push_back(best);
   }

@@ -47,6 +47,73 @@ TEST_P(PlannerTest, RandomPlacementBecomesBalanced) {
   EXPECT_LT(world_.LeaderImbalance(), 0.08);
 }
 
+TEST_P(PlannerTest, SharesFollowTheWeightsAndZeroEmptiesAStore) {
+  std::vector<ClusterView::Store>& stores = world_.view.stores;
+  stores[0].region_weight = stores[1].leader_weight = 0;
+  stores[3].region_weight = stores[4].leader_weight = 2;
+  Settle();
+  std::vector<double> mib(kStores), leaders(kStores);
+  for (const ClusterView::Region& region : world_.view.regions) {
+    for (const ClusterView::StoreIndex store : region.replicas()) mib[store] += region.size_mib;
+    ++leaders[region.leader_store()];
+  }
+  EXPECT_EQ(mib[0], 0);
+  EXPECT_EQ(leaders[1], 0);
+  EXPECT_NEAR(mib[3] / mib[6], 2, 0.15);
+  EXPECT_NEAR(leaders[4] / leaders[7], 2, 0.15);
+}
+
+TEST_P(PlannerTest, BalancingEndsWithRandomWeights) {
+  world_ = PlannedWorld(GetParam(), 9, 300, kSize);
+  SeededRandom random(GetParam());
+  for (ClusterView::Store& store : world_.view.stores) {
+    store.leader_weight = static_cast<double>(random.Below(8)) / 2;
+    store.region_weight = static_cast<double>(random.Below(8)) / 2;
+  }
+  Settle();
+}
+
+TEST_P(PlannerTest, MovesAndRepairsHaveSeparateLimitsThatCountThoseInProgress) {
+  Join(3);
+  world_.view.stores[5].state = ViewStoreState::kDown;
+  const ScheduleLimits limits{.moves = 2, .repairs = 3};
+  const std::vector<Operator> repairs = Planner(world_.view, {}, limits).Repair();
+  EXPECT_EQ(repairs.size(), 3U);
+  EXPECT_THAT(Planner(world_.view, repairs, limits).Repair(), IsEmpty());
+  EXPECT_EQ(Planner(world_.view, repairs, limits).BalanceReplicas().size(), 2U);
+  world_.view.stores[5].state = ViewStoreState::kUp;
+  const std::vector<Operator> moves = Planner(world_.view, {}, limits).BalanceReplicas();
+  EXPECT_THAT(Planner(world_.view, moves, limits).BalanceReplicas(), IsEmpty());
+}
+
+TEST_P(PlannerTest, TheLeaderLimitSlowsBalancingButNoEviction) {
+  world_ = PlannedWorld(GetParam(), 3, 90, kSize);
+  for (ClusterView::Region& region : world_.view.regions) region.leader = 0;
+  for (const std::uint64_t limit : {0U, 1U, 20U}) {
+    EXPECT_EQ(Planner(world_.view, {}, {.transfers = limit}).BalanceLeaders().size(), limit);
+  }
+  world_.view.stores[0].state = ViewStoreState::kDraining;
+  EXPECT_EQ(Planner(world_.view, {}, {.transfers = 0}).BalanceLeaders().size(), 4U);
+}
+
+TEST_P(PlannerTest, OnlyRegionsUpToTheMergeSizeMerge) {
+  world_ = PlannedWorld(GetParam(), 3, 2, kSize);
+  for (ClusterView::Region& region : world_.view.regions) {
+    region.size_mib = 80;
+    region.may_merge = true;
+  }
+  EXPECT_THAT(Planner(world_.view, {}, {.merge_mib = 79}).Merge(200), IsEmpty());
+  EXPECT_EQ(Planner(world_.view, {}, {.merge_mib = 80}).Merge(200).size(), 1U);
+}
+
+TEST_P(PlannerTest, SmallRegionsAreBalancedWhileMergingIsOff) {
+  Join(1);
+  for (ClusterView::Region& region : world_.view.regions) region.may_merge = true;
+  Planner planner(world_.view, {}, {.merges = 0});
+  EXPECT_THAT(planner.Merge(100 * kSize), IsEmpty());
+  EXPECT_FALSE(planner.BalanceReplicas().empty());
+}
+
 TEST_P(PlannerTest, ANewStoreGetsItsShareAndLittleElseMoves) {
   Settle();
   world_.moved_mib = 0;

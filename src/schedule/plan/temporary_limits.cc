@@ -13,12 +13,6 @@ constexpr std::size_t kMaxTemporaryLimitsBytes = 4096;
 
 }  // namespace
 
-std::optional<std::uint64_t> TemporaryLimits::MergeLimit() const {
-  if (by_name.contains(kMergeSize)) return 0;
-  const auto found = by_name.find(kMergeLimit);
-  return found == by_name.end() ? std::nullopt : std::optional(found->second.value);
-}
-
 void Fields(auto& io, codec::Is<TemporaryLimits::Limit> auto& limit) {
   io(limit.value, limit.set_at_ms, limit.expires_at_ms);
 }

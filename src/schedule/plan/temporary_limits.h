@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -20,8 +19,7 @@ namespace rutile::schedule {
 struct TemporaryLimits {
   static constexpr char kKey[] = "/rutile/temporary_limits";
 
-  // The names of the limits, which are PD's. A paused scheduler has the value zero. So do the
-  // configuration items, except for kMergeLimit.
+  // The names of the limits, which are PD's. A paused scheduler has the value zero.
   static constexpr std::string_view kLeaderScheduler = "balance-leader-scheduler";
   static constexpr std::string_view kRegionScheduler = "balance-region-scheduler";
   static constexpr std::string_view kLeaderLimit = "leader-schedule-limit";
@@ -36,15 +34,6 @@ struct TemporaryLimits {
 
     friend bool operator==(const Limit&, const Limit&) = default;
   };
-
-  bool PausesLeaderBalance() const {
-    return by_name.contains(kLeaderScheduler) || by_name.contains(kLeaderLimit);
-  }
-  bool PausesReplicaBalance() const {
-    return by_name.contains(kRegionScheduler) || by_name.contains(kRegionLimit);
-  }
-  // Returns how many merges one planning pass may start, or nullopt if no limit here says so.
-  std::optional<std::uint64_t> MergeLimit() const;
 
   std::map<std::string, Limit, std::less<>> by_name = {};
 

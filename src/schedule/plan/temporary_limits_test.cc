@@ -22,7 +22,6 @@ TEST(TemporaryLimits, HaveGoldenBytesAndExpire) {
   const std::string golden = "\1\1\x14merge-schedule-limit\2\7\x64";
   EXPECT_EQ(EncodeTemporaryLimits(limits), golden);
   EXPECT_EQ(ReadStoredLimits(golden, 99), limits);
-  EXPECT_EQ(limits.MergeLimit(), 2U);
   EXPECT_EQ(ReadStoredLimits(golden, 100), TemporaryLimits());
   for (std::size_t size = 0; size < golden.size(); ++size) {
     EXPECT_EQ(ReadStoredLimits(golden.substr(0, size), 0), TemporaryLimits()) << size;

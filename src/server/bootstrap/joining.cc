@@ -228,6 +228,7 @@ Result<JoinResponse> Joiner::RetryUntilDecided(const node::Identity& identity) {
 Result<JoinResponse> Joiner::TryJoin(const std::string& address, const node::Identity& identity) {
   JoinRequest request = NewJoinRequest(identity, options_);
   request.set_address(options_.advertise);
+  for (const auto& [key, value] : options_.labels) request.add_label_keys(key);
   request.set_needs_unencrypted_cluster(NeedsUnencryptedCluster(finder_.files, options_));
   RUTILE_ASSIGN_OR_RETURN(JoinResponse reply, Call(address, request, kJoinTimeout));
   // A directory with data never replaces another one.
