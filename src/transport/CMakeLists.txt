@@ -16,6 +16,7 @@ rutile_library(transport_h2
     h2/h2_channel.cc
     h2/h2_connection.cc
     h2/h2_sender.cc
+    h2/h2_stream.cc
     h2/inflater.cc
     h2/keepalive_monitor.cc
     h2/listen_address.cc

@@ -106,6 +106,7 @@ class H2Stream : public MessageReader::Sink, public std::enable_shared_from_this
  private:
   friend class H2Connection;
   friend class H2Sender;
+  friend struct H2Body;
   friend struct H2Callbacks;
 
   bool CanReceive() const final { return !discard_input_ && !paused_ && is_open(); }
@@ -252,6 +253,7 @@ class H2Connection : public posix::EventLoop::Watcher,
 
  private:
   friend class H2Stream;
+  friend struct H2Body;
   friend struct H2Callbacks;
 
   enum class PeerKind : std::uint8_t { kUnknown, kRutile, kOther };
