@@ -33,3 +33,5 @@ class RequestContext(ClusterTest):
         for cf in (b'lock', b'write'):
             wait_until('the value', lambda: b'in ' + cf in send(node, 'RawGet', key=b'k', cf=cf).head)
         self.assertEqual(self.assert_ok(run('scan', at=node.address)).stdout, '')
+        backup = self.assert_ok(run('backup', 'create', self.path('backup'), at=node.address))
+        self.assertIn('omits the raw keys in the column families lock and write', backup.stderr)

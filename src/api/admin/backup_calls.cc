@@ -40,12 +40,28 @@ std::uint64_t EstimateLeaderBytes(node::Node& node, const CutRequest& request) {
          node.store().CountLeaders();
 }
 
+bool HasExtraRawCfs(const node::Node& node, const CutRequest& request) {
+  const auto snapshot = node.engine().GetBulkSnapshot();
+  for (const codec::RawCf cf : codec::kExtraRawCfs) {
+    const auto keys = snapshot->NewIterator(
+        engine::ColumnFamily::kDefault,
+        {.lower = codec::DataKey("", cf), .upper = codec::DataEndKey("", cf)});
+    for (const BackupRange& range : request.ranges()) {
+      if (!range.is_raw()) continue;
+      keys->Seek(codec::DataKey(range.lower(), cf));
+      if (keys->Valid() && keys->key() < codec::DataEndKey(range.upper(), cf)) return true;
+    }
+  }
+  return false;
+}
+
 // Runs one step of a "cut", which is the protocol's name for a consistent snapshot of all raw keys.
 void HandleCut(node::Node& node, const CutRequest& request, CutResponse* response, Done done) {
   kv::RawSnapshots& snapshots = node.raw_snapshots();
   switch (request.step()) {
     case CutRequest::MEASURE:
       response->set_disk_bytes(EstimateLeaderBytes(node, request));
+      response->set_has_extra_raw_cfs(HasExtraRawCfs(node, request));
       response->set_cluster_id(node.identity().cluster.value());
       response->set_api_version(static_cast<std::uint32_t>(node.identity().api));
       return done();

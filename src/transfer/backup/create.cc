@@ -52,8 +52,13 @@ class Copier {
 
   Status Run() {
     RUTILE_ASSIGN_OR_RETURN(const std::vector<CopyTask> tasks, PlanTasks());
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t total, EstimateDiskBytes(cluster_, missing_));
-    work_.emplace(options_.work, total);
+    RUTILE_ASSIGN_OR_RETURN(const CutResponse total, MeasureRanges(cluster_, missing_));
+    if (total.has_extra_raw_cfs()) {
+      options_.work.on_note(
+          "warning: this backup omits the raw keys in the column families lock and write; move "
+          "them to default to have them backed up");
+    }
+    work_.emplace(options_.work, total.disk_bytes());
     const job::Process::Thread renewer = cluster_.process().Every(kRenewInterval, [this] {
       // The error is ignored here, because a task that needs a lost snapshot fails on its own.
       if (raw_tasks_left_ > 0) static_cast<void>(RenewRawSnapshots(cluster_, initial_));

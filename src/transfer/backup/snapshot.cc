@@ -155,14 +155,16 @@ const CutPart* FindPinnedRegion(const job::Cluster& cluster, const BackupManifes
   return KeysOf(part.range()).Contains(region_key) ? &part : nullptr;
 }
 
-Result<std::uint64_t> EstimateDiskBytes(job::Cluster& cluster, const CutRequest& request) {
+Result<CutResponse> MeasureRanges(job::Cluster& cluster, const CutRequest& request) {
   RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, ConnectedAddresses(cluster));
-  std::uint64_t bytes = 0;
+  CutResponse total;
   for (const Result<CutResponse>& response :
        cluster.CallNodes<CutResponse>(nodes, kCutCall, request, kStepTimeout)) {
-    if (response.ok()) bytes += response.value().disk_bytes();
+    if (!response.ok()) continue;
+    total.set_disk_bytes(total.disk_bytes() + response.value().disk_bytes());
+    if (response.value().has_extra_raw_cfs()) total.set_has_extra_raw_cfs(true);
   }
-  return bytes;
+  return total;
 }
 
 }  // namespace rutile::backup

@@ -34,7 +34,7 @@ void ReleaseRawSnapshots(job::Cluster& cluster, const BackupManifest& manifest);
 // Returns the pinned region that contains the raw key `key`, or null if there is none.
 const CutPart* FindPinnedRegion(const job::Cluster& cluster, const BackupManifest& manifest,
                                 const std::string& key);
-// Estimates the disk space that one replica of the ranges in `request` occupies.
-Result<std::uint64_t> EstimateDiskBytes(job::Cluster& cluster, const CutRequest& request);
+// Combines the nodes' answers to MEASURE, so `disk_bytes` is that of one replica of the ranges.
+Result<CutResponse> MeasureRanges(job::Cluster& cluster, const CutRequest& request);
 
 }  // namespace rutile::backup
