@@ -66,7 +66,7 @@ add_subdirectory(tests/tidb)
 include(cmake/package.cmake)
 include(cmake/program.cmake)
 
-foreach(tool tidy tidy_test clang_tidy_test script_arguments_test soak_test test_report_test)
+foreach(tool tidy tidy_test clang_tidy_test limits_test script_arguments_test soak_test test_report_test)
   add_test(NAME ${tool} COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/${tool}.py
            WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 endforeach()
