@@ -12,6 +12,7 @@ foreach(suite wire raw feed etcd-3.5)
 endforeach()
 rutile_client_test(clients_txn "" txn --except TestMoneyIsNeitherMadeNorLostWhileLeadersDie)
 rutile_client_test(clients_txn_extended extended txn --only TestMoneyIsNeitherMadeNorLostWhileLeadersDie)
+rutile_client_test(clients_settings extended settings)
 rutile_client_test(clients_failover "" kill --only TestLeaderIsKilledUnderLoad)
 rutile_client_test(clients_kill extended kill --except TestLeaderIsKilledUnderLoad)
 # This client needs other versions of most Go packages, which take minutes to compile.
@@ -19,7 +20,7 @@ rutile_client_test(clients_etcd soak etcd)
 
 rutile_client_test(features_clients_wire extended wire --features all)
 rutile_client_test(features_clients_access extended txn --features all --only TestAUserWorksWithinAPrefix)
-foreach(suite raw txn feed etcd kill)
+foreach(suite raw txn settings feed etcd kill)
   rutile_client_test(features_clients_${suite} soak ${suite} --features all)
 endforeach()
 # These check how soon writes resume after a failover, so they need the machine to themselves.

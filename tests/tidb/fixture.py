@@ -18,6 +18,7 @@ class SqlTest(unittest.TestCase):
     """A cluster with a TiDB on it, for all tests of a class."""
     NODES = 1
     FLAGS = ()
+    TIDB_CONFIG = ''
 
     @classmethod
     def setUpClass(cls):
@@ -42,7 +43,7 @@ class SqlTest(unittest.TestCase):
 
     @classmethod
     def start_tidb(cls, name, endpoints):
-        server = tidb.Server(f'{cls.scratch}/{name}', endpoints)
+        server = tidb.Server(f'{cls.scratch}/{name}', endpoints, cls.TIDB_CONFIG)
         cls.addClassCleanup(server.kill)
         return server
 

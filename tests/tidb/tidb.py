@@ -32,11 +32,11 @@ def version() -> str:
 
 
 class Session:
-    def __init__(self, port: int, database: str | None = 'test') -> None:
+    def __init__(self, port: int, database: str | None = 'test', timeout_seconds: int = 900) -> None:
         # Values come as the text that TiDB has sent.
         self._connection = pymysql.connect(host='127.0.0.1', port=port, user='root', database=database,
                                            autocommit=True, conv={}, use_unicode=False, charset='utf8mb4',
-                                           read_timeout=900)
+                                           read_timeout=timeout_seconds)
 
     def raw(self, statement: str) -> list[Row]:
         with self._connection.cursor() as cursor:

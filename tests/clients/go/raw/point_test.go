@@ -46,7 +46,7 @@ func TestKeysAndValuesAreAnyBytes(t *testing.T) {
 
 func TestLargeValues(t *testing.T) {
 	client := servers.Client(t)
-	for _, size := range []int{1, 1 << 10, 64 << 10, 1 << 20, 4 << 20} {
+	for _, size := range []int{1, 1 << 10, 64 << 10, 1 << 20, 7 << 20} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			k := key(t, "k")
 			value := bytes.Repeat([]byte("0123456789abcdef"), size/16+1)[:size]

@@ -101,7 +101,7 @@ func TestValuesOfManySizes(t *testing.T) {
 	bothWays(t, func(t *testing.T) {
 		client := servers.TxnClient(t)
 		want := contents{}
-		for _, size := range []int{1, 254, 255, 256, 257, 4096, 100 << 10, 1 << 20} {
+		for _, size := range []int{1, 254, 255, 256, 257, 4096, 100 << 10, 7 << 20} {
 			name := numbered(size)
 			want[name] = strings.Repeat(name+"|", size/6+1)[:size]
 		}

@@ -1,0 +1,108 @@
+// Package settings drives client-go as TiDB does under its system variables, which docs/tidb.md
+// lists. It needs no TiDB, and so it sends no coprocessor requests.
+package settings
+
+import (
+	"errors"
+	"os"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/tikv/client-go/v2/oracle"
+	"github.com/tikv/client-go/v2/txnkv"
+
+	"rutile/tests/clients/cluster"
+)
+
+// longWait is longer than the 3 s for which an optimistic lock can block a transaction that it waits
+// for, and shorter than the 20 s after which a forgotten pessimistic lock expires.
+const longWait = 15 * time.Second
+
+var servers *cluster.Cluster
+
+func TestMain(m *testing.M) {
+	os.Exit(cluster.Main(m, func(c *cluster.Cluster) { servers = c }))
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fromEnvironment returns the number in an environment variable, or 1 if it is not set.
+func fromEnvironment(t testing.TB, name string) uint64 {
+	t.Helper()
+	if os.Getenv(name) == "" {
+		return 1
+	}
+	n, err := strconv.ParseUint(os.Getenv(name), 10, 64)
+	must(t, err)
+	return n
+}
+
+// database is one test's part of the key space, with the history of the transactions on it.
+type database struct {
+	client *txnkv.Client
+	prefix string
+	history
+}
+
+// open returns an empty database, whose history is checked at the end of the test.
+func open(t *testing.T, client *txnkv.Client) *database {
+	db := &database{client: client, prefix: t.Name() + "/"}
+	t.Cleanup(func() { must(t, db.check()) })
+	return db
+}
+
+func (db *database) key(name string) []byte { return []byte(db.prefix + name) }
+
+func (db *database) keys(names []string) (keys [][]byte) {
+	for _, name := range names {
+		keys = append(keys, db.key(name))
+	}
+	return keys
+}
+
+func (db *database) now() (uint64, error) {
+	return db.client.CurrentTimestamp(oracle.GlobalTxnScope)
+}
+
+func (db *database) split(t *testing.T, names ...string) {
+	t.Helper()
+	cluster.Eventually(t, longWait, func() error {
+		_, err := db.client.SplitRegions(t.Context(), db.keys(names), false, nil)
+		return err
+	})
+}
+
+func (db *database) mustBegin(t *testing.T, v variables) *transaction {
+	t.Helper()
+	txn, err := db.begin(t.Context(), v)
+	must(t, err)
+	t.Cleanup(txn.close)
+	return txn
+}
+
+// fill inserts rows in a transaction of their own.
+func (db *database) fill(t *testing.T, names ...string) {
+	t.Helper()
+	txn := db.mustBegin(t, variables{})
+	for _, name := range names {
+		must(t, txn.insert(name))
+	}
+	must(t, txn.commit())
+}
+
+// awaitClusterVersion waits until a new cluster has enabled shared locks and transaction sources.
+func awaitClusterVersion(t *testing.T, client *txnkv.Client) {
+	t.Helper()
+	db := &database{client: client, prefix: "version/"}
+	cluster.Eventually(t, time.Minute, func() error {
+		x := db.mustBegin(t, variables{pessimistic: true, sharedLocks: true, source: 1})
+		defer x.close()
+		return errors.Join(x.insert(x.newValue()), x.checkForeignKey(parent), x.commit())
+	})
+}
