@@ -119,15 +119,15 @@ class KeyLocker {
   // Checks for a write conflict or a rollback, and sets locked_at_.
   Result<std::optional<KeyError>> FindConflict() {
     locked_at_ = request_.for_update_ts;
-    if (own() && !key_lock_.is_shared()) {
+    if (own() && !key_lock_.is_shared() && request_.allow_lock_with_conflict) {
       // No other transaction has written the key since it was locked. It may have been locked with
       // conflict by an earlier attempt whose response was lost.
-      has_conflict_ = request_.allow_lock_with_conflict && own()->for_update_ts > locked_at_;
+      has_conflict_ = own()->for_update_ts > locked_at_;
       if (has_conflict_) locked_at_ = own()->for_update_ts;
       return std::optional<KeyError>();
     }
     RUTILE_ASSIGN_OR_RETURN(newer_, NewestChange(reader_, key_, request_.for_update_ts));
-    if (own()) {
+    if (own() && key_lock_.is_shared()) {
       // While this transaction shares the lock, other holders can only commit lock records, which
       // are not conflicts. An upgraded lock must still commit above them.
       if (newer_ && IsUpgrade()) locked_at_ = newer_->commit_ts;
@@ -148,6 +148,7 @@ class KeyLocker {
       locked_at_ = newer_->commit_ts;
     }
     has_conflict_ = newer_.has_value();
+    if (own()) return std::optional<KeyError>();
     RUTILE_ASSIGN_OR_RETURN(const bool rolled_back,
                             WasRolledBack(reader_, key_, request_.start_ts));
     if (!rolled_back) return std::optional<KeyError>();
