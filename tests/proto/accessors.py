@@ -21,6 +21,8 @@ QUALIFIED = r"\b\w+(?:::\w+)+"
 ARGUMENTS = r"\((?:[^()]|\([^()]*\))*\)"
 # The receiver is the variable or the function in front of the accessor, if there is a plain one.
 CALL = re.compile(rf"(?=(?:\b(\w+)(?:{ARGUMENTS})?\s*|\])(?:\.|->)(\w+)\()")
+# Strings and containers have these too, so they count only on a receiver of a known type.
+CONTAINER_METHODS = {"data", "empty", "end", "size"}
 DECLARATION = re.compile(rf"({QUALIFIED})[>&*]* (?:const )?(\w+)")
 DEDUCTION = re.compile(rf"\bauto[&*]? (\w+) [=:][^;{{]*?[.>](\w+){ARGUMENTS}[;)]")
 
@@ -78,7 +80,8 @@ class Definition:
     def resolve(self, accessors: dict[str, dict[str, Use]]) -> None:
         """Follows each call one step further."""
         for receiver, accessor in self.calls:
-            for message in self.types[receiver] | (set() if receiver in self.typed else self.scope):
+            is_generic = receiver not in self.typed and accessor not in CONTAINER_METHODS
+            for message in self.types[receiver] | (self.scope if is_generic else set()):
                 if accessor in accessors.get(message, {}):
                     how, field = accessors[message][accessor]
                     self.uses.add((how, f"{message}.{field}"))
