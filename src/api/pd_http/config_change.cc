@@ -61,6 +61,9 @@ Status ReadConfigItem(const BodyJson& config, const std::string& key, ConfigChan
     std::vector<std::string>& labels = change->location_labels.emplace();
     for (std::string_view rest = text; !rest.empty();)
       labels.emplace_back(Trim(TakeField(&rest, ',')));
+    placement::Labels valid;
+    for (const std::string& label : labels)
+      RUTILE_RETURN_IF_ERROR(placement::AddLabel(label, "", &valid));
     return {};
   }
   if (NamesItem(key, "replication.isolation-level")) {

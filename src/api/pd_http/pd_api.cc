@@ -3,12 +3,13 @@
 #include <chrono>
 #include <cstdlib>
 #include <future>
+#include <nlohmann/json.hpp>
 #include <thread>
 
 #include "base/diagnostics/event.h"
+#include "base/json.h"
 #include "base/printable.h"
 #include "base/text.h"
-#include "base/trim.h"
 #include "placement/tso/timekeeper.h"
 #include "rpc/server/guard.h"
 
@@ -58,10 +59,11 @@ void ReportFailedChange(const PdApiOptions& options, const HttpRequest& request,
   const bool is_stranger =
       options.guard == nullptr && (options.is_encrypted || options.has_access_control());
   if (is_stranger || RejectBrowser(request)) return;
+  const auto error = ParseJson<nlohmann::json>(response.body);
   RUTILE_EVENT(logger, kWarn, kSetting, "PD request failed",
                response.status < 500 ? "refused" : "unavailable",
                {"request", Printable(request.method + " " + std::string(request.path()))},
-               {"error", Printable(Trim(response.body))});
+               {"error", Printable(error.is_string() ? error.get<std::string>() : response.body)});
 }
 
 void PdApi::Get(std::string_view pattern, HttpHandler handler, RouteCost cost) {
