@@ -91,6 +91,16 @@ class OnePort(TlsTest):
         for refused in (ask('GetResourceGroup', (1, b'other')), ask('AddResourceGroup'), ask('DeleteResourceGroup')):
             self.assertIn(b"only the resource group 'default'", refused[1][0])
 
+    def test_a_store_reports_its_disk_and_its_transport_load(self):
+        address = self.serving().address
+
+        def stats():
+            store = wire.fields(wire.fields(wire.call(address, '/pdpb.PD/GetAllStores', b''))[2][0])[1][0]
+            return wire.fields(wire.fields(wire.call(address, '/pdpb.PD/GetStore', wire.message((2, store))))[3][0])
+        wait_until('capacity, free space, regions and start time', lambda: stats().keys() >= {2, 3, 4, 7})
+        empty_commands = wire.message((1, wire.message((255, b''))), (2, 1)) * 5000
+        wait_until('a load', lambda: 3 in wire.fields(wire.call(address, '/tikvpb.Tikv/BatchCommands', empty_commands)))
+
     def test_garbage_is_left_to_a_tidb_that_has_run_here(self):
         flags = ('--gc-interval-ms', '100', '--gc-life-ms', '1000')
         alone, with_tidb = self.serving('alone', *flags), self.serving('with-tidb', '--gc-interval-ms', '0')
