@@ -249,7 +249,10 @@ std::string DagHandler::EncodeSelectResponse() {
     output->set_encode_type(handed_back_.encoding());
     *output->mutable_chunks() = handed_back_.TakeChunks();
   }
-  return response.SerializeAsString();
+  std::string encoded = response.SerializeAsString();
+  // TiKV's response always has bytes, so `encode_type: TypeDefault` is spelled out if need be.
+  if (encoded.empty()) encoded = {'\x48', '\0'};
+  return encoded;
 }
 
 // A message of a stream holds all its rows in one serialized chunk. No more than two copies of them

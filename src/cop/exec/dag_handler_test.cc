@@ -60,6 +60,11 @@ TEST(TableScans, ReadBothFormatsOfRows) {
   EXPECT_EQ(Select(ScanOfRows(), pairs), "-1 -5 'hi' 1 -5 NULL 2 256 'x' ");
 }
 
+TEST(TableScans, AnswerWithSomeBytesEvenWithoutRows) {
+  EXPECT_NE(RunDag(ScanOfRows(), {}).value(), "");
+  EXPECT_EQ(Select(ScanOfRows(), {}), "");
+}
+
 TEST(TableScans, FindColumnsWhosePositionChangesFromRowToRow) {
   const std::string only_second = Unhex("8000010001000201010079");  // Column 1 is NULL.
   const std::string none = Unhex("8000000002000102");
