@@ -297,9 +297,10 @@ TEST_F(CoprocessorCalls, ARequestWithoutRangesReturnsNoRows) {
   Write(Keys(1), plans::RowOf(1, ""));
   coprocessor::Request request = RequestOf(plans::ScanOfRows(1));
   request.clear_ranges();
-  const std::string data = RunQuery(request).data();
-  EXPECT_NE(data, "");
-  EXPECT_EQ(plans::FormatResponse(data), "");
+  const coprocessor::Response response = RunQuery(request);
+  EXPECT_FALSE(response.has_region_error());
+  EXPECT_EQ(response.other_error(), "");
+  EXPECT_EQ(plans::FormatResponse(response.data()), "");
 }
 
 TEST_F(CoprocessorCalls, VersionedRangesAreRejectedInBatchedTasksToo) {
