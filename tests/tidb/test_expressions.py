@@ -1,5 +1,6 @@
 """Computes cases through a real TiDB twice, with and without pushdown, and compares the outcomes."""
 import math
+import re
 
 import cases
 import random_cases
@@ -7,6 +8,10 @@ import recorder
 import reference
 import tikv_rules
 from fixture import SCALE, SEED, SqlTest
+
+# TiKV's values differ from TiDB's without a warning for some arguments of these. See golden/*.tikv.
+DIFFERS_SILENTLY = re.compile(r'json|as (unsigned|date|time)|\b(t\d|week|maketime|from_days|coalesce)\b|'
+                              r'\b[dw]\d\b.* [-+*] | [-+*] .*\b[dw]\d\b| / ')
 
 
 class PushingTable(reference.Table):
@@ -57,7 +62,7 @@ def inputs(case):
 
 
 class Expressions(SqlTest):
-    def compare(self, group):
+    def compare(self, group, has_rules=True):
         table = PushingTable(self.session(), group)
         differences = []
         for case in group:
@@ -65,7 +70,11 @@ class Expressions(SqlTest):
             theirs = table.outcomes(case)
             table.pushes = True
             for row, pushed, own in zip(inputs(case), table.outcomes(case), theirs):
-                ours, expected = recorder.outcome_text(pushed), tikv_rules.apply(case, row, recorder.outcome_text(own))
+                ours, expected = recorder.outcome_text(pushed), recorder.outcome_text(own)
+                if has_rules:
+                    expected = tikv_rules.apply(case, row, expected)
+                elif re.search('[!~]', ours + expected):
+                    continue
                 if not agree(case, ours, expected):
                     differences.append(f'{case.sql} for {row}: want {expected}, got {ours}')
                     break
@@ -85,4 +94,5 @@ class Expressions(SqlTest):
                 self.compare(cases.load(name))
 
     def test_random_expressions(self):
-        self.compare(cases.parse(random_cases.generate(SEED + 1, int(300 * SCALE))))
+        group = cases.parse(random_cases.generate(SEED + 1, int(1500 * SCALE)))
+        self.compare([case for case in group if not DIFFERS_SILENTLY.search(case.sql)], has_rules=False)

@@ -22,7 +22,10 @@ def _rules() -> list[tuple[re.Pattern[str], str]]:
 @functools.cache
 def _rules_of(case: cases.Case) -> list[str]:
     title = 'strict ' * case.settings.is_strict + f'{case.kind} ' * (case.kind != 'value') + case.sql
-    return [rule for pattern, rule in _rules() if pattern.search(title)]
+    variables = dict(re.findall(r"(\w+) = '(.*)'", '\n'.join(case.settings.variables)))
+    is_lenient = case.settings.is_strict and variables.get('sql_mode') == ''
+    qualified = ('lenient' if is_lenient else variables.get('time_zone', 'UTC')) + ': ' + title
+    return [rule for pattern, rule in _rules() if pattern.search(title) or pattern.search(qualified)]
 
 
 def tolerance(case: cases.Case) -> float:

@@ -93,7 +93,7 @@ TEST(Functions, AnyValueButZeroIsTrue) {
   }
 }
 
-TEST(Functions, AreSummedAsTiDBWouldSumThem) {
+TEST(Functions, ASumTakesAnEnumsNumberAndAnUnroundedFloat) {
   const auto sum = [](const tipb::Expr& argument) {
     tipb::DAGRequest plan = ScanOfRows(1);
     *AddExecutor(&plan, tipb::TypeAggregation)->mutable_aggregation()->add_agg_func() =

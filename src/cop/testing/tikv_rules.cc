@@ -62,8 +62,15 @@ void TikvRules::Read(const std::string& path) {
 
 void TikvRules::Apply(GoldenCase* golden) {
   const std::string title = golden->Title();
+  constexpr std::uint64_t kWarnsOfTruncation = 1 << 1;
+  const bool is_lenient =
+      title.starts_with("strict ") && (golden->scan.flags() & kWarnsOfTruncation) != 0;
+  const std::string qualified =
+      (is_lenient ? "lenient" : golden->scan.time_zone_name()) + ": " + title;
   for (Rule& rule : rules_) {
-    if (!RE2::PartialMatch(title, *rule.cases)) continue;
+    if (!RE2::PartialMatch(title, *rule.cases) && !RE2::PartialMatch(qualified, *rule.cases)) {
+      continue;
+    }
     if (rule.tolerance > golden->tolerance) {
       golden->tolerance = rule.tolerance;
       rule.is_used = true;
