@@ -63,6 +63,7 @@ add_subdirectory(tests/chaos)
 add_subdirectory(tests/clients)
 add_subdirectory(tests/sim)
 add_subdirectory(tests/tidb)
+add_subdirectory(tests/tikv)
 include(cmake/package.cmake)
 include(cmake/program.cmake)
 
