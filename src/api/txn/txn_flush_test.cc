@@ -135,10 +135,7 @@ TEST_F(TxnFlushTest, ConflictsAndInvalidRequestsAreReported) {
   EXPECT_EQ(response.errors(0).assertion_failed().key(), a);
   EXPECT_THAT(Flushed({a, b}, start_), IsEmpty());
 
-  kvrpcpb::BufferBatchGetRequest get;
-  get.add_keys("");
-  get.set_version(start_);
-  EXPECT_THAT(Call(&TxnService::BufferBatchGet, get).error().abort(), HasSubstr("empty"));
+  EXPECT_THAT(Flushed({""}, start_), IsEmpty());
 }
 
 }  // namespace

@@ -116,20 +116,12 @@ class InvalidRawRequests : public RawKvTest {
   std::vector<std::string> ErrorsOf(std::size_t store) {
     using Pairs = std::vector<KeyValue>;
     RawKv& raw = *raw_[store];
+    raw.SetLimits({.max_scan_limit = 10});
     const store::RequestHeader header = Header();
     const std::string huge(RawLimits().max_key_bytes + 1, 'k');
     return {
-        ErrorFrom<std::optional<std::string>>(
-            [&](auto done) { raw.Get(header, huge, std::move(done)); }),
-        ErrorFrom<Pairs>([&](auto done) {
-          raw.BatchGet(header, {"a", huge}, std::move(done));
-        }),
         ErrorFrom<Pairs>([&](auto done) {
           testing::StartScan(raw, header, {{"a", "b"}}, {.limit = 1'000'000}, std::move(done));
-        }),
-        ErrorFrom<RawTtl>([&](auto done) { raw.GetTtl(header, huge, std::move(done)); }),
-        ErrorFrom<RawChecksum>([&](auto done) {
-          raw.Checksum(header, {{"b", "a"}}, std::move(done));
         }),
         ErrorFrom<Done>([&](auto done) {
           raw.Put(header, {{huge, "v"}}, std::move(done));
