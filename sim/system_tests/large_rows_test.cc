@@ -76,6 +76,7 @@ class LargeRows : public ::testing::Test {
 TEST_F(LargeRows, TheTimeToWriteOneIsNoSlowDiskButALongerStallIs) {
   cluster_.machine(leader_).disk().StallFor(Seconds(30));
   ASSERT_TRUE(Succeeds(Put("row", row_)));
+  ASSERT_TRUE(Succeeds(Put("behind it", "v")));
   world_.RunFor(Milliseconds(1800));
   EXPECT_EQ(ReplicaOn(leader_).term, term_);
   world_.RunFor(Seconds(8));

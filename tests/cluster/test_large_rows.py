@@ -121,7 +121,7 @@ class Defaults(RowsTest):
         self.assert_ok(self.put('raw', self.row))
         self.assert_rows(self.cli('get', 'raw'))
         self.assert_rows(self.cli('txn', stdin=b'put txn ' + self.row + b'\nget txn\n'))
-        self.assert_error(self.put('raw', b'x' * 8 * MIB), 1, 'max-entry-bytes')
+        self.assert_error(self.put('raw', b'x' * 8 * MIB), 2, 'max-entry-bytes')
 
 
 class Large(RowsTest):
@@ -138,7 +138,7 @@ class Large(RowsTest):
             node.start()
         self.assert_rows(self.cli('get', 'raw'))
         self.hold_leaders()
-        self.assert_error(self.put('raw', self.row), 1, 'max-entry-bytes')
+        self.assert_error(self.put('raw', self.row), 2, 'max-entry-bytes')
         rebuilt = self.rebuild_follower()
         self.assert_undisturbed()
         self.cli('region', 'transfer-leader', str(rebuilt['region']), str(rebuilt['peer']))
@@ -238,7 +238,7 @@ class Mixed(RowsTest):
             node.start().await_serving()
         upgrade(first, '--max-entry-bytes', '32MiB', '--max-value-bytes', '24MiB')
         self.lead_on_first()
-        self.assert_error(self.put('raw', self.row), 1, f'the limit is {16 * MIB}')
+        self.assert_error(self.put('raw', self.row), 2, f'the limit is {16 * MIB}')
         self.assert_ok(self.put('raw', self.row[:15 * MIB]))
         self.await_replicated()
         for node in self.nodes[1:]:

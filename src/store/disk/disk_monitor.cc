@@ -5,6 +5,7 @@
 
 #include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
+#include "base/entry_limits.h"
 
 namespace rutile::store {
 namespace {
@@ -25,7 +26,8 @@ DiskMonitor::DiskMonitor(const ReplicaOptions& options, const StoreDeps& deps,
   const StoreExecutors& executors = deps.executors;
   detector_.WatchLog([&logs] { return logs.LongestWait(); }, limit);
   for (Executor* apply : executors.apply) {
-    detector_.WatchExecutor("applying entries to the engine", *apply, limit);
+    detector_.WatchExecutor("applying entries to the engine", *apply,
+                            limit + LargeEntryAllowance(options.max_entry_bytes));
   }
   if (executors.disk != executors.background) {
     detector_.WatchExecutor("writing a probe file", *executors.disk, limit);
