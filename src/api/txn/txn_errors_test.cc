@@ -108,8 +108,8 @@ TEST_F(TxnErrorsTest, ErrorsThatAStatementRetryCannotFixAbort) {
 
 // client-go and client-rust resolve a lock with a TTL of zero immediately. A key that is protected
 // by the pessimistic lock on another key, such as an index key, can be locked only by a dead
-// transaction. That is not true of a key whose constraint check was deferred to the prewrite.
-TEST_F(TxnErrorsTest, APessimisticPrewriteReportsDeadLocksWithZeroTtl) {
+// transaction. Two prewrites with deferred constraint checks could wait for each other.
+TEST_F(TxnErrorsTest, APessimisticPrewriteReportsLocksWithZeroTtl) {
   const std::string key = Key("k");
   const std::uint64_t dead = Now(), start = Now();
   Lock({key}, dead);
@@ -119,7 +119,7 @@ TEST_F(TxnErrorsTest, APessimisticPrewriteReportsDeadLocksWithZeroTtl) {
   EXPECT_EQ(index.errors(0).locked().lock_ttl(), 0u);
   const auto deferred = PrewriteLocked(key, start, kvrpcpb::PrewriteRequest::DO_CONSTRAINT_CHECK);
   ASSERT_THAT(deferred.errors(), SizeIs(1));
-  EXPECT_EQ(deferred.errors(0).locked().lock_ttl(), 3000u);
+  EXPECT_EQ(deferred.errors(0).locked().lock_ttl(), 0u);
 }
 
 // client-go treats an error from committing a secondary key, after the primary has committed, as
