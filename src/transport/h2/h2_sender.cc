@@ -22,7 +22,11 @@ std::size_t H2Sender::Send(const Message& message) {
         CatchExceptions("encoding a message", [&] { encoded = AppendFramed(message, &pending_); });
     if (!caught.ok()) encoded = caught;
     waiting = pending_.size() + in_stream_;
-    largest_bytes_ = std::max(before == 0 ? 0 : largest_bytes_, waiting - before);
+    if (before == 0) largest_bytes_ = 0;
+    // Only a message that would crowd out its neighbors is exempt.
+    if (const std::size_t bytes = waiting - before; bytes > limit_bytes_ / 2) {
+      largest_bytes_ = std::max(largest_bytes_, bytes);
+    }
     if (encoded.ok() && waiting > limit_bytes_ + largest_bytes_) {
       encoded = Status(Code::kResourceExhausted,
                        std::to_string(waiting) + " bytes are queued on a stream whose limit is " +
