@@ -6,6 +6,7 @@
 
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
+#include "base/entry_limits.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"
 #include "wal/format/entry_block.h"
@@ -188,9 +189,13 @@ WalImpl::BatchLayout WalImpl::Encode(std::vector<PlannedItem>* items) {
   for (PlannedItem& planned : *items) {
     Item& item = planned.item;
     if (!item.runs.empty()) {
-      item.block_bytes =
-          static_cast<std::uint32_t>(PutBlock(&batch_, item.region, *planned.entries,
-                                              active_->signature, options_.compress_from_bytes));
+      // Compressing a large entry would take another copy of it, while all regions wait.
+      const bool has_large = std::ranges::any_of(*planned.entries, [](const Entry& entry) {
+        return entry.payload.size() > kLargeEntryBytes;
+      });
+      item.block_bytes = static_cast<std::uint32_t>(
+          PutBlock(&batch_, item.region, *planned.entries, active_->signature,
+                   has_large ? 0 : options_.compress_from_bytes));
     }
     PutItem(&encoded, item);
   }
