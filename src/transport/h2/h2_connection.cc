@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/entry_limits.h"
 #include "env/posix/posix_clock.h"
 #include "transport/h2/grpc_framing.h"
 #include "transport/h2/h2_output.h"
@@ -45,7 +44,6 @@ constexpr std::int32_t kRutileSetting = 0xf072;
 constexpr std::uint32_t kHeartbeatConnection = 2;
 constexpr std::int32_t kPingGraceSetting = 0xf073;  // Options::ping_grace, in milliseconds.
 constexpr std::uint32_t kMaxPingGraceMillis = 60'000;
-constexpr Duration kLargeRequestPingGrace = Seconds(30);
 constexpr std::uint64_t kMaxReportedMicros = 60'000'000;
 // The burst and the rate per second of stream resets that a client may send. Both are far above
 // what a busy client needs.
