@@ -48,7 +48,6 @@ SESSION_VARIABLES = {
 }
 GLOBAL_VARIABLES = {
     'tidb_rc_read_check_ts': SWITCH,
-    'tidb_txn_commit_batch_size': (1, 16384, 16384),
     'tidb_force_priority': ('NO_PRIORITY', 'LOW_PRIORITY', 'HIGH_PRIORITY'),
     'tidb_enable_collect_execution_info': SWITCH,
     'tidb_enable_tso_follower_proxy': SWITCH,
@@ -92,9 +91,9 @@ def impatient(server, database='test'):
 class Teller:
     """Runs transactions in one session, each under new variables, and remembers the effects of those that commit."""
 
-    def __init__(self, test, session, chance, modes, deferred):
+    def __init__(self, test, session, chance, modes, deferred, dml_types):
         self.test, self.sql, self.chance, self.deferred = test, session, chance, deferred
-        self.mixed = len(modes) > 1
+        self.mixed, self.dml_types = len(modes) > 1, dml_types
         self.variables = dict(
             SESSION_VARIABLES, tidb_txn_mode=modes, tidb_dml_type=('standard',),
             tidb_constraint_check_in_place_pessimistic=SWITCH if deferred else ('on',),
@@ -152,7 +151,7 @@ class Teller:
 
     def transfer_in_autocommit(self, chance):
         source, target = chance.sample(range(ACCOUNTS), 2)
-        self.values |= draw(self.sql, chance, {'tidb_dml_type': ('standard', 'bulk'),
+        self.values |= draw(self.sql, chance, {'tidb_dml_type': self.dml_types,
                                                'tidb_constraint_check_in_place': ('off',)})
         self.sql(f'update accounts set balance = balance + if(id = {source}, -1, 1) where id in ({source}, {target})')
         return {('account', source): -1, ('account', target): 1}
@@ -207,12 +206,17 @@ class Combinations(SqlTest):
     def run_round(self, seed, modes, deferred):
         database = f'{"_".join(modes)}_{deferred:d}_{seed}'
         chance = random.Random(database)
-        self.create(database, split=seed % 2)
-        print(f'seed {seed}:', draw(self.sql, chance, GLOBAL_VARIABLES, 'global'), file=sys.stderr)
+        # By turns, the keys of a table go into one request, into several regions, or into a request each.
+        layout = ('together', 'split', 'apart')[seed % 3]
+        self.create(database, split=layout == 'split')
+        variables = dict(GLOBAL_VARIABLES, tidb_txn_commit_batch_size=(1 if layout == 'apart' else 16384,))
+        print(f'seed {seed}:', draw(self.sql, chance, variables, 'global'), file=sys.stderr)
+        # A first flush that fails in part blocks others for 20 s. tests/clients/README.md describes this client bug.
+        dml_types = ('standard', 'bulk') if layout == 'together' else ('standard',)
 
         def tell(own_seed):
             with impatient(self.server, database) as session:
-                teller = Teller(self, session, random.Random(own_seed), modes, deferred)
+                teller = Teller(self, session, random.Random(own_seed), modes, deferred, dml_types)
                 teller.run()
                 return teller
         effects, outcomes = collections.Counter(), collections.Counter()
@@ -226,7 +230,7 @@ class Combinations(SqlTest):
 
     def run_rounds(self, *modes, deferred=False):
         harness.await_ingestion(self.nodes)  # That cluster version also has shared locks.
-        for seed in range(SEED, SEED + max(1, int(4 * SCALE))):
+        for seed in range(SEED, SEED + max(1, int(6 * SCALE))):
             with self.subTest(seed=seed):
                 self.run_round(seed, modes, deferred)
 
@@ -244,7 +248,7 @@ class Combinations(SqlTest):
 
 
 class AsOnTikv(BrTest):
-    FLAGS = ('--max-entry-bytes', '32MiB', '--max-value-bytes', '24MiB')
+    FLAGS = ('--max-entry-bytes', '32MiB')
     # By default, TiDB caches only results that took 5 ms.
     TIDB_CONFIG = '[tikv-client.copr-cache]\nadmission-min-process-ms = 0\n'
 

@@ -101,6 +101,7 @@ func TestHundredsOfForeignKeyChecksShareAParent(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range children {
 		children[i] = db.mustBegin(t, v)
+		children[i].ctx = t.Context() // All their writes to the parent take turns, which can be slow.
 		wg.Go(func() {
 			expectCode(t, children[i].insert(fmt.Sprint("child/", i)), 0)
 			expectCode(t, children[i].checkForeignKey(parent), 0)

@@ -36,6 +36,7 @@ func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN
 type mix struct {
 	name                              string
 	pessimistic, deferred, optimistic bool
+	oneRequest                        bool // Each prewrite has all keys of its transaction.
 }
 
 var mixes = []mix{
@@ -71,6 +72,9 @@ func (m mix) draw(random *rand.Rand) variables {
 		return v
 	default:
 		v.checkInPlace = coin()
+		// A pessimistic prewrite cannot roll back an async commit before its TTL. If each has some of
+		// the other's keys, they wait for 3 s, and several such waits would add up to a long one.
+		v.asyncCommit = v.asyncCommit && (!m.pessimistic || m.oneRequest)
 	}
 	v.source = random.Uint64N(2)
 	return v
@@ -101,7 +105,13 @@ func plan(x *transaction, random *rand.Rand, past uint64) []func() error {
 	seat, how := pick(random, seats...), pick(random, readers...)
 	if x.pipelined {
 		x.note("pipelined")
-		return []func() error{func() error { return x.updateAll(a, b) }, x.commit}
+		// The first flush has the primary key and must not conflict. Otherwise the client leaves no
+		// rollback record on it, and whoever has met another of its locks waits for their TTL.
+		return []func() error{
+			func() error { return x.insert(fmt.Sprint("log/", x.txn.StartTS())) },
+			func() error { return x.updateAll(a, b) },
+			x.commit,
+		}
 	}
 	if random.IntN(5) == 0 {
 		return []func() error{
@@ -132,7 +142,7 @@ func plan(x *transaction, random *rand.Rand, past uint64) []func() error {
 func (m mix) runSession(t *testing.T, db *database, random *rand.Rand) (events []string) {
 	timestamps := []uint64{db.acknowledged()}
 	for i := 0; i < transactionsPerSession && !t.Failed(); i++ {
-		x, err := db.begin(t.Context(), m.draw(random))
+		x, err := db.begin(t, m.draw(random))
 		if err != nil {
 			t.Error(err)
 			break
@@ -143,7 +153,7 @@ func (m mix) runSession(t *testing.T, db *database, random *rand.Rand) (events [
 			}
 		}
 		if x.ctx.Err() != nil {
-			t.Errorf("%v took more than %v: %v", x, longWait, err)
+			t.Errorf("%v took more than %v: %v; locks: %s", x, longWait, err, db.locks(t))
 		} else if !slices.Contains(m.allowed(x.variables), mysqlCode(err)) {
 			t.Errorf("%v failed: %v", x, err)
 		}
@@ -184,6 +194,8 @@ func (m mix) runRound(t *testing.T, client *txnkv.Client, seed uint64) []string 
 	setGlobals(t, client, random)
 	db := open(t, client)
 	switch seed % 3 {
+	case 0:
+		m.oneRequest = true
 	case 1:
 		db.split(t, "p", "row/b", "seat/")
 	case 2:
@@ -199,8 +211,10 @@ func (m mix) runRound(t *testing.T, client *txnkv.Client, seed uint64) []string 
 	wg.Wait()
 	// The last transaction finds stray keys, missing keys and forgotten locks.
 	last := db.mustBegin(t, variables{pessimistic: true})
-	must(t, last.query(scan(false), slices.AppendSeq([]string{"", "~"}, maps.Keys(db.versions))...))
-	must(t, last.readAndLock(false, allRows...))
+	names := slices.AppendSeq([]string{"", "~"}, maps.Keys(db.versions))
+	if err := errors.Join(last.query(scan(false), names...), last.readAndLock(false, allRows...)); err != nil {
+		t.Errorf("the last transaction failed: %v; locks: %s", err, db.locks(t))
+	}
 	return slices.Concat(events...)
 }
 

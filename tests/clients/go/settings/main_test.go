@@ -4,12 +4,15 @@ package settings
 
 import (
 	"errors"
+	"fmt"
+	"math"
 	"os"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/tikv/client-go/v2/oracle"
+	"github.com/tikv/client-go/v2/tikv"
 	"github.com/tikv/client-go/v2/txnkv"
 
 	"rutile/tests/clients/cluster"
@@ -70,6 +73,20 @@ func (db *database) now() (uint64, error) {
 	return db.client.CurrentTimestamp(oracle.GlobalTxnScope)
 }
 
+// locks describes the current locks, to explain a long wait.
+func (db *database) locks(t *testing.T) (text string) {
+	probe := tikv.StoreProbe{KVStore: db.client.KVStore}
+	locks, err := probe.ScanLocks(t.Context(), db.key(""), db.key("~"), math.MaxUint64)
+	if err != nil {
+		return err.Error()
+	}
+	for _, lock := range locks {
+		text += fmt.Sprintf("\n%s: %v of %d, TTL %d, primary %s", lock.Key, lock.LockType, lock.TxnID,
+			lock.TTL, lock.Primary)
+	}
+	return text
+}
+
 func (db *database) split(t *testing.T, names ...string) {
 	t.Helper()
 	cluster.Eventually(t, longWait, func() error {
@@ -80,7 +97,7 @@ func (db *database) split(t *testing.T, names ...string) {
 
 func (db *database) mustBegin(t *testing.T, v variables) *transaction {
 	t.Helper()
-	txn, err := db.begin(t.Context(), v)
+	txn, err := db.begin(t, v)
 	must(t, err)
 	t.Cleanup(txn.close)
 	return txn

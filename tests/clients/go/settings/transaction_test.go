@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/pingcap/kvproto/pkg/kvrpcpb"
@@ -46,10 +47,9 @@ type variables struct {
 // reads do not see its own writes. It is not thread-safe.
 type transaction struct {
 	variables
-	db     *database
-	txn    *txnkv.KVTxn
-	ctx    context.Context // It expires after longWait.
-	cancel context.CancelFunc
+	db  *database
+	txn *txnkv.KVTxn
+	ctx context.Context // It expires after longWait.
 	// latestTS is the last timestamp that the transaction has fetched, and its for_update_ts.
 	latestTS uint64
 	// protected has the values that nobody else may change before this transaction commits.
@@ -59,7 +59,7 @@ type transaction struct {
 	events []string
 }
 
-func (db *database) begin(ctx context.Context, v variables) (*transaction, error) {
+func (db *database) begin(t *testing.T, v variables) (*transaction, error) {
 	var options []tikv.TxnOption
 	if v.pipelined {
 		options = append(options, cluster.Pipelined())
@@ -74,7 +74,10 @@ func (db *database) begin(ctx context.Context, v variables) (*transaction, error
 	}
 	x := &transaction{variables: v, db: db, txn: txn, latestTS: txn.StartTS(),
 		protected: map[string]string{}, writes: map[string]string{}}
-	x.ctx, x.cancel = context.WithTimeout(ctx, longWait)
+	// The context must outlive the transaction, because the client releases locks in the background.
+	ctx, cancel := context.WithTimeout(t.Context(), longWait)
+	t.Cleanup(cancel)
+	x.ctx = ctx
 	if v.pessimistic {
 		txn.SetPessimistic(true)
 	}
@@ -323,7 +326,6 @@ func (x *transaction) close() {
 	if x.txn.Valid() {
 		x.txn.Rollback()
 	}
-	x.cancel()
 }
 
 // The MySQL error codes that conflicts can cause.
