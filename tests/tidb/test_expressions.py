@@ -58,7 +58,8 @@ def inputs(case):
     """Returns the values behind each outcome, as the rules name them."""
     rows = [', '.join(f'{name} = {column.values[at]}' for (name, column), at in zip(case.columns, row))
             for row in case.rows()]
-    return ['; '.join(rows[k] for k in run) for run in reference.inputs(case, range(len(rows)))[:len(rows)]] + ['all rows']
+    runs = reference.inputs(case, range(len(rows)))[:len(rows)]
+    return ['; '.join(rows[k] for k in run) for run in runs] + ['all rows']
 
 
 class Expressions(SqlTest):
