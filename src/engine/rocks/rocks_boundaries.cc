@@ -2,14 +2,24 @@
 
 #include <rocksdb/sst_partitioner.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
+
+#include "codec/keys.h"
 
 namespace rutile::engine {
 namespace {
 
 // An SST that is smaller than this continues across a boundary.
 constexpr std::uint64_t kMinSstBytes = std::uint64_t{1} << 20;
+
+// An SST that continued past the end of a raw column family would span the keys of all regions, and
+// damage to it would have all of them rebuilt.
+bool LeavesExtraRawCf(const rocksdb::Slice& from, const rocksdb::Slice& to) {
+  return !from.empty() && from[0] != to[0] &&
+         std::ranges::count(codec::kExtraRawCfs, static_cast<codec::RawCf>(from[0])) > 0;
+}
 
 // Partitions the output of one compaction. It is used by one thread.
 class BoundaryPartitioner final : public rocksdb::SstPartitioner {
@@ -22,6 +32,8 @@ class BoundaryPartitioner final : public rocksdb::SstPartitioner {
   const char* Name() const override { return "rutile.borders"; }
 
   rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest& request) override {
+    if (LeavesExtraRawCf(*request.prev_user_key, *request.current_user_key))
+      return rocksdb::kRequired;
     if (!std::exchange(are_keys_loaded_, true)) keys_ = boundaries_->Between(first_, last_);
     while (next_ < keys_.size() &&
            rocksdb::Slice(keys_[next_]).compare(*request.prev_user_key) <= 0) {
@@ -34,7 +46,8 @@ class BoundaryPartitioner final : public rocksdb::SstPartitioner {
   }
 
   bool CanDoTrivialMove(const rocksdb::Slice& first, const rocksdb::Slice& last) override {
-    return boundaries_->Between(first.ToStringView(), last.ToStringView()).empty();
+    return !LeavesExtraRawCf(first, last) &&
+           boundaries_->Between(first.ToStringView(), last.ToStringView()).empty();
   }
 
  private:

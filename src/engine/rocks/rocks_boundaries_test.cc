@@ -69,5 +69,15 @@ TEST(RocksBoundaries, AnIngestedSstFitsBetweenItsNeighbors) {
   }
 }
 
+TEST(RocksBoundaries, RawColumnFamiliesShareNoCompactedSst) {
+  const testing::TemporaryDirectory directory;
+  const auto engine = OpenRocksEngine({.directory = directory.path()}).value();
+  WriteBatch batch;
+  for (const char* key : {"x1", "x2", "y1", "z1"}) batch.Put(ColumnFamily::kDefault, key, "v");
+  ASSERT_TRUE(engine->Write(batch).ok());
+  ASSERT_TRUE(engine->Compact(ColumnFamily::kDefault, {}).ok());
+  EXPECT_EQ(FilesAt(*engine, 6), 3u);
+}
+
 }  // namespace
 }  // namespace rutile::engine
