@@ -169,11 +169,14 @@ def rollbacks_are_no_conflict(case):
 
 
 @rule
-def rollbacks_are_final(case):
-    """A rollback record is never omitted or collapsed.
+def outcomes_are_final(case):
+    """A late request finds its transaction's outcome.
 
-    A resolver need not wait for a TTL, and a late prewrite leaves no lock.
+    A resolver need not wait for a TTL, a late prewrite leaves no lock, and a committed transaction does not fail.
     """
+    if case.method == 'KvPrewrite' and not case.ours.errors and case.commit_ts(case.request.start_version):
+        checked = [mutation.key for mutation in case.request.mutations if mutation.op == CHECK_NOT_EXISTS]
+        return SAME_STATE if any(error.conflict.key in checked for error in case.theirs.errors) else None
     if case.is_only('^KvCheckTxnStatus: success instead of txn_not_found$|^KvCheckTxnStatus, .*action is missing$'):
         return SAME_STATE if not case.ours.ListFields() and case.was_rolled_back(case.request.lock_ts) else None
     if case.method in ('KvPrewrite', 'KvPessimisticLock') and case.ours.errors:

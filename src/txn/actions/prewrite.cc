@@ -92,7 +92,8 @@ Plan ChoosePlan(const PrewriteRequest& request, std::optional<Timestamp> max_ts,
 struct Progress {
   Outcome outcome = {};
   std::optional<AssertionFailed> failed_assertion = {};  // The first one.
-  bool is_finished = false;  // The remaining keys cannot change the result.
+  const std::string* written = nullptr;  // One key that the request writes, if there is any.
+  bool is_finished = false;              // The remaining keys cannot change the result.
   bool has_read = false;
   bool found_own_lock = false;
   bool has_two_phase_lock = false;  // This transaction has a 2PC lock, old or new.
@@ -107,8 +108,12 @@ struct Progress {
 
 // Records `error`, unless the transaction has already committed the key. The request is then a
 // duplicate, and must not fail because of what happened after the commit.
-Status AddError(mvcc::Reader& reader, const PrewriteRequest& request, const std::string& key,
+Status AddError(mvcc::Reader& reader, const PrewriteRequest& request, const Mutation& mutation,
                 KeyError error, Progress* progress) {
+  // A check leaves no record, so a key that the request writes must show the commit.
+  const bool is_check = mutation.kind == Mutation::Kind::kCheckNotExists;
+  const std::string& key =
+      is_check && progress->written != nullptr ? *progress->written : mutation.key;
   RUTILE_ASSIGN_OR_RETURN(const mvcc::TxnCommitRecord txn_record,
                           reader.GetTxnCommitRecord(key, request.start_ts));
   const auto* committed = std::get_if<mvcc::Committed>(&txn_record);
@@ -297,7 +302,7 @@ Status PrewritePessimistic(mvcc::Reader& reader, const PrewriteRequest& request,
   if (!error && MustBeAbsent(mutation) && !is_locked) {
     RUTILE_ASSIGN_OR_RETURN(error, CheckAbsent(reader, mutation.key, request.for_update_ts));
   }
-  if (error) return AddError(reader, request, mutation.key, *std::move(error), progress);
+  if (error) return AddError(reader, request, mutation, *std::move(error), progress);
   const bool records_were_checked =
       is_locked ? !key_lock.own()
                 : mutation.check == Mutation::Check::kConstraint || request.is_retry;
@@ -321,7 +326,7 @@ Status OverwriteEarlierFlush(mvcc::Reader& reader, const PrewriteRequest& reques
     if (own.kind != Lock::Kind::kPut) {
       RUTILE_ASSIGN_OR_RETURN(error, CheckAbsent(reader, mutation.key, request.start_ts));
     }
-    if (error) return AddError(reader, request, mutation.key, *std::move(error), progress);
+    if (error) return AddError(reader, request, mutation, *std::move(error), progress);
   }
   AddLock(request, plan, mutation, key_lock, progress);
   return {};
@@ -354,7 +359,7 @@ Status PrewriteKey(mvcc::Reader& reader, const PrewriteRequest& request, const P
                   "an optimistic prewrite where its transaction has a pessimistic lock");
   }
   if (const Lock* other = key_lock.blocking_lock()) {
-    return AddError(reader, request, mutation.key, KeyIsLocked{.key = mutation.key, .lock = *other},
+    return AddError(reader, request, mutation, KeyIsLocked{.key = mutation.key, .lock = *other},
                     progress);
   }
   RUTILE_ASSIGN_OR_RETURN(std::optional<KeyError> error, CheckNewer(reader, request, mutation.key));
@@ -362,7 +367,7 @@ Status PrewriteKey(mvcc::Reader& reader, const PrewriteRequest& request, const P
   if (!error && is_checked && MustBeAbsent(mutation)) {
     RUTILE_ASSIGN_OR_RETURN(error, CheckAbsent(reader, mutation.key, request.start_ts));
   }
-  if (error) return AddError(reader, request, mutation.key, *std::move(error), progress);
+  if (error) return AddError(reader, request, mutation, *std::move(error), progress);
   RUTILE_ASSIGN_OR_RETURN(const bool assertion_holds,
                           CheckAssertion(reader, request, mutation, is_checked, progress));
   if (!assertion_holds) return {};
@@ -372,6 +377,9 @@ Status PrewriteKey(mvcc::Reader& reader, const PrewriteRequest& request, const P
 Result<Progress> PrewriteKeys(mvcc::Reader& reader, const PrewriteRequest& request,
                               const Plan& plan) {
   Progress progress;
+  for (const Mutation& mutation : request.mutations) {
+    if (mutation.kind != Mutation::Kind::kCheckNotExists) progress.written = &mutation.key;
+  }
   for (const Mutation& mutation : request.mutations) {
     RUTILE_RETURN_IF_ERROR(PrewriteKey(reader, request, plan, mutation, &progress));
     if (progress.is_finished) return progress;
