@@ -39,7 +39,7 @@ TEST(MemoryBudgets, DistinguishATooLargeQueryFromABusyNode) {
 TEST(RequestParsers, ReserveAtLeastWhatTheMessageTakes) {
   // These are empty executors, packed numbers, and unknown fields of two wire types.
   for (const std::string& field : {std::string("\x12\0", 2), std::string("\x2a\3\1\1\1"),
-                                   std::string("\x08\1"), std::string("\x0a\0", 2)}) {
+                                   std::string("\x30\1"), std::string("\x32\0", 2)}) {
     for (const int count : {300, 5000}) {
       std::string bytes;
       for (int i = 0; i < count; ++i) bytes += field;

@@ -129,6 +129,15 @@ TEST_F(AsInTikv, OnlyATwoDigitYearGetsACentury) {
   EXPECT_EQ(Shown(Of(tipb::CastStringAsTime, SqlType::kDate, {"6-1-2"})), "'0006-01-02' ");
 }
 
+TEST_F(AsInTikv, RoundingDoesNotRepairADate) {
+  EXPECT_EQ(Shown(Of(tipb::CastStringAsTime, SqlType::kDateTime, {"2023-02-30 23:59:59.7"})),
+            "NULL warning 1292 ");
+}
+
+TEST_F(AsInTikv, BlanksMayPrecedeTheExponentOfADecimal) {
+  EXPECT_EQ(Shown(Of(tipb::CastStringAsDecimal, SqlType::kDecimal, {"1e 5"})), "'100000' ");
+}
+
 TEST_F(AsInTikv, RoundingIgnoresDaylightSavingTime) {
   EXPECT_EQ(Shown(Of(tipb::CastStringAsTime, SqlType::kDateTime, {"2026-03-29 01:59:59.5"})),
             "'2026-03-29 02:00:00' ");

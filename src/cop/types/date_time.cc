@@ -72,7 +72,8 @@ std::optional<Civil> Civil::Rounded(int fsp) const {
   rounded.microsecond = (microsecond + unit / 2) / unit * unit;
   if (rounded.microsecond < kMicrosPerSecond) return rounded;
   Civil carried = ClockOf(Microseconds(MicrosOfDay(rounded)));
-  if (carried.hour >= 24 && day == 0) return std::nullopt;
+  const bool has_next_day = day != 0 && (month == 0 || (MonthOf(*this) / day).ok());
+  if (carried.hour >= 24 && !has_next_day) return std::nullopt;
   carried.year = year;
   carried.month = month;
   carried.day = day + carried.hour / 24;

@@ -70,7 +70,7 @@ bool FitsOneLimb(const Decimal& number) {
 // 1000, which is already far out of range.
 int ConsumeExponent(std::string_view* text) {
   if (!text->starts_with('e') && !text->starts_with('E')) return 0;
-  std::string_view rest = text->substr(1);
+  std::string_view rest = text->substr(std::min(text->find_first_not_of(" \t", 1), text->size()));
   const bool is_minus = ascii::ConsumeSign(&rest);
   const std::string_view digits = ascii::ConsumeDigits(&rest);
   if (digits.empty()) return 0;

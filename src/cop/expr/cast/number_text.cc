@@ -97,7 +97,7 @@ std::optional<Decimal::Outcome> ParseDecimal(std::string_view text) {
   }
   if (digits == 0) return std::nullopt;
   if (rest.starts_with('e') || rest.starts_with('E')) {
-    std::string_view after = rest.substr(1);
+    std::string_view after = rest.substr(std::min(rest.find_first_not_of(" \t", 1), rest.size()));
     ascii::ConsumeSign(&after);
     const bool has_exponent = !ascii::ConsumeDigits(&after).empty();
     text.remove_suffix(has_exponent ? after.size() : rest.size());

@@ -161,7 +161,7 @@ std::optional<DateTime> CastJsonAsTime(const Function& call, const Json& json) {
   if (json.type() != JsonType::kString) {
     return RejectJson(call, type.sql == SqlType::kDate ? "date" : "datetime", json);
   }
-  return StringToDateTime(TimeTextOfJson(json, call.context()), type, call.context());
+  return JsonStringToDateTime(TimeTextOfJson(json, call.context()), type, call.context());
 }
 
 std::optional<Duration> CastJsonAsDuration(const Function& call, const Json& json) {

@@ -77,6 +77,13 @@ std::optional<DateTime> StringToDateTime(StringRef text, const FieldType& type, 
   return ResolveOrReport(ParseDate(TrimSpace(text)), text, type.sql, type.scale, context);
 }
 
+std::optional<DateTime> JsonStringToDateTime(StringRef text, const FieldType& type,
+                                             Context& context) {
+  const std::optional<DateTime> time =
+      ResolveDate(ParseDate(TrimSpace(text)), type.sql, type.scale, context.session());
+  return time ? time : context.HandleTruncation(SqlError::WrongTime(text));
+}
+
 std::optional<DateTime> StringToDateOrDateTime(StringRef text, Context& context) {
   const std::optional<ParsedDate> date = ParseDate(TrimSpace(text));
   return ResolveOrReport(date, text, SpelledType(date), kMaxFsp, context);

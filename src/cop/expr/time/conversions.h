@@ -13,6 +13,9 @@ namespace rutile::cop {
 
 // These functions return a DATE, a DATETIME or a TIMESTAMP, with the precision of `type`.
 std::optional<DateTime> StringToDateTime(StringRef text, const FieldType& type, Context& context);
+// As in TiKV, an invalid JSON string counts as truncated, which fails a strict write.
+std::optional<DateTime> JsonStringToDateTime(StringRef text, const FieldType& type,
+                                             Context& context);
 std::optional<DateTime> IntToDateTime(std::int64_t number, const FieldType& type, Context& context);
 // `text` is a real or a decimal without an exponent.
 std::optional<DateTime> FractionalToDateTime(std::string_view text, const FieldType& type,
