@@ -180,6 +180,9 @@ client::ClientOptions ClientFlags::ToOptions() const {
   client::ClientOptions options{.endpoints = EndpointList(), .tls = tls, .token = token};
   options.raw.timeout = Milliseconds(timeout_ms);
   options.txn.timeout = Milliseconds(timeout_ms);
+  // Otherwise no --timeout would be enough for a read of a large row from a slow node.
+  options.raw.attempt_timeout = std::max(options.raw.attempt_timeout, options.raw.timeout / 4);
+  options.txn.attempt_timeout = std::max(options.txn.attempt_timeout, options.txn.timeout / 4);
   options.on_note = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); };
   if (!posix::IsRegularFile(token_file)) return options;
   options.reload_token = [path = token_file]() -> Result<std::string> {

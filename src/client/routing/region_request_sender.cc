@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/entry_limits.h"
 #include "proto/errorpb.pb.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/pdpb.pb.h"
@@ -114,11 +115,14 @@ void RegionRequestSender::Send(const std::shared_ptr<RequestState>& state, const
   const Instant now = clock().Now();
   const Duration left = state->deadline - now;
   if (left <= Duration()) return Retry(state, state->last_error);
-  const Duration timeout =
-      std::min({left, std::max(left / 2, kMinAttemptTimeout), options_.attempt_timeout});
   Channel& channel = connections().To(address);
   std::string request = state->encode(route, state->leader_only);
   const std::size_t sent = request.size();
+  // Repeating a large write would only slow down the nodes that are still storing it.
+  const Duration timeout =
+      sent > kLargeEntryBytes
+          ? left + LargeEntryAllowance(sent)
+          : std::min({left, std::max(left / 2, kMinAttemptTimeout), options_.attempt_timeout});
   channel.Call(
       state->spec.method, std::move(request), timeout,
       [self = Self(), state, route, &channel, now, sent, timeout, before = channel.transfer_time()](

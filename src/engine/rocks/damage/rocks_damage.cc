@@ -130,7 +130,13 @@ void RocksScrubber::Verify(std::uint64_t number) {
   if (found == ssts_.end() || damaged_.contains(number)) return;
   const SstInfo info = found->second;
   const bool is_meta = info.family == ColumnFamily::kMeta;
+  // The iterator keeps compactions from deleting the SST. One that stayed open for seconds after
+  // its deletion would be reported as lost.
+  std::unique_ptr<rocksdb::Iterator> pin;
+  if (info.bytes > kScrubStepBytes)
+    pin.reset(families_.db.NewIterator(rocksdb::ReadOptions(), families_.Of(info.family).handle));
   const rocksdb::Status status = VerifySst(*families_.db.GetEnv(), info.path);
+  pin.reset();
   if (status.ok() && is_meta) families_.meta_copies.Refresh(info.path);
   if (!IsDamage(status)) return;
   // It may have been compacted, and removed, since it was listed.
