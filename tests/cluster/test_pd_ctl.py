@@ -167,6 +167,12 @@ class Commands:
         wait_until('the path', lambda: os.path.isdir(self.ctl('store 1', 'GET store/1')['store']['deploy_path']))
         self.ctl('log warn', 'POST admin/log', 'warn')
         self.assertEqual(self.ctl('config show all', 'GET config')['log']['level'], 'warn')
+        self.ctl('log fatal', 'POST admin/log', 'fatal')
+        self.assertEqual(self.ctl('config show all', 'GET config')['log']['level'], 'error')
+
+    def test_disabled_merging_is_not_shown_as_merging_at_once(self):
+        self.at = self.serving('data', '--merge-after-seconds', '0')
+        self.assertEqual(self.config()['split-merge-interval'], '315360000s')
 
     def test_a_change_that_would_be_hidden_is_refused_and_leaves_an_event(self):
         self.at = self.serving('data', '--replace-after-seconds', '60')

@@ -38,6 +38,7 @@ Status ReadNodeSetting(const config::Setting& setting, const std::string& key,
     text = std::to_string(std::max({(*millis + 999) / 1000, setting.range->min, std::uint64_t{1}}));
   }
   text = AsciiLower(text);
+  if (text == "fatal") text = "error";  // No log level is higher.
   RUTILE_RETURN_IF_ERROR(setting.CheckRange(text));
   RUTILE_RETURN_IF_ERROR(setting.Set(text));
   (*out)[std::string(setting.name)] = setting.Get();
@@ -86,6 +87,10 @@ Status ReadConfigItem(const BodyJson& config, const std::string& key, ConfigChan
     if (!NamesItem(key, fmt::format("schedule.{}", name))) continue;
     RUTILE_ASSIGN_OR_RETURN(change->limits[std::string(name)], UnsignedMember(config, key.c_str()));
     return {};
+  }
+  if (key == "cluster-version") {
+    return Status(Code::kUnimplemented,
+                  "cluster-version cannot be set; the cluster raises its own version");
   }
   const config::Registry registry;
   for (const config::Setting& setting : registry.settings()) {

@@ -30,6 +30,9 @@ using ConfigJson = nlohmann::json;
 // Converts the value of a setting to the notation of TiKV and PD.
 ConfigJson ToConfigItem(const config::Setting& setting, const std::string& value) {
   if (!setting.range) return value;
+  // PD's zero means "at once". A tool that wrote it back would turn merging on.
+  if (setting.name == "merge-after-seconds" && value == "0")
+    return fmt::format("{}s", setting.range->max);
   if (setting.name.ends_with("-ms")) return value + "ms";
   if (setting.name.ends_with("-seconds")) return value + "s";
   const std::uint64_t number = config::ParseNumber(value).value_or(0);

@@ -44,7 +44,8 @@ kv::RawCf RawCfOf(std::string_view name) {
 std::optional<std::string> CheckRawCf(const std::string& name, const ServingConfig& config) {
   if (name == "default") return std::nullopt;
   if (RawCfOf(name) == kv::RawCf::kDefault || config.api != codec::ApiVersion::kV1) {
-    return "column family '" + name + "' does not hold raw data; use default";
+    return "column family '" + name +
+           "' does not hold raw data; use default, or with API V1 lock or write";
   }
   if (!config.extra_raw_cfs_enabled || config.extra_raw_cfs_enabled()) return std::nullopt;
   return "column family '" + name + "' needs cluster version 7; upgrade all nodes, or use default";
