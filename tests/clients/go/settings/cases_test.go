@@ -60,6 +60,9 @@ func TestADeferredCheckFailsTheCommit(t *testing.T) {
 }
 
 func TestACheckedReadIsRepeatedOnlyAfterACommit(t *testing.T) {
+	if servers.HasKeyspaces() {
+		t.Skip("with keyspaces, the client cannot decode a write conflict without a primary key")
+	}
 	db := open(t, servers.TxnClient(t))
 	x := db.mustBegin(t, variables{pessimistic: true, readCommitted: true, readCheckTS: true})
 	for i, how := range readers {
@@ -93,6 +96,9 @@ func TestOnlyRepeatableReadLocksAMissingRow(t *testing.T) {
 }
 
 func TestHundredsOfForeignKeyChecksShareAParent(t *testing.T) {
+	if servers.HasKeyspaces() {
+		t.Skip("the client does not remove the keyspace from the keys of shared locks")
+	}
 	db := open(t, servers.TxnClient(t))
 	awaitClusterVersion(t, db.client)
 	db.fill(t, parent)

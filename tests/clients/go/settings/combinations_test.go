@@ -63,6 +63,9 @@ func (m mix) draw(random *rand.Rand) variables {
 	case v.pessimistic:
 		v.fairLocking, v.sharedLocks, v.deferChecks = coin(), coin(), m.deferred && coin()
 		v.readCommitted, v.readCheckTS, v.writeCheckTS = coin(), coin(), coin()
+		if servers.HasKeyspaces() { // The README lists these among the known client bugs.
+			v.sharedLocks, v.readCheckTS = false, false
+		}
 		if m.optimistic {
 			// As in TiKV, only a timeout ends a deadlock with a prewrite or a flush.
 			v.lockWaitMs = pick(random, kv.LockNoWait, 20, 100)
@@ -237,9 +240,13 @@ func TestConflictingTransactionsAreIsolatedUnderAnyVariables(t *testing.T) {
 		}
 	}
 	t.Log(counts)
-	for _, event := range []string{"2pc", "async_commit", "1pc", "locked with conflict", "shared lock",
-		"deferred check", "missing row not locked", "checked read repeated", "stale read",
-		fmt.Sprint(duplicateEntry), fmt.Sprint(deadlock), fmt.Sprint(writeConflict)} {
+	required := []string{"2pc", "async_commit", "1pc", "locked with conflict", "deferred check",
+		"missing row not locked", "stale read",
+		fmt.Sprint(duplicateEntry), fmt.Sprint(deadlock), fmt.Sprint(writeConflict)}
+	if !servers.HasKeyspaces() {
+		required = append(required, "shared lock", "pipelined", "checked read repeated")
+	}
+	for _, event := range required {
 		if counts[event] == 0 {
 			t.Errorf("no transaction covered %q", event)
 		}
