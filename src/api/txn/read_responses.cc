@@ -26,6 +26,9 @@ void FillReadError(const ReadResponder& read, const auto& result, kvrpcpb::KeyEr
   } else {
     const auto& newer = std::get<mvcc::NewerRecord>(result);
     conflict->set_key(newer.key);
+    // client-go strips the keyspace from this field, and retries until it times out if there is
+    // none.
+    if (read.has_keyspaces) conflict->set_primary(newer.key);
     conflict->set_conflict_commit_ts(newer.commit_ts.value());
   }
 }

@@ -22,6 +22,7 @@ struct ReadResponder {
   mvcc::Timestamp at = {};
   bool must_be_latest = false;  // Locks are reported as write conflicts; see mvcc::View.
   bool with_commit_ts = false;
+  bool has_keyspaces = false;
 };
 
 }  // namespace rutile::rpc

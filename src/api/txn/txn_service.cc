@@ -89,8 +89,12 @@ kv::RegionResolver::KeyFilter KeyFilterOf(std::shared_ptr<const transport::Calle
   return [caller = std::move(caller)](std::string_view key) { return caller->MayRead(key); };
 }
 
-ReadResponder ResponderFor(const mvcc::View& view, bool with_commit_ts) {
-  return {.at = view.at, .must_be_latest = view.must_be_latest, .with_commit_ts = with_commit_ts};
+ReadResponder ResponderFor(const ServingConfig& config, const mvcc::View& view,
+                           bool with_commit_ts) {
+  return {.at = view.at,
+          .must_be_latest = view.must_be_latest,
+          .with_commit_ts = with_commit_ts,
+          .has_keyspaces = config.api == codec::ApiVersion::kV2};
 }
 
 kvrpcpb::Action ActionOf(txn::TransactionStatus::Action action) {
@@ -210,7 +214,7 @@ void TxnService::Get(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* r
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<mvcc::View> view = ToView(request.context(), request.version(), request.need_commit_ts());
   if (RejectIfFailed(view, response, done)) return;
-  const ReadResponder respond = ResponderFor(view.value(), request.need_commit_ts());
+  const ReadResponder respond = ResponderFor(config_, view.value(), request.need_commit_ts());
   txn_.Get(ToHeader(request.context()), request.key(), std::move(view).value(),
            TxnCallback<mvcc::ReadResult>(response, std::move(done), respond));
 }
@@ -220,7 +224,7 @@ void TxnService::BatchGet(const kvrpcpb::BatchGetRequest& request,
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<mvcc::View> view = ToView(request.context(), request.version(), request.need_commit_ts());
   if (RejectIfFailed(view, response, done)) return;
-  const ReadResponder respond = ResponderFor(view.value(), request.need_commit_ts());
+  const ReadResponder respond = ResponderFor(config_, view.value(), request.need_commit_ts());
   txn_.BatchGet(ToHeader(request.context()), ToVector(request.keys()), std::move(view).value(),
                 TxnCallback<kv::TxnKv::Items>(response, std::move(done), respond));
 }
@@ -230,7 +234,7 @@ void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<mvcc::View> view = ToView(request.context(), request.version(), false);
   if (RejectIfFailed(view, response, done)) return;
-  const ReadResponder respond = ResponderFor(view.value(), /*with_commit_ts=*/false);
+  const ReadResponder respond = ResponderFor(config_, view.value(), /*with_commit_ts=*/false);
   txn_.Scan(ToHeader(request.context()),
             {.start = request.start_key(),
              .end = request.end_key(),

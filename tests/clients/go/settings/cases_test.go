@@ -60,9 +60,6 @@ func TestADeferredCheckFailsTheCommit(t *testing.T) {
 }
 
 func TestACheckedReadIsRepeatedOnlyAfterACommit(t *testing.T) {
-	if servers.HasKeyspaces() {
-		t.Skip("with keyspaces, the client cannot decode a write conflict without a primary key")
-	}
 	db := open(t, servers.TxnClient(t))
 	x := db.mustBegin(t, variables{pessimistic: true, readCommitted: true, readCheckTS: true})
 	for i, how := range readers {

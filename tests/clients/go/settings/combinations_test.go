@@ -63,8 +63,8 @@ func (m mix) draw(random *rand.Rand) variables {
 	case v.pessimistic:
 		v.fairLocking, v.sharedLocks, v.deferChecks = coin(), coin(), m.deferred && coin()
 		v.readCommitted, v.readCheckTS, v.writeCheckTS = coin(), coin(), coin()
-		if servers.HasKeyspaces() { // The README lists these among the known client bugs.
-			v.sharedLocks, v.readCheckTS = false, false
+		if servers.HasKeyspaces() { // The README lists this among the known client bugs.
+			v.sharedLocks = false
 		}
 		if m.optimistic {
 			// As in TiKV, only a timeout ends a deadlock with a prewrite or a flush.
@@ -241,10 +241,10 @@ func TestConflictingTransactionsAreIsolatedUnderAnyVariables(t *testing.T) {
 	}
 	t.Log(counts)
 	required := []string{"2pc", "async_commit", "1pc", "locked with conflict", "deferred check",
-		"missing row not locked", "stale read",
+		"missing row not locked", "checked read repeated", "stale read",
 		fmt.Sprint(duplicateEntry), fmt.Sprint(deadlock), fmt.Sprint(writeConflict)}
 	if !servers.HasKeyspaces() {
-		required = append(required, "shared lock", "pipelined", "checked read repeated")
+		required = append(required, "shared lock", "pipelined")
 	}
 	for _, event := range required {
 		if counts[event] == 0 {
