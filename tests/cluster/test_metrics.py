@@ -73,7 +73,7 @@ class OneNode(ClusterTest):
         absent = {'region_id': 999}
         commands = [{'RawGet': {'context': CONTEXT, 'key': b'k'}}, {'RawGet': {'context': absent, 'key': b'k'}},
                     {'RawScan': {'context': CONTEXT, 'limit': 5}}, {'RawScan': {'context': absent, 'limit': 5}},
-                    {'RawScan': {'context': CONTEXT, 'cf': b'lock'}}, {'GC': {}}]
+                    {'RawScan': {'context': CONTEXT, 'cf': b'none'}}, {'GC': {}}]
         self.stream('/tikvpb.Tikv/BatchCommands', requests=commands, request_ids=list(range(len(commands))))
         for kind, errors in (('raw_get', [1, 0]), ('raw_scan', [1, 1])):
             self.assertEqual(self.total('tikv_grpc_msg_duration_seconds_count', type=kind), 3)
