@@ -76,7 +76,8 @@ class Scanner {
   bool has_paused() const { return has_paused_; }
   // Returns how many records it has examined. Those that it has skipped with a seek do not count.
   std::size_t versions() const { return versions_; }
-  // Returns whether it has met a lock of any kind, or a write record above the view.
+  // Returns whether it has met a lock of any kind, or a write record above the view. A backward
+  // scan needs View::detects_newer_data for this.
   bool met_newer_data() const { return met_newer_data_; }
 
  protected:

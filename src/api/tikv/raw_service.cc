@@ -98,7 +98,8 @@ std::optional<std::vector<kv::RawRange>> BatchScanRangesOf(
   for (std::size_t i = 0; i < ranges.size(); ++i) {
     auto& [start, end] = ranges[i];
     if (end.empty() && i + 1 < ranges.size()) end = ranges[i + 1].start;
-    if (!end.empty() && (request.reverse() ? start < end : start > end)) return std::nullopt;
+    if (start.empty() || end.empty()) continue;
+    if (request.reverse() ? start < end : start > end) return std::nullopt;
   }
   return ranges;
 }

@@ -69,9 +69,9 @@ TEST_F(RawServiceTest, AReversedRangeFailsABatchScanAndAnEmptyOneDoesNot) {
   EXPECT_EQ(BatchScan({{"a", "a"}, {"a", "b"}}), "a");
 }
 
-TEST_F(RawServiceTest, NothingIsBelowTheEmptyKey) {
+TEST_F(RawServiceTest, AReverseScanFromTheEmptyKeyStartsAtTheEnd) {
   Put("a");
-  EXPECT_EQ(BatchScan({{"", ""}}, true), "");
+  EXPECT_THAT(BatchScan({{"", "a"}}, true), ::testing::EndsWith("a"));
 }
 
 TEST_F(RawServiceTest, AChecksumSkipsEmptyRangesAndNeedsAKnownAlgorithm) {

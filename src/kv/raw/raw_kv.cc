@@ -35,8 +35,8 @@ std::optional<engine::Bounds> Clip(const store::Region& region, const RawRange& 
   std::string_view upper = range.end;
   if (reverse) std::swap(lower, upper);
   if (!reverse && !region.Contains(lower)) return std::nullopt;
-  if (reverse &&
-      (upper <= region.start_key || (!region.end_key.empty() && upper > region.end_key))) {
+  if (reverse && ((!upper.empty() && upper <= region.start_key) ||
+                  (!region.end_key.empty() && (upper.empty() || upper > region.end_key)))) {
     return std::nullopt;
   }
   if (lower < region.start_key) lower = region.start_key;
@@ -46,7 +46,8 @@ std::optional<engine::Bounds> Clip(const store::Region& region, const RawRange& 
 
 void DropEmptyRanges(std::vector<RawRange>& ranges, bool reverse) {
   std::erase_if(ranges, [reverse](const RawRange& range) {
-    return reverse ? range.start <= range.end : !range.end.empty() && range.start >= range.end;
+    const std::string& upper = reverse ? range.start : range.end;
+    return !upper.empty() && (reverse ? range.end : range.start) >= upper;
   });
 }
 

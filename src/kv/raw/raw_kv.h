@@ -57,7 +57,7 @@ struct RawPair {
 };
 
 // The range of a scan, as the protocol defines it. A forward scan covers [start, end), and a
-// reverse scan covers [end, start) in descending order. An empty `end` means unbounded.
+// reverse scan covers [end, start) in descending order. An empty boundary means unbounded.
 struct RawRange {
   std::string start = {};
   std::string end = {};

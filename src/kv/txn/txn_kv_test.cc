@@ -75,7 +75,7 @@ TEST_F(TxnKvTest, AScanStaysWithinItsRegion) {
   const auto reversed = ElementsAre("z=1", "=1");
   EXPECT_THAT(Show(Scan({.start = Key(""), .limit = 10})), both);
   EXPECT_THAT(Show(Scan({.start = Key(""), .end = KeyOf(2), .limit = 10})), both);
-  EXPECT_THAT(Show(Scan({.limit = 9, .reverse = true})), IsEmpty());
+  EXPECT_THAT(Show(Scan({.limit = 10, .reverse = true})), reversed);
   EXPECT_THAT(Show(Scan({.start = KeyOf(1), .limit = 10, .reverse = true})), reversed);
   EXPECT_THAT(Show(Scan({.start = KeyOf(1), .end = "0", .limit = 10, .reverse = true})), reversed);
   // The lower bound is above the region, so all keys of the range belong to other regions.

@@ -17,9 +17,10 @@ namespace {
 using Locks = txn::ConcurrencyManager::Locks;
 
 // Returns an error if a reverse scan from `upper` does not start in the region, because the keys
-// just below it belong to another.
+// just below it belong to another. An empty `upper` means the region's end.
 std::optional<store::RegionError> UpperOutside(const store::Region& region,
                                                const std::string& upper) {
+  if (upper.empty()) return std::nullopt;
   const std::string boundary = codec::EncodeMemcomparable(upper);
   if (boundary > region.start_key && (region.end_key.empty() || boundary <= region.end_key)) {
     return std::nullopt;
@@ -70,7 +71,6 @@ TxnItems WithLocks(const store::Region& region, const TxnScan& scan, TxnItems it
 
 std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& data,
                                                        const mvcc::View& view, const Locks& locks) {
-  if (scan_.reverse && scan_.start.empty()) return TxnItems();
   auto error =
       scan_.reverse ? UpperOutside(data.region, scan_.start) : KeyOutside(data.region, scan_.start);
   if (error) return *std::move(error);

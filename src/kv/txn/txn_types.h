@@ -25,7 +25,7 @@ using TxnDone = UniqueFunction<void(TxnReply<T>)>;
 //
 // A forward scan covers [start, end). `start` must be in the region, and an empty `end` is
 // unbounded. A reverse scan covers [end, start) in descending order. Its `start` must be in the
-// region or equal to the region's end key. As in TiKV, it finds nothing below an empty `start`.
+// region or equal to the region's end key, which an empty `start` also stands for.
 struct TxnScan {
   std::string start = {};
   std::string end = {};
