@@ -66,11 +66,14 @@ class RowsTest(RestoreTest):
             return len(applied) == len(dict(applied))
         wait_until('all replicas to apply', is_replicated)
 
-    def hold_leaders(self):
-        """Stops the balancer from moving leaders, and remembers the terms."""
-        self.assert_ok(self.put('a', b'small'))
+    def pause_balancer(self):
         wait_until('a pause', lambda: http_request(self.nodes[0].await_serving(), 'POST', '/pd/api/v1/schedulers/all',
                                                    '{"delay": 3600}')[0] == 200)
+
+    def hold_leaders(self):
+        """Stops the balancer from moving leaders, and remembers the terms."""
+        self.pause_balancer()
+        self.assert_ok(self.put('a', b'small'))
         self.await_replicated()
         self.terms = {one['region']: one['term'] for one in self.replicas()}
 
@@ -221,6 +224,7 @@ class Mixed(RowsTest):
                     run('region', 'transfer-leader', str(one['region']), str(one['peer']), at=self.at)
                     return False
             return await_leader(self.nodes) is self.nodes[0]
+        self.pause_balancer()
         wait_until('the first node to lead', leads)
 
     def test_large_rows_wait_for_the_upgrade_and_then_need_only_the_setting_of_the_leader(self):

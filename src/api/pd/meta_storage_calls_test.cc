@@ -74,7 +74,7 @@ TEST_F(MetaStorageTest, EtcdErrorsAreReportedInTheHeader) {
       rig_.server.Refusal<meta::PutResponse>(kService + std::string("Put"), meta::PutRequest())
           .code(),
       Code::kInvalidArgument);
-  put.set_value(std::string(2u << 20, 'v'));
+  put.set_value(std::string((3u << 20) + 1, 'v'));
   EXPECT_THAT(
       std::string(
           rig_.server.Refusal<meta::PutResponse>(kService + std::string("Put"), put).message()),
