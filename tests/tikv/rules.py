@@ -207,7 +207,7 @@ def late_locks_conflict(case):
 
     It would otherwise lock a key of a finished transaction, or let a statement update a value that it has not read.
     """
-    if not case.is_only('^KvPessimisticLock: conflict instead of'):
+    if not case.is_only('^KvPessimisticLock(: conflict instead of|, conflict: .* differs$)'):
         return None
     request, conflict = case.request, case.ours.errors[0].conflict
     if not request.for_update_ts < conflict.conflict_commit_ts <= case.newest_commit(conflict.key):
