@@ -199,7 +199,8 @@ class Largest(Large):
         self.cli('backup', 'restore', self.path('ours'))
         self.restore(files, rule=self.rule(b'old/', b'new/'), api_version=2 * self.is_v2)
         self.assert_rows(self.cli('get', 'raw'))
-        self.assert_rows(self.cli('txn', stdin=b'scan n p\n'), 2)
+        self.cli('txn', stdin=b'put one-more ' + self.row + b'\n')  # Three rows exceed one response.
+        self.assert_rows(self.cli('txn', stdin=b'scan n p\n'), 3)
 
     @without('keyspaces')  # The import names no keyspace.
     def test_a_row_is_imported(self):

@@ -191,8 +191,9 @@ std::optional<Status> RegionRequestSender::OnRegionError(RequestState& state, co
   // A follower that cannot serve the read may be far behind, so further attempts go to the leader.
   state.leader_only = true;
   if (error.has_raft_entry_too_large()) {
-    return Status(state.spec.can_split ? Code::kResourceExhausted : Code::kInvalidArgument,
-                  error.message());
+    // For a read it is the response that is too large, and readers then ask for fewer pairs.
+    const bool can_shrink = state.spec.can_split || state.spec.effect == RequestSpec::Effect::kNone;
+    return Status(can_shrink ? Code::kResourceExhausted : Code::kInvalidArgument, error.message());
   }
   if (error.has_undetermined_result()) {
     MarkOutcomeUnknown(state);

@@ -653,8 +653,9 @@ void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> range
                std::optional<RawReply<Done>> result =
                    scanner.ScanSome(view, [&](std::string_view key, std::string_view value) {
                      if (key_only) value = {};
-                     view.time_slice->CountResponseBytes(kPairBytes + key.size() + value.size());
                      pairs.Add(key, value);
+                     if (view.time_slice->is_first()) return;  // These pairs do not outlast it.
+                     view.time_slice->CountResponseBytes(kPairBytes + key.size() + value.size());
                    });
                if (!result && view.time_slice->is_first()) pairs.Clear();
                return result;

@@ -67,6 +67,13 @@ TxnItems WithLocks(const store::Region& region, const TxnScan& scan, TxnItems it
   return all;
 }
 
+std::size_t ItemBytes(const mvcc::Scanner::Item& item) {
+  const std::size_t bytes = KeyOf(item).size();
+  if (const auto* pair = std::get_if<mvcc::Scanner::Pair>(&item)) return bytes + pair->value.size();
+  const auto* locked = std::get_if<mvcc::KeyIsLocked>(&item);
+  return locked == nullptr ? bytes : bytes + HeapBytesOf(locked->lock);
+}
+
 }  // namespace
 
 std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& data,
@@ -98,7 +105,11 @@ Result<bool> TxnScanner::FillItems(const mvcc::View& view, store::TimeSlice& tim
     if (!next.ok()) return next.status();
     if (!next.value()) return !scanner_->has_paused();
     items_.push_back(*std::move(next).value());
-    CountItem(items_.back(), time_slice);
+    if (time_slice.is_first()) {
+      time_slice.CountRecord(ItemBytes(items_.back()));  // These items do not outlast the slice.
+    } else {
+      CountItem(items_.back(), time_slice);
+    }
     if (view.must_be_latest && !std::holds_alternative<mvcc::Scanner::Pair>(items_.back())) break;
   }
   return true;
@@ -112,10 +123,7 @@ std::size_t HeapBytesOf(const mvcc::Lock& lock) {
 }
 
 void CountItem(const mvcc::Scanner::Item& item, store::TimeSlice& time_slice) {
-  std::size_t bytes = KeyOf(item).size();
-  if (const auto* pair = std::get_if<mvcc::Scanner::Pair>(&item)) bytes += pair->value.size();
-  if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(&item))
-    bytes += HeapBytesOf(locked->lock);
+  const std::size_t bytes = ItemBytes(item);
   time_slice.CountRecord(bytes);
   time_slice.CountResponseBytes(sizeof(item) + bytes);
 }

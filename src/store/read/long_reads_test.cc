@@ -130,6 +130,11 @@ TEST_F(FewLongReads, AnOversizedResponseFailsPermanently) {
               SizeIs(kKeys));
 }
 
+TEST_F(FewLongReads, PairsThatARestartedScanDiscardsDoNotCount) {
+  MustPut(Key(0), std::string(3500, 'v'));
+  EXPECT_EQ("none", ErrorOf(Await(Scan({{"", ""}}, {.limit = 10}))));
+}
+
 TEST_F(FewLongReads, ResponsesShareOneMemoryLimit) {
   const auto first = Scan({{"", ""}}, {.limit = 30});
   const auto second = Scan({{"", ""}}, {.limit = 30});
