@@ -255,12 +255,17 @@ void Node::OpenTimestampedWrites(const Environment& environment) {
   const auto is_supported = [state = placement_state_] {
     return state->View()->cluster_version >= placement::cluster_version::kChangeFeeds;
   };
+  const auto refresh_version = [this](UniqueFunction<void(Status)> done) {
+    placement_->CurrentView(
+        [done = std::move(done)](const auto& state) mutable { done(state.status()); });
+  };
   changes_->timestamped_writes = std::make_shared<kv::TimestampedWrites>(
       kv::TimestampedWrites::Options(),
       kv::TimestampedWrites::Deps{.store = *store_,
                                   .executor = environment.requests,
                                   .timestamps = timestamps,
-                                  .is_supported = is_supported});
+                                  .is_supported = is_supported,
+                                  .refresh_version = refresh_version});
   changes_->raw_history_starter =
       std::make_shared<kv::RawHistoryStarter>(*store_, *changes_->timestamped_writes, background_);
   store_->Watch(changes_->raw_history_starter);

@@ -18,9 +18,24 @@ void WriteWithTimestamp(store::RegionAccess& store, TimestampedWrites* writes,
 
 void TimestampedWrites::Write(const store::RequestHeader& header, store::Command command,
                               store::WriteDone done) {
-  if (!is_supported()) {
-    return WriteWithTimestamp(deps_.store, nullptr, header, std::move(command), std::move(done));
-  }
+  if (is_supported()) return WriteTimestamped(header, std::move(command), std::move(done));
+  // A watch would never learn of a write that wrongly has no timestamp.
+  Pending write{.header = header, .command = std::move(command), .done = std::move(done)};
+  deps_.refresh_version([this, write = std::move(write)](const Status& status) mutable {
+    if (!status.ok()) {
+      return write.done(store::RegionError(store::ServerIsBusy{
+          .reason = "the write needs the cluster version: " + std::string(status.message()),
+          .backoff = store::kBusyBackoff}));
+    }
+    deps_.executor.Dispatch([this, write = std::move(write)]() mutable {
+      WriteWithTimestamp(deps_.store, is_supported() ? this : nullptr, write.header,
+                         std::move(write.command), std::move(write.done));
+    });
+  });
+}
+
+void TimestampedWrites::WriteTimestamped(const store::RequestHeader& header, store::Command command,
+                                         store::WriteDone done) {
   const std::size_t bytes = command.size_bytes();
   Pending write{
       .header = header, .command = std::move(command), .done = std::move(done), .bytes = bytes};

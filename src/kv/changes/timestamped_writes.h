@@ -43,13 +43,18 @@ class TimestampedWrites {
     // TimestampSource.
     std::function<void(std::uint32_t count, TimestampDone done)> timestamps;
     std::function<bool()> is_supported;  // Says whether the cluster version allows timestamps.
+    // Brings `is_supported` up to date, because this node may have missed a raise of the version.
+    std::function<void(UniqueFunction<void(Status)> done)> refresh_version = [](auto done) {
+      done(Status());
+    };
   };
 
   TimestampedWrites(const Options& options, Deps deps)
       : options_(options), deps_(std::move(deps)) {}
 
-  // Works like Store::Write(), and fails with ServerIsBusy if the TSO is unavailable. Unless
-  // is_supported(), it proposes the command with neither a timestamp nor `is_import`.
+  // Works like Store::Write(), and fails with ServerIsBusy if placement is unavailable. If the
+  // current cluster version has no timestamps, it proposes the command with neither a timestamp nor
+  // `is_import`.
   void Write(const store::RequestHeader& header, store::Command command, store::WriteDone done);
 
   // Returns, for each region with a write in progress, a timestamp below all of those writes. A
@@ -72,6 +77,8 @@ class TimestampedWrites {
     std::uint64_t sequence = 0;
   };
 
+  void WriteTimestamped(const store::RequestHeader& header, store::Command command,
+                        store::WriteDone done);
   // Pins the term and the epoch in `header`. Returns false if this store does not lead the region
   // as the header describes it.
   bool PinLeadership(store::RequestHeader& header) const;

@@ -44,7 +44,8 @@ class TimestampedWritesTest : public testing::RawStores {
                        .store = store(i),
                        .executor = processes_[i].machine->NewExecutor("timestamps"),
                        .timestamps = std::bind_front(&TimestampedWritesTest::Issue, this),
-                       .is_supported = [this] { return is_supported_; }});
+                       .is_supported = [this] { return is_supported_; },
+                       .refresh_version = [this](auto done) { done(refresh_()); }});
       raw_[i] = std::make_unique<RawKv>(store(i), clock(i), RawLimits{.keeps_history = true}, api,
                                         writes_[i].get());
     }
@@ -112,6 +113,7 @@ class TimestampedWritesTest : public testing::RawStores {
 
   std::array<std::unique_ptr<TimestampedWrites>, kStores> writes_;
   bool is_supported_ = true;
+  std::function<Status()> refresh_ = [] { return Status(); };
   bool delays_ = false;
   std::size_t available_requests_ = SIZE_MAX;  // Later requests fail.
   std::vector<std::uint32_t> requests_;        // The number of timestamps in each request.
@@ -227,6 +229,27 @@ TEST_F(TimestampedWritesTest, RawWritesNeedTheSettingAndTheClusterVersion) {
   EXPECT_EQ(DeleteRange("a", "b"), "none");
   EXPECT_THAT(requests_, IsEmpty());
   EXPECT_EQ(Metadata(), HistoryMetadata());
+}
+
+TEST_F(TimestampedWritesTest, ALeaderThatHasMissedTheClusterVersionStillRecordsAnImport) {
+  const auto try_import = [this] {
+    bool is_done = false;
+    writes().Write(Header(), {.mutations = {{.key = "a"}}, .is_import = true},
+                   [&](const store::WriteOutcome& outcome) {
+                     is_done = !std::holds_alternative<store::RegionError>(outcome);
+                   });
+    world_.RunFor(Seconds(1));
+    return is_done;
+  };
+  is_supported_ = false;
+  refresh_ = [] { return Status(Code::kUnavailable, "no placement"); };
+  EXPECT_FALSE(try_import());
+  refresh_ = [this] {
+    is_supported_ = true;
+    return Status();
+  };
+  EXPECT_TRUE(try_import());
+  EXPECT_EQ(Metadata().bulk_changes.size(), 1u);
 }
 
 TEST_F(TimestampedWritesTest, WriteWithoutHistoryRestartsIt) {
