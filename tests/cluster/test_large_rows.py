@@ -12,6 +12,7 @@ from features import without
 from harness import NEWEST_VERSION, PATIENCE_SECONDS, await_leader, command, endpoints, run, wait_until
 from streams import Connection, framed
 from test_br_calls import IMPORT, RestoreTest
+from test_copy_command import CopyTest
 from test_query_memory import FIRST_OUTPUT, SCAN, SELECT, TABLE
 from test_statistics import request as http_request
 from wire import message
@@ -148,7 +149,7 @@ class Large(RowsTest):
         self.assert_rows(self.cli('get', 'raw'))
 
 
-class Largest(Large):
+class Largest(Large, CopyTest):
     ROW_BYTES = 120 * MIB
 
     def test_transactions_and_feeds_carry_a_row_and_its_old_value(self):
@@ -189,8 +190,8 @@ class Largest(Large):
         files = self.back_up_table()
         copied = self.serving('copied', *MEMORY, *RAISED)
         wait_until('the version', lambda: (copied.status() or {}).get('cluster_version') == NEWEST_VERSION)
-        self.assert_ok(run('copy', '--from', self.at, '--to', copied.address, '--keys', 'txn',
-                           '--state', self.path('state')))
+        self.source, self.destination = self.at, copied.address
+        self.assert_ok(run(*self.arguments(keys='txn')))
         self.assert_rows(self.cli('txn', stdin=b'get old/txn\n', at=copied.address))
         copied.kill()
         self.assert_undisturbed()
