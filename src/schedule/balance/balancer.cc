@@ -213,7 +213,7 @@ bool Balancer::IsPlanDue(const placement::State& state, Instant now) {
   last_move_count_ = state.moves.size();
   last_changing_count_ = changing;
   // Only a plan clears a reported problem, which should happen soon after its cause is resolved.
-  // Likewise, only a plan uses the tokens of a store limit.
+  // An exhausted store limit also needs plans, because nothing else uses its new tokens.
   if ((stuck_count_ > 0 || limiter_.IsExhausted()) && pending_proposals_ == 0)
     return now - last_plan_at_ >= kBusyPauseFactor * last_plan_duration_ &&
            (needs_plan_ || now - last_plan_at_ >= kTickInterval);
