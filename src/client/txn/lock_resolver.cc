@@ -154,10 +154,13 @@ class LockResolver : public std::enable_shared_from_this<LockResolver> {
     if (!on_wait) return;
     const std::uint64_t start_ms = PhysicalMillis(start_ts());
     const std::uint64_t age = std::max(PhysicalMillis(now_), start_ms) - start_ms;
+    // Another client has chosen the TTL, so it may be more than a Duration can hold.
+    const std::uint64_t left =
+        std::min<std::uint64_t>(std::max(ttl_ms, age) - age, ToMilliseconds(Duration::max()) / 2);
     on_wait({.key = core_->key_codec().DecodeKey(*transactions_.begin()->second.keys.begin()),
              .start = start_ts(),
              .age = Milliseconds(static_cast<std::int64_t>(age)),
-             .left = Milliseconds(static_cast<std::int64_t>(std::max(ttl_ms, age) - age))});
+             .left = Milliseconds(static_cast<std::int64_t>(left))});
   }
 
   // Decides an async commit whose TTL has expired. It is committed if all its keys are locked.

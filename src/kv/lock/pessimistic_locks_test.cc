@@ -134,6 +134,16 @@ TEST_F(PessimisticLocksTest, AWaiterThatTimesOutGetsKeyIsLocked) {
   EXPECT_EQ(0u, kv().locks().waiting());
 }
 
+TEST_F(PessimisticLocksTest, AnUnlimitedWaitLastsAsLongAsTheLongest) {
+  const Timestamp first = Now(), second = Now();
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), first)));
+  for (const std::int64_t wait_ms : {INT64_MAX, INT64_MAX - 5, INT64_MAX / 1'000'000 + 1}) {
+    const PendingResponse waits = RequestLock(Key("a"), second, {.wait_ms = wait_ms});
+    EXPECT_EQ("waits", Await(waits, Milliseconds(950)));
+    EXPECT_EQ("locked by " + ToString(first), Await(waits, Milliseconds(100)));
+  }
+}
+
 TEST_F(PessimisticLocksTest, TheOldestTransactionIsFirstAndTheOthersWaitForIt) {
   const Timestamp holder = Now(), old = Now(), middle = Now(), young = Now();
   EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), holder)));

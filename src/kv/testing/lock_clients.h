@@ -29,14 +29,14 @@ class LockClients : public TxnStores {
   using PendingResponse = std::shared_ptr<std::optional<std::string>>;
 
   PendingResponse RequestLock(const std::string& key, mvcc::Timestamp start,
-                              LockOptions lock_options) {
+                              const LockOptions& lock_options) {
     return RequestLockOn(kv(), key, start, lock_options);
   }
   PendingResponse RequestLock(const std::string& key, mvcc::Timestamp start) {
     return RequestLock(key, start, LockOptions());
   }
   PendingResponse RequestLockOn(TxnKv& kv, const std::string& key, mvcc::Timestamp start,
-                                LockOptions lock_options) {
+                                const LockOptions& lock_options) {
     LockRequest request{
         .lock = {.keys = {{.key = key, .is_shared = lock_options.is_shared}},
                  .primary = lock_options.primary.empty() ? key : lock_options.primary,
