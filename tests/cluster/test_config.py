@@ -55,9 +55,10 @@ class Config(ClusterTest):
     @without('tiny-regions')
     def test_regions_follow_a_new_size_without_a_restart(self):
         node = self.serving()
-        self.assert_ok(run('config', 'set', 'region-bytes', '300000', at=node.address))
+        # The size of unflushed data is estimated from a skip list's random levels, and may be several times too low.
+        self.assert_ok(run('config', 'set', 'region-bytes', '100000', at=node.address))
         self.assert_ok(run('batch-put', '-', at=node.address,
-                           stdin=''.join(f'row{i:05}\t{i:0500}\n' for i in range(3000))))
+                           stdin=''.join(f'row{i:05}\t{i:0500}\n' for i in range(12000))))
         wait_until('the region to be cut', lambda: len(node.status()['replicas']) > 3)
 
     def test_garbage_is_collected_at_a_new_interval_without_a_restart(self):
