@@ -55,7 +55,7 @@ class Config(ClusterTest):
     @without('tiny-regions')
     def test_regions_follow_a_new_size_without_a_restart(self):
         node = self.serving()
-        # The size of unflushed data is estimated from a skip list's random levels, and may be several times too low.
+        # RocksDB's estimate of a range in a memtable is random and can be off severalfold, so the data is 60 regions.
         self.assert_ok(run('config', 'set', 'region-bytes', '100000', at=node.address))
         self.assert_ok(run('batch-put', '-', at=node.address,
                            stdin=''.join(f'row{i:05}\t{i:0500}\n' for i in range(12000))))

@@ -82,6 +82,20 @@ func TestACheckedReadIsRepeatedOnlyAfterACommit(t *testing.T) {
 	}
 }
 
+// The commit timestamp of the running writer is below that of an acknowledged commit.
+func TestAnAutocommitGetMayMissARunningCommit(t *testing.T) {
+	db := open(t, servers.TxnClient(t))
+	db.fill(t, "a")
+	writer := db.mustBegin(t, variables{})
+	must(t, writer.buffer("a", "new"))
+	writer.txn.SetCommitTSUpperBoundCheck(func(uint64) bool {
+		db.fill(t, "b")
+		expectCode(t, db.mustBegin(t, variables{}).autocommitGet("a"), 0)
+		return true
+	})
+	must(t, writer.commit())
+}
+
 func TestOnlyRepeatableReadLocksAMissingRow(t *testing.T) {
 	db := open(t, servers.TxnClient(t))
 	for readCommitted, want := range map[bool]int{true: 0, false: lockNoWait} {

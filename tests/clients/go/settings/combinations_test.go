@@ -239,6 +239,9 @@ func TestConflictingTransactionsAreIsolatedUnderAnyVariables(t *testing.T) {
 			})
 		}
 	}
+	if t.Failed() {
+		return // The summary quotes the last message, which must be the failure.
+	}
 	t.Log(counts)
 	required := []string{"2pc", "async_commit", "1pc", "locked with conflict", "deferred check",
 		"missing row not locked", "checked read repeated", "stale read",

@@ -62,6 +62,17 @@ func (h *history) acknowledged() uint64 {
 	return h.newest
 }
 
+// acknowledgedOn returns the highest commit timestamp of a key so far. A read without a new timestamp
+// must see that commit. It may miss one that is still running, even with a timestamp below acknowledged().
+func (h *history) acknowledgedOn(name string) (newest uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, v := range h.versions[name] {
+		newest = max(newest, v.commitTS)
+	}
+	return newest
+}
+
 // check returns the first violation. All transactions must have ended.
 func (h *history) check() error {
 	for name, versions := range h.versions {

@@ -95,7 +95,10 @@ func (x *transaction) query(how reader, names ...string) error {
 		snapshot.SetIsolationLevel(txnkv.RCCheckTS)
 		snapshot.SetReplicaRead(kv.ReplicaReadLeader)
 		// Despite its old timestamp, the read must not miss an acknowledged commit.
-		newest := max(x.latestTS, x.db.acknowledged())
+		newest := x.latestTS
+		for _, name := range names {
+			newest = max(newest, x.db.acknowledgedOn(name))
+		}
 		err := x.read("checked read", how, snapshot, names, newest, newest)
 		if !tikverr.IsErrWriteConflict(err) {
 			return err
@@ -128,5 +131,5 @@ func (x *transaction) weakQuery(how reader, names ...string) error {
 // autocommitGet reads one row at the highest timestamp, with which TiDB saves a call to the TSO.
 func (x *transaction) autocommitGet(name string) error {
 	return x.read("autocommit get", pointGets, x.snapshot(math.MaxUint64), []string{name},
-		x.db.acknowledged(), math.MaxUint64)
+		x.db.acknowledgedOn(name), math.MaxUint64)
 }

@@ -173,7 +173,7 @@ func (x *transaction) selectForUpdate(name string) (value string, err error) {
 		err = x.readAndLock(false, name)
 		return x.protected[name], err
 	}
-	acknowledged := x.db.acknowledged()
+	acknowledged := x.db.acknowledgedOn(name)
 	err = x.statement(func() error {
 		options := x.lockOptions()
 		options.InitReturnValues(1)
