@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "rpc/dispatch/methods.h"
+#include "sim/cluster/random_delay.h"
 
 namespace rutile::sim {
 namespace {
@@ -95,7 +96,8 @@ class ClientStreams::Stream : public std::enable_shared_from_this<Stream> {
 
   void OnServerGone() {
     if (is_closed_) return;
-    Close(Status(Code::kUnavailable, "connection lost"), owner_.RandomDelay(kMaxKeepaliveDelay));
+    Close(Status(Code::kUnavailable, "connection lost"),
+          RandomDelay(owner_.random_, kMaxKeepaliveDelay));
   }
 
   // Ends the stream without any event, because the run is over.
@@ -108,7 +110,7 @@ class ClientStreams::Stream : public std::enable_shared_from_this<Stream> {
   // Runs `arrive` after a random delay, but not before `*last`, the previous arrival.
   void Transmit(Duration* last, std::function<void()> arrive) {
     const Duration now = owner_.world_.Now();
-    *last = std::max(*last, now + owner_.RandomDelay(owner_.max_one_way_));
+    *last = std::max(*last, now + RandomDelay(owner_.random_, owner_.max_one_way_));
     owner_.world_.After(*last - now,
                         [self = shared_from_this(), arrive = std::move(arrive)] { arrive(); });
   }
@@ -250,11 +252,6 @@ ClientStreams::Stream* ClientStreams::PickStream() {
   if (open_.empty()) return nullptr;
   const auto index = static_cast<std::ptrdiff_t>(random_.Below(open_.size()));
   return std::next(open_.begin(), index)->second.get();
-}
-
-Duration ClientStreams::RandomDelay(Duration max) {
-  const auto range = static_cast<std::uint64_t>(max.count()) + 1;
-  return Duration(static_cast<Duration::rep>(random_.Below(range)));
 }
 
 }  // namespace rutile::sim

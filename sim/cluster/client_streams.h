@@ -58,7 +58,6 @@ class ClientStreams {
   struct ServerEnd;
 
   Stream* PickStream();
-  Duration RandomDelay(Duration max);
 
   World& world_;
   Cluster& cluster_;

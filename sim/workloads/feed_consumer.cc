@@ -13,6 +13,7 @@
 #include "client/txn/txn_reads.h"
 #include "client/watch/new_watch.h"
 #include "sim/checkers/feed_protocol_checker.h"
+#include "sim/cluster/random_delay.h"
 #include "sim/workloads/transaction_records.h"
 
 namespace rutile::sim {
@@ -196,16 +197,16 @@ void FeedConsumer::Restart(bool keeps_copy) {
   ++generation_;
   watch_ = nullptr;
   if (!keeps_copy || copies_.back().checker.resolved() == 0) StartCopy();
-  world_.After(RandomDelay(Seconds(1)), [this] { StartWatch(); });
+  world_.After(RandomDelay(random_, Seconds(1)), [this] { StartWatch(); });
 }
 
 void FeedConsumer::ScheduleFault() {
-  world_.After(RandomDelay(options_.fault_interval), [this] {
+  world_.After(RandomDelay(random_, options_.fault_interval), [this] {
     if (phase_ != Phase::kFaulty) return;
     switch (random_.Below(4)) {
       case 0: streams_.ResetOne(); break;
-      case 1: streams_.StallOne(RandomDelay(kMaxConsumerStall)); break;
-      case 2: paused_until_ = world_.Now() + RandomDelay(kMaxConsumerStall / 2); break;
+      case 1: streams_.StallOne(RandomDelay(random_, kMaxConsumerStall)); break;
+      case 2: paused_until_ = world_.Now() + RandomDelay(random_, kMaxConsumerStall / 2); break;
       default:
         if (watch_ != nullptr) Restart(/*keeps_copy=*/true);
     }
@@ -220,7 +221,7 @@ void FeedConsumer::CompareWithSnapshot() {
   const WatchChecker& checker = copies_.back().checker;
   const std::uint64_t at = checker.resolved();
   if (options_.keys != Keys::kTransactional || at == 0 || world_.Now() < next_read_) return;
-  next_read_ = world_.Now() + RandomDelay(Seconds(4));
+  next_read_ = world_.Now() + RandomDelay(random_, Seconds(4));
   Read(checker.written(), at, [this, at, copy = checker.WrittenPairs()](const Result<Pairs>& read) {
     if (!read.ok()) return;
     ++counts_.reads;
@@ -279,11 +280,6 @@ std::shared_ptr<client::TxnCore> FeedConsumer::NewCore() {
 client::TxnClientOptions FeedConsumer::ClientOptions() const {
   return {
       .endpoints = network_.Endpoints(0), .timeout = Seconds(15), .attempt_timeout = Seconds(3)};
-}
-
-Duration FeedConsumer::RandomDelay(Duration max) {
-  const auto range = static_cast<std::uint64_t>(max.count()) + 1;
-  return Duration(static_cast<Duration::rep>(random_.Below(range)));
 }
 
 }  // namespace rutile::sim

@@ -93,7 +93,6 @@ class FeedConsumer {
   void Read(const KeyRange& range, std::uint64_t at, std::function<void(Result<Pairs>)> done);
   std::shared_ptr<client::TxnCore> NewCore();
   client::TxnClientOptions ClientOptions() const;
-  Duration RandomDelay(Duration max);
 
   World& world_;
   const Options options_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/cluster/random_delay.h"
 #include "sim/workloads/workload.h"
 
 namespace rutile::sim {
@@ -47,11 +48,6 @@ std::unique_ptr<client::RawClient> RegisterWorkload::NewRawClient(Client& client
 
 RegisterWorkload::~RegisterWorkload() = default;
 
-Duration RegisterWorkload::RandomDelay(Duration max) {
-  return Duration(
-      static_cast<Duration::rep>(random_.Below(static_cast<std::uint64_t>(max.count()) + 1)));
-}
-
 void RegisterWorkload::Start() {
   stopped_ = false;
   for (const auto& client : clients_) ScheduleNextCall(*client);
@@ -72,7 +68,7 @@ Duration RegisterWorkload::oldest_call_age() const {
 }
 
 void RegisterWorkload::ScheduleNextCall(Client& client) {
-  world_.After(RandomDelay(options_.max_think), [this, &client] {
+  world_.After(RandomDelay(random_, options_.max_think), [this, &client] {
     if (!stopped_) Begin(client);
   });
 }
@@ -167,7 +163,7 @@ void RegisterWorkload::Retry(Client& client) {
     client.is_calling = false;
     return;
   }
-  world_.After(RandomDelay(Milliseconds(50)), [this, &client] { Attempt(client); });
+  world_.After(RandomDelay(random_, Milliseconds(50)), [this, &client] { Attempt(client); });
 }
 
 void RegisterWorkload::Finish(Client& client, bool answered) {

@@ -7,6 +7,7 @@
 
 #include "api/testing/coprocessor_cache.h"
 #include "client/txn/txn_core.h"
+#include "sim/cluster/random_delay.h"
 #include "sim/workloads/coprocessor_read.h"
 #include "sim/workloads/table_import.h"
 
@@ -70,15 +71,10 @@ void SqlWorkload::StartImports() { Schedule(&SqlWorkload::BeginImport); }
 
 void SqlWorkload::RelaxTimeouts() { Connect(kRelaxedSqlTimeout); }
 
-Duration SqlWorkload::DrawPause(Duration max) {
-  const std::uint64_t pause = random_.Below(static_cast<std::uint64_t>(max.count()) + 1);
-  return Duration(static_cast<Duration::rep>(pause));
-}
-
 void SqlWorkload::Schedule(void (SqlWorkload::*operation)()) {
   // Imports are rarer, so that they go on for the whole run.
   const Duration max = operation == &SqlWorkload::BeginImport ? Seconds(2) : options_.max_think;
-  world_.After(DrawPause(max), [this, operation] {
+  world_.After(RandomDelay(random_, max), [this, operation] {
     if (stopped_) return;
     ++in_flight_;
     (this->*operation)();
@@ -101,7 +97,7 @@ void SqlWorkload::BeginQuery() {
     if (!at.ok()) return EndQuery(*query, at.status());
     query->read.at = at.value();
     if (random_.OneIn(2)) return ReadRows(query);
-    world_.After(DrawPause(options_.max_think), [this, query] { ReadRows(query); });
+    world_.After(RandomDelay(random_, options_.max_think), [this, query] { ReadRows(query); });
   });
 }
 

@@ -68,7 +68,6 @@ class SqlWorkload {
   struct Query;
 
   void Connect(Duration timeout);
-  Duration DrawPause(Duration max);
   // Runs `operation` after a random pause, unless the workload has stopped by then.
   void Schedule(void (SqlWorkload::*operation)());
 

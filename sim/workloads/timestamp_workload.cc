@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/cluster/random_delay.h"
 #include "sim/workloads/workload.h"
 
 namespace rutile::sim {
@@ -14,11 +15,6 @@ TimestampWorkload::TimestampWorkload(World& world, Cluster& cluster, const Optio
       random_(world.NewRandom()),
       clients_(options.clients) {}
 
-Duration TimestampWorkload::RandomDelay(Duration max) {
-  return Duration(
-      static_cast<Duration::rep>(random_.Below(static_cast<std::uint64_t>(max.count()) + 1)));
-}
-
 void TimestampWorkload::Start() {
   stopped_ = false;
   for (std::size_t i = 0; i < clients_.size(); ++i) SendRequest(i);
@@ -26,24 +22,24 @@ void TimestampWorkload::Start() {
 
 void TimestampWorkload::SendRequest(std::size_t index) {
   const std::uint64_t attempt = ++clients_[index].attempt;
-  world_.After(RandomDelay(options_.max_think), [this, index, attempt] {
+  world_.After(RandomDelay(random_, options_.max_think), [this, index, attempt] {
     Client& client = clients_[index];
     if (stopped_ || client.attempt != attempt) return;
     client.floor = highest_;
     const auto count = static_cast<std::uint32_t>(1 + random_.Below(50));
-    world_.After(
-        RandomDelay(options_.max_one_way), [this, index, attempt, count, target = client.target] {
-          if (!cluster_.is_up(target)) return;
-          cluster_.requests(target).Post([this, index, attempt, count, target] {
-            cluster_.node(target)->placement().tso().GetTimestamps(
-                count, [this, index, attempt, count](Result<placement::Timestamp> response) {
-                  world_.After(RandomDelay(options_.max_one_way),
-                               [this, index, attempt, count, response = std::move(response)] {
-                                 OnResponse(index, attempt, count, response);
-                               });
-                });
-          });
-        });
+    world_.After(RandomDelay(random_, options_.max_one_way), [this, index, attempt, count,
+                                                              target = client.target] {
+      if (!cluster_.is_up(target)) return;
+      cluster_.requests(target).Post([this, index, attempt, count, target] {
+        cluster_.node(target)->placement().tso().GetTimestamps(
+            count, [this, index, attempt, count](Result<placement::Timestamp> response) {
+              world_.After(RandomDelay(random_, options_.max_one_way),
+                           [this, index, attempt, count, response = std::move(response)] {
+                             OnResponse(index, attempt, count, response);
+                           });
+            });
+      });
+    });
     world_.After(options_.timeout, [this, index, attempt] {
       Client& waiting = clients_[index];
       if (waiting.attempt != attempt) return;

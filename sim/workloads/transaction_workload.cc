@@ -11,6 +11,7 @@
 #include <variant>
 
 #include "base/diagnostics/probe.h"
+#include "sim/cluster/random_delay.h"
 #include "sim/workloads/pipelined_commit.h"
 #include "sim/workloads/table_rows.h"
 #include "sim/workloads/transaction_records.h"
@@ -111,11 +112,6 @@ TransactionWorkload::TransactionWorkload(World& world, Cluster& cluster, const O
 
 TransactionWorkload::~TransactionWorkload() = default;
 
-Duration TransactionWorkload::RandomDelay(Duration max) {
-  return Duration(
-      static_cast<Duration::rep>(random_.Below(static_cast<std::uint64_t>(max.count()) + 1)));
-}
-
 template <class F>
 auto TransactionWorkload::IfAlive(Client& client, F f) {
   return [incarnation = client.incarnation, f = std::move(f)](auto result) {
@@ -183,9 +179,10 @@ void TransactionWorkload::Start() {
 }
 
 void TransactionWorkload::ScheduleNextTransaction(Client& client) {
-  world_.After(RandomDelay(options_.max_think), [this, &client, incarnation = client.incarnation] {
-    if (!stopped_ && !incarnation->is_dead) Begin(client);
-  });
+  world_.After(RandomDelay(random_, options_.max_think),
+               [this, &client, incarnation = client.incarnation] {
+                 if (!stopped_ && !incarnation->is_dead) Begin(client);
+               });
 }
 
 void TransactionWorkload::Finish(Client& client, TxnOutcome outcome) {

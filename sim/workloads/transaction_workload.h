@@ -138,7 +138,6 @@ class TransactionWorkload {
   std::string NewValue(const std::string& what);
   // Returns a new value for a key from RandomKey().
   std::string NewKeyValue(const std::string& what);
-  Duration RandomDelay(Duration max);
   std::vector<std::string> Accounts() const;
 
   World& world_;

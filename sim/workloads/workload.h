@@ -88,7 +88,6 @@ class RegisterWorkload {
   void Finish(Client& client, bool answered);
   void Retry(Client& client);
   void ScheduleNextCall(Client& client);
-  Duration RandomDelay(Duration max);
 
   World& world_;
   const Options options_;
@@ -138,7 +137,6 @@ class TimestampWorkload {
   void SendRequest(std::size_t index);
   void OnResponse(std::size_t index, std::uint64_t attempt, std::uint32_t count,
                   const Result<placement::Timestamp>& response);
-  Duration RandomDelay(Duration max);
 
   World& world_;
   Cluster& cluster_;
