@@ -13,10 +13,11 @@ Result<Outcome> Resolve(mvcc::Reader& reader, const ResolveRequest& request) {
   std::vector<std::string> keys;
   const bool takes_all = request.has_named_keys && request.start_ts > reader.safe_point();
   for (const std::string& key : request.keys) {
-    RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Lock> lock, reader.LoadLock(key));
-    if (takes_all || (lock && lock->FindByStartTs(request.start_ts) != nullptr)) {
-      keys.push_back(key);
+    if (!takes_all) {
+      RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Lock> lock, reader.LoadLock(key));
+      if (!lock || lock->FindByStartTs(request.start_ts) == nullptr) continue;
     }
+    keys.push_back(key);
   }
   if (keys.empty()) return Outcome();
   if (request.commit_ts.IsZero()) {
