@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/entry_limits.h"
+#include "env/posix/posix_clock.h"
 #include "transport/h2/grpc_framing.h"
 #include "transport/h2/h2_connection.h"
 #include "transport/h2/h2_output.h"
@@ -105,9 +106,9 @@ void H2Stream::Resume() {
 void H2Stream::Write(std::string framed) {
   if (!is_open() || finishing_) return;
   const std::size_t bytes = framed.size();
-  // Giving up on a node that is copying a large request would only make it copy another.
-  constexpr Duration kPingGrace = Seconds(30);
-  if (bytes > kLargeEntryBytes && !is_server_) connection_->keepalive_.SetGrace(kPingGrace);
+  if (bytes > kLargeEntryBytes && !is_server_) {
+    connection_->keepalive_.OnLargeRequest(posix::PosixClock().Now());
+  }
   if (out_.empty()) {
     out_ = std::move(framed);
   } else {

@@ -3,6 +3,13 @@
 #include <algorithm>
 
 namespace rutile::transport {
+namespace {
+
+constexpr Duration kLargeRequestGrace = Seconds(30);
+// The largest request crosses a link of 10 Mbit/s and is served within this time.
+constexpr Duration kMaxLargeRequestTime = Seconds(180);
+
+}  // namespace
 
 void KeepAliveMonitor::OnReceived(Instant now) {
   last_received_ = now;
@@ -11,7 +18,10 @@ void KeepAliveMonitor::OnReceived(Instant now) {
 
 KeepAliveMonitor::Decision KeepAliveMonitor::Check(Instant now, bool is_idle) {
   if (ping_sent_) {
-    const Duration left = *ping_sent_ + timeout_ + grace_ - now;
+    const bool may_be_copying =
+        large_request_at_ && *ping_sent_ - *large_request_at_ < kMaxLargeRequestTime;
+    const Duration grace = may_be_copying ? std::max(grace_, kLargeRequestGrace) : grace_;
+    const Duration left = *ping_sent_ + timeout_ + grace - now;
     has_timed_out_ = left <= Duration();
     return {.action = has_timed_out_ ? Action::kClose : Action::kNone,
             .next_check = std::min(left, interval_)};

@@ -33,6 +33,9 @@ class KeepAliveMonitor {
   }
   // Extends every timeout, for a peer that has announced that it may be busy for so long.
   void SetGrace(Duration grace) { grace_ = grace; }
+  // Extends the timeouts of the next few minutes. Giving up on a node that is copying a large
+  // request would only make it copy another.
+  void OnLargeRequest(Instant now) { large_request_at_ = now; }
   // Starts measuring silence at `now`. An outstanding ping still needs a reply.
   void Start(Instant now) { last_received_ = now; }
   void OnReceived(Instant now);
@@ -47,6 +50,7 @@ class KeepAliveMonitor {
   Duration interval_;
   Duration timeout_;
   Duration grace_ = {};
+  std::optional<Instant> large_request_at_;
   bool has_timed_out_ = false;
   Instant last_received_ = {};
   // When the last ping was sent. It is set only while nothing has been received since.

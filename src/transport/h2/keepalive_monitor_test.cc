@@ -60,5 +60,18 @@ TEST_F(KeepAliveMonitorTest, AnIdleConnectionIsPingedLaterButCheckedAsOften) {
   EXPECT_EQ(monitor_.Check(At(60), true).action, Action::kSendPing);
 }
 
+TEST(KeepAliveMonitor, ALargeRequestExtendsTimeoutsOnlyForAWhile) {
+  KeepAliveMonitor monitor(Seconds(1), Seconds(1));
+  const Instant start;
+  monitor.OnLargeRequest(start);
+  const auto times_out = [&monitor](Instant ping) {
+    monitor.OnReceived(ping - Seconds(1));
+    EXPECT_EQ(monitor.Check(ping, false).action, KeepAliveMonitor::Action::kSendPing);
+    return monitor.Check(ping + Seconds(20), false).action == KeepAliveMonitor::Action::kClose;
+  };
+  EXPECT_FALSE(times_out(start + Seconds(10)));
+  EXPECT_TRUE(times_out(start + Seconds(200)));
+}
+
 }  // namespace
 }  // namespace rutile::transport
