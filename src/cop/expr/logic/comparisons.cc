@@ -98,7 +98,7 @@ class In final : public Predicate<T> {
     return value;
   }
   auto Less() const {
-    return [this](const Key& a, const Key& b) {
+    return [&](const Key& a, const Key& b) {
       if constexpr (std::is_same_v<T, StringRef>) {
         return std::is_lt(this->type().collation.CompareAsKeys(a, b));
       } else if constexpr (std::is_same_v<T, Json>) {
