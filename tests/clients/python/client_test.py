@@ -4,7 +4,6 @@ or a batch it sees those in the pairs only, and it connects to whoever GetMember
 """
 
 import os
-import sys
 import time
 import traceback
 
@@ -115,7 +114,7 @@ def main():
             failed += 1
             traceback.print_exc()
             print("--- FAIL:", function.__name__, flush=True)
-    sys.exit(1 if failed else 0)
+    os._exit(1 if failed else 0)  # A thread of the client can crash while the interpreter shuts down.
 
 
 if __name__ == "__main__":
