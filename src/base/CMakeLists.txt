@@ -40,6 +40,7 @@ rutile_test(base
     status_test.cc
     task_test.cc
     text_test.cc
+    time_test.cc
     units_test.cc
   DEPS base)
 

@@ -21,9 +21,26 @@ struct MonotonicClock {
 // of the same process, so it must never be sent or stored.
 using Instant = std::chrono::time_point<MonotonicClock, Duration>;
 
-constexpr Duration Milliseconds(std::int64_t count) { return std::chrono::milliseconds(count); }
-constexpr Duration Microseconds(std::int64_t count) { return std::chrono::microseconds(count); }
-constexpr Duration Seconds(std::int64_t count) { return std::chrono::seconds(count); }
+// The longest duration that the conversions below return. It can still be added to an Instant.
+constexpr Duration kMaxDuration = std::chrono::years(280);
+
+// Returns `count` units, or at most kMaxDuration in either direction. Counts often come from
+// clients, which send the largest integer to mean "no limit".
+constexpr Duration SaturatingDuration(std::int64_t count, Duration unit) {
+  const std::int64_t max = kMaxDuration / unit;
+  if (count > max) return kMaxDuration;
+  return count < -max ? -kMaxDuration : count * unit;
+}
+
+constexpr Duration Milliseconds(std::int64_t count) {
+  return SaturatingDuration(count, std::chrono::milliseconds(1));
+}
+constexpr Duration Microseconds(std::int64_t count) {
+  return SaturatingDuration(count, std::chrono::microseconds(1));
+}
+constexpr Duration Seconds(std::int64_t count) {
+  return SaturatingDuration(count, std::chrono::seconds(1));
+}
 constexpr std::int64_t ToMilliseconds(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }

@@ -156,7 +156,7 @@ class LockResolver : public std::enable_shared_from_this<LockResolver> {
     const std::uint64_t age = std::max(PhysicalMillis(now_), start_ms) - start_ms;
     // Another client has chosen the TTL, so it may be more than a Duration can hold.
     const std::uint64_t left =
-        std::min<std::uint64_t>(std::max(ttl_ms, age) - age, ToMilliseconds(Duration::max()) / 2);
+        std::min<std::uint64_t>(std::max(ttl_ms, age) - age, ToMilliseconds(kMaxDuration));
     on_wait({.key = core_->key_codec().DecodeKey(*transactions_.begin()->second.keys.begin()),
              .start = start_ts(),
              .age = Milliseconds(static_cast<std::int64_t>(age)),

@@ -441,8 +441,7 @@ PessimisticLocks::LeaderState PessimisticLocks::LeaderStateOf(RegionId region) c
 
 Duration PessimisticLocks::WaitTimeoutOf(const LockRequest& request) const {
   if (request.wait_ms == 0) return std::min(options_.default_wait, options_.max_wait);
-  // client-go sends almost INT64_MAX for an unlimited wait, which a Duration cannot hold.
-  return Milliseconds(std::min(request.wait_ms, ToMilliseconds(options_.max_wait)));
+  return std::min(Milliseconds(request.wait_ms), options_.max_wait);
 }
 
 std::optional<Duration> PessimisticLocks::TimeLeft(const Pending& pending) const {
