@@ -50,7 +50,8 @@ struct Session {
   bool reports_division_by_zero() const { return (sql_mode & 1U << 26) != 0; }
   bool forbids_zero_in_date() const { return (sql_mode & 1U << 23) != 0; }
   bool forbids_zero_date() const { return (sql_mode & 1U << 24) != 0; }
-  bool allows_invalid_dates() const { return (sql_mode >> 32 & 1) != 0; }
+  // Like TiKV, this reads the mode INVALID_DATES. TiDB reads ALLOW_INVALID_DATES.
+  bool allows_invalid_dates() const { return (sql_mode & 1U << 25) != 0; }
 };
 
 // The memory and time that a query may use. `memory` and `clock` must outlive the query.

@@ -73,6 +73,7 @@ TEST(DateFunctions, ATimeCountsFromTheStartOfTheCurrentDayInUtc) {
 TEST(DateFunctions, FollowTheSqlModeOfARequestThatHasOne) {
   constexpr std::uint64_t kNoZeroInDate = 1U << 23;
   constexpr std::uint64_t kNoZeroDate = 1U << 24;
+  constexpr std::uint64_t kInvalidDates = 1U << 25;
   constexpr std::uint64_t kAllowInvalidDates = std::uint64_t{1} << 32;
   const auto date_of = [](const std::string& text, std::uint64_t sql_mode) {
     return EvaluateOnNewYearsEve(DateAsString(DateOfString(text)), {.sql_mode = sql_mode});
@@ -82,7 +83,8 @@ TEST(DateFunctions, FollowTheSqlModeOfARequestThatHasOne) {
   EXPECT_EQ(date_of("2026-00-10", kNoZeroDate), "'2026-00-10' ");
   EXPECT_EQ(date_of("2026-00-10", kNoZeroInDate), "NULL warning 1292 ");
   EXPECT_EQ(date_of("2026-02-31", 0), "NULL warning 1292 ");
-  EXPECT_EQ(date_of("2026-02-31", kAllowInvalidDates), "'2026-02-31' ");
+  EXPECT_EQ(date_of("2026-02-31", kAllowInvalidDates), "NULL warning 1292 ");
+  EXPECT_EQ(date_of("2026-02-31", kInvalidDates), "'2026-02-31' ");
 }
 
 TEST(DateFunctions, ATimestampMustBeInRangeAndOnTheClock) {
