@@ -6,6 +6,8 @@
 #include <memory>
 #include <utility>
 
+#include "sim/cluster/random_delay.h"
+
 namespace rutile::sim {
 namespace {
 
@@ -20,8 +22,7 @@ Turnover::Turnover(World& world, Cluster& cluster, const Options& options, std::
 
 void Turnover::Start(Duration span) {
   const auto random_time = [&](Duration from, Duration to) {
-    return from + Duration(static_cast<Duration::rep>(
-                      random_.Below(static_cast<std::uint64_t>((to - from).count()) + 1)));
+    return from + RandomDelay(random_, to - from);
   };
   const std::size_t founders = cluster_.founders();
   drained_node_ = random_.Below(founders);
