@@ -93,7 +93,7 @@ Node::Node(Options options, const Environment& environment)
 }
 
 Node::~Node() {
-  if (engine_ != nullptr) engine_->SetCompactionFilter(nullptr);
+  if (gc_filter_ != nullptr) gc_filter_->Close();
 }
 
 Result<wal::LogStreams::Opened> Node::OpenLogs(Options* options, const Environment& environment) {

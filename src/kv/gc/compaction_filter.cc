@@ -68,6 +68,8 @@ class GcCompactionFilter::FilterPass final : public engine::CompactionFilter::Pa
   bool HasOldLock() {
     if (has_old_lock_) return *has_old_lock_;
     has_old_lock_ = true;
+    MutexLock reading(filter_->close_mutex_);
+    if (filter_->is_closed_) return true;
     const auto stored = filter_->engine_.Get(engine::ColumnFamily::kLock, lock_key_);
     if (!stored.ok()) return true;
     if (!stored.value()) {
@@ -89,6 +91,11 @@ class GcCompactionFilter::FilterPass final : public engine::CompactionFilter::Pa
   std::optional<bool> has_old_lock_;  // Cached for the current key.
   std::uint64_t dropped_ = 0;
 };
+
+void GcCompactionFilter::Close() {
+  MutexLock lock(close_mutex_);
+  is_closed_ = true;
+}
 
 void GcCompactionFilter::OnRegionPresent(const store::Region& region) {
   if (region.IsUninitialized() || region.id < store::kFirstUserRegion) return;

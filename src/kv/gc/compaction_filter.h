@@ -37,9 +37,12 @@ class GcCompactionFilter final : public engine::CompactionFilter,
                                  public store::DataWatcher,
                                  public std::enable_shared_from_this<GcCompactionFilter> {
  public:
-  // The engine in which the filter is installed outlives the filter and its passes. Create it with
-  // std::make_shared.
+  // Create it with std::make_shared.
   explicit GcCompactionFilter(const engine::KvEngine& engine) : engine_(engine) {}
+
+  // Must be called before the engine is destroyed. Compactions still run during its destruction,
+  // when their passes may no longer read it. They keep the versions of their remaining keys.
+  void Close();
 
   // These implement DataWatcher. A region's safe point never decreases.
   void OnRegionPresent(const store::Region& region) override;
@@ -69,6 +72,8 @@ class GcCompactionFilter final : public engine::CompactionFilter,
   };
 
   const engine::KvEngine& engine_;
+  Mutex close_mutex_;  // A pass holds it while it reads the engine.
+  bool is_closed_ GUARDED_BY(close_mutex_) = false;
 
   mutable Mutex mutex_;
   std::map<RegionId, RegionState> regions_ GUARDED_BY(mutex_);

@@ -44,7 +44,7 @@ store::Region TheRegion() {
 class GcCompactionFilterTest : public ::testing::TestWithParam<EngineKind> {
  protected:
   GcCompactionFilterTest() { engine_->SetCompactionFilter(filter_); }
-  void TearDown() override { engine_->SetCompactionFilter(nullptr); }
+  void TearDown() override { filter_->Close(); }
 
   void Put(const std::string& key, std::uint64_t commit, const Write& write) {
     engine::WriteBatch batch;
@@ -114,6 +114,15 @@ TEST_P(GcCompactionFilterTest, DropsObsoleteVersions) {
   Put("a", 24, WriteKind::kPut, "4");
   FlushAndCompact();
   EXPECT_EQ(Records().size(), 4u) << "the region has been removed";
+}
+
+TEST_P(GcCompactionFilterTest, ARunningPassKeepsVersionsOnceTheFilterIsClosed) {
+  Raise(30);
+  const auto pass = filter_->BeginPass(ColumnFamily::kWrite, engine_->WrittenSequence());
+  const std::string record = EncodeWrite(Write{.kind = WriteKind::kLock, .start_ts = Timestamp(9)});
+  EXPECT_TRUE(pass->ShouldDrop(mvcc::VersionKey("a", Timestamp(10)), record));
+  filter_->Close();
+  EXPECT_FALSE(pass->ShouldDrop(mvcc::VersionKey("b", Timestamp(10)), record));
 }
 
 TEST_P(GcCompactionFilterTest, KeepsNewestDeletesLongValuesAndLockedKeys) {
