@@ -234,7 +234,7 @@ void Placement::PersistReplicationFactor() {
   const std::shared_ptr<const State> state = View();
   if (state->replicas != 0 || state->cluster_version < cluster_version::kMoves) return;
   // If the command fails, the next timer tries again.
-  if (IsLeader()) Execute(SetReplicas{replicas()}, [](const Result<std::string>&) {});
+  if (IsLeader()) proposer_.ProposeDefaultReplicas(replicas());
 }
 
 }  // namespace rutile::placement

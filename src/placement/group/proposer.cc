@@ -24,6 +24,14 @@ Outcome ToOutcome(const store::RegionError& error) {
                                                             : Outcome::kRejected;
 }
 
+bool SetsReplicaCount(std::string_view command) {
+  const Result<Command> decoded = DecodeCommand(command);
+  if (!decoded.ok()) return false;
+  const auto* rules = std::get_if<ChangeRules>(&decoded.value());
+  return rules != nullptr ? rules->replicas != 0
+                          : std::holds_alternative<SetReplicas>(decoded.value());
+}
+
 }  // namespace
 
 void Proposer::Execute(const Command& command, Done done) {
@@ -55,6 +63,21 @@ void Proposer::ExecuteInTerm(Term term, const Command& command, Done done) {
         done(ToResult(std::move(response)));
       },
       term);
+}
+
+void Proposer::ProposeDefaultReplicas(std::uint64_t count) {
+  // A confirmed leader has applied any count that an earlier leader proposed.
+  leadership_.Confirm([this, count](const Result<Leadership::Confirmation>& leads) {
+    if (!leads.ok() || is_first_count_in_flight_.exchange(true)) return;
+    std::string command = EncodeCommand(SetReplicas{count});
+    const std::shared_ptr<const State> state = group_.View();
+    if (state->replicas != 0 || !CheckProposal(*state, command).ok()) {
+      return is_first_count_in_flight_.store(false);
+    }
+    group_.Propose(leads.value().term, std::move(command),
+                   [this](const store::WriteOutcome&) { is_first_count_in_flight_ = false; },
+                   /*on_step_down=*/{});
+  });
 }
 
 void Proposer::NewIds(std::uint64_t count, IdsDone done) {
@@ -102,16 +125,23 @@ bool Proposer::ExcludeRemovedStore(std::string_view command) {
 }
 
 void Proposer::Replicate(std::string command, LeaderRelay::Done done, Term term) {
-  group_.Propose(term, std::move(command),
-                 [this, done = std::move(done)](store::WriteOutcome outcome) mutable {
-                   if (auto* result = std::get_if<store::CommandResult>(&outcome)) {
-                     return done({.outcome = Outcome::kDone, .body = std::move(result->payload)});
-                   }
-                   const auto& error = std::get<store::RegionError>(outcome);
-                   done({.outcome = ToOutcome(error),
-                         .body = std::string(leadership_.ToStatus(error).message())});
-                 },
-                 /*on_step_down=*/{});
+  const bool is_first_count = group_.View()->replicas == 0 && SetsReplicaCount(command);
+  if (is_first_count && is_first_count_in_flight_.exchange(true)) {
+    return done({.outcome = Outcome::kRetryable,
+                 .body = "another change of the replica count is in progress; try again"});
+  }
+  group_.Propose(
+      term, std::move(command),
+      [this, is_first_count, done = std::move(done)](store::WriteOutcome outcome) mutable {
+        if (is_first_count) is_first_count_in_flight_ = false;
+        if (auto* result = std::get_if<store::CommandResult>(&outcome)) {
+          return done({.outcome = Outcome::kDone, .body = std::move(result->payload)});
+        }
+        const auto& error = std::get<store::RegionError>(outcome);
+        done({.outcome = ToOutcome(error),
+              .body = std::string(leadership_.ToStatus(error).message())});
+      },
+      /*on_step_down=*/{});
 }
 
 }  // namespace rutile::placement

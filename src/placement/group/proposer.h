@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -21,7 +22,7 @@ namespace rutile::placement {
 // leader checks it again, and proposes it only at a cluster version at which every node can apply
 // it. It raises the version first if that is needed and all nodes support the new one.
 //
-// Thread-safe. It has no state of its own.
+// Thread-safe.
 class Proposer {
  public:
   using Done = UniqueFunction<void(Result<std::string>)>;
@@ -40,6 +41,10 @@ class Proposer {
   // never forwarded: it enters the log in that term or not at all.
   void ExecuteInTerm(Term term, const Command& command, Done done);
 
+  // On the leader, stores `count` as the replica count, unless the log already has one or one is
+  // being proposed. It reports no outcome, so the caller repeats it until the state has a count.
+  void ProposeDefaultReplicas(std::uint64_t count);
+
   // Allocates `count` consecutive ids and passes the first to `done`. It fails like Execute().
   void NewIds(std::uint64_t count, IdsDone done);
 
@@ -57,6 +62,9 @@ class Proposer {
   const Leadership& leadership_;
   LeaderRelay& relay_;
   StoreTracker& stores_;
+  // While the state has no replica count, only one command that sets it may be in flight.
+  // Otherwise the default could follow an operator's count in the log, and replace it.
+  std::atomic<bool> is_first_count_in_flight_ = false;
 };
 
 }  // namespace rutile::placement

@@ -35,6 +35,32 @@ TEST_F(ProposerTest, RaisesTheClusterVersionBeforeACommandThatNeedsIt) {
   EXPECT_EQ(group_.View()->replicas, 5U);
 }
 
+TEST_F(ProposerTest, TheDefaultReplicaCountNeverReplacesAnOperatorsCount) {
+  group_.Apply(RaiseClusterVersion{cluster_version::kMoves});
+  proposer_.Execute(SetReplicas{5}, Record());
+  proposer_.ProposeDefaultReplicas(3);
+  group_.CommitAll();
+  proposer_.ProposeDefaultReplicas(3);
+  group_.CommitAll();
+  EXPECT_EQ(group_.View()->replicas, 5U);
+}
+
+TEST_F(ProposerTest, TheDefaultReplicaCountWaitsForTheEntriesOfEarlierLeaders) {
+  group_.SetLease(std::nullopt);
+  proposer_.ProposeDefaultReplicas(3);
+  group_.Apply(SetReplicas{5});
+  group_.FinishRounds();
+  EXPECT_TRUE(group_.proposals().empty());
+}
+
+TEST_F(ProposerTest, TheDefaultReplicaCountCanBeProposedAgainAfterAFailure) {
+  proposer_.ProposeDefaultReplicas(3);
+  group_.FailAll(store::NotLeader{});
+  proposer_.ProposeDefaultReplicas(3);
+  group_.CommitAll();
+  EXPECT_EQ(group_.View()->replicas, 3U);
+}
+
 TEST_F(ProposerTest, OldStoreBlocksNewCommandsButNotItsOwnRemoval) {
   Report(3, cluster_version::kFirst);
   proposer_.Execute(SetReplicas{5}, Record());
