@@ -227,7 +227,16 @@ Status RegionAdmin::RebuildPeer(PeerId peer) {
   RUTILE_RETURN_IF_ERROR(Remove(peer));
   if (region_ == store::kPlacementRegion) return AwaitPlacementPeer(view, peer);
   PeerId added;
-  return AddPeer(store, learner, &added);
+  if (Status status = AddPeer(store, /*learner=*/true, &added); !status.ok()) {
+    // The balancer may have repaired the region first. Its peer is just as new.
+    const Result<View> now = FetchView();
+    if (!now.ok()) return status;
+    const auto repaired = std::ranges::find(now.value().members, store, &Member::store);
+    if (repaired == now.value().members.end() || repaired->peer == peer) return status;
+    added = repaired->peer;
+  }
+  if (learner) return {};
+  return Promote({Step(MemberStep::PROMOTE, added)}, added);
 }
 
 Status RegionAdmin::AwaitPlacementPeer(const View& before, PeerId peer) {
