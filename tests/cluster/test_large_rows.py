@@ -76,7 +76,12 @@ class RowsTest(RestoreTest):
         self.pause_balancer()
         self.assert_ok(self.put('a', b'small'))
         self.await_replicated()
-        self.terms = {one['region']: one['term'] for one in self.replicas()}
+
+        def agreed_terms():
+            replicas = self.replicas()
+            terms = {one['region']: one['term'] for one in replicas if one['role'] == 'leader'}
+            return all(one['term'] == terms.get(one['region']) for one in replicas) and terms
+        self.terms = wait_until('all replicas to follow their leaders', agreed_terms)
 
     def assert_undisturbed(self):
         """There was no election, and memory stayed within what the manual states."""

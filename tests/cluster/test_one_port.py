@@ -99,7 +99,12 @@ class OnePort(TlsTest):
             return wire.fields(wire.fields(wire.call(address, '/pdpb.PD/GetStore', wire.message((2, store))))[3][0])
         wait_until('capacity, free space, regions and start time', lambda: stats().keys() >= {2, 3, 4, 7})
         empty_commands = wire.message((1, wire.message((255, b''))), (2, 1)) * 5000
-        wait_until('a load', lambda: 3 in wire.fields(wire.call(address, '/tikvpb.Tikv/BatchCommands', empty_commands)))
+
+        def has_load():
+            # The load is in whole percent of a CPU, and a single call can round to none.
+            answers = [wire.call(address, '/tikvpb.Tikv/BatchCommands', empty_commands) for _ in range(10)]
+            return 3 in wire.fields(answers[-1])
+        wait_until('a load', has_load)
 
     def test_garbage_is_left_to_a_tidb_that_has_run_here(self):
         flags = ('--gc-interval-ms', '100', '--gc-life-ms', '1000')

@@ -89,11 +89,16 @@ class Commands:
         return outputs[-1]
 
     def fails(self, command, request, message, body=None):
-        is_ok, output = self.send(command, request, body)
-        self.assertFalse(is_ok, command)
-        if 'unknown command' in output:  # For example, v8.5.7 has no `meta-service-group`.
-            self.skipTest(f'this version of pd-ctl lacks `{command}`')
-        self.assertIn(message, output, command)
+        """A command must never succeed. It is repeated while a busy machine gives it another reason to fail."""
+        def has_message():
+            is_ok, output = self.send(command, request, body)
+            self.assertFalse(is_ok, command)
+            if 'unknown command' in output:  # For example, v8.5.7 has no `meta-service-group`.
+                self.skipTest(f'this version of pd-ctl lacks `{command}`')
+            if not any(reason in output for reason in ('no leader', 'not leader', 'missed heartbeats')):
+                self.assertIn(message, output, command)
+            return message in output
+        wait_until(f'`{command}` to fail with {message!r}', has_message)
 
     def start(self, count):
         self.nodes = self.cluster('--replicas', '3', names=[f'n{i + 1}' for i in range(count)])
@@ -214,7 +219,7 @@ class Commands:
         self.set_config('max-store-down-time', '3s')
         self.lead_placement(self.nodes[1])
         self.at = self.nodes[1]
-        self.assertEqual(self.config()['max-store-down-time'], '3s')
+        wait_until('the setting on another node', lambda: self.config()['max-store-down-time'] == '3s')
 
         joined = self.serving('n4', '--join', self.at.address, '--zone', 'z', name='n4')
         self.assertEqual(self.limits()[3], (9, UNLIMITED))

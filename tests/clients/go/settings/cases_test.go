@@ -62,6 +62,7 @@ func TestADeferredCheckFailsTheCommit(t *testing.T) {
 func TestACheckedReadIsRepeatedOnlyAfterACommit(t *testing.T) {
 	db := open(t, servers.TxnClient(t))
 	x := db.mustBegin(t, variables{pessimistic: true, readCommitted: true, readCheckTS: true})
+	x.ctx = t.Context() // It outlasts many writers, each of which has its own deadline.
 	for i, how := range readers {
 		name := fmt.Sprint(i)
 		for _, write := range []func(*transaction, string) error{

@@ -3,6 +3,7 @@
 package settings
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -25,7 +26,17 @@ const longWait = 15 * time.Second
 var servers *cluster.Cluster
 
 func TestMain(m *testing.M) {
-	os.Exit(cluster.Main(m, func(c *cluster.Cluster) { servers = c }))
+	os.Exit(cluster.Main(m, func(c *cluster.Cluster) {
+		servers = c
+		if c.HasSmallRegions() {
+			return // These runs are about splits under load.
+		}
+		// An election drops the locks in memory, which some mixes do not allow for.
+		if err := c.PinRegions(context.Background()); err != nil {
+			fmt.Fprintf(os.Stderr, "--- FAIL: pinning regions: %v\n%s", err, c.LogTails())
+			os.Exit(1)
+		}
+	}))
 }
 
 func must(t testing.TB, err error) {
