@@ -18,6 +18,7 @@ rutile_library(store
     disk/disk_guard.cc
     disk/disk_monitor.cc
     disk/stall_detector.cc
+    lifecycle/activity_log.cc
     lifecycle/membership_exchange.cc
     lifecycle/replica_creator.cc
     lifecycle/replica_destroyer.cc

@@ -76,6 +76,10 @@ class RegionAccess {
                                                   std::size_t limit = SIZE_MAX) const = 0;
   // Returns the states of the user regions that this store leads.
   virtual std::vector<LeaseState> ListLeaderLeaseStates() const = 0;
+  // Returns the regions whose replicas were created, were removed or may have changed since the
+  // call that set `*cursor`, which starts at zero. A replica that keeps hibernating is not among
+  // them.
+  virtual std::vector<RegionId> ListActiveSince(std::uint64_t* cursor) = 0;
   // Returns how often a leader, a term or a descriptor has changed on this store.
   virtual std::uint64_t changes() const = 0;
   // Returns the descriptor of the region's replica, or else that of its tombstone. The result has

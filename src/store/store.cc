@@ -56,6 +56,35 @@ std::optional<RegionError> CheckStore(const RequestHeader& header, StoreId self)
   return StoreNotMatch{.requested = header.store, .actual = self};
 }
 
+void CollectStatusOf(const std::vector<std::shared_ptr<Replica>>& replicas,
+                     UniqueFunction<void(std::vector<ReplicaStatus>)> done) {
+  struct Collection {
+    Mutex mutex;
+    std::size_t missing = 0;
+    std::vector<ReplicaStatus> found;
+    UniqueFunction<void(std::vector<ReplicaStatus>)> done;
+  };
+  auto collection = std::make_shared<Collection>();
+  collection->done = std::move(done);
+  collection->missing = replicas.size();
+  if (replicas.empty()) return collection->done({});
+  for (const auto& replica : replicas) {
+    replica->CollectStatus([collection](std::optional<ReplicaStatus> status) {
+      bool last = false;
+      {
+        MutexLock lock(collection->mutex);
+        if (status) collection->found.push_back(*std::move(status));
+        last = --collection->missing == 0;
+      }
+      if (!last) return;
+      std::sort(
+          collection->found.begin(), collection->found.end(),
+          [](const ReplicaStatus& a, const ReplicaStatus& b) { return a.region.id < b.region.id; });
+      collection->done(std::move(collection->found));
+    });
+  }
+}
+
 }  // namespace
 
 // --- Startup and shutdown.
@@ -357,6 +386,10 @@ std::vector<LeaseState> Store::ListLeaderLeaseStates() const {
   return registry_->ListLeaderLeaseStates();
 }
 
+std::vector<RegionId> Store::ListActiveSince(std::uint64_t* cursor) {
+  return registry_->activity().ListSince(cursor);
+}
+
 std::size_t Store::CountLeaders() const { return registry_->CountLeaders(); }
 
 std::size_t Store::CountReplicas() const { return registry_->CountReplicas(); }
@@ -383,46 +416,21 @@ std::optional<std::uint64_t> Store::RecordsChanged(RegionId region) const {
   return replica->records_changed();
 }
 
-LogTotals Store::log_totals() const {
-  LogTotals totals;
-  registry_->ForEach([&totals](const std::shared_ptr<Replica>& replica) {
-    const Replica::LogHint hint = replica->log_hint();
-    totals.cached_bytes += hint.cached_bytes;
-    totals.max_ahead_entries = std::max(totals.max_ahead_entries, hint.ahead_entries);
-    if (hint.poisoned) ++totals.poisoned;
-    if (hint.impaired) ++totals.impaired;
-  });
-  return totals;
-}
+LogTotals Store::log_totals() const { return registry_->SumLogs(); }
 
 void Store::CollectStatus(UniqueFunction<void(std::vector<ReplicaStatus>)> done) {
-  struct Collection {
-    Mutex mutex;
-    std::size_t missing = 0;
-    std::vector<ReplicaStatus> found;
-    UniqueFunction<void(std::vector<ReplicaStatus>)> done;
-  };
-  auto collection = std::make_shared<Collection>();
-  collection->done = std::move(done);
   std::vector<std::shared_ptr<Replica>> replicas;
   registry_->ForEach([&replicas](const auto& replica) { replicas.push_back(replica); });
-  collection->missing = replicas.size();
-  if (replicas.empty()) return collection->done({});
-  for (const auto& replica : replicas) {
-    replica->CollectStatus([collection](std::optional<ReplicaStatus> status) {
-      bool last = false;
-      {
-        MutexLock lock(collection->mutex);
-        if (status) collection->found.push_back(*std::move(status));
-        last = --collection->missing == 0;
-      }
-      if (!last) return;
-      std::sort(
-          collection->found.begin(), collection->found.end(),
-          [](const ReplicaStatus& a, const ReplicaStatus& b) { return a.region.id < b.region.id; });
-      collection->done(std::move(collection->found));
-    });
+  CollectStatusOf(replicas, std::move(done));
+}
+
+void Store::CollectStatus(const std::vector<RegionId>& regions,
+                          UniqueFunction<void(std::vector<ReplicaStatus>)> done) {
+  std::vector<std::shared_ptr<Replica>> replicas;
+  for (const RegionId region : regions) {
+    if (auto replica = registry_->Find(region)) replicas.push_back(std::move(replica));
   }
+  CollectStatusOf(replicas, std::move(done));
 }
 
 void Store::CollectStatus(RegionId region,
@@ -522,6 +530,10 @@ void Store::SendSnapshot(RegionId region, PeerId from, const Peer& to, Term term
 void Store::DropSnapshot(RegionId region, PeerId to) { snapshots_->Cancel(region, to); }
 
 void Store::OnFailure(const Status& status) { observer_.on_failure(status); }
+
+void Store::OnActive(RegionId region, std::uint64_t* recorded_in) {
+  registry_->activity().RecordOnce(region, recorded_in);
+}
 
 void Store::OnStateChanged(const Replica& replica) {
   registry_->CountChange();

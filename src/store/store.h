@@ -101,6 +101,7 @@ class Store final : public RegionAccess, private ReplicaHost {
   std::vector<LeaseState> ListLeaseStates(RegionId after = {},
                                           std::size_t limit = SIZE_MAX) const override;
   std::vector<LeaseState> ListLeaderLeaseStates() const override;
+  std::vector<RegionId> ListActiveSince(std::uint64_t* cursor) override;
   std::uint64_t changes() const override;
   Region LastKnownDescriptor(RegionId region) const override;
   std::optional<std::uint64_t> RecordsChanged(RegionId region) const override;
@@ -137,6 +138,9 @@ class Store final : public RegionAccess, private ReplicaHost {
   void Split(const RequestHeader& header, SplitRequest request);
   // Collects the status of every replica. `done` runs on the executor of the last one to reply.
   void CollectStatus(UniqueFunction<void(std::vector<ReplicaStatus>)> done);
+  // Like the above, for those of `regions` that have a replica here.
+  void CollectStatus(const std::vector<RegionId>& regions,
+                     UniqueFunction<void(std::vector<ReplicaStatus>)> done);
   // Collects the status of one replica. `done` runs on its executor, or immediately with no status
   // if the region has no replica here.
   void CollectStatus(RegionId region, UniqueFunction<void(std::optional<ReplicaStatus>)> done);
@@ -175,6 +179,7 @@ class Store final : public RegionAccess, private ReplicaHost {
   void SendSnapshot(RegionId region, PeerId from, const Peer& to, Term term) override;
   void DropSnapshot(RegionId region, PeerId to) override;
   void OnFailure(const Status& status) override;
+  void OnActive(RegionId region, std::uint64_t* recorded_in) override;
   void OnStateChanged(const Replica& replica) override;
   void OnReplicaStopped(const Replica& replica) override;
   void OnRegionApplied(const Region& region, const std::vector<Region>& children,

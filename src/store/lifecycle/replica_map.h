@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/ids.h"
+#include "store/lifecycle/activity_log.h"
 
 namespace rutile::store {
 
@@ -22,7 +23,8 @@ class ReplicaMap {
   using Ordered = std::map<RegionId, std::shared_ptr<Replica>>;
 
  public:
-  ReplicaMap() = default;
+  // Insertions and removals are recorded in `activity`, unless it is null.
+  explicit ReplicaMap(ActivityLog* activity = nullptr) : activity_(activity) {}
   ReplicaMap(const ReplicaMap&) = delete;
   ReplicaMap& operator=(const ReplicaMap&) = delete;
 
@@ -38,17 +40,20 @@ class ReplicaMap {
   std::size_t count(RegionId id) const { return index_.count(id); }
   std::size_t size() const { return ordered_.size(); }
   void emplace(RegionId id, std::shared_ptr<Replica> replica) {
+    if (activity_ != nullptr) activity_->Record(id);
     index_.emplace(id, ordered_.emplace(id, std::move(replica)).first);
   }
 
   // Removes and returns the region's replica, or returns null if it has none.
   std::shared_ptr<Replica> Take(RegionId id) {
+    if (activity_ != nullptr) activity_->Record(id);
     index_.erase(id);
     auto node = ordered_.extract(id);
     return node.empty() ? nullptr : std::move(node.mapped());
   }
 
  private:
+  ActivityLog* const activity_;
   Ordered ordered_;
   // Looked up only. Invariant: it has exactly the ids of `ordered_`.
   std::unordered_map<RegionId, Ordered::const_iterator> index_;

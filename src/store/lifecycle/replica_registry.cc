@@ -1,6 +1,7 @@
 #include "store/lifecycle/replica_registry.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "base/check.h"
 #include "base/diagnostics/probe.h"
@@ -30,7 +31,11 @@ RecoveredReplica InitialState() {
 ReplicaRegistry::ReplicaRegistry(const StoreOptions& options, const Clock& clock,
                                  ReplicaRuntime& runtime,
                                  std::shared_ptr<RegionBoundaries> boundaries)
-    : options_(options), runtime_(runtime), ranges_(std::move(boundaries)), uninitialized_(clock) {}
+    : options_(options),
+      runtime_(runtime),
+      replicas_(&activity_),
+      ranges_(std::move(boundaries)),
+      uninitialized_(clock) {}
 
 // --- Startup and shutdown.
 
@@ -146,6 +151,23 @@ void ReplicaRegistry::WithRanges(const std::function<void(RegionMap&)>& use) {
 }
 
 // --- Activity.
+
+LogTotals ReplicaRegistry::SumLogs() {
+  LogTotals totals;
+  MutexLock lock(mutex_);
+  for (const RegionId id : activity_.ListSince(&log_totals_cursor_)) in_log_totals_.insert(id);
+  for (auto id = in_log_totals_.begin(); id != in_log_totals_.end();) {
+    const auto found = replicas_.find(*id);
+    const ReplicaLogHint hint =
+        found == replicas_.end() ? ReplicaLogHint() : found->second->log_hint();
+    totals.cached_bytes += hint.cached_bytes;
+    totals.max_ahead_entries = std::max(totals.max_ahead_entries, hint.ahead_entries);
+    if (hint.poisoned) ++totals.poisoned;
+    if (hint.impaired) ++totals.impaired;
+    id = hint == ReplicaLogHint() ? in_log_totals_.erase(id) : std::next(id);
+  }
+  return totals;
+}
 
 void ReplicaRegistry::WakeAll() {
   MutexLock lock(mutex_);

@@ -15,9 +15,11 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "store/admin/merge.h"
+#include "store/lifecycle/activity_log.h"
 #include "store/lifecycle/replica_map.h"
 #include "store/lifecycle/replica_runtime.h"
 #include "store/lifecycle/uninitialized_peers.h"
+#include "store/log/log_metrics.h"
 #include "store/peer_message.h"
 #include "store/read/read_delegate.h"
 #include "store/region/region.h"
@@ -93,6 +95,9 @@ class ReplicaRegistry {
 
   // --- Activity.
 
+  ActivityLog& activity() { return activity_; }
+  // Visits only the replicas that contributed to the last result or have been active since.
+  LogTotals SumLogs();
   // Queues all replicas to be woken from hibernation.
   void WakeAll();
   // Takes the mutex only for the replica's first request since TakeRequests().
@@ -182,6 +187,7 @@ class ReplicaRegistry {
   const StoreOptions& options_;
   ReplicaRuntime& runtime_;
   std::atomic<std::uint64_t> changes_ = 0;
+  ActivityLog activity_;
 
   mutable Mutex mutex_;
   ReplicaMap replicas_ GUARDED_BY(mutex_);
@@ -191,6 +197,9 @@ class ReplicaRegistry {
   std::vector<RegionId> with_traffic_ GUARDED_BY(mutex_);
   // The regions whose replicas last reported that they lead.
   std::set<RegionId> led_ GUARDED_BY(mutex_);
+  // The regions that contributed to the last SumLogs(), and its cursor in `activity_`.
+  std::set<RegionId> in_log_totals_ GUARDED_BY(mutex_);
+  std::uint64_t log_totals_cursor_ GUARDED_BY(mutex_) = 0;
   // Also has ranges without a replica: those whose replica is about to be created, and those whose
   // data are being deleted.
   RegionMap ranges_ GUARDED_BY(mutex_);

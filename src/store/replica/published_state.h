@@ -20,6 +20,8 @@ struct ReplicaLogHint {
   std::uint64_t ahead_entries = 0;  // The entries that are applied but not yet durable here.
   bool poisoned = false;
   bool impaired = false;
+
+  friend bool operator==(const ReplicaLogHint&, const ReplicaLogHint&) = default;
 };
 
 // The view of a replica that other threads may read without going through its executor.
@@ -52,6 +54,7 @@ class PublishedState {
   void MarkPoisoned() { poisoned_.store(true, std::memory_order_relaxed); }
   // Returns true, once, when a replica that started impaired has regained its lost entries.
   bool ClearImpaired(const raft::HardState& state);
+  std::uint64_t* activity_period() { return &activity_period_; }  // See ActivityLog::RecordOnce().
 
   // --- Any thread.
 
@@ -70,6 +73,7 @@ class PublishedState {
   ReadDelegate read_delegate_;
   std::atomic<std::uint64_t> requests_ = 0;
   TrafficCounter traffic_;
+  std::uint64_t activity_period_ = 0;
 };
 
 }  // namespace rutile::store

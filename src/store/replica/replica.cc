@@ -560,6 +560,7 @@ void Replica::Handle(raft::Effects effects) {
   if (effects.write) compactor_.OnLogChanged(raft_.tail(), deps_.log_memory);
   published_.PublishLogSizes(raft_.tail());
   published_.PublishCommitted(raft_.tail());
+  host_.OnActive(region_id(), published_.activity_period());
   WakeIfNeeded();
 }
 
@@ -573,6 +574,7 @@ void Replica::PublishLeaseState() {
                                 .is_splitting = split_merge_.IsSplitting(raft_.tail()),
                                 .has_follower_reads = reads_.HasFollowerReads(term)},
                                lease_.quorum());
+  host_.OnActive(region_id(), published_.activity_period());
 }
 
 LeadershipEvents::Context Replica::LeadershipContext() const {

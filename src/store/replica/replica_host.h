@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,6 +28,8 @@ class ReplicaHost {
   virtual void DropSnapshot(RegionId region, PeerId to) = 0;
   // Reports a failure of the engine or the log. Any thread.
   virtual void OnFailure(const Status& status) = 0;
+  // Reports that the replica has published its state. See ActivityLog::RecordOnce().
+  virtual void OnActive(RegionId region, std::uint64_t* recorded_in) = 0;
   // Reports that the region's leader, term or members have changed.
   virtual void OnStateChanged(const Replica& replica) = 0;
   // Reports that a new descriptor has been applied to the engine. `children` were split off from

@@ -203,6 +203,7 @@ void Replica::EvictLog(const Eviction& eviction) {
     if (!keep_bytes) return;
     compactor_.Evict(*keep_bytes, raft_, deps_.log_memory);
     published_.PublishLogSizes(raft_.tail());
+    host_.OnActive(region_id(), published_.activity_period());
   }));
 }
 
@@ -218,6 +219,7 @@ void Replica::CompactLog() {
       raft_.is_hibernated() || RUTILE_BUGGIFY("buggify store: all that may be evicted is");
   compactor_.Evict(evict_all ? 0 : options_.cached_log_bytes, raft_, deps_.log_memory);
   published_.PublishLogSizes(tail);
+  host_.OnActive(region_id(), published_.activity_period());
 
   compactor_.OnFlushed(deps_.engine.DurableSequence());
   // A group hibernates only when every member on a live store has the whole log.

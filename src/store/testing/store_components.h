@@ -59,6 +59,7 @@ class PassiveHost final : public ReplicaHost {
   void OnFailure(const Status& status) override { ADD_FAILURE() << status.ToString(); }
   void SendSnapshot(RegionId, PeerId, const Peer&, Term) override {}
   void DropSnapshot(RegionId, PeerId) override {}
+  void OnActive(RegionId, std::uint64_t*) override {}
   void OnStateChanged(const Replica&) override {}
   void OnRegionApplied(const Region&, const std::vector<Region>&, bool) override {}
   std::vector<Region> RegionsSplitSince(const RegionEpoch&, const Region& region) const override {
