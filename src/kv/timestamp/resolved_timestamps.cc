@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <utility>
@@ -94,6 +95,7 @@ bool ResolvedTimestamps::IsResolved(const store::RequestHeader& header, Timestam
     MutexLock lock(state_->mutex);
     Resolved& resolved = state_->regions[header.region];
     resolved.in_demand_until = now + kStaleReadDemand;
+    if (resolved.parked_as != nullptr) state_->Unpark(header.region);
     if (resolved.version == header.epoch->version && at <= resolved.at) return true;
     if (std::exchange(resolved.is_in_flight, true)) return false;
   }
@@ -107,13 +109,37 @@ Timestamp ResolvedTimestamps::Poll(const KeyRange& range) {
   // The idle timestamp must be older than the replicas' states, so that they show earlier writes.
   const Timestamp idle_ts = PollIdle(now);
   std::optional<Timestamp> lowest;
-  for (const store::LeaseState& replica : store_.ListLeaseStates()) {
-    const store::Region& region = *replica.region;
-    if (region.id == store::kPlacementRegion || !Overlap(region, range)) continue;
-    const Timestamp resolved = PollReplica(replica, idle_ts, now);
-    lowest = std::min(lowest.value_or(resolved), resolved);
+  std::vector<store::LeaseState> to_advance;
+  {
+    State& state = *state_;
+    MutexLock lock(state.mutex);
+    // Active replicas leave before the timestamp rises, because they may have new locks below it.
+    for (const RegionId id : store_.ListActiveSince(&state.cursor)) state.Unpark(id);
+    state.parked_ts = std::max(state.parked_ts, idle_ts);
+    if (state.HasParkedIn(range)) lowest = state.parked_ts;
+    for (auto next = state.unparked.begin(); next != state.unparked.end();) {
+      const RegionId id = *next++;
+      ++state.visits;
+      // GetLeaseState() would hide the replicas of a stopping store, and with them their locks.
+      const std::vector<store::LeaseState> found =
+          store_.ListLeaseStates(RegionId(id.value() - 1), 1);
+      if (found.empty() || found.front().region->id != id) {
+        state.unparked.erase(id);
+      } else if (Overlap(*found.front().region, range)) {
+        const Timestamp resolved = state.PollReplica(found.front(), now, &to_advance);
+        lowest = std::min(lowest.value_or(resolved), resolved);
+      }
+    }
+  }
+  for (const store::LeaseState& replica : to_advance) {
+    Advance({.region = replica.region->id, .epoch = replica.region->epoch}, replica.applied);
   }
   return lowest.value_or(Timestamp());
+}
+
+std::uint64_t ResolvedTimestamps::visits() const {
+  MutexLock lock(state_->mutex);
+  return state_->visits;
 }
 
 Timestamp ResolvedTimestamps::PollIdle(Instant now) {
@@ -135,25 +161,43 @@ Timestamp ResolvedTimestamps::PollIdle(Instant now) {
   return known;
 }
 
-Timestamp ResolvedTimestamps::PollReplica(const store::LeaseState& replica, Timestamp idle_ts,
-                                          Instant now) {
+void ResolvedTimestamps::State::Unpark(RegionId region) {
+  if (region == store::kPlacementRegion) return;
+  unparked.insert(region);
+  const auto found = regions.find(region);
+  if (found == regions.end() || found->second.parked_as == nullptr) return;
+  Resolved& resolved = found->second;
+  resolved.while_idle = parked_ts;
+  parked_by_start.erase(resolved.parked_as->start_key);
+  resolved.parked_as = nullptr;
+}
+
+bool ResolvedTimestamps::State::HasParkedIn(const KeyRange& range) const {
+  const auto next = parked_by_start.upper_bound(range.lower);
+  return (next != parked_by_start.end() && Overlap(*next->second, range)) ||
+         (next != parked_by_start.begin() && Overlap(*std::prev(next)->second, range));
+}
+
+Timestamp ResolvedTimestamps::State::PollReplica(const store::LeaseState& replica, Instant now,
+                                                 std::vector<store::LeaseState>* to_advance) {
   const store::Region& region = *replica.region;
-  Timestamp known;
-  {
-    MutexLock lock(state_->mutex);
-    Resolved& resolved = state_->regions[region.id];
-    if (resolved.version == region.epoch.version) {
-      const bool is_idle = resolved.unlocked_at == replica.applied && replica.has_consistent_data &&
-                           replica.leader != PeerId() && now >= resolved.in_demand_until;
-      if (is_idle) resolved.while_idle = idle_ts;
-      known = std::max(resolved.at, resolved.while_idle);
-      if (is_idle) return known;
+  Resolved& resolved = regions[region.id];
+  const bool is_current = resolved.version == region.epoch.version;
+  const bool is_idle = is_current && resolved.unlocked_at == replica.applied &&
+                       replica.has_consistent_data && replica.leader != PeerId() &&
+                       now >= resolved.in_demand_until;
+  if (is_idle) {
+    resolved.while_idle = parked_ts;
+    if (!resolved.is_in_flight && resolved.at <= parked_ts &&
+        parked_by_start.emplace(region.start_key, replica.region).second) {
+      resolved.parked_as = replica.region;
+      unparked.erase(region.id);
     }
-    if (resolved.is_in_flight || !RefreshIfDue(&resolved.refreshed_at, now)) return known;
+  } else if (!resolved.is_in_flight && RefreshIfDue(&resolved.refreshed_at, now)) {
     resolved.is_in_flight = true;
+    to_advance->push_back(replica);
   }
-  Advance({.region = region.id, .epoch = region.epoch}, replica.applied);
-  return known;
+  return is_current ? std::max(resolved.at, resolved.while_idle) : Timestamp();
 }
 
 void ResolvedTimestamps::Advance(const store::RequestHeader& header, std::optional<Index> applied) {

@@ -1,8 +1,12 @@
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
+#include <string>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/key_range.h"
@@ -33,6 +37,9 @@ namespace rutile::kv {
 // timestamp for the whole store stands in for them. It is only reported: a stale read is served
 // locally only after its own replica has been resolved.
 //
+// Once that timestamp has passed an idle replica's own, the replica is parked: polls do not visit
+// it until the store reports it as active or it gets a stale read.
+//
 // Thread-safe.
 class ResolvedTimestamps {
  public:
@@ -50,6 +57,9 @@ class ResolvedTimestamps {
   // second.
   mvcc::Timestamp Poll(const KeyRange& range);
 
+  // Returns how many visits to replicas all polls have made.
+  std::uint64_t visits() const;
+
   txn::StatusCache& statuses() { return state_->statuses; }
 
  private:
@@ -63,6 +73,7 @@ class ResolvedTimestamps {
     // The applied index before the last advance, if that advance found no locks.
     std::optional<Index> unlocked_at = {};
     Instant in_demand_until = {};  // Until then, a stale read keeps the replica from being idle.
+    std::shared_ptr<const store::Region> parked_as = {};  // Null unless the replica is parked.
   };
   // The outcome of an advance.
   struct Found {
@@ -77,11 +88,24 @@ class ResolvedTimestamps {
     mvcc::Timestamp idle_ts GUARDED_BY(mutex) = {};
     Instant idle_refreshed_at GUARDED_BY(mutex) = {};
     txn::StatusCache statuses = txn::StatusCache();
+
+    // Invariant: as of `cursor`, every replica of a user region is in one of these two.
+    std::set<RegionId> unparked GUARDED_BY(mutex);
+    std::map<std::string, std::shared_ptr<const store::Region>> parked_by_start GUARDED_BY(mutex);
+    std::uint64_t cursor GUARDED_BY(mutex) = 0;  // See store::RegionAccess::ListActiveSince().
+    // The timestamp of all parked replicas. It is a value of `idle_ts` from before `cursor`.
+    mvcc::Timestamp parked_ts GUARDED_BY(mutex) = {};
+    std::uint64_t visits GUARDED_BY(mutex) = 0;
+
+    void Unpark(RegionId region) REQUIRES(mutex);
+    bool HasParkedIn(const KeyRange& range) const REQUIRES(mutex);
+    // Returns the replica's timestamp, and parks it if possible. Appends it to `to_advance` if the
+    // caller must call Advance().
+    mvcc::Timestamp PollReplica(const store::LeaseState& replica, Instant now,
+                                std::vector<store::LeaseState>* to_advance) REQUIRES(mutex);
   };
   // Returns the timestamp that stands in for idle replicas, and starts advancing it.
   mvcc::Timestamp PollIdle(Instant now);
-  mvcc::Timestamp PollReplica(const store::LeaseState& replica, mvcc::Timestamp idle_ts,
-                              Instant now);
   // Gets a fresh timestamp and resolves the region at it. `applied` is the replica's applied index,
   // if the caller knows it. REQUIRES: the caller has set `is_in_flight`.
   void Advance(const store::RequestHeader& header, std::optional<Index> applied);

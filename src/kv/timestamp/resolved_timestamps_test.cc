@@ -243,5 +243,57 @@ TEST_F(StaleReads, CheckTheRegionEpoch) {
   leader_ = leader;
 }
 
+// Polls the store that leads the first of many regions.
+class SafeTsPolls : public testing::TxnStores {
+ protected:
+  SafeTsPolls() { regions_ = 20; }
+
+  // Returns the last reply, and sets `visits_` to its cost.
+  Timestamp Poll(int rounds, const KeyRange& range = {}) {
+    if (!resolved_) {
+      resolved_.emplace(store(leader_), concurrency_, [this](TimestampDone done) { done(Now()); });
+    }
+    Timestamp reply;
+    for (int round = 0; round < rounds; ++round) {
+      const std::uint64_t before = resolved_->visits();
+      reply = resolved_->Poll(range);
+      visits_ = resolved_->visits() - before;
+      world_.RunFor(Seconds(2));
+    }
+    return reply;
+  }
+
+  txn::ConcurrencyManager concurrency_;
+  std::optional<ResolvedTimestamps> resolved_;
+  std::uint64_t visits_ = 0;
+};
+
+TEST_F(SafeTsPolls, VisitOnlyReplicasThatAreActiveOrLocked) {
+  Poll(15);
+  const Timestamp before = Now();
+  EXPECT_GT(Poll(2), before);
+  EXPECT_EQ(visits_, 0U);
+
+  const Timestamp start = Now();
+  Must(Await(&TxnKv::Prewrite, Puts({Key("a")}, "1", start)));
+  EXPECT_EQ(Poll(4), start);
+  EXPECT_EQ(visits_, 1U);
+  EXPECT_GT(Poll(1, {.lower = StartKeyOf(5), .upper = StartKeyOf(6)}), start);
+  EXPECT_EQ(Poll(1, {.lower = StartKeyOf(regions_)}), Timestamp());
+
+  store(leader_).Stop();
+  EXPECT_EQ(resolved_->Poll({}), start);
+}
+
+TEST_F(SafeTsPolls, DoNotRiseOnceAParkedReplicaHasALock) {
+  Poll(15);
+  const Timestamp start = Now();
+  const Timestamp reported = Poll(1);
+  ASSERT_LT(reported, start);
+  Must(Await(&TxnKv::Prewrite, Puts({Key("a")}, "1", start)));
+  world_.RunFor(Milliseconds(100));
+  EXPECT_EQ(Poll(1), reported);
+}
+
 }  // namespace
 }  // namespace rutile::kv
