@@ -14,6 +14,7 @@ rutile_library(node
     bootstrap/run_registry.cc
     cluster_json.cc
     feeds_json.cc
+    health/brief_status.cc
     health/health.cc
     health/health_json.cc
     health/health_monitor.cc
@@ -36,8 +37,9 @@ rutile_test(node
     bootstrap/known_nodes_test.cc
     bootstrap/run_registry_test.cc
     feeds_json_test.cc
+    health/brief_status_test.cc
     health/health_report_test.cc
     health/health_test.cc
     health/region_survey_test.cc
     peer_router_test.cc
-  DEPS base codec env feed node placement store)
+  DEPS base codec env engine_testing feed kv node placement store)

@@ -431,23 +431,30 @@ Status Node::Compact(engine::ColumnFamily family, const engine::Bounds& bounds) 
 }
 
 void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScope scope) {
+  auto respond = [this, scope, health = HealthJson(health_->Evaluate()), done = std::move(done)](
+                     std::vector<store::ReplicaStatus> replicas, ReplicaTotals idle) mutable {
+    done(StatusJson({.identity = options_.identity,
+                     .placement = *placement_,
+                     .disk = store_->disk(),
+                     .damage = store_->damage(),
+                     .replicas = std::move(replicas),
+                     .idle = idle,
+                     .uptime = clock_.Now() - started_,
+                     .engine = engine_->Statistics(),
+                     .gc = gc_->totals(),
+                     .filtered = gc_filter_->dropped(),
+                     .hot = scheduler_->load().HotRegions(),
+                     .scope = scope,
+                     .process = process_status_(),
+                     .health_json = std::move(health),
+                     .feeds_json = FeedsJson(feeds().GetStatistics())}));
+  };
+  if (!scope.ListsAll(store_->CountReplicas())) {
+    return health_->brief_status().Collect(*store_, scope.region, std::move(respond));
+  }
   store_->CollectStatus(
-      [this, scope, health = HealthJson(health_->Evaluate()),
-       done = std::move(done)](std::vector<store::ReplicaStatus> replicas) mutable {
-        done(StatusJson({.identity = options_.identity,
-                         .placement = *placement_,
-                         .disk = store_->disk(),
-                         .damage = store_->damage(),
-                         .replicas = std::move(replicas),
-                         .uptime = clock_.Now() - started_,
-                         .engine = engine_->Statistics(),
-                         .gc = gc_->totals(),
-                         .filtered = gc_filter_->dropped(),
-                         .hot = scheduler_->load().HotRegions(),
-                         .scope = scope,
-                         .process = process_status_(),
-                         .health_json = std::move(health),
-                         .feeds_json = FeedsJson(feeds().GetStatistics())}));
+      [respond = std::move(respond)](std::vector<store::ReplicaStatus> replicas) mutable {
+        respond(std::move(replicas), {});
       });
 }
 

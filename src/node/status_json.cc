@@ -10,6 +10,8 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
+constexpr std::size_t kMaxListedReplicas = 1000;
+
 Json PeerJson(const store::Region& region, const raft::PeerStatus& peer, Index last) {
   const store::Peer* region_peer = region.FindPeer(peer.id);
   return {{"peer", peer.id.value()},
@@ -87,6 +89,10 @@ Json ReplicaJson(const store::ReplicaStatus& replica) {
   return json;
 }
 
+bool IsImpairedOrPoisoned(const store::ReplicaStatus& replica) {
+  return replica.impaired_until || !replica.poisoned.empty();
+}
+
 bool IsLaggingOrMerging(const store::ReplicaStatus& replica) {
   constexpr std::uint64_t kMaxLag = 1000;
   const auto is_lagging = [&](Index index) {
@@ -99,35 +105,60 @@ bool IsLaggingOrMerging(const store::ReplicaStatus& replica) {
 }
 
 void AddReplicas(const StatusInput& input, Json& json) {
-  constexpr std::size_t kMaxListedReplicas = 1000;
-  const bool lists_all = !input.scope.is_brief || input.replicas.size() <= kMaxListedReplicas;
+  const bool lists_all = input.scope.ListsAll(input.replicas.size() + input.idle.replicas);
   // Each category has its own limit, so that one cannot crowd out another.
   std::size_t broken = 0, leaderless = 0, behind = 0;
-  std::size_t unlisted = 0, leads = 0, hibernated_count = 0, bytes = 0;
+  ReplicaTotals unlisted = input.idle;
   Json listed = Json::array();
   for (const store::ReplicaStatus& replica : input.replicas) {
     const RegionId id = replica.region.id;
     if (lists_all || id == input.scope.region || id == store::kPlacementRegion ||
-        ((replica.impaired_until || !replica.poisoned.empty()) && ++broken <= kMaxListedReplicas) ||
+        (IsImpairedOrPoisoned(replica) && ++broken <= kMaxListedReplicas) ||
         (replica.leader.IsZero() && ++leaderless <= kMaxListedReplicas) ||
         (IsLaggingOrMerging(replica) && ++behind <= kMaxListedReplicas)) {
       listed.push_back(ReplicaJson(replica));
       continue;
     }
-    ++unlisted;
-    if (replica.role == raft::Role::kLeader) ++leads;
-    if (replica.hibernated) ++hibernated_count;
-    bytes += replica.resident_bytes;
+    unlisted.Add(ReplicaTotals::Of(replica));
   }
   json["replicas"] = std::move(listed);
-  if (unlisted == 0) return;
-  json["unlisted"] = {{"replicas", unlisted},
-                      {"leads", leads},
-                      {"quiet", hibernated_count},
-                      {"log_bytes_in_memory", bytes}};
+  if (unlisted.replicas == 0) return;
+  json["unlisted"] = {{"replicas", unlisted.replicas},
+                      {"leads", unlisted.leaders},
+                      {"quiet", unlisted.hibernated},
+                      {"log_bytes_in_memory", unlisted.log_bytes}};
 }
 
 }  // namespace
+
+bool StatusScope::ListsAll(std::size_t replicas) const {
+  return !is_brief || (region.IsZero() && replicas <= kMaxListedReplicas);
+}
+
+bool NeedsAttention(const store::ReplicaStatus& replica) {
+  return IsImpairedOrPoisoned(replica) || replica.leader.IsZero() || IsLaggingOrMerging(replica);
+}
+
+ReplicaTotals ReplicaTotals::Of(const store::ReplicaStatus& replica) {
+  return {.replicas = 1,
+          .leaders = replica.role == raft::Role::kLeader ? 1U : 0U,
+          .hibernated = replica.hibernated ? 1U : 0U,
+          .log_bytes = replica.resident_bytes};
+}
+
+void ReplicaTotals::Add(const ReplicaTotals& other) {
+  replicas += other.replicas;
+  leaders += other.leaders;
+  hibernated += other.hibernated;
+  log_bytes += other.log_bytes;
+}
+
+void ReplicaTotals::Subtract(const ReplicaTotals& other) {
+  replicas -= other.replicas;
+  leaders -= other.leaders;
+  hibernated -= other.hibernated;
+  log_bytes -= other.log_bytes;
+}
 
 std::string_view PeerRoleName(store::PeerRole role) {
   switch (role) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -18,9 +19,28 @@ namespace rutile::node {
 
 // Selects the replicas that a status lists. Listing 100,000 replicas takes seconds and 70 MB.
 struct StatusScope {
-  // If set, a node with many replicas lists only those that need attention.
+  // If set, a node lists only the replicas that need attention, provided that it has many or
+  // that `region` is set.
   bool is_brief = false;
   RegionId region = {};  // This region is always listed.
+
+  // Returns whether a node with this many replicas lists all of them.
+  bool ListsAll(std::size_t replicas) const;
+};
+
+// Returns whether a brief status has a reason to list the replica.
+bool NeedsAttention(const store::ReplicaStatus& replica);
+
+// What a brief status reports of the replicas that it does not list.
+struct ReplicaTotals {
+  std::size_t replicas = 0;
+  std::size_t leaders = 0;
+  std::size_t hibernated = 0;
+  std::size_t log_bytes = 0;
+
+  static ReplicaTotals Of(const store::ReplicaStatus& replica);
+  void Add(const ReplicaTotals& other);
+  void Subtract(const ReplicaTotals& other);
 };
 
 // The part of the status that comes from the process around the node. None of it makes the node
@@ -42,6 +62,7 @@ struct StatusInput {
   const store::DiskGuard& disk;
   std::vector<std::string> damage = {};  // See store::Store::damage().
   std::vector<store::ReplicaStatus> replicas = {};
+  ReplicaTotals idle = {};  // The replicas that are not in `replicas`. See BriefStatus.
   Duration uptime = {};
   // The engine's statistics, by name.
   std::vector<std::pair<std::string, std::uint64_t>> engine = {};

@@ -17,6 +17,7 @@
 #include "base/mutex.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "node/health/brief_status.h"
 #include "node/health/health.h"
 #include "node/health/health_report.h"
 #include "node/health/region_survey.h"
@@ -70,6 +71,8 @@ class HealthMonitor {
   // Returns why the node is not ready, or an empty string, as of its last report. This is cheap.
   std::string NotReadyReason() const;
 
+  BriefStatus& brief_status() { return brief_status_; }
+
  private:
   struct Received {
     HealthReport report = {};
@@ -99,6 +102,7 @@ class HealthMonitor {
   const Deps deps_;
   const std::uint64_t process_;
   const Instant started_;
+  BriefStatus brief_status_;
 
   // These are used only on the executor.
   RegionSurvey survey_;
