@@ -132,7 +132,7 @@ void AddReplicas(const StatusInput& input, Json& json) {
 }  // namespace
 
 bool StatusScope::ListsAll(std::size_t replicas) const {
-  return !is_brief || (region.IsZero() && replicas <= kMaxListedReplicas);
+  return !is_brief || replicas <= kMaxListedReplicas;
 }
 
 bool NeedsAttention(const store::ReplicaStatus& replica) {

@@ -19,8 +19,7 @@ namespace rutile::node {
 
 // Selects the replicas that a status lists. Listing 100,000 replicas takes seconds and 70 MB.
 struct StatusScope {
-  // If set, a node lists only the replicas that need attention, provided that it has many or
-  // that `region` is set.
+  // If set, a node with many replicas lists only those that need attention.
   bool is_brief = false;
   RegionId region = {};  // This region is always listed.
 

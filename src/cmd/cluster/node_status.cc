@@ -92,7 +92,7 @@ Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session, 
   Status last(Code::kInvalidArgument, "--endpoint: no address given");
   const std::vector<std::string> endpoints = session.flags().EndpointList();
   const std::vector<Result<std::string>> brief =
-      FetchNodeStatuses(session, endpoints, timeout, {.is_brief = true, .region = scope.region});
+      FetchNodeStatuses(session, endpoints, timeout, {.is_brief = true});
   for (const Result<std::string>& first : brief) {
     if (!first.ok()) {
       last = first.status();
