@@ -231,8 +231,12 @@ std::unique_ptr<store::StateMachine> Node::NewStateMachine(FileSystem& files,
 void Node::OpenServices(const Environment& environment) {
   OpenTimestampedWrites(environment);
   kv::TimestampedWrites* const writes = changes_->timestamped_writes.get();
-  txn_ = std::make_unique<kv::TxnKv>(*store_, environment.requests, options_.txn, Timestamps(),
-                                     writes);
+  kv::TxnLimits txn_limits = options_.txn;
+  txn_limits.locks.has_waits_per_key = [state = placement_state_] {
+    return state->View()->cluster_version >= placement::cluster_version::kWaitsPerKey;
+  };
+  txn_ =
+      std::make_unique<kv::TxnKv>(*store_, environment.requests, txn_limits, Timestamps(), writes);
   raw_ =
       std::make_unique<kv::RawKv>(*store_, placement_->timekeeper().trusted_clock(), options_.raw,
                                   options_.identity.api, writes, &txn_->scheduler());

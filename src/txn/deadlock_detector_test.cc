@@ -98,6 +98,34 @@ TEST(DeadlockDetector, RecordsNoMoreThanMaxWaits) {
   EXPECT_TRUE(detector.Add(Id(3), Wait(2, 1)));
 }
 
+TEST(DeadlockDetector, AHandOverVisitsOnlyWhatTheNewHolderWaitsFor) {
+  DeadlockDetector detector(2000);
+  detector.SetHolders(StoreId(1), "hot", {Timestamp(1)});
+  for (std::uint64_t i = 10; i < 1010; ++i) EXPECT_FALSE(detector.Add(Id(i), Wait(i, 0, "hot")));
+  detector.SetHolders(StoreId(2), "b", {Timestamp(500), Timestamp(600)});
+  EXPECT_FALSE(detector.Add(Id(1, 2), Wait(3, 0, "b")));
+  EXPECT_TRUE(detector.SetHolders(StoreId(1), "hot", {Timestamp(2)}).empty());
+  const auto victims = detector.SetHolders(StoreId(1), "hot", {Timestamp(2), Timestamp(3)});
+  ASSERT_EQ(2u, victims.size());
+  EXPECT_EQ(Id(500), victims[0].id);
+  EXPECT_THAT(victims[0].deadlock.chain, ElementsAre(Wait(3, 500, "b"), Wait(500, 3, "hot")));
+  EXPECT_EQ(Id(600), victims[1].id);
+  EXPECT_LT(detector.edges_visited(), 20u);
+}
+
+TEST(DeadlockDetector, AnUpgraderWaitsOnlyForTheOtherHolders) {
+  DeadlockDetector detector(10);
+  detector.SetHolders(StoreId(1), "k", {Timestamp(1), Timestamp(2), Timestamp(3)});
+  EXPECT_FALSE(detector.Add(Id(1), Wait(1, 0)));
+  EXPECT_FALSE(detector.Add(Id(2), Wait(4, 0)));
+  EXPECT_TRUE(detector.SetHolders(StoreId(1), "k", {Timestamp(1), Timestamp(2)}).empty());
+  EXPECT_TRUE(detector.Add(Id(3), Wait(2, 0)));
+  // The holders are removed with their store.
+  detector.RemoveStore(StoreId(1));
+  EXPECT_FALSE(detector.Add(Id(1), Wait(1, 0)));
+  EXPECT_FALSE(detector.Add(Id(3), Wait(2, 0)));
+}
+
 // The reference is the transitive closure of the wait-for graph, recomputed at each step.
 TEST(DeadlockDetector, FindsExactlyTheRealCycles) {
   SeededRandom random(7);

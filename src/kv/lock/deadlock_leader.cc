@@ -19,7 +19,17 @@ std::vector<DeadlockVerdict> DeadlockDetectorLeader::OnReport(StoreId from,
   ExpireReporters(now);
   if (!Accept(from, report, now)) return verdicts;
   if (report.is_full) detector_.RemoveStore(from);
+  // All outdated edges are removed first, because they could form a false cycle with the new ones.
   for (const WaitId id : report.ended) detector_.Remove({.store = from, .number = id.value()});
+  for (const auto& [id, wait] : report.waits) {
+    detector_.Remove({.store = from, .number = id.value()});
+  }
+  for (const auto& [key, holders] : report.holders) detector_.SetHolders(from, key, {});
+  for (const auto& [key, holders] : report.holders) {
+    for (auto& victim : detector_.SetHolders(from, key, holders)) {
+      verdicts.push_back({.id = WaitId(victim.id.number), .deadlock = std::move(victim.deadlock)});
+    }
+  }
   for (auto at = report.waits.begin(); at != report.waits.end();) {
     const WaitId id = at->first;
     std::vector<txn::WaitFor> waits;

@@ -52,10 +52,68 @@ TEST(DeadlockMessages, RoundTripAndAreRejectedWhenTruncated) {
   EXPECT_FALSE(DecodeDeadlockMessage(bytes + "x").ok());
 }
 
+TEST(DeadlockMessages, HoldersFollowTheFieldsThatEarlierVersionsRead) {
+  DeadlockReport report{.number = 2, .ended = {WaitId(5)}};
+  const std::string earlier = {1, 2, 0, 0, 1, 5};
+  EXPECT_EQ(earlier, Encode(report));
+  report.holders["a"] = {Timestamp(7), Timestamp(8)};
+  report.holders["b"] = {};
+  const std::string bytes = earlier + std::string{1, 'a', 2, 7, 8, 1, 'b', 0};
+  EXPECT_EQ(bytes, Encode(report));
+  EXPECT_EQ(report.holders, std::get<DeadlockReport>(DecodeDeadlockMessage(bytes).value()).holders);
+}
+
+TEST(WaitReporter, AHandOverReportsTheOtherWaitersOnlyToEarlierVersions) {
+  WaitReporter reporter(StoreId(1), 2000, 0);
+  WaitFormat format = WaitFormat::kPerHolder;
+  // The counts are those of the reported waits, ended waits and keys.
+  using Counts = std::vector<std::size_t>;
+  const auto report = [&] {
+    const DeadlockReport sent = reporter.TakeReports(StoreId(2), Term(5), false, format).at(0);
+    return Counts{sent.waits.size(), sent.ended.size(), sent.holders.size()};
+  };
+  for (std::uint64_t i = 1; i <= 500; ++i) {
+    EXPECT_FALSE(reporter.RecordWait(WaitId(i), Wait(i, 0), {Timestamp(900)}));
+  }
+  EXPECT_EQ(report(), (Counts{500, 0, 0}));
+  reporter.SetHolders("k", {});
+  EXPECT_EQ(report(), (Counts{0, 500, 0}));
+  reporter.SetHolders("k", {Timestamp(1), Timestamp(901)});
+  EXPECT_EQ(report(), (Counts{999, 0, 0}));
+
+  format = WaitFormat::kPerKey;
+  EXPECT_EQ(report(), (Counts{500, 0, 1}));
+  reporter.SetHolders("k", {});
+  reporter.RemoveWait(WaitId(1));
+  EXPECT_EQ(report(), (Counts{0, 1, 1}));
+  reporter.SetHolders("k", {Timestamp(1), Timestamp(902)});
+  EXPECT_EQ(report(), (Counts{0, 0, 1}));
+  EXPECT_FALSE(reporter.RecordWait(WaitId(501), Wait(501, 0), {Timestamp(1), Timestamp(902)}));
+  EXPECT_EQ(report(), (Counts{1, 0, 0}));
+  reporter.RemoveWait(WaitId(7));
+  EXPECT_EQ(report(), (Counts{0, 1, 0}));
+  reporter.ReportAgain(WaitId(7));
+  reporter.ReportAgain(WaitId(8));
+  EXPECT_EQ(report(), (Counts{1, 0, 0}));
+}
+
+TEST(WaitReporter, AFullReportReplacesTooManyChanges) {
+  WaitReporter reporter(StoreId(1), 10, 0);
+  reporter.TakeReports(StoreId(2), Term(5), false);
+  for (std::uint64_t i = 1; i <= 20; ++i) {
+    EXPECT_FALSE(reporter.RecordWait(WaitId(i), Wait(i, 0), {Timestamp(900)}));
+    if (i > 1) reporter.RemoveWait(WaitId(i));
+  }
+  const DeadlockReport report = reporter.TakeReports(StoreId(2), Term(5), false).at(0);
+  EXPECT_TRUE(report.is_full);
+  EXPECT_THAT(report.waits, SizeIs(1));
+  EXPECT_THAT(report.holders, SizeIs(1));
+}
+
 TEST(WaitReporter, ReportsChangesAndSendsANewLeaderEverything) {
   WaitReporter reporter(StoreId(1), 10, 100);
-  EXPECT_FALSE(reporter.RecordWait(WaitId(1), {Wait(1, 2)}));
-  EXPECT_FALSE(reporter.RecordWait(WaitId(2), {Wait(3, 4)}));
+  EXPECT_FALSE(reporter.RecordWait(WaitId(1), Wait(1, 0, "a"), {Timestamp(2)}));
+  EXPECT_FALSE(reporter.RecordWait(WaitId(2), Wait(3, 0, "b"), {Timestamp(4)}));
   auto reports = reporter.TakeReports(StoreId(2), Term(5), false);
   ASSERT_THAT(reports, SizeIs(1));
   EXPECT_TRUE(reports[0].is_full);
@@ -64,7 +122,7 @@ TEST(WaitReporter, ReportsChangesAndSendsANewLeaderEverything) {
   EXPECT_THAT(reporter.TakeReports(StoreId(2), Term(5), false), IsEmpty());
 
   reporter.RemoveWait(WaitId(1));
-  EXPECT_FALSE(reporter.RecordWait(WaitId(2), {Wait(3, 4)}));  // The wait is unchanged.
+  reporter.SetHolders("b", {Timestamp(4)});  // The holders are unchanged.
   EXPECT_TRUE(reporter.has_changes());
   reports = reporter.TakeReports(StoreId(2), Term(5), false);
   ASSERT_THAT(reports, SizeIs(1));
@@ -81,8 +139,8 @@ TEST(WaitReporter, ReportsChangesAndSendsANewLeaderEverything) {
 TEST(WaitReporter, DividesManyWaitsIntoSeveralReports) {
   WaitReporter reporter(StoreId(1), 1000, 0);
   for (std::uint64_t i = 1; i <= 100; ++i) {
-    EXPECT_FALSE(
-        reporter.RecordWait(WaitId(i), {Wait(i, 1000, std::string(std::size_t{8} << 10, 'k'))}));
+    EXPECT_FALSE(reporter.RecordWait(WaitId(i), Wait(i, 0, std::string(std::size_t{8} << 10, 'k')),
+                                     {Timestamp(1000)}));
   }
   const auto reports = reporter.TakeReports(StoreId(2), Term(5), false);
   std::size_t waits = 0;
@@ -126,6 +184,17 @@ TEST_F(DeadlockDetectorLeaderTest, TracksEveryHolderOfAWait) {
   EXPECT_FALSE(ClosesCycle());
 }
 
+TEST_F(DeadlockDetectorLeaderTest, AppliesTheHandOversOfAReportTogether) {
+  SendReport(1, {.number = 1,
+                 .is_full = true,
+                 .waits = {{WaitId(1), Wait(1, 0, "a")}, {WaitId(2), Wait(2, 0, "b")}},
+                 .holders = {{"a", {Timestamp(3)}}, {"b", {Timestamp(1)}}}});
+  EXPECT_FALSE(ClosesCycle());
+  EXPECT_EQ(
+      0u, SendReport(1, {.number = 2, .holders = {{"a", {Timestamp(2)}}, {"b", {Timestamp(3)}}}}));
+  EXPECT_TRUE(ClosesCycle());
+}
+
 TEST_F(DeadlockDetectorLeaderTest, FindsCyclesAcrossStores) {
   SendReport(1, {.number = 1, .is_full = true, .waits = {{WaitId(1), Wait(1, 2)}}});
   EXPECT_TRUE(ClosesCycle());
@@ -163,6 +232,7 @@ class Deadlocks : public testing::LockClients {
     regions_ = 3;
     limits_.locks.detector_region = RegionOf(2);
     limits_.locks.default_wait = limits_.locks.max_wait = Seconds(8);
+    limits_.locks.has_waits_per_key = [enabled = has_waits_per_key_] { return *enabled; };
     LockClients::SetUp();
   }
   void Lead(std::uint64_t region, std::size_t i) {
@@ -176,6 +246,8 @@ class Deadlocks : public testing::LockClients {
     return RequestLockOn(*kv_[LeaderOf(region).value()], KeyOf(region) + suffix, start,
                          {.region = region});
   }
+
+  const std::shared_ptr<bool> has_waits_per_key_ = std::make_shared<bool>(true);
 };
 
 TEST_F(Deadlocks, OfTwoTransactionsOnOneStoreAreDetectedImmediately) {
@@ -255,6 +327,32 @@ TEST_F(Deadlocks, AcrossStoresAreDetectedByTheDetectorLeader) {
     EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
     EXPECT_EQ("deadlock of 2", Await(RequestLock(0, key, second), Milliseconds(200)));
     EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
+    world_.RunFor(Seconds(10));
+  }
+}
+
+TEST_F(Deadlocks, AcrossStoresAreDetectedWhenTheHolderChanges) {
+  Lead(0, 0);
+  Lead(1, 1);
+  Lead(2, 2);
+  for (const bool is_per_key : {false, true}) {
+    *has_waits_per_key_ = is_per_key;
+    const std::string key = is_per_key ? "a" : "b";
+    const Timestamp holder = Now(), old = Now(), young = Now(), bystander = Now();
+    EXPECT_EQ("locked, absent", Await(RequestLock(0, key, holder)));
+    EXPECT_EQ("locked, absent", Await(RequestLock(1, key, young)));
+    const PendingResponse old_waits =
+        RequestLockOn(*kv_[0], KeyOf(0) + key, old, {.with_conflict = true});
+    const PendingResponse young_waits = RequestLock(0, key, young);
+    const PendingResponse bystander_waits = RequestLock(0, key, bystander);
+    EXPECT_EQ("waits", Await(RequestLock(1, key, old), Milliseconds(100)));
+    kv_[0]->PessimisticRollback(
+        {.region = RegionOf(0)},
+        {.keys = {KeyOf(0) + key}, .start_ts = holder, .for_update_ts = Now()},
+        [](const TxnReply<txn::Outcome>&) {});
+    EXPECT_EQ("locked, absent", Await(old_waits, Milliseconds(100)));
+    EXPECT_EQ("deadlock of 2", Await(young_waits, Milliseconds(200)));
+    EXPECT_EQ("waits", Await(bystander_waits, Milliseconds(50)));
     world_.RunFor(Seconds(10));
   }
 }

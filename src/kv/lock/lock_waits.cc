@@ -15,13 +15,14 @@ KeyHolders KeyHolders::Of(const mvcc::Lock& lock) {
 
 bool KeyHolders::Has(txn::Timestamp start) const { return std::ranges::count(starts, start) > 0; }
 
-std::vector<WaitId> LockWaits::Add(WaitId id, Wait wait, KeyHolders holders) {
+void LockWaits::Add(WaitId id, Wait wait, KeyHolders holders) {
   const auto [added, is_new] = waits_.emplace(id, std::move(wait));
   RUTILE_CHECK(is_new, "wait " + ToString(id) + " is already queued");
   const std::string& key = added->second.key;
   Queue& queue = queues_[key];
   queue.waiters.emplace(added->second.start, id);
-  return queue.holders == holders ? std::vector<WaitId>{id} : SetHolders(key, std::move(holders));
+  queue.holders = std::move(holders);
+  added->second.earlier_changes = queue.changes;
 }
 
 bool LockWaits::Remove(WaitId id) {
@@ -44,17 +45,25 @@ KeyHolders LockWaits::HoldersOf(const std::string& key) const {
   return queue == queues_.end() ? KeyHolders() : queue->second.holders;
 }
 
-std::vector<WaitId> LockWaits::SetHolders(const std::string& key, KeyHolders holders) {
-  std::vector<WaitId> waiting;
+void LockWaits::SetHolders(const std::string& key, KeyHolders holders, Instant now) {
   const auto queue = queues_.find(key);
-  if (queue == queues_.end() || queue->second.holders == holders) return waiting;
+  if (queue == queues_.end() || queue->second.holders == holders) return;
   queue->second.holders = std::move(holders);
-  waiting.reserve(queue->second.waiters.size());
-  for (const auto& [start, id] : queue->second.waiters) waiting.push_back(id);
-  return waiting;
+  ++queue->second.changes;
+  queue->second.changed_at = now;
 }
 
-std::optional<WaitId> LockWaits::NextOf(const Queue& queue) {
+std::optional<Instant> LockWaits::HoldersChangedAt(WaitId id) const {
+  const Wait& wait = waits_.at(id);
+  const Queue& queue = queues_.at(wait.key);
+  if (queue.changes == wait.earlier_changes) return std::nullopt;
+  return queue.changed_at;
+}
+
+std::optional<WaitId> LockWaits::Next(const std::string& key) const {
+  const auto found = queues_.find(key);
+  if (found == queues_.end()) return std::nullopt;
+  const Queue& queue = found->second;
   const std::vector<txn::Timestamp>& holders = queue.holders.starts;
   if (holders.empty() || queue.holders.is_open) return queue.waiters.begin()->second;
   if (holders.size() > 1) return std::nullopt;
@@ -62,14 +71,6 @@ std::optional<WaitId> LockWaits::NextOf(const Queue& queue) {
   const auto own = queue.waiters.lower_bound({holders.front(), WaitId()});
   if (own == queue.waiters.end() || own->first != holders.front()) return std::nullopt;
   return own->second;
-}
-
-std::optional<WaitId> LockWaits::TakeNext(const std::string& key) {
-  const auto queue = queues_.find(key);
-  if (queue == queues_.end()) return std::nullopt;
-  const std::optional<WaitId> next = NextOf(queue->second);
-  if (next) Remove(*next);
-  return next;
 }
 
 }  // namespace rutile::kv

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/strong_id.h"
+#include "base/time.h"
 #include "txn/actions/outcome.h"
 
 namespace rutile::kv {
@@ -39,12 +40,12 @@ class LockWaits {
  public:
   struct Wait {
     std::string key = {};
-    txn::Timestamp start = {};  // The start_ts of the waiting transaction.
+    txn::Timestamp start = {};          // The start_ts of the waiting transaction.
+    std::uint64_t earlier_changes = 0;  // Add() sets it to the `changes` of the queue.
   };
 
-  // Adds a waiter, whose id must not be queued yet. Returns the waiters whose holders have changed:
-  // the new one, or all waiters of the key if `holders` differs from what was known.
-  std::vector<WaitId> Add(WaitId id, Wait wait, KeyHolders holders);
+  // Adds a waiter, whose id must not be queued yet. `holders` replaces what was known of the key.
+  void Add(WaitId id, Wait wait, KeyHolders holders);
   // Returns false if `id` is not waiting.
   bool Remove(WaitId id);
   // Returns null if `id` is not waiting.
@@ -52,20 +53,24 @@ class LockWaits {
 
   bool HasWaiters(const std::string& key) const { return queues_.contains(key); }
   KeyHolders HoldersOf(const std::string& key) const;
-  // Returns all waiters of the key if its holders have changed, and none otherwise.
-  std::vector<WaitId> SetHolders(const std::string& key, KeyHolders holders);
-  // Removes and returns the waiter to wake next, or nullopt if the holders block all waiters.
-  std::optional<WaitId> TakeNext(const std::string& key);
+  // It does nothing if the key has no waiters.
+  void SetHolders(const std::string& key, KeyHolders holders, Instant now);
+  // Returns when SetHolders() last changed the holders during a wait, which must be queued.
+  std::optional<Instant> HoldersChangedAt(WaitId id) const;
+  // Returns the waiter to wake next, or nullopt if the holders block all waiters.
+  std::optional<WaitId> Next(const std::string& key) const;
 
   std::size_t size() const { return waits_.size(); }
 
  private:
   struct Queue {
     KeyHolders holders = {};
+    // How often SetHolders() has changed the holders, and when it last did.
+    std::uint64_t changes = 0;
+    Instant changed_at = {};
     // It is never empty, and ordered by start_ts and then by arrival.
     std::set<std::pair<txn::Timestamp, WaitId>> waiters = {};
   };
-  static std::optional<WaitId> NextOf(const Queue& queue);
 
   std::map<WaitId, Wait> waits_;
   std::map<std::string, Queue> queues_;

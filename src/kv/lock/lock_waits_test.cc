@@ -1,13 +1,10 @@
 #include "kv/lock/lock_waits.h"
 
-#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 namespace rutile::kv {
 namespace {
 
-using ::testing::ElementsAre;
-using ::testing::IsEmpty;
 using txn::Timestamp;
 
 KeyHolders Exclusive(std::uint64_t start) { return {.starts = {Timestamp(start)}}; }
@@ -15,26 +12,43 @@ KeyHolders Shared(std::uint64_t one, std::uint64_t other, bool is_open) {
   return {.starts = {Timestamp(one), Timestamp(other)}, .is_open = is_open};
 }
 
+std::optional<WaitId> TakeNextWaiter(LockWaits& waits, const std::string& key) {
+  const std::optional<WaitId> next = waits.Next(key);
+  if (next) waits.Remove(*next);
+  return next;
+}
+
+TEST(LockWaits, AWaiterSeesOnlyTheHandOversDuringItsWait) {
+  LockWaits waits;
+  const Instant now = Instant() + Seconds(1);
+  waits.Add(WaitId(1), {.key = "a", .start = Timestamp(30)}, Exclusive(9));
+  waits.SetHolders("a", Exclusive(10), now);
+  waits.Add(WaitId(2), {.key = "a", .start = Timestamp(31)}, Exclusive(10));
+  waits.SetHolders("a", Exclusive(10), now + Seconds(1));
+  EXPECT_TRUE(waits.HoldersChangedAt(WaitId(1)) == now);
+  EXPECT_FALSE(waits.HoldersChangedAt(WaitId(2)));
+}
+
 TEST(LockWaits, WaitersAreOrderedByStartTsThenByArrival) {
   LockWaits waits;
   waits.Add(WaitId(1), {.key = "a", .start = Timestamp(30)}, Exclusive(9));
   waits.Add(WaitId(2), {.key = "a", .start = Timestamp(20)}, Exclusive(9));
   waits.Add(WaitId(3), {.key = "a", .start = Timestamp(20)}, Exclusive(9));
-  waits.SetHolders("a", {});
-  EXPECT_EQ(WaitId(2), waits.TakeNext("a"));
-  EXPECT_EQ(WaitId(3), waits.TakeNext("a"));
-  EXPECT_EQ(WaitId(1), waits.TakeNext("a"));
-  EXPECT_EQ(std::nullopt, waits.TakeNext("a"));
+  waits.SetHolders("a", {}, Instant());
+  EXPECT_EQ(WaitId(2), TakeNextWaiter(waits, "a"));
+  EXPECT_EQ(WaitId(3), TakeNextWaiter(waits, "a"));
+  EXPECT_EQ(WaitId(1), TakeNextWaiter(waits, "a"));
+  EXPECT_EQ(std::nullopt, TakeNextWaiter(waits, "a"));
   EXPECT_EQ(0u, waits.size());
 }
 
 TEST(LockWaits, NoWaiterIsWokenWhileTheKeyIsHeld) {
   LockWaits waits;
   waits.Add(WaitId(1), {.key = "a", .start = Timestamp(30)}, Exclusive(9));
-  EXPECT_EQ(std::nullopt, waits.TakeNext("a"));
-  waits.SetHolders("a", {});
-  EXPECT_THAT(waits.SetHolders("a", Exclusive(8)), ElementsAre(WaitId(1)));
-  EXPECT_EQ(std::nullopt, waits.TakeNext("a"));
+  EXPECT_EQ(std::nullopt, TakeNextWaiter(waits, "a"));
+  waits.SetHolders("a", {}, Instant());
+  waits.SetHolders("a", Exclusive(8), Instant());
+  EXPECT_EQ(std::nullopt, TakeNextWaiter(waits, "a"));
   EXPECT_EQ(Exclusive(8), waits.HoldersOf("a"));
 }
 
@@ -42,11 +56,8 @@ TEST(LockWaits, NoWaiterIsWokenWhileTheKeyIsHeld) {
 TEST(LockWaits, AllWaitForTheHolderThatTheNewestWaiterSaw) {
   LockWaits waits;
   waits.Add(WaitId(1), {.key = "a", .start = Timestamp(30)}, Exclusive(9));
-  EXPECT_THAT(waits.Add(WaitId(2), {.key = "a", .start = Timestamp(31)}, Exclusive(9)),
-              ElementsAre(WaitId(2)));
-  EXPECT_THAT(waits.Add(WaitId(3), {.key = "a", .start = Timestamp(32)}, Exclusive(10)),
-              ElementsAre(WaitId(1), WaitId(2), WaitId(3)));
-  EXPECT_THAT(waits.SetHolders("a", Exclusive(10)), IsEmpty());
+  waits.Add(WaitId(2), {.key = "a", .start = Timestamp(31)}, Exclusive(10));
+  EXPECT_EQ(Exclusive(10), waits.HoldersOf("a"));
 }
 
 TEST(LockWaits, ARemovedWaiterIsNotWoken) {
@@ -58,18 +69,18 @@ TEST(LockWaits, ARemovedWaiterIsNotWoken) {
   EXPECT_EQ(nullptr, waits.Find(WaitId(1)));
   EXPECT_FALSE(waits.HasWaiters("a"));
   EXPECT_TRUE(waits.HasWaiters("b"));
-  EXPECT_THAT(waits.SetHolders("a", Exclusive(5)), IsEmpty());
-  EXPECT_EQ(std::nullopt, waits.TakeNext("a"));
+  waits.SetHolders("a", Exclusive(5), Instant());
+  EXPECT_EQ(std::nullopt, TakeNextWaiter(waits, "a"));
 }
 
 TEST(LockWaits, AnOpenSharedLockWakesTheNextWaiter) {
   LockWaits waits;
   waits.Add(WaitId(1), {.key = "a", .start = Timestamp(30)}, Exclusive(9));
   waits.Add(WaitId(2), {.key = "a", .start = Timestamp(31)}, Exclusive(9));
-  waits.SetHolders("a", Shared(10, 11, true));
-  EXPECT_EQ(WaitId(1), waits.TakeNext("a"));
-  waits.SetHolders("a", Shared(10, 11, false));
-  EXPECT_EQ(std::nullopt, waits.TakeNext("a"));
+  waits.SetHolders("a", Shared(10, 11, true), Instant());
+  EXPECT_EQ(WaitId(1), TakeNextWaiter(waits, "a"));
+  waits.SetHolders("a", Shared(10, 11, false), Instant());
+  EXPECT_EQ(std::nullopt, TakeNextWaiter(waits, "a"));
   EXPECT_TRUE(waits.HoldersOf("a").Has(Timestamp(11)));
   EXPECT_FALSE(waits.HoldersOf("a").Has(Timestamp(12)));
 }
@@ -78,12 +89,12 @@ TEST(LockWaits, TheLastSharedHolderIsWokenToUpgrade) {
   LockWaits waits;
   waits.Add(WaitId(1), {.key = "a", .start = Timestamp(5)}, Shared(9, 10, false));
   waits.Add(WaitId(2), {.key = "a", .start = Timestamp(9)}, Shared(9, 10, false));
-  EXPECT_EQ(std::nullopt, waits.TakeNext("a"));
-  waits.SetHolders("a", Exclusive(10));
-  EXPECT_EQ(std::nullopt, waits.TakeNext("a"));
-  waits.SetHolders("a", Exclusive(9));
-  EXPECT_EQ(WaitId(2), waits.TakeNext("a"));
-  EXPECT_EQ(std::nullopt, waits.TakeNext("a"));
+  EXPECT_EQ(std::nullopt, TakeNextWaiter(waits, "a"));
+  waits.SetHolders("a", Exclusive(10), Instant());
+  EXPECT_EQ(std::nullopt, TakeNextWaiter(waits, "a"));
+  waits.SetHolders("a", Exclusive(9), Instant());
+  EXPECT_EQ(WaitId(2), TakeNextWaiter(waits, "a"));
+  EXPECT_EQ(std::nullopt, TakeNextWaiter(waits, "a"));
 }
 
 }  // namespace

@@ -56,7 +56,7 @@ txn::PessimisticLockOutcome RetryAfterWait(const txn::PessimisticLockRequest& re
 
 PessimisticLocks::PessimisticLocks(store::RegionAccess& store, TxnScheduler& scheduler,
                                    txn::ConcurrencyManager& concurrency, Executor& executor,
-                                   Options options)
+                                   const Options& options)
     : store_(store),
       scheduler_(scheduler),
       concurrency_(concurrency),
@@ -152,7 +152,7 @@ void PessimisticLocks::EnqueueIfBlocked(const PendingPtr& pending, const LeaderS
                                         Attempt* attempt) {
   const txn::KeyIsLocked* locked = BlockingLock(attempt->result.outcome);
   if (locked == nullptr || pending->request.wait_ms < 0) return;
-  KeyHolders holders = HoldersOf(*locked, &pending->request.lock);
+  const KeyHolders holders = HoldersOf(*locked, &pending->request.lock);
   bool needs_timer = false;
   std::vector<Victim> victims;
   {
@@ -166,10 +166,9 @@ void PessimisticLocks::EnqueueIfBlocked(const PendingPtr& pending, const LeaderS
     pending->blocker = KeyHolders::Of(locked->lock).starts.front();
     needs_timer = !std::exchange(pending->has_timer, true);
     waiters_.emplace(pending->id, pending);
-    RecordWaits(
-        waits_.Add(pending->id, {.key = locked->key, .start = pending->request.lock.start_ts},
-                   std::move(holders)),
-        &victims);
+    waits_.Add(pending->id, {.key = locked->key, .start = pending->request.lock.start_ts}, holders);
+    RecordHolders(locked->key, holders, &victims);
+    if (!pending->request.is_first_lock) RecordWait(pending->id, holders, &victims);
   }
   FailVictimsAndReport(std::move(victims));
   if (needs_timer) {
@@ -210,18 +209,17 @@ void PessimisticLocks::WakeNext(const std::string& key) {
   Resume(std::move(woken), key);
 }
 
-PessimisticLocks::PendingPtr PessimisticLocks::RemoveWaiter(WaitId id) {
-  return waits_.Remove(id) ? EndWait(id) : nullptr;
-}
-
 PessimisticLocks::PendingPtr PessimisticLocks::TakeNext(const std::string& key) {
-  const std::optional<WaitId> next = waits_.TakeNext(key);
-  return next ? EndWait(*next) : nullptr;
+  const std::optional<WaitId> next = waits_.Next(key);
+  return next ? RemoveWaiter(*next) : nullptr;
 }
 
-PessimisticLocks::PendingPtr PessimisticLocks::EndWait(WaitId id) {
+PessimisticLocks::PendingPtr PessimisticLocks::RemoveWaiter(WaitId id) {
+  if (waits_.Find(id) == nullptr) return nullptr;
   reporter_.RemoveWait(id);
   PendingPtr pending = std::move(waiters_.extract(id).mapped());
+  if (const auto changed_at = waits_.HoldersChangedAt(id)) pending->holder_changed_at = changed_at;
+  waits_.Remove(id);
   wait_time_.Observe(store_.clock().Now() - pending->queued_at);
   return pending;
 }
@@ -258,10 +256,8 @@ void PessimisticLocks::NotifyWaiters(const std::vector<LockChange>& lock_changes
     std::vector<Victim> victims;
     {
       MutexLock lock(mutex_);
-      const std::vector<WaitId> affected = waits_.SetHolders(lock_change.key, lock_change.holders);
-      const Instant now = store_.clock().Now();
-      for (const WaitId id : affected) waiters_.at(id)->holder_changed_at = now;
-      RecordWaits(affected, &victims);
+      waits_.SetHolders(lock_change.key, lock_change.holders, store_.clock().Now());
+      RecordHolders(lock_change.key, lock_change.holders, &victims);
       woken = TakeNext(lock_change.key);
     }
     FailVictimsAndReport(std::move(victims));
@@ -298,37 +294,27 @@ void PessimisticLocks::OnRegionChanged(RegionId region) {
 
 // --- Deadlocks.
 
-void PessimisticLocks::RecordWaits(const std::vector<WaitId>& ids, std::vector<Victim>* victims) {
-  for (const WaitId id : ids) {
-    std::optional<txn::Deadlock> deadlock = RecordWait(id);
-    if (deadlock)
-      victims->push_back({.pending = RemoveWaiter(id), .deadlock = *std::move(deadlock)});
+void PessimisticLocks::RecordHolders(const std::string& key, const KeyHolders& holders,
+                                     std::vector<Victim>* victims) {
+  for (DeadlockVerdict& verdict : reporter_.SetHolders(key, holders.starts)) {
+    victims->push_back(
+        {.pending = RemoveWaiter(verdict.id), .deadlock = std::move(verdict.deadlock)});
   }
 }
 
-std::optional<txn::Deadlock> PessimisticLocks::RecordWait(WaitId id) {
-  if (waiters_.at(id)->request.is_first_lock) return std::nullopt;
-  const std::vector<txn::WaitFor> waits = WaitsOf(id);
-  if (!waits.empty()) return reporter_.RecordWait(id, waits);
-  // The key is unlocked, or another request of the same transaction holds it, so the wait will be
-  // short.
-  reporter_.RemoveWait(id);
-  return std::nullopt;
+void PessimisticLocks::RecordWait(WaitId id, const KeyHolders& holders,
+                                  std::vector<Victim>* victims) {
+  if (auto deadlock = reporter_.RecordWait(id, EdgeOf(id), holders.starts)) {
+    victims->push_back({.pending = RemoveWaiter(id), .deadlock = *std::move(deadlock)});
+  }
 }
 
-std::vector<txn::WaitFor> PessimisticLocks::WaitsOf(WaitId id) const {
+txn::WaitFor PessimisticLocks::EdgeOf(WaitId id) const {
   const LockWaits::Wait& wait = *waits_.Find(id);
-  const std::uint64_t key_hash = util::Fingerprint64(wait.key.data(), wait.key.size());
-  std::vector<txn::WaitFor> waits;
-  for (const txn::Timestamp holder : waits_.HoldersOf(wait.key).starts) {
-    if (holder == wait.start) continue;
-    waits.push_back({.waiter = wait.start,
-                     .holder = holder,
-                     .key = wait.key,
-                     .key_hash = key_hash,
-                     .tag = waiters_.at(id)->request.tag});
-  }
-  return waits;
+  return {.waiter = wait.start,
+          .key = wait.key,
+          .key_hash = util::Fingerprint64(wait.key.data(), wait.key.size()),
+          .tag = waiters_.at(id)->request.tag};
 }
 
 void PessimisticLocks::FailVictimsAndReport(std::vector<Victim> victims) {
@@ -369,10 +355,12 @@ void PessimisticLocks::Report(bool full) {
   };
   const auto leader_peer = std::ranges::find_if(lease_state->region->peers, is_leader_peer);
   if (leader_peer == lease_state->region->peers.end()) return;
+  const bool is_per_key = !options_.has_waits_per_key || options_.has_waits_per_key();
   std::vector<DeadlockReport> reports;
   {
     MutexLock lock(mutex_);
-    reports = reporter_.TakeReports(leader_peer->store, lease_state->term, full);
+    reports = reporter_.TakeReports(leader_peer->store, lease_state->term, full,
+                                    is_per_key ? WaitFormat::kPerKey : WaitFormat::kPerHolder);
   }
   for (const DeadlockReport& report : reports) {
     if (leader_peer->store == store_.id()) {
@@ -421,13 +409,15 @@ void PessimisticLocks::OnVerdicts(std::vector<DeadlockVerdict> verdicts) {
       const txn::Deadlock& reported = verdict.deadlock;
       if (wait == nullptr || wait->key != reported.key ||
           !waits_.HoldersOf(reported.key).Has(reported.holder)) {
+        // The leader has dropped the wait, and would miss its next cycle.
+        reporter_.ReportAgain(verdict.id);
         continue;
       }
       victims.push_back(
           {.pending = RemoveWaiter(verdict.id), .deadlock = std::move(verdict.deadlock)});
     }
   }
-  if (!victims.empty()) FailVictimsAndReport(std::move(victims));
+  if (!verdicts.empty()) FailVictimsAndReport(std::move(victims));
 }
 
 PessimisticLocks::LeaderState PessimisticLocks::LeaderStateOf(RegionId region) const {
@@ -458,7 +448,8 @@ std::vector<PessimisticLocks::WaitInfo> PessimisticLocks::Waits() const {
   MutexLock lock(mutex_);
   waits.reserve(waiters_.size());
   for (const auto& [id, pending] : waiters_) {
-    for (txn::WaitFor& wait : WaitsOf(id)) {
+    const txn::WaitFor edge = EdgeOf(id);
+    for (txn::WaitFor& wait : EdgesToHolders(edge, waits_.HoldersOf(edge.key).starts)) {
       waits.push_back({.wait = std::move(wait), .waited = now - pending->since});
     }
   }

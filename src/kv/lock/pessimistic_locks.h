@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -75,6 +76,8 @@ class PessimisticLocks final : public store::StoreWatcher {
     // The time between full reports to that leader.
     Duration report_interval = Seconds(1);
     DeadlockDetectorLeader::Options detector = {};
+    // Returns whether every store reads WaitFormat::kPerKey. If it is empty, they all do.
+    std::function<bool()> has_waits_per_key = {};
   };
   using Reply = std::variant<txn::PessimisticLockOutcome, store::RegionError, Status>;
   using Done = UniqueFunction<void(Reply)>;
@@ -82,7 +85,8 @@ class PessimisticLocks final : public store::StoreWatcher {
   // The requirements are those of TxnScheduler. The scheduler and the concurrency manager outlive
   // the object.
   PessimisticLocks(store::RegionAccess& store, TxnScheduler& scheduler,
-                   txn::ConcurrencyManager& concurrency, Executor& executor, Options options);
+                   txn::ConcurrencyManager& concurrency, Executor& executor,
+                   const Options& options);
 
   // Locks the request's keys, which must already be validated. `done` runs exactly once.
   void Lock(const store::RequestHeader& header, LockRequest request, Done done);
@@ -141,7 +145,7 @@ class PessimisticLocks final : public store::StoreWatcher {
     Instant queued_at = {};         // When its last wait began. Guarded by the mutex.
     // The transaction whose lock the request last waited for.
     txn::Timestamp blocker = {};
-    // When the lock last changed hands during a wait. The mutex guards it while the request waits.
+    // When the lock last changed hands during a wait. It is updated when a wait ends.
     std::optional<Instant> holder_changed_at = {};
   };
   using PendingPtr = std::shared_ptr<Pending>;
@@ -169,8 +173,6 @@ class PessimisticLocks final : public store::StoreWatcher {
   // These dequeue a waiter and return it, or null if there is none.
   PendingPtr RemoveWaiter(WaitId id) REQUIRES(mutex_);
   PendingPtr TakeNext(const std::string& key) REQUIRES(mutex_);
-  // Ends the wait of a request that has been removed from `waits_`.
-  PendingPtr EndWait(WaitId id) REQUIRES(mutex_);
   // Retries a dequeued request on the executor. It does nothing for null.
   void Resume(PendingPtr pending, std::string woken_for);
   // --- Deadlocks.
@@ -180,12 +182,14 @@ class PessimisticLocks final : public store::StoreWatcher {
     PendingPtr pending = {};
     txn::Deadlock deadlock = {};
   };
-  // Passes the current holders of these waits to the reporter. A request that closes a cycle is
-  // dequeued and added to `victims`.
-  void RecordWaits(const std::vector<WaitId>& ids, std::vector<Victim>* victims) REQUIRES(mutex_);
-  std::optional<txn::Deadlock> RecordWait(WaitId id) REQUIRES(mutex_);
-  // Returns the edges of the wait-for graph for one request, one for each holder of its key.
-  std::vector<txn::WaitFor> WaitsOf(WaitId id) const REQUIRES(mutex_);
+  // These pass the holders of a key, and a new wait for it, to the reporter. A request that closes
+  // a cycle is dequeued and added to `victims`.
+  void RecordHolders(const std::string& key, const KeyHolders& holders,
+                     std::vector<Victim>* victims) REQUIRES(mutex_);
+  void RecordWait(WaitId id, const KeyHolders& holders, std::vector<Victim>* victims)
+      REQUIRES(mutex_);
+  // Returns the edge from a waiting request to its key.
+  txn::WaitFor EdgeOf(WaitId id) const REQUIRES(mutex_);
   // Fails the victims with their deadlock errors, and schedules a report of the changed waits.
   void FailVictimsAndReport(std::vector<Victim> victims);
   void OnVerdicts(std::vector<DeadlockVerdict> verdicts);

@@ -35,6 +35,8 @@ inline constexpr std::uint64_t kLargeEntries = 7;
 inline constexpr std::uint64_t kRawColumnFamilies = 7;
 // The same version adds schedule limits, store limits and store weights.
 inline constexpr std::uint64_t kPdSettings = 7;
+// The same version reports the holders of a lock to the deadlock detector once per key.
+inline constexpr std::uint64_t kWaitsPerKey = 7;
 inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version
