@@ -121,15 +121,12 @@ class RawRangeScanner {
   RawRangeScanner(std::vector<RawRange> ranges, std::uint64_t limit, const RawScanMode& mode)
       : ranges_(std::move(ranges)), limit_(limit), mode_(mode) {}
 
-  // Calls `visit(key, value)` for each pair. Returns nullopt if it needs another time slice. If the
-  // first slice is not enough, the scan restarts, so the caller must discard what was visited.
+  // Calls `visit(key, value)` for each pair. Returns nullopt if it needs another time slice.
   template <class Visit>
   std::optional<RawReply<Done>> ScanSome(const store::ReadView& view, Visit visit) {
     std::optional<RawReply<Done>> result = ScanRanges(view, visit);
-    if (!result && view.time_slice->is_first()) {
-      iterator_ = nullptr;
-      next_ = 0;
-    }
+    // Later slices need an iterator with other read options.
+    if (view.time_slice->is_first()) iterator_ = nullptr;
     return result;
   }
   // Makes the pair that is being visited the last of its range.
@@ -138,7 +135,7 @@ class RawRangeScanner {
  private:
   template <class Visit>
   std::optional<RawReply<Done>> ScanRanges(const store::ReadView& view, Visit& visit) {
-    for (; next_ < ranges_.size(); ++next_, iterator_ = nullptr) {
+    for (; next_ < ranges_.size(); ++next_, iterator_ = nullptr, last_key_.clear()) {
       if (view.time_slice->IsExhausted()) return std::nullopt;
       if (iterator_ == nullptr) {
         std::optional<engine::Bounds> bounds =
@@ -160,13 +157,19 @@ class RawRangeScanner {
   }
 
   void OpenRange(const store::ReadView& view, engine::Bounds bounds) {
-    remaining_ = limit_;
+    if (last_key_.empty()) {
+      remaining_ = limit_;
+      if (remaining_ > 0) view.time_slice->CountLookup(0);
+    } else if (mode_.reverse) {
+      bounds.upper = last_key_;
+    } else {
+      bounds.lower = last_key_ + '\0';
+    }
     bounds.max_skipped = view.time_slice->max_skipped();
     bounds.is_bulk = !view.time_slice->is_first();
     iterator_ = view.snapshot.NewIterator(kFamily, std::move(bounds));
     if (remaining_ == 0) return;
     mode_.reverse ? iterator_->SeekBefore({}) : iterator_->Seek({});
-    view.time_slice->CountLookup(0);
   }
 
   // Visits the current entry and advances the iterator, unless the limit has been reached.
@@ -175,6 +178,7 @@ class RawRangeScanner {
     const std::string_view engine_key = iterator_->key();
     const std::string_view stored = iterator_->value();
     view.time_slice->CountRecord(engine_key.size() + stored.size());
+    if (view.time_slice->is_first()) last_key_ = engine_key;
     if (!mode_.is_encoded && stored.size() > mvcc::kShortValueMaxBytes &&
         mode_.cf == RawCf::kDefault) {
       RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, IsTxnValue(view, engine_key, stored));
@@ -203,6 +207,9 @@ class RawRangeScanner {
   std::size_t next_ = 0;                        // The index of the current range.
   std::uint64_t remaining_ = 0;                 // Pairs that the current range may still return.
   std::unique_ptr<engine::Iterator> iterator_;  // Null until the current range is opened.
+  // The last engine key of the current range that the first time slice has examined, if any. It is
+  // a copy, because an iterator that has skipped too many tombstones loses its position.
+  std::string last_key_;
   codec::MemcomparableDecoder decoder_;
 };
 
@@ -550,10 +557,7 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
           batch.is_full = batch.deletions.size() >= max_keys_ || batch.bytes >= kMaxBytes;
           if (batch.is_full) scanner.EndRange();
         });
-    if (!result) {
-      if (view.time_slice->is_first()) batch = {};
-      return std::nullopt;
-    }
+    if (!result) return std::nullopt;
     if (auto error = ErrorOf<Batch>(*std::move(result))) return error;
     return std::move(batch);
   }
@@ -650,15 +654,11 @@ void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> range
   Read<Done>(header, std::move(finish),
              [scanner = RawRangeScanner(EncodeForStorage(std::move(ranges)), options.limit, mode),
               key_only = options.key_only, &pairs](const store::ReadView& view) mutable {
-               std::optional<RawReply<Done>> result =
-                   scanner.ScanSome(view, [&](std::string_view key, std::string_view value) {
-                     if (key_only) value = {};
-                     pairs.Add(key, value);
-                     if (view.time_slice->is_first()) return;  // These pairs do not outlast it.
-                     view.time_slice->CountResponseBytes(kPairBytes + key.size() + value.size());
-                   });
-               if (!result && view.time_slice->is_first()) pairs.Clear();
-               return result;
+               return scanner.ScanSome(view, [&](std::string_view key, std::string_view value) {
+                 if (key_only) value = {};
+                 pairs.Add(key, value);
+                 view.time_slice->CountResponseBytes(kPairBytes + key.size() + value.size());
+               });
              });
 }
 
@@ -712,10 +712,7 @@ void RawKv::Checksum(const store::RequestHeader& header, std::vector<RawRange> r
               ++sum.pairs;
               sum.bytes += key.size() + value.size();
             });
-        if (!result) {
-          if (view.time_slice->is_first()) sum = {};
-          return std::nullopt;
-        }
+        if (!result) return std::nullopt;
         if (auto error = ErrorOf<RawChecksum>(*std::move(result))) return error;
         return sum;
       });

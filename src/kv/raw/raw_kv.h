@@ -76,7 +76,7 @@ class RawPairSink {
   virtual ~RawPairSink() = default;
   // The views are valid only during the call.
   virtual void Add(std::string_view key, std::string_view value) = 0;
-  // Discards all pairs so far, because the scan has failed or starts again.
+  // Discards all pairs so far, because the scan has failed.
   virtual void Clear() = 0;
 };
 

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -130,7 +131,35 @@ TEST_F(FewLongReads, AnOversizedResponseFailsPermanently) {
               SizeIs(kKeys));
 }
 
-TEST_F(FewLongReads, PairsThatARestartedScanDiscardsDoNotCount) {
+TEST_F(LongReadsTest, AQueuedScanIsChargedForItsFirstTimeSlice) {
+  const auto all = Scan({{"", ""}}, {.limit = 1000});
+  // The seek leaves room for two pairs.
+  EXPECT_EQ(store(leader_).long_reads().response_bytes(),
+            2 * (sizeof(kv::KeyValue) + Key(0).size() + 100));
+  EXPECT_THAT(std::get<PairList>(Await(all)), SizeIs(kKeys));
+}
+
+TEST_F(LongReadsTest, AScanVisitsEachPairOnce) {
+  class CountingSink final : public kv::RawPairSink {
+   public:
+    explicit CountingSink(std::size_t* visits) : visits_(visits) {}
+    void Add(std::string_view, std::string_view) override { ++*visits_; }
+    void Clear() override {}
+
+   private:
+    std::size_t* visits_;
+  };
+  for (const bool reverse : {false, true}) {
+    std::size_t visits = 0;
+    const auto pending = std::make_shared<PendingReply<kv::Done>>();
+    raw().Scan(Header(), {{"", ""}, {"", ""}}, {.limit = 1000, .reverse = reverse},
+               std::make_unique<CountingSink>(&visits), Into(pending));
+    EXPECT_EQ("none", ErrorOf(Await(pending)));
+    EXPECT_EQ(visits, 2 * kKeys);
+  }
+}
+
+TEST_F(FewLongReads, ThePairsOfTheFirstTimeSliceCountOnce) {
   MustPut(Key(0), std::string(3500, 'v'));
   EXPECT_EQ("none", ErrorOf(Await(Scan({{"", ""}}, {.limit = 10}))));
 }
