@@ -17,9 +17,13 @@ std::string VersionOfLockKey(std::string_view lock_key, Timestamp timestamp) {
   std::string key;
   key.reserve(lock_key.size() + engine::kVersionBytes);
   key.append(lock_key);
-  // The timestamp is inverted so that newer versions sort first.
-  codec::PutBigEndian64(&key, ~timestamp.value());
+  AppendVersion(&key, timestamp);
   return key;
+}
+
+void AppendVersion(std::string* lock_key, Timestamp timestamp) {
+  // The timestamp is inverted so that newer versions sort first.
+  codec::PutBigEndian64(lock_key, ~timestamp.value());
 }
 
 std::string EndOfVersions(std::string_view lock_key) {

@@ -20,6 +20,8 @@ std::string LockKey(std::string_view user_key);
 std::string VersionKey(std::string_view user_key, Timestamp timestamp);
 // Like VersionKey(), but takes the result of LockKey().
 std::string VersionOfLockKey(std::string_view lock_key, Timestamp timestamp);
+// Turns the result of LockKey() into a VersionKey() in place.
+void AppendVersion(std::string* lock_key, Timestamp timestamp);
 // Returns the exclusive upper bound of all versions of a key, given the result of LockKey().
 std::string EndOfVersions(std::string_view lock_key);
 

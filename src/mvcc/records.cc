@@ -183,6 +183,10 @@ std::string EncodeWrite(const Write& write) {
 
 bool IsPutOfLongValue(std::string_view write) { return EndOfPutHeader(write) == write.size(); }
 
+Timestamp StartTsOfPut(std::string_view write) {
+  return Timestamp(codec::Reader(write.substr(1)).Varint());
+}
+
 std::optional<std::string_view> ShortValueOf(std::string_view write) {
   const std::size_t at = EndOfPutHeader(write);
   if (at + 1 >= write.size() || write[at] != kShortValue) return std::nullopt;

@@ -21,5 +21,7 @@ Result<Write> DecodeWrite(std::string_view bytes);
 std::optional<std::string_view> ShortValueOf(std::string_view write);
 // Returns whether the record is a plain put whose value is in the default CF.
 bool IsPutOfLongValue(std::string_view write);
+// Returns the start_ts of a record. REQUIRES: IsPutOfLongValue(write).
+Timestamp StartTsOfPut(std::string_view write);
 
 }  // namespace rutile::mvcc

@@ -36,6 +36,27 @@ Scanner::Scanner(const engine::Snapshot& snapshot, Options options, Direction di
 }
 
 Result<std::optional<Scanner::Item>> Scanner::Next() {
+  Result<std::optional<Item>> item = FindNextItem();
+  if (item.ok() && item.value()) position_ = Position::kAfterKey;
+  return item;
+}
+
+Scanner::Options Scanner::Remainder() const {
+  Options rest = options_;
+  if (position_ == Position::kStart) return rest;
+  const bool includes_key = position_ == Position::kAtKey;
+  const std::string key = position_ == Position::kAfterPlainKey ? LockKey(plain_key_) : lock_key_;
+  rest.sample_offset = includes_key ? to_skip_at_key_ : to_skip_;
+  rest.within = BoundsOf(options_);
+  if (direction_ == Direction::kForward) {
+    rest.within.lower = std::max(rest.within.lower, includes_key ? key : EndOfVersions(key));
+  } else {
+    rest.within.upper = std::min(rest.within.upper, includes_key ? EndOfVersions(key) : key);
+  }
+  return rest;
+}
+
+Result<std::optional<Scanner::Item>> Scanner::FindNextItem() {
   while (true) {
     if (key_budget_ == 0) {
       has_paused_ = true;
@@ -43,6 +64,8 @@ Result<std::optional<Scanner::Item>> Scanner::Next() {
     }
     --key_budget_;
     RUTILE_RETURN_IF_ERROR(LoadNextKey());
+    position_ = Position::kAtKey;
+    to_skip_at_key_ = to_skip_;
     const std::string_view lock_key = lock_key_;
     if (lock_key.empty()) return std::optional<Item>();
     RUTILE_ASSIGN_OR_RETURN(std::optional<Lock> lock, ConsumeLock(lock_key));
@@ -80,7 +103,8 @@ Result<std::optional<Scanner::Item>> Scanner::Next() {
   }
 }
 
-Scanner::PlainScanResult Scanner::ScanPlainPairs(std::size_t max_pairs, PairSink& sink) {
+Scanner::PlainScanResult Scanner::ScanPlainPairs(std::size_t max_pairs, PairSink& sink,
+                                                 std::optional<std::size_t> max_bytes) {
   if (direction_ != Direction::kForward || (!locks_->Valid() && !locks_->status().ok())) return {};
   const bool has_lock = locks_->Valid();
   const std::string_view locked = has_lock ? locks_->key() : std::string_view();
@@ -99,8 +123,14 @@ Scanner::PlainScanResult Scanner::ScanPlainPairs(std::size_t max_pairs, PairSink
     }
     if (scanned.pairs == max_pairs || parts->timestamp > options_.view.at) break;
     if (has_lock && locked <= parts->lock_key) break;
-    const std::optional<std::string_view> value = ShortValueOf(writes_->value());
-    if (!value && !(options_.key_only && IsPutOfLongValue(writes_->value()))) break;
+    if (max_bytes && scanned.bytes >= *max_bytes) break;
+    const std::string_view write = writes_->value();
+    std::optional<std::string_view> value = ShortValueOf(write);
+    if (!value && !IsPutOfLongValue(write)) break;
+    if (!value && !options_.key_only) {
+      if (max_bytes) value = values_.Peek(parts->lock_key, StartTsOfPut(write));
+      if (!value) break;
+    }
     const std::string_view returned = options_.key_only ? std::string_view() : *value;
     sink.Consume(key, returned, parts->timestamp);
     ++scanned.pairs;
@@ -108,6 +138,10 @@ Scanner::PlainScanResult Scanner::ScanPlainPairs(std::size_t max_pairs, PairSink
     scanned.last_key = key;
     last_commit_ts = parts->timestamp;
     NextRecord();
+  }
+  if (scanned.pairs > 0) {
+    plain_key_ = scanned.last_key;
+    position_ = Position::kAfterPlainKey;
   }
   return scanned;
 }
@@ -178,9 +212,11 @@ Result<std::string> Scanner::ValueOf(std::string_view lock_key,
 }
 
 bool Scanner::IsSampled() {
-  if (has_sampled_ && ++skipped_ < options_.sample_step) return false;
-  has_sampled_ = true;
-  skipped_ = 0;
+  if (to_skip_ > 0) {
+    --to_skip_;
+    return false;
+  }
+  if (options_.sample_step > 1) to_skip_ = options_.sample_step - 1;
   return true;
 }
 

@@ -41,7 +41,8 @@ class Scanner {
     // Returns only the first pair and every `sample_step`-th after it. Locks are always returned
     // and do not count. Zero and one both mean every pair.
     std::uint32_t sample_step = 0;
-    engine::Bounds within = {};  // Further limits the scan, in engine keys.
+    engine::Bounds within = {};       // Further limits the scan, in engine keys.
+    std::uint32_t sample_offset = 0;  // Sampling skips this many pairs before the first.
   };
   struct Pair {
     std::string key = {};
@@ -66,7 +67,13 @@ class Scanner {
   // keys whose newest record is a visible put with a short value, or with any value if `key_only`.
   // It stops before any other key, which is left to Next(). It ignores the key budget and
   // `sample_step`.
-  PlainScanResult ScanPlainPairs(std::size_t max_pairs, PairSink& sink);
+  //
+  // With `max_bytes`, it also passes long values, and stops once the pairs have reached that size.
+  PlainScanResult ScanPlainPairs(std::size_t max_pairs, PairSink& sink,
+                                 std::optional<std::size_t> max_bytes = std::nullopt);
+  // Returns the options for a scanner that continues this scan on the same snapshot. It may be
+  // called after an error, but not after the end.
+  Options Remainder() const;
   // Limits how many more keys Next() examines. When the budget is used up, Next() returns nullopt
   // and has_paused() is true. The scan resumes when a new budget is set. The default is unlimited.
   void SetKeyBudget(std::size_t keys) {
@@ -106,12 +113,21 @@ class Scanner {
   }
 
  private:
+  // Where Remainder() begins.
+  enum class Position : std::uint8_t {
+    kStart,
+    kAtKey,          // lock_key_ has yielded no item, possibly because an iterator has failed.
+    kAfterKey,       // The item of lock_key_ was returned.
+    kAfterPlainKey,  // The pair of plain_key_ was passed to a sink.
+  };
+
   // Returns the key's newest visible put or delete. REQUIRES: writes() is on the key's first record
   // in scan direction, or the key has no write records.
   virtual Result<std::optional<Version>> FindVersion(std::string_view lock_key) = 0;
   // Moves writes() past the key's remaining records, to the next key in scan direction.
   virtual void SkipVersions(std::string_view lock_key) = 0;
 
+  Result<std::optional<Item>> FindNextItem();
   // Sets lock_key_ to the next key that has a lock or a write record, or clears it at the end.
   Status LoadNextKey();
   // If the key has a lock, moves past it and returns it.
@@ -136,8 +152,10 @@ class Scanner {
   std::string lock_key_ = {};  // The current key, as LockKey() encodes it.
   // ScanPlainPairs() decodes into these in turn, so it keeps the previous key without a copy.
   std::array<codec::MemcomparableDecoder, 2> user_keys_ = {};
-  std::uint32_t skipped_ = 0;  // Pairs skipped since the last sampled one.
-  bool has_sampled_ = false;
+  std::string plain_key_ = {};  // The last user key that ScanPlainPairs() has passed on.
+  Position position_ = Position::kStart;
+  std::uint32_t to_skip_ = options_.sample_offset;  // Pairs before the next sampled one.
+  std::uint32_t to_skip_at_key_ = 0;  // The value of to_skip_ before lock_key_ was examined.
   std::size_t key_budget_ = SIZE_MAX;
   bool has_paused_ = false;
   bool met_newer_data_ = false;

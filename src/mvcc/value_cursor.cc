@@ -15,17 +15,25 @@ Status MissingValue(Timestamp start_ts) {
 }
 
 Result<std::string> ValueCursor::Load(std::string_view lock_key, Timestamp start_ts) {
-  target_ = VersionOfLockKey(lock_key, start_ts);
   if (!std::exchange(has_loaded_, true)) {
-    RUTILE_ASSIGN_OR_RETURN(std::optional<std::string> value,
-                            snapshot_.Get(ColumnFamily::kDefault, target_));
+    RUTILE_ASSIGN_OR_RETURN(
+        std::optional<std::string> value,
+        snapshot_.Get(ColumnFamily::kDefault, VersionOfLockKey(lock_key, start_ts)));
     if (!value) return MissingValue(start_ts);
     return *std::move(value);
   }
-  MoveToTarget();
+  if (const auto value = Peek(lock_key, start_ts)) return std::string(*value);
   if (!values_->Valid()) RUTILE_RETURN_IF_ERROR(values_->status());
-  if (!values_->Valid() || values_->key() != target_) return MissingValue(start_ts);
-  return std::string(values_->value());
+  return MissingValue(start_ts);
+}
+
+std::optional<std::string_view> ValueCursor::Peek(std::string_view lock_key, Timestamp start_ts) {
+  if (!has_loaded_) return std::nullopt;
+  target_ = lock_key;
+  AppendVersion(&target_, start_ts);
+  MoveToTarget();
+  if (!values_->Valid() || values_->key() != target_) return std::nullopt;
+  return values_->value();
 }
 
 void ValueCursor::MoveToTarget() {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -31,6 +32,9 @@ class ValueCursor {
   // Returns the value that the transaction `start_ts` put, or kCorruption if it is missing.
   // `lock_key` is from LockKey(). REQUIRES: it follows the previous key in scan direction.
   Result<std::string> Load(std::string_view lock_key, Timestamp start_ts);
+  // Like Load(), but without a copy: the result is valid until the next call. Returns nullopt for
+  // the first value and for any failure, and the caller then passes the same key to Load().
+  std::optional<std::string_view> Peek(std::string_view lock_key, Timestamp start_ts);
 
  private:
   // Moves the iterator to target_, or to where it would be.

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "api/tikv/batch_responses.h"
+#include "api/tikv/pair_sinks.h"
 #include "base/exceptions.h"
 #include "proto/tikvpb.pb.h"
 
@@ -60,6 +61,10 @@ void RecordCommand(CallRecorder& recorder, Duration time, const std::string& enc
   RecordCommand(recorder, time, response);
 }
 
+void RecordCommand(CallRecorder& recorder, Duration time, const ScanResponseEncoder& response) {
+  RecordCommand(recorder, time, response.rest());
+}
+
 // Returns the initial estimate for the size of a read's response. Returns 0 for other commands,
 // whose responses are small.
 std::size_t EstimateResponseBytes(const BatchCommandsRequest::Request& request) {
@@ -85,6 +90,11 @@ std::size_t EstimateResponseBytes(const BatchCommandsRequest::Request& request) 
 template <int kCommand>
 std::string* AddEncodedPayload(CommandResponse* response) {
   return response->GetReflection()->MutableUnknownFields(response)->AddLengthDelimited(kCommand);
+}
+
+std::shared_ptr<ScanResponseEncoder> AddEncodedScan(CommandResponse* response) {
+  return std::make_shared<ScanResponseEncoder>(
+      AddEncodedPayload<CommandResponse::kScanFieldNumber>(response));
 }
 
 // Returns a name such as "/tikvpb.Tikv/BatchCommands/GC". An undeclared command has its number.
@@ -222,7 +232,7 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
     // An exception destroys the pending response, which notifies the client.
     static_cast<void>(CatchExceptions("starting a command of BatchCommands", [&] {
       PendingResponse pending(responses_, std::move(destination), charge);
-      auto* response = std::invoke(member, pending.response());
+      auto response = std::invoke(member, pending.response());
       const std::shared_ptr<RequestTrace> trace =
           deps_.slow == nullptr ? nullptr : deps_.slow->Begin();
       const RequestTrace::Scope scope(trace);
@@ -435,8 +445,7 @@ bool BatchStream::DispatchTxn(const Request& command, Destination& destination,
     case Request::kGet: return call(&Service::Get, command.get(), &CommandResponse::mutable_get);
     case Request::kBatchGet:
       return call(&Service::BatchGet, command.batchget(), &CommandResponse::mutable_batchget);
-    case Request::kScan:
-      return call(&Service::Scan, command.scan(), &CommandResponse::mutable_scan);
+    case Request::kScan: return call(&Service::EncodedScan, command.scan(), &AddEncodedScan);
     case Request::kPrewrite:
       return call(&Service::Prewrite, command.prewrite(), &CommandResponse::mutable_prewrite);
     case Request::kCommit:

@@ -186,7 +186,7 @@ TEST_F(BatchTest, RequestedHealthFeedbackIsAlsoAttachedToTheMessage) {
 
 TEST_F(BatchTest, AScanRespondsWithEachPairOnceOrWithOnlyAnError) {
   Serve();
-  // These pairs exceed one time slice, after which the scan starts again.
+  // These pairs exceed one time slice.
   PutAll("zpairs", 5, 400'000);
   Command misrouted = Scan("zpairs", 5);
   misrouted.mutable_rawscan()->mutable_context()->set_region_id(999);

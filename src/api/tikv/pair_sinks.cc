@@ -57,4 +57,16 @@ void EncodingPairSink::Add(std::string_view key, std::string_view value) {
   WriteBytesField<kvrpcpb::KvPair::kValueFieldNumber>(value, out);
 }
 
+void ScanResponseEncoder::Consume(std::string_view key, std::string_view value,
+                                  mvcc::Timestamp /*commit_ts*/) {
+  static_assert(int{kvrpcpb::ScanResponse::kPairsFieldNumber} ==
+                int{kvrpcpb::RawScanResponse::kKvsFieldNumber});
+  pairs_.Add(key, value);
+}
+
+void ScanResponseEncoder::Finish() {
+  if (rest_.has_region_error() || rest_.has_error()) pairs_.Clear();
+  rest_.AppendToString(encoded_);
+}
+
 }  // namespace rutile::rpc

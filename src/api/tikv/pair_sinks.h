@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "kv/raw/raw_kv.h"
+#include "mvcc/scanner.h"
 #include "proto/kvrpcpb.pb.h"
 
 namespace rutile::rpc {
@@ -37,6 +38,27 @@ class EncodingPairSink final : public kv::RawPairSink {
 
  private:
   std::string& encoded_;
+};
+
+// Builds a serialized ScanResponse. The leading pairs are encoded as they are read. Errors, and all
+// items from the first lock on, are collected in a message, which Finish() appends.
+//
+// Not thread-safe.
+class ScanResponseEncoder final : public mvcc::PairSink {
+ public:
+  // `encoded` must be empty, and exist until Finish() has returned.
+  explicit ScanResponseEncoder(std::string* encoded) : encoded_(encoded), pairs_(encoded) {}
+
+  void Consume(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) override;
+  const kvrpcpb::ScanResponse& rest() const { return rest_; }
+  kvrpcpb::ScanResponse* mutable_rest() { return &rest_; }
+  // Completes the response. If the scan has failed, the leading pairs are discarded.
+  void Finish();
+
+ private:
+  std::string* const encoded_;
+  EncodingPairSink pairs_;
+  kvrpcpb::ScanResponse rest_;
 };
 
 }  // namespace rutile::rpc

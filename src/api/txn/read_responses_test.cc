@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "api/testing/txn_testing.h"
+#include "api/tikv/pair_sinks.h"
 
 namespace rutile::rpc {
 namespace {
@@ -50,6 +51,26 @@ TEST_F(ReadResponsesTest, ALaterLockIsAConflictUnlessItIsResolved) {
   }
   get.mutable_context()->add_resolved_locks(start);
   EXPECT_EQ(Call(&TxnService::Get, get).value(), "of " + Key("a"));
+}
+
+TEST_F(ReadResponsesTest, AnEncodedScanHasTheBytesOfTheMessage) {
+  for (const char* name : {"a", "b", "d"}) Put(name);
+  Lock({Key("c")}, Now());
+  for (const auto level : {kvrpcpb::SI, kvrpcpb::RC, kvrpcpb::RCCheckTS}) {
+    kvrpcpb::ScanRequest request;
+    request.mutable_context()->set_region_id(store::kFirstUserRegion.value());
+    request.mutable_context()->set_isolation_level(level);
+    request.set_version(Now());
+    request.set_start_key(Key("a"));
+    request.set_end_key(Key("z"));
+    request.set_limit(10);
+    std::string encoded;
+    std::promise<void> finished;
+    service_->EncodedScan(request, std::make_shared<ScanResponseEncoder>(&encoded),
+                          [&finished] { finished.set_value(); });
+    finished.get_future().wait();
+    EXPECT_EQ(encoded, Call(&TxnService::Scan, request).SerializeAsString()) << level;
+  }
 }
 
 TEST_F(ReadResponsesTest, ANewerVersionFailsOnlyItsPairOfABatchGet) {

@@ -8,6 +8,7 @@
 
 #include "api/common/convert.h"
 #include "api/common/exec_details.h"
+#include "api/tikv/pair_sinks.h"
 #include "api/txn/read_responses.h"
 #include "api/txn/txn_errors.h"
 #include "api/txn/txn_requests.h"
@@ -231,6 +232,20 @@ void TxnService::BatchGet(const kvrpcpb::BatchGetRequest& request,
 
 void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response,
                       Finished done) {
+  ScanInto(request, nullptr, response, std::move(done));
+}
+
+void TxnService::EncodedScan(const kvrpcpb::ScanRequest& request,
+                             const std::shared_ptr<ScanResponseEncoder>& response, Finished done) {
+  ScanInto(request, response.get(), response->mutable_rest(),
+           [response, done = std::move(done)]() mutable {
+             response->Finish();
+             done();
+           });
+}
+
+void TxnService::ScanInto(const kvrpcpb::ScanRequest& request, mvcc::PairSink* sink,
+                          kvrpcpb::ScanResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<mvcc::View> view = ToView(request.context(), request.version(), false);
   if (RejectIfFailed(view, response, done)) return;
@@ -241,7 +256,8 @@ void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse
              .limit = request.limit(),
              .key_only = request.key_only(),
              .reverse = request.reverse(),
-             .sample_step = request.sample_step()},
+             .sample_step = request.sample_step(),
+             .sink = sink},
             std::move(view).value(),
             TxnCallback<kv::TxnKv::Items>(response, std::move(done), respond));
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <utility>
 
 #include "api/common/request_validation.h"
@@ -10,6 +11,8 @@
 #include "rpc/dispatch/methods.h"
 
 namespace rutile::rpc {
+
+class ScanResponseEncoder;
 
 // Serves the transactional calls of TiKV's protocol by translating them to kv::TxnKv.
 //
@@ -29,6 +32,9 @@ class TxnService {
   void Get(const kvrpcpb::GetRequest&, kvrpcpb::GetResponse*, Finished done);
   void BatchGet(const kvrpcpb::BatchGetRequest&, kvrpcpb::BatchGetResponse*, Finished done);
   void Scan(const kvrpcpb::ScanRequest&, kvrpcpb::ScanResponse*, Finished done);
+  // Like Scan(), but cheaper, because `response` serializes the pairs as they are read.
+  void EncodedScan(const kvrpcpb::ScanRequest&,
+                   const std::shared_ptr<ScanResponseEncoder>& response, Finished done);
   void Prewrite(const kvrpcpb::PrewriteRequest&, kvrpcpb::PrewriteResponse*, Finished done);
   void Commit(const kvrpcpb::CommitRequest&, kvrpcpb::CommitResponse*, Finished done);
   void Cleanup(const kvrpcpb::CleanupRequest&, kvrpcpb::CleanupResponse*, Finished done);
@@ -73,6 +79,9 @@ class TxnService {
                    Finished done);
 
  private:
+  // `sink` may be null; see kv::TxnScan.
+  void ScanInto(const kvrpcpb::ScanRequest& request, mvcc::PairSink* sink,
+                kvrpcpb::ScanResponse* response, Finished done);
   // Returns a callback that completes the call. It converts errors itself. It passes a value to
   // `fill`, and then adds the execution details of the current RequestTrace.
   template <class T, class Response, class Fill = IgnoreValue>

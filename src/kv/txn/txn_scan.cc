@@ -16,6 +16,9 @@ namespace {
 
 using Locks = txn::ConcurrencyManager::Locks;
 
+// A scan checks its time slice after this many bytes of plain pairs.
+constexpr std::size_t kPlainRunBytes = std::size_t{16} << 10;
+
 // Returns an error if a reverse scan from `upper` does not start in the region, because the keys
 // just below it belong to another. An empty `upper` means the region's end.
 std::optional<store::RegionError> UpperOutside(const store::Region& region,
@@ -26,20 +29,6 @@ std::optional<store::RegionError> UpperOutside(const store::Region& region,
     return std::nullopt;
   }
   return store::KeyNotInRegionError(region, upper);
-}
-
-std::unique_ptr<mvcc::Scanner> NewScanner(const store::ReadView& data, const TxnScan& scan,
-                                          const mvcc::View& view) {
-  mvcc::Scanner::Options options = {.lower = scan.reverse ? scan.end : scan.start,
-                                    .upper = scan.reverse ? scan.start : scan.end,
-                                    .view = view,
-                                    .key_only = scan.key_only,
-                                    .sample_step = scan.sample_step,
-                                    .within = store::BoundsOf(data)};
-  if (scan.reverse) {
-    return std::make_unique<mvcc::BackwardScanner>(data.snapshot, std::move(options));
-  }
-  return std::make_unique<mvcc::ForwardScanner>(data.snapshot, std::move(options));
 }
 
 const std::string& KeyOf(const mvcc::Scanner::Item& item) {
@@ -74,7 +63,51 @@ std::size_t ItemBytes(const mvcc::Scanner::Item& item) {
   return locked == nullptr ? bytes : bytes + HeapBytesOf(locked->lock);
 }
 
+void CountItemBytes(std::size_t bytes, store::TimeSlice& time_slice) {
+  time_slice.CountRecord(bytes);
+  time_slice.CountResponseBytes(sizeof(mvcc::Scanner::Item) + bytes);
+}
+
 }  // namespace
+
+// Charges the items of one time slice, and passes each to the scan's sink or to its reply.
+class TxnScanner::Collector final : public mvcc::PairSink {
+ public:
+  Collector(TxnScanner& scanner, const Locks& locks, store::TimeSlice& time_slice)
+      : scan_(scanner.scan_), items_(scanner.items_), locks_(locks), time_slice_(time_slice) {}
+
+  void Consume(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) override {
+    CountItemBytes(key.size() + value.size(), time_slice_);
+    if (TrySink(key, value, commit_ts)) return;
+    items_.emplace_back(mvcc::Scanner::Pair{
+        .key = std::string(key), .value = std::string(value), .commit_ts = commit_ts});
+  }
+
+  void Add(mvcc::Scanner::Item&& item) {
+    CountItem(item, time_slice_);
+    const auto* pair = std::get_if<mvcc::Scanner::Pair>(&item);
+    if (pair != nullptr && TrySink(pair->key, pair->value, pair->commit_ts)) return;
+    items_.push_back(std::move(item));
+  }
+
+ private:
+  bool TrySink(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) {
+    if (scan_.sink == nullptr || !items_.empty() || HasReachedMemoryLock(key)) return false;
+    scan_.sink->Consume(key, value, commit_ts);
+    --scan_.limit;
+    return true;
+  }
+
+  bool HasReachedMemoryLock(std::string_view key) const {
+    if (locks_.empty()) return false;
+    return scan_.reverse ? key <= locks_.rbegin()->first : key >= locks_.begin()->first;
+  }
+
+  TxnScan& scan_;
+  TxnItems& items_;
+  const Locks& locks_;
+  store::TimeSlice& time_slice_;
+};
 
 std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& data,
                                                        const mvcc::View& view, const Locks& locks) {
@@ -82,13 +115,13 @@ std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& da
       scan_.reverse ? UpperOutside(data.region, scan_.start) : KeyOutside(data.region, scan_.start);
   if (error) return *std::move(error);
   SampleTxnKey(data, scan_.start);
-  if (scanner_ == nullptr) scanner_ = NewScanner(data, scan_, view);
-  const Result<bool> is_complete = FillItems(view, *data.time_slice);
+  if (scanner_ == nullptr) OpenScanner(data, view);
+  const Result<bool> is_complete = FillItems(view, locks, *data.time_slice);
   if (!is_complete.ok()) return is_complete.status();
   if (!is_complete.value()) {
     if (data.time_slice->is_first()) {
+      remainder_ = std::make_unique<mvcc::Scanner::Options>(scanner_->Remainder());
       scanner_ = nullptr;
-      items_.clear();
     }
     return std::nullopt;
   }
@@ -96,21 +129,43 @@ std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& da
   return WithLocks(data.region, scan_, std::move(items_), locks);
 }
 
-Result<bool> TxnScanner::FillItems(const mvcc::View& view, store::TimeSlice& time_slice) {
+void TxnScanner::OpenScanner(const store::ReadView& data, const mvcc::View& view) {
+  mvcc::Scanner::Options options = {.lower = scan_.reverse ? scan_.end : scan_.start,
+                                    .upper = scan_.reverse ? scan_.start : scan_.end,
+                                    .view = view,
+                                    .key_only = scan_.key_only,
+                                    .sample_step = scan_.sample_step,
+                                    .within = store::BoundsOf(data)};
+  if (remainder_ != nullptr) {
+    options.within.lower = remainder_->within.lower;
+    options.within.upper = remainder_->within.upper;
+    options.sample_offset = remainder_->sample_offset;
+  }
+  if (scan_.reverse) {
+    scanner_ = std::make_unique<mvcc::BackwardScanner>(data.snapshot, std::move(options));
+  } else {
+    scanner_ = std::make_unique<mvcc::ForwardScanner>(data.snapshot, std::move(options));
+  }
+}
+
+Result<bool> TxnScanner::FillItems(const mvcc::View& view, const Locks& locks,
+                                   store::TimeSlice& time_slice) {
+  Collector collector(*this, locks, time_slice);
   scanner_->SetKeyBudget(time_slice.records_left());
   while (items_.size() < scan_.limit) {
     if (time_slice.IsExhausted()) return false;
+    if (scan_.sample_step <= 1) {
+      const std::size_t max_pairs =
+          std::min(scan_.limit - items_.size(), time_slice.records_left());
+      if (scanner_->ScanPlainPairs(max_pairs, collector, kPlainRunBytes).pairs > 0) continue;
+    }
     Result<std::optional<mvcc::Scanner::Item>> next = scanner_->Next();
     if (!next.ok() && store::TimeSlice::HasSkippedTooMany(next.status())) return false;
     if (!next.ok()) return next.status();
     if (!next.value()) return !scanner_->has_paused();
-    items_.push_back(*std::move(next).value());
-    if (time_slice.is_first()) {
-      time_slice.CountRecord(ItemBytes(items_.back()));  // These items do not outlast the slice.
-    } else {
-      CountItem(items_.back(), time_slice);
-    }
-    if (view.must_be_latest && !std::holds_alternative<mvcc::Scanner::Pair>(items_.back())) break;
+    const bool is_pair = std::holds_alternative<mvcc::Scanner::Pair>(*next.value());
+    collector.Add(*std::move(next).value());
+    if (view.must_be_latest && !is_pair) break;
   }
   return true;
 }
@@ -123,9 +178,7 @@ std::size_t HeapBytesOf(const mvcc::Lock& lock) {
 }
 
 void CountItem(const mvcc::Scanner::Item& item, store::TimeSlice& time_slice) {
-  const std::size_t bytes = ItemBytes(item);
-  time_slice.CountRecord(bytes);
-  time_slice.CountResponseBytes(sizeof(item) + bytes);
+  CountItemBytes(ItemBytes(item), time_slice);
 }
 
 std::vector<mvcc::KeyIsLocked> MergeLocks(const store::Region& region,

@@ -27,11 +27,17 @@ class TxnScanner {
                                              const txn::ConcurrencyManager::Locks& locks);
 
  private:
-  // Appends items until the time slice ends. Returns whether the scan is complete.
-  Result<bool> FillItems(const mvcc::View& view, store::TimeSlice& time_slice);
+  class Collector;
 
-  TxnScan scan_;
-  std::unique_ptr<mvcc::Scanner> scanner_;  // Null if the scan has to start from the beginning.
+  void OpenScanner(const store::ReadView& data, const mvcc::View& view);
+  // Collects items until the time slice ends. Returns whether the scan is complete.
+  Result<bool> FillItems(const mvcc::View& view, const txn::ConcurrencyManager::Locks& locks,
+                         store::TimeSlice& time_slice);
+
+  TxnScan scan_;  // Its limit is reduced by the pairs that its sink has received.
+  // The first time slice has a scanner of its own, because its iterators have other read options.
+  std::unique_ptr<mvcc::Scanner> scanner_;
+  std::unique_ptr<mvcc::Scanner::Options> remainder_;  // What the first time slice has left.
   TxnItems items_;
 };
 

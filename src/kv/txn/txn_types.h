@@ -33,6 +33,10 @@ struct TxnScan {
   bool key_only = false;
   bool reverse = false;
   std::uint32_t sample_step = 0;  // See mvcc::Scanner::Options.
+  // If this is set, it receives the pairs before the first lock or newer record, and the reply has
+  // only the items after them. The caller must discard these pairs if the scan fails, and keep the
+  // sink alive until the reply.
+  mvcc::PairSink* sink = nullptr;
 };
 
 // The pairs that a read found and the locks or newer records that it met instead.
