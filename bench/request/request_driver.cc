@@ -1,4 +1,4 @@
-// Runs raw gets, scans and puts through a whole cluster, for bench/count-instructions.
+// Runs raw and transactional requests through a whole cluster, for bench/count-instructions.
 //
 // Each workload makes one call to CountedSection(), and prints its name and number of operations.
 //
@@ -34,6 +34,7 @@
 #include "env/testing/temporary_directory.h"
 #include "node/node.h"
 #include "proto/tikvpb.pb.h"
+#include "rpc/dispatch/response_errors.h"
 #include "store/store.h"
 
 namespace rutile::bench {
@@ -260,11 +261,35 @@ class CountedCluster {
       }
       Run({command}, /*is_counted=*/false);
     }
+    MoveToSsts({engine::ColumnFamily::kDefault});
+  }
+
+  // Like Load(), but commits the first `keys` keys in transactions.
+  void LoadTransactions(std::size_t keys) {
+    // The formats of MVCC records depend on the cluster version.
+    const auto is_newest = [this] {
+      return leader_->placement().View()->cluster_version == placement::cluster_version::kNewest;
+    };
+    RUTILE_CHECK(world_.RunUntil(is_newest, kSetupTimeout));
+    leader_->placement().timestamp_relay().GetBatch(
+        1, [this](const Result<placement::Timestamp>& timestamp) {
+          CheckOk(timestamp.status());
+          last_ts_ = timestamp.value().Compose();
+        });
+    RUTILE_CHECK(world_.RunUntil([this] { return last_ts_ != 0; }, kSetupTimeout));
+    for (std::size_t first = 0; first < keys; first += kScanKeys) {
+      Run(Transaction(kvrpcpb::Put, first, kScanKeys), /*is_counted=*/false);
+    }
+    MoveToSsts({engine::ColumnFamily::kDefault, engine::ColumnFamily::kLock,
+                engine::ColumnFamily::kWrite});
+  }
+
+  void MoveToSsts(std::initializer_list<engine::ColumnFamily> families) {
     world_.RunFor(Milliseconds(200));  // Followers apply the last entries after a heartbeat.
     for (CountedNode& each : nodes_) CheckOk(each.node().Flush());
     // The number of flushes depends on the timing of RocksDB's threads, but the result of this does
     // not.
-    CheckOk(leader_->Compact(engine::ColumnFamily::kDefault, {}));
+    for (const engine::ColumnFamily family : families) CheckOk(leader_->Compact(family, {}));
   }
 
   Command Put(std::size_t position) {
@@ -288,6 +313,46 @@ class CountedCluster {
     *command.mutable_rawscan()->mutable_context() = ContextOf(position);
     command.mutable_rawscan()->set_start_key(KeyAt(position - position % kScanKeys));
     command.mutable_rawscan()->set_limit(kScanKeys);
+    return command;
+  }
+
+  // Returns the prewrite and the commit of `keys` consecutive keys of one region.
+  std::vector<Command> Transaction(kvrpcpb::Op op, std::size_t first, std::size_t keys = 1) {
+    std::vector<Command> phases(2);
+    kvrpcpb::PrewriteRequest& prewrite = *phases[0].mutable_prewrite();
+    *prewrite.mutable_context() = ContextOf(first);
+    prewrite.set_primary_lock(KeyAt(first));
+    prewrite.set_start_version(++last_ts_);
+    prewrite.set_lock_ttl(3000);
+    kvrpcpb::CommitRequest& commit = *phases[1].mutable_commit();
+    *commit.mutable_context() = prewrite.context();
+    commit.set_start_version(prewrite.start_version());
+    commit.set_commit_version(++last_ts_);
+    for (std::size_t position = first; position < first + keys; ++position) {
+      kvrpcpb::Mutation& mutation = *prewrite.add_mutations();
+      mutation.set_op(op);
+      mutation.set_key(KeyAt(position));
+      if (op == kvrpcpb::Put) mutation.set_value(value_);
+      commit.add_keys(mutation.key());
+    }
+    return phases;
+  }
+
+  Command TxnGet(std::size_t position) {
+    Command command;
+    *command.mutable_get()->mutable_context() = ContextOf(position);
+    command.mutable_get()->set_key(KeyAt(position));
+    command.mutable_get()->set_version(++last_ts_);
+    return command;
+  }
+
+  // Like Scan(), for transactional keys.
+  Command TxnScan(std::size_t position) {
+    Command command;
+    *command.mutable_scan()->mutable_context() = ContextOf(position);
+    command.mutable_scan()->set_start_key(KeyAt(position - position % kScanKeys));
+    command.mutable_scan()->set_limit(kScanKeys);
+    command.mutable_scan()->set_version(++last_ts_);
     return command;
   }
 
@@ -345,6 +410,13 @@ class CountedCluster {
     if (response.has_rawput()) return is_ok(response.rawput());
     if (response.has_rawbatchput()) return is_ok(response.rawbatchput());
     if (response.has_rawget()) return response.rawget().value() == value_;
+    if (response.has_prewrite()) return !rpc::ErrorsOf(response.prewrite()).any();
+    if (response.has_commit()) return !rpc::ErrorsOf(response.commit()).any();
+    if (response.has_get()) return response.get().value() == value_;
+    if (response.has_scan()) {
+      return std::cmp_equal(response.scan().pairs_size(), kScanKeys) &&
+             !rpc::ErrorsOf(response.scan()).any();
+    }
     return std::cmp_equal(response.rawscan().kvs_size(), kScanKeys);
   }
 
@@ -357,6 +429,7 @@ class CountedCluster {
   node::Node* leader_ = nullptr;
   std::optional<CommandStream> stream_;
   std::uint64_t last_id_ = 0;
+  std::uint64_t last_ts_ = 0;  // It counts up from one timestamp of the oracle.
 };
 
 struct Workload {
@@ -370,25 +443,70 @@ constexpr Workload kWorkloads[] = {{"get", &CountedCluster::Get, 2048, 64},
                                    {"scan", &CountedCluster::Scan, 32, 1},
                                    {"put", &CountedCluster::Put, 2048, 64}};
 
-void RunWorkloads() {
+// Runs `workload` on random keys among the first `keys`.
+void RunWorkload(CountedCluster& cluster, const Workload& workload, std::size_t keys,
+                 Random& random) {
+  std::vector<Command> commands;
+  commands.reserve(workload.count);
+  for (std::size_t i = 0; i < workload.count; ++i) {
+    commands.push_back((cluster.*workload.make)(random.Next() % keys));
+  }
+  // The first pass fills the block cache, the allocator's caches and reusable buffers.
+  for (const bool is_counted : {false, true}) {
+    cluster.Run(commands, is_counted, workload.per_message);
+  }
+  fmt::print("{} {}\n", workload.name, workload.count);
+}
+
+void RunRawWorkloads() {
   CountedCluster cluster;
   cluster.Load();
   SeededRandom random(1);
   for (const Workload& workload : kWorkloads) {
-    std::vector<Command> commands;
-    commands.reserve(workload.count);
-    for (std::size_t i = 0; i < workload.count; ++i) {
-      commands.push_back((cluster.*workload.make)(random.Next() % (kRegions * kScanKeys)));
-    }
-    // The first pass fills the block cache, the allocator's caches and reusable buffers.
-    for (const bool is_counted : {false, true}) {
-      cluster.Run(commands, is_counted, workload.per_message);
-    }
-    fmt::print("{} {}\n", workload.name, workload.count);
+    RunWorkload(cluster, workload, kRegions * kScanKeys, random);
   }
+}
+
+// Runs transactions of one key. Each message of prewrites is followed by one with their commits.
+void RunTransactions(CountedCluster& cluster) {
+  constexpr std::size_t kCount = 512;
+  constexpr std::size_t kPerMessage = 64;
+  constexpr std::size_t kStride = 997;  // It is coprime to the number of keys, so none repeats.
+  for (const bool is_counted : {false, true}) {
+    std::vector<Command> commands(2 * kCount);
+    for (std::size_t i = 0; i < kCount; ++i) {
+      const auto phases = cluster.Transaction(kvrpcpb::Put, i * kStride % (kRegions * kScanKeys));
+      const std::size_t at = i + i / kPerMessage * kPerMessage;
+      commands[at] = phases[0];
+      commands[at + kPerMessage] = phases[1];
+    }
+    cluster.Run(commands, is_counted, kPerMessage);
+  }
+  fmt::print("txn {}\n", kCount);
+}
+
+// These have a cluster of their own, because their values would lie between the raw keys.
+void RunTxnWorkloads() {
+  constexpr std::size_t kLoadedKeys = 4 * kScanKeys;
+  constexpr int kLockOnlyCommits = 200;
+  CountedCluster cluster;
+  cluster.LoadTransactions(kLoadedKeys);
+  SeededRandom random(1);
+  RunWorkload(cluster, {"txn-scan", &CountedCluster::TxnScan, 16, 1}, kLoadedKeys, random);
+  RunTransactions(cluster);
+  for (int i = 0; i < kLockOnlyCommits; ++i) {
+    cluster.Run(cluster.Transaction(kvrpcpb::Lock, 0), /*is_counted=*/false);
+  }
+  // The cost of finding one key in a memtable depends on the random shape of its skip list.
+  cluster.MoveToSsts(
+      {engine::ColumnFamily::kDefault, engine::ColumnFamily::kLock, engine::ColumnFamily::kWrite});
+  RunWorkload(cluster, {"aged-get", &CountedCluster::TxnGet, 1024, 64}, /*keys=*/1, random);
 }
 
 }  // namespace
 }  // namespace rutile::bench
 
-int main() { rutile::bench::RunWorkloads(); }
+int main() {
+  rutile::bench::RunRawWorkloads();
+  rutile::bench::RunTxnWorkloads();
+}
