@@ -145,7 +145,7 @@ Status IncrementalScan::ReadVersions(const std::string& from, Budget& budget,
                                      std::vector<Row>* rows) {
   // A row needs a lookup, which costs about as much as stepping over this many records.
   constexpr std::size_t kRecordsPerRow = 8;
-  RowReader reader(*snapshot_, context_.deps.are_raw_keys_encoded);
+  RowReader reader(*snapshot_, request_.id.region, context_.deps.are_raw_keys_encoded);
   const auto iterator = snapshot_->NewIterator(engine::ColumnFamily::kWrite, VersionBounds());
   std::string prefix;
   for (iterator->Seek(from); iterator->Valid();) {

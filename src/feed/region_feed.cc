@@ -138,7 +138,7 @@ Result<std::optional<RegionFeed::Step>> RegionFeed::BeginStep(Instant now) {
 }
 
 Status RegionFeed::OfferRows(Step& step) {
-  RowReader reader(*step.view.snapshot, context_.deps.are_raw_keys_encoded);
+  RowReader reader(*step.view.snapshot, region_, context_.deps.are_raw_keys_encoded);
   std::vector<std::pair<Row, std::vector<Registration*>>> rows;
   std::size_t bytes = 0;
   const std::size_t end = std::min(step.versions.size(), step.next + kMaxVersionsPerAdvance);

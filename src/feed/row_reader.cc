@@ -4,8 +4,10 @@
 
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
+#include "feed/replica_view.h"
 #include "kv/raw/raw_value.h"
 #include "mvcc/keys.h"
+#include "mvcc/last_change.h"
 #include "mvcc/records.h"
 
 namespace rutile::feed {
@@ -99,9 +101,15 @@ Result<std::optional<std::string>> RowReader::SeekVersion(std::string_view engin
 }
 
 Result<std::optional<std::string>> RowReader::ReadPredecessor(std::string_view lock_key) {
-  for (versions_->Next(); versions_->Valid(); versions_->Next()) {
+  mvcc::HintEpoch epoch;
+  for (versions_->Next(); versions_->Valid();) {
     RUTILE_ASSIGN_OR_RETURN(mvcc::Write write, mvcc::DecodeWrite(versions_->value()));
     if (write.is_version()) return ValueOf(lock_key, std::move(write));
+    if (write.last_change && epoch.IsZero()) {
+      RUTILE_ASSIGN_OR_RETURN(const kv::RegionMetadata metadata, ReadMetadata(snapshot_, region_));
+      epoch = metadata.hint_epoch;
+    }
+    if (!mvcc::SeekLastChange(*versions_, write, epoch)) versions_->Next();
   }
   RUTILE_RETURN_IF_ERROR(versions_->status());
   return std::optional<std::string>();

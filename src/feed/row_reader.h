@@ -26,8 +26,8 @@ Result<Row> RawRow(std::string_view stored_key, const kv::RawChange& change, boo
 // Turns the records of a snapshot's write CF into rows. The snapshot outlives it.
 class RowReader {
  public:
-  RowReader(const engine::Snapshot& snapshot, bool are_raw_keys_encoded)
-      : snapshot_(snapshot), are_raw_keys_encoded_(are_raw_keys_encoded) {}
+  RowReader(const engine::Snapshot& snapshot, RegionId region, bool are_raw_keys_encoded)
+      : snapshot_(snapshot), region_(region), are_raw_keys_encoded_(are_raw_keys_encoded) {}
 
   // Returns nothing if the record is not a client's put or deletion, or if a range deletion has
   // removed it.
@@ -44,6 +44,7 @@ class RowReader {
   Result<std::optional<std::string>> ValueOf(std::string_view lock_key, mvcc::Write write) const;
 
   const engine::Snapshot& snapshot_;
+  const RegionId region_;
   const bool are_raw_keys_encoded_;
   std::unique_ptr<engine::Cursor> versions_;  // It is created on first use.
 };

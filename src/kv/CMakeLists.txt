@@ -98,6 +98,7 @@ rutile_test(kv
     txn/async_prewrite_test.cc
     txn/destroy_range_test.cc
     txn/range_removal_test.cc
+    txn/last_change_test.cc
     txn/read_admission_test.cc
     txn/region_flashback_test.cc
     txn/time_limit_test.cc

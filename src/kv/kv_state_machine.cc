@@ -1,14 +1,46 @@
 #include "kv/kv_state_machine.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
+#include "codec/integers.h"
 #include "codec/keys.h"
 #include "kv/changes/raw_history.h"
 #include "kv/ingest/ingest_command.h"
 #include "kv/raw/raw_value.h"
+#include "mvcc/keys.h"
+#include "mvcc/last_change.h"
 
 namespace rutile::kv {
+namespace {
+
+bool PutsWriteRecord(const store::Mutation& mutation) {
+  return mutation.kind == store::Mutation::Kind::kPut &&
+         mutation.family == engine::ColumnFamily::kWrite;
+}
+
+bool AddsHint(const store::Command& command) {
+  return std::ranges::any_of(command.mutations, [](const store::Mutation& mutation) {
+    return PutsWriteRecord(mutation) && mvcc::HasHint(mutation.value);
+  });
+}
+
+// An import that began below cluster version 6 has no mark, and may be applied after an upgrade.
+// Only its versions have a start_ts that equals their commit_ts.
+bool ImportsRecords(const store::Command& command) {
+  return std::ranges::any_of(command.mutations, [&](const store::Mutation& mutation) {
+    if (!PutsWriteRecord(mutation)) return false;
+    if (command.is_import) return true;
+    const auto parts = mvcc::SplitVersionKey(mutation.key);
+    codec::Reader record(mutation.value);
+    return parts &&
+           static_cast<mvcc::Write::Kind>(record.Fixed8()) != mvcc::Write::Kind::kRollback &&
+           record.Varint() == parts->timestamp.value();
+  });
+}
+
+}  // namespace
 
 Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view bytes,
                                                   store::ApplyBatch& batch) {
@@ -21,6 +53,9 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
   }
   RUTILE_ASSIGN_OR_RETURN(std::optional<store::RegionError> error, FlashbackErrorFor(command));
   if (error) return store::WriteOutcome(*std::move(error));
+  if (has_hints_ ? ImportsRecords(command) : AddsHint(command)) {
+    if (const auto advanced = AdvanceHintEpoch(batch); !advanced.ok()) return advanced.status();
+  }
   RUTILE_RETURN_IF_ERROR(tap_.OnCommand(id.index, command, batch));
   RUTILE_RETURN_IF_ERROR(history_.OnCommand(command, batch));
   store::CommandResult result;
@@ -91,8 +126,14 @@ Result<store::WriteOutcome> KvStateMachine::ApplyIngest(std::string_view value,
   if (command.epoch != region.epoch) {
     return store::WriteOutcome(store::RegionError(store::EpochNotMatch{{region}}));
   }
+  std::string metadata;
+  if (has_hints_) {
+    RUTILE_ASSIGN_OR_RETURN(const RegionMetadata advanced, AdvanceHintEpoch(batch));
+    metadata = EncodeRegionMetadata(advanced);
+  }
   history_.OnIngest(command, timestamp, region, batch);
-  batch.Defer(IngestStep(std::move(command), /*is_sole_replica=*/region.peers.size() == 1));
+  batch.Defer(IngestStep(std::move(command), /*is_sole_replica=*/region.peers.size() == 1,
+                         std::move(metadata)));
   return store::WriteOutcome(store::CommandResult());
 }
 
@@ -106,15 +147,29 @@ Result<RegionMetadata> KvStateMachine::LoadMetadata(store::ApplyBatch& batch) co
   return ReadMetaRecord(batch, codec::SafePointKey(id_), DecodeRegionMetadata);
 }
 
+void KvStateMachine::StoreMetadata(const RegionMetadata& metadata, store::ApplyBatch& batch) {
+  has_hints_ = !metadata.hint_epoch.IsZero();
+  batch.RecordMetadataChange();
+  batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(id_),
+                      EncodeRegionMetadata(metadata));
+}
+
+// Imports add versions at any timestamp and take no latches. The epoch stays zero until the first
+// hint, which proves that every replica's binary keeps it.
+Result<RegionMetadata> KvStateMachine::AdvanceHintEpoch(store::ApplyBatch& batch) {
+  RUTILE_ASSIGN_OR_RETURN(RegionMetadata metadata, LoadMetadata(batch));
+  metadata.hint_epoch = metadata.hint_epoch.Next();
+  StoreMetadata(metadata, batch);
+  return metadata;
+}
+
 Status KvStateMachine::RaiseSafePoint(const store::Mutation& mutation, store::ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(const mvcc::Timestamp raised, DecodeCommandTimestamp(mutation.value));
   RUTILE_ASSIGN_OR_RETURN(RegionMetadata metadata, LoadMetadata(batch));
   if (metadata.safe_point >= raised) return {};
   metadata.safe_point = raised;
   history_.OnSafePoint(raised, batch);
-  batch.RecordMetadataChange();
-  batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(id_),
-                      EncodeRegionMetadata(metadata));
+  StoreMetadata(metadata, batch);
   return {};
 }
 
@@ -122,9 +177,7 @@ Status KvStateMachine::SetFlashback(const store::Mutation& mutation, store::Appl
   RUTILE_ASSIGN_OR_RETURN(RegionMetadata metadata, LoadMetadata(batch));
   RUTILE_ASSIGN_OR_RETURN(metadata.flashback, DecodeFlashback(mutation.value));
   flashback_ = metadata.flashback;
-  batch.RecordMetadataChange();
-  batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(id_),
-                      EncodeRegionMetadata(metadata));
+  StoreMetadata(metadata, batch);
   return {};
 }
 
@@ -183,12 +236,19 @@ std::optional<store::RegionError> KvStateMachine::CheckMergeAllowed() const {
 }
 
 // The merged region takes the higher safe point, because versions may be missing below either one.
+// It also takes the higher hint epoch, so that no invalid hint becomes valid again.
 Status KvStateMachine::CommitMerge(const store::Region& source, store::ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(const RegionMetadata source_metadata,
                           KvStateMachine(source).LoadMetadata(batch));
+  RUTILE_ASSIGN_OR_RETURN(RegionMetadata metadata, LoadMetadata(batch));
   RUTILE_RETURN_IF_ERROR(history_.CommitMerge(source, batch));
   RUTILE_RETURN_IF_ERROR(
       RaiseSafePoint({.value = EncodeCommandTimestamp(source_metadata.safe_point)}, batch));
+  if (source_metadata.hint_epoch > metadata.hint_epoch) {
+    metadata.hint_epoch = source_metadata.hint_epoch;
+    metadata.safe_point = std::max(metadata.safe_point, source_metadata.safe_point);
+    StoreMetadata(metadata, batch);
+  }
   batch.changes().Delete(engine::ColumnFamily::kMeta, codec::SafePointKey(source.id));
   return {};
 }
@@ -204,6 +264,7 @@ Status KvStateMachine::Load(engine::KvEngine& engine) {
   RUTILE_ASSIGN_OR_RETURN(const RegionMetadata metadata,
                           ReadMetaRecord(engine, codec::SafePointKey(id_), DecodeRegionMetadata));
   flashback_ = metadata.flashback;
+  has_hints_ = !metadata.hint_epoch.IsZero();
   return history_.Load(engine);
 }
 

@@ -14,8 +14,8 @@
 namespace rutile::kv {
 
 // The state machine of a data region. It decodes each committed store::Command and adds its
-// mutations to the apply batch. It also maintains the region's metadata (safe point and flashback
-// state) and its history (see RegionHistory) through commands, splits and merges.
+// mutations to the apply batch. It also maintains the region's metadata (see RegionMetadata)
+// and its history (see RegionHistory) through commands, splits and merges.
 //
 // Not thread-safe: only the replica's apply executor calls it.
 class KvStateMachine final : public store::StateMachine {
@@ -48,12 +48,16 @@ class KvStateMachine final : public store::StateMachine {
   Result<RegionMetadata> LoadMetadata(store::ApplyBatch& batch) const;
   Status RaiseSafePoint(const store::Mutation& mutation, store::ApplyBatch& batch);
   Status SetFlashback(const store::Mutation& mutation, store::ApplyBatch& batch);
+  // Invalidates the region's last-change hints, and returns the new metadata.
+  Result<RegionMetadata> AdvanceHintEpoch(store::ApplyBatch& batch);
+  void StoreMetadata(const RegionMetadata& metadata, store::ApplyBatch& batch);
   // Returns the error that rejects `command` in the current flashback state, if any.
   Result<std::optional<store::RegionError>> FlashbackErrorFor(const store::Command& command) const;
 
   const RegionId id_;
   std::uint64_t version_;     // The version in the region's epoch.
   FlashbackState flashback_;  // As of the last applied entry.
+  bool has_hints_ = false;    // Whether the hint epoch is above zero, as of the same entry.
   RegionHistory history_;
   ChangeTap tap_;
 };

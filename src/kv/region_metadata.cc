@@ -57,7 +57,11 @@ std::optional<store::RegionError> CheckFlashback(const FlashbackState& state, Re
 
 std::string EncodeRegionMetadata(const RegionMetadata& metadata) {
   std::string bytes = EncodeCommandTimestamp(metadata.safe_point);
-  if (metadata.flashback != FlashbackState()) bytes += EncodeFlashback(metadata.flashback);
+  const bool has_hints = !metadata.hint_epoch.IsZero();
+  if (has_hints || metadata.flashback != FlashbackState()) {
+    bytes += EncodeFlashback(metadata.flashback);
+  }
+  if (has_hints) codec::PutBigEndian64(&bytes, metadata.hint_epoch.value());
   return bytes;
 }
 
@@ -70,6 +74,10 @@ Result<RegionMetadata> DecodeRegionMetadata(std::string_view bytes) {
   RegionMetadata metadata{.safe_point = mvcc::Timestamp(codec::DecodeBigEndian64(bytes.data()))};
   bytes.remove_prefix(kTimestampBytes);
   if (bytes.empty()) return metadata;
+  if (bytes.size() == kFlashbackBytes + sizeof(std::uint64_t)) {
+    metadata.hint_epoch = mvcc::HintEpoch(codec::DecodeBigEndian64(&bytes[kFlashbackBytes]));
+    bytes.remove_suffix(sizeof(std::uint64_t));
+  }
   RUTILE_ASSIGN_OR_RETURN(metadata.flashback, DecodeFlashback(bytes));
   return metadata;
 }

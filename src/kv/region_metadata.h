@@ -50,10 +50,11 @@ std::optional<store::RegionError> CheckFlashback(const FlashbackState& state, Re
                                                  mvcc::Timestamp flashback);
 
 // The state that is replicated with a region's data, in one record of the meta CF: its GC safe
-// point (see gc/safe_point.h) and its flashback state.
+// point (see gc/safe_point.h), its flashback state and the epoch of its last-change hints.
 struct RegionMetadata {
   mvcc::Timestamp safe_point = {};
   FlashbackState flashback = {};
+  mvcc::HintEpoch hint_epoch = {};
 };
 std::string EncodeRegionMetadata(const RegionMetadata& metadata);
 Result<RegionMetadata> DecodeRegionMetadata(std::string_view bytes);

@@ -7,6 +7,7 @@ rutile_library(mvcc
     gc_classifier.cc
     inspect.cc
     keys.cc
+    last_change.cc
     lock_scan.cc
     ranges_reader.cc
     reader.cc

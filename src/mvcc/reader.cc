@@ -1,8 +1,10 @@
 #include "mvcc/reader.h"
 
+#include <cstdint>
 #include <utility>
 
 #include "mvcc/keys.h"
+#include "mvcc/last_change.h"
 #include "mvcc/records.h"
 #include "mvcc/value_cursor.h"
 
@@ -58,7 +60,8 @@ Result<ReadResult> Reader::Get(std::string_view key, const View& view) {
     found_newer_record_ = true;
     RUTILE_ASSIGN_OR_RETURN(record, NewestRecord(key, view.at));
   }
-  RUTILE_ASSIGN_OR_RETURN(std::optional<Version> version, SkipToVersion(key, std::move(record)));
+  RUTILE_ASSIGN_OR_RETURN(std::optional<Version> version,
+                          SkipToVersion(key, std::move(record), view.hint_epoch));
   if (!version || version->write.kind == Write::Kind::kDelete) {
     return ReadResult(std::optional<FoundValue>());
   }
@@ -109,20 +112,53 @@ Result<std::optional<Version>> Reader::CurrentRecord(std::string_view lock_key) 
 
 Result<std::optional<Version>> Reader::NewestVersion(std::string_view key, Timestamp at) {
   RUTILE_ASSIGN_OR_RETURN(std::optional<Version> record, NewestRecord(key, at));
-  return SkipToVersion(key, std::move(record));
+  return SkipToVersion(key, std::move(record), hints_.epoch);
 }
 
 // A key that is often locked but not written has a long run of lock and rollback records. The
-// cursor steps over them instead of seeking to each.
+// cursor steps over them until one has a hint.
 Result<std::optional<Version>> Reader::SkipToVersion(std::string_view key,
-                                                     std::optional<Version> record) {
+                                                     std::optional<Version> record,
+                                                     HintEpoch epoch) {
   std::string lock_key;
   while (record && !record->write.is_version()) {
     if (lock_key.empty()) lock_key = LockKey(key);
-    writes_->Next();
+    if (!SeekLastChange(*writes_, record->write, epoch)) writes_->Next();
     RUTILE_ASSIGN_OR_RETURN(record, CurrentRecord(lock_key));
   }
   return record;
+}
+
+Result<std::optional<LastChangeHint>> Reader::HintFor(std::string_view key, Timestamp at) {
+  if (!hints_.may_add) return std::optional<LastChangeHint>();
+  const ReadStats before = stats_;
+  const std::string lock_key = LockKey(key);
+  RUTILE_ASSIGN_OR_RETURN(std::optional<Version> record, NewestRecord(key, at.Prev()));
+  std::int64_t steps = 0;
+  while (record && !record->write.is_version() && !HasValidHint(record->write, hints_.epoch)) {
+    ++steps;
+    writes_->Next();
+    RUTILE_ASSIGN_OR_RETURN(record, CurrentRecord(lock_key));
+  }
+  stats_ = before;
+  if (steps < kRecordsBetweenHints) return std::optional<LastChangeHint>();
+  if (record && !record->write.is_version()) return record->write.last_change;
+  return std::optional(LastChangeHint{record ? record->commit_ts : Timestamp(), hints_.epoch});
+}
+
+Result<std::vector<Version>> Reader::HintsAcross(std::string_view key, Timestamp commit_ts) {
+  std::vector<Version> found;
+  if (hints_.epoch.IsZero()) return found;
+  const ReadStats before = stats_;
+  RUTILE_ASSIGN_OR_RETURN(std::optional<Version> record, NewestRecord(key, kMaxTimestamp));
+  while (record && record->commit_ts > commit_ts) {
+    const std::optional<LastChangeHint>& hint = record->write.last_change;
+    if (hint && hint->commit_ts < commit_ts) found.push_back(*record);
+    writes_->Next();
+    RUTILE_ASSIGN_OR_RETURN(record, CurrentRecord(LockKey(key)));
+  }
+  stats_ = before;
+  return found;
 }
 
 Result<std::optional<Write>> Reader::RecordAt(std::string_view key, Timestamp at) {

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "base/status.h"
 #include "engine/kv_engine.h"
@@ -33,6 +34,8 @@ struct View {
   bool must_be_latest = false;
   // Point reads also look above `at`, so that Reader::met_newer_data() is reliable.
   bool detects_newer_data = false;
+  // The region's epoch in the snapshot that is read. With zero, the read follows no hints.
+  HintEpoch hint_epoch = {};
 };
 
 // Returns whether the lock's transaction may still commit a change that matters to `view`. The
@@ -100,6 +103,12 @@ Status CheckSafePoint(Timestamp at, Timestamp safe_point);
 // In-memory locks, by user key.
 using LockMap = std::map<std::string, Lock, std::less<>>;
 
+// How a write command treats the hints of its region.
+struct HintPolicy {
+  HintEpoch epoch = {};  // The region's epoch in the snapshot. A command that commits must set it.
+  bool may_add = false;  // Whether all nodes can decode hints.
+};
+
 // Reads the MVCC records of individual user keys from one snapshot. All keys share one cursor over
 // the write CF. Methods return engine errors, and kCorruption for inconsistent records.
 //
@@ -109,8 +118,11 @@ class Reader {
   // `safe_point` is the snapshot's GC safe point (see FindGarbage()). The caller must reject reads
   // below it. `in_memory` holds locks that are not in the snapshot, and takes precedence.
   explicit Reader(const engine::Snapshot& snapshot, Timestamp safe_point = {},
-                  LockMap in_memory = {})
-      : snapshot_(snapshot), safe_point_(safe_point), in_memory_(std::move(in_memory)) {}
+                  LockMap in_memory = {}, HintPolicy hints = {})
+      : snapshot_(snapshot),
+        safe_point_(safe_point),
+        in_memory_(std::move(in_memory)),
+        hints_(hints) {}
 
   Timestamp safe_point() const { return safe_point_; }
   const LockMap& in_memory() const { return in_memory_; }
@@ -118,7 +130,8 @@ class Reader {
   bool found_stored_lock() const { return found_stored_lock_; }
   // Returns whether Get() has met a stored lock, or a record above a view that detects them.
   bool met_newer_data() const { return found_stored_lock_ || found_newer_record_; }
-  // Returns the work of all calls so far. Only Get() counts keys and bytes.
+  // Returns the work of all calls so far. Only Get() counts keys and bytes. The upkeep of hints
+  // does not count.
   const ReadStats& stats() const { return stats_; }
 
   // Reads the value that is visible in `view`, with its commit_ts.
@@ -138,11 +151,17 @@ class Reader {
   // Returns the value that the lock's transaction will commit, or nullopt unless it is a put.
   Result<std::optional<std::string>> LoadValue(std::string_view key, const Lock& lock);
 
+  // Returns the hint for a new lock or rollback record at `at`, if it needs one.
+  Result<std::optional<LastChangeHint>> HintFor(std::string_view key, Timestamp at);
+  // Returns the records whose hints would skip a new version at `commit_ts`.
+  Result<std::vector<Version>> HintsAcross(std::string_view key, Timestamp commit_ts);
+
  private:
   // Returns the record under the cursor, or nullopt if the cursor is not on this key.
   Result<std::optional<Version>> CurrentRecord(std::string_view lock_key);
   // Returns the first put or delete from `record` on, which is the one under the cursor.
-  Result<std::optional<Version>> SkipToVersion(std::string_view key, std::optional<Version> record);
+  Result<std::optional<Version>> SkipToVersion(std::string_view key, std::optional<Version> record,
+                                               HintEpoch epoch);
   // Counts a pair that Get() returns.
   ReadResult Found(std::string_view key, FoundValue found);
   Result<std::string> LoadLongValue(std::string_view key, Timestamp start_ts);
@@ -150,6 +169,7 @@ class Reader {
   const engine::Snapshot& snapshot_;
   const Timestamp safe_point_;
   const LockMap in_memory_;
+  const HintPolicy hints_;
   bool found_stored_lock_ = false;
   bool found_newer_record_ = false;
   ReadStats stats_;

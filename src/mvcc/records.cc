@@ -19,6 +19,7 @@ constexpr char kHolders = 'h';
 constexpr char kClosed = 'c';
 constexpr char kUpgrader = 'u';
 constexpr char kSource = 's';
+constexpr char kLastChange = 'l';
 
 Status MalformedRecord(std::string_view what) {
   return Status(Code::kCorruption, std::string(what) + " record is malformed");
@@ -177,6 +178,11 @@ std::string EncodeWrite(const Write& write) {
   // The fast paths need the source directly behind start_ts, and the value at the end.
   PutSource(&out, write.source);
   if (write.has_overlapped_rollback) out.push_back(kOverlappedRollback);
+  if (write.last_change) {
+    out.push_back(kLastChange);
+    codec::PutVarint(&out, write.last_change->commit_ts.value());
+    codec::PutVarint(&out, write.last_change->epoch.value());
+  }
   PutShortValue(&out, write.short_value);
   return out;
 }
@@ -213,6 +219,9 @@ Result<Write> DecodeWrite(std::string_view bytes) {
       write.has_overlapped_rollback = true;
     } else if (field == kSource) {
       write.source = reader.Varint();
+    } else if (field == kLastChange) {
+      const Timestamp commit_ts(reader.Varint());
+      write.last_change = LastChangeHint{commit_ts, HintEpoch(reader.Varint())};
     } else {
       return UnknownField("write", field);
     }

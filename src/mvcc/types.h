@@ -91,6 +91,19 @@ struct Lock {
   friend bool operator==(const Lock&, const Lock&) = default;
 };
 
+// A region's counter that invalidates all its hints when it rises. It is zero until the region's
+// first hint is applied, and no hint is valid in epoch zero.
+using HintEpoch = StrongId<struct HintEpochTag>;
+
+// Lets readers skip a run of lock and rollback records. While the region is in `epoch`, the key has
+// no put or delete between `commit_ts` and the record that has the hint. See docs/formats/mvcc.md.
+struct LastChangeHint {
+  Timestamp commit_ts = {};  // It is zero if the key had no older version.
+  HintEpoch epoch = {};
+
+  friend bool operator==(const LastChangeHint&, const LastChangeHint&) = default;
+};
+
 // A record in the write CF: what a transaction did to a key. It is stored at the commit_ts, or at
 // the start_ts for a rollback.
 struct Write {
@@ -108,6 +121,7 @@ struct Write {
   // Only for kPut. If it is unset, the value is in the default CF.
   std::optional<std::string> short_value = {};
   std::uint64_t source = 0;  // Only for kPut and kDelete. See kSourceReplication.
+  std::optional<LastChangeHint> last_change = {};  // Only for kLock and kRollback.
 
   bool is_version() const { return kind == Kind::kPut || kind == Kind::kDelete; }
   friend bool operator==(const Write&, const Write&) = default;

@@ -235,6 +235,9 @@ void Node::OpenServices(const Environment& environment) {
   txn_limits.locks.has_waits_per_key = [state = placement_state_] {
     return state->View()->cluster_version >= placement::cluster_version::kWaitsPerKey;
   };
+  txn_limits.scheduler.hints_enabled = [state = placement_state_] {
+    return state->View()->cluster_version >= placement::cluster_version::kLastChangeHints;
+  };
   txn_ =
       std::make_unique<kv::TxnKv>(*store_, environment.requests, txn_limits, Timestamps(), writes);
   raw_ =

@@ -16,23 +16,27 @@ namespace {
 // The wait before another attempt, when disk space or file descriptors have run out.
 constexpr Duration kIngestRetryDelay = Milliseconds(500);
 
-Status WritePositionSst(const store::StepContext& context, const engine::SstFile& sst) {
+Status WritePositionSst(const store::StepContext& context, const engine::SstFile& sst,
+                        std::string_view metadata) {
   RUTILE_RETURN_IF_ERROR(context.files.CreateDirectories(kIngestDirectory));
   RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<engine::SstWriter> writer,
                           context.engine.NewSstWriter(sst));
   RUTILE_RETURN_IF_ERROR(
       writer->Put(codec::AppliedKey(context.region), store::EncodeApplied(context.id)));
+  if (!metadata.empty()) {
+    RUTILE_RETURN_IF_ERROR(writer->Put(codec::SafePointKey(context.region), metadata));
+  }
   return writer->Finish();
 }
 
 // Ingests `ssts` together with `position`, which it writes for that purpose.
 Status IngestWithPosition(const store::StepContext& context, std::vector<engine::SstFile> ssts,
-                          const engine::SstFile& position) {
+                          const engine::SstFile& position, std::string_view metadata) {
   // An earlier attempt may have left the file behind, as a link to one that the engine has seen.
   if (context.files.Exists(position.path)) {
     RUTILE_RETURN_IF_ERROR(context.files.Remove(position.path));
   }
-  Status status = WritePositionSst(context, position);
+  Status status = WritePositionSst(context, position, metadata);
   ssts.push_back(position);
   if (status.ok()) status = context.engine.Ingest(ssts);
   static_cast<void>(context.files.Remove(position.path));
@@ -47,7 +51,7 @@ Status RemoveSstsDurably(FileSystem& files, const std::vector<engine::SstFile>& 
 }
 
 Result<store::StepProgress> RunIngestStep(const IngestCommand& command, bool is_sole_replica,
-                                          store::StepContext& context) {
+                                          std::string_view metadata, store::StepContext& context) {
   const IngestionId ingestion{.region = context.region, .token = command.token};
   std::vector<engine::SstFile> ssts;
   for (std::size_t i = 0; i < command.imports.size(); ++i) {
@@ -59,7 +63,7 @@ Result<store::StepProgress> RunIngestStep(const IngestCommand& command, bool is_
   RUTILE_RETURN_IF_ERROR(context.engine.Flush());
   const engine::SstFile position =
       SstOf(HeldStem(ingestion, 0, command.imports[0].digest), engine::ColumnFamily::kMeta);
-  Status status = IngestWithPosition(context, ssts, position);
+  Status status = IngestWithPosition(context, ssts, position, metadata);
   if (status.code() == Code::kResourceExhausted) {
     return store::StepProgress::Again(kIngestRetryDelay);
   }
@@ -96,9 +100,10 @@ Result<IngestCommand> DecodeIngestCommand(std::string_view bytes) {
   return Status(Code::kCorruption, "ingest command: wrong length");
 }
 
-store::BlockingStep IngestStep(IngestCommand command, bool is_sole_replica) {
-  return [command = std::move(command), is_sole_replica](store::StepContext& context) {
-    return RunIngestStep(command, is_sole_replica, context);
+store::BlockingStep IngestStep(IngestCommand command, bool is_sole_replica, std::string metadata) {
+  return [command = std::move(command), is_sole_replica,
+          metadata = std::move(metadata)](store::StepContext& context) {
+    return RunIngestStep(command, is_sole_replica, metadata, context);
   };
 }
 

@@ -33,6 +33,8 @@ Result<IngestCommand> DecodeIngestCommand(std::string_view bytes);
 //
 // `is_sole_replica` says that the region has no other replica, so that apply skips the command
 // after that failure. The step then makes sure that it fails again if the entry is replayed.
-store::BlockingStep IngestStep(IngestCommand command, bool is_sole_replica);
+//
+// Unless `metadata` is empty, it replaces the encoded RegionMetadata in the same atomic ingestion.
+store::BlockingStep IngestStep(IngestCommand command, bool is_sole_replica, std::string metadata);
 
 }  // namespace rutile::kv

@@ -113,6 +113,7 @@ void TxnReads::Read(const store::RequestHeader& header, mvcc::View view, std::st
     if (!view.at.IsZero()) status = mvcc::CheckSafePoint(view.at, metadata.value().safe_point);
     if (status.ok()) status = AddLocksOfLeader(*data, view, locks);
     if (!status.ok()) return done(std::move(status));
+    view.hint_epoch = metadata.value().hint_epoch;
     std::optional<TxnReply<T>> reply = read(*data, view, locks);
     if (!reply) return data->time_slice->Yield();
     done(store::MakeDamageRetryable(data->region, *std::move(reply)));

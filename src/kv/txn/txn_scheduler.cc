@@ -197,7 +197,9 @@ void TxnScheduler::Evaluate(txn::CommandId id, const store::ReadView& view) {
   const Term term = command.header.term;
   const MeteredSnapshot snapshot(view.snapshot, {});
   mvcc::Reader reader(snapshot, metadata.value().safe_point,
-                      memory_locks_.Find(region, term, command.keys));
+                      memory_locks_.Find(region, term, command.keys),
+                      {.epoch = metadata.value().hint_epoch,
+                       .may_add = options_.hints_enabled && options_.hints_enabled()});
   Result<Plan> plan = command.action(reader);
   TraceReads(reader.stats(), command.header.trace.get());
   if (!plan.ok())

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -49,6 +50,8 @@ class TxnScheduler {
     // scaled by the request's priority (see store::LimitFor()).
     std::size_t max_commands = 10'000;
     txn::MemoryLocks::Options memory_locks = {};
+    // Returns whether all nodes can decode last-change hints. Without it, none are added.
+    std::function<bool()> hints_enabled = {};
   };
   // The result of an action.
   struct Plan {
@@ -71,8 +74,8 @@ class TxnScheduler {
   TxnScheduler(store::RegionAccess& store, Executor& executor, Options options)
       : store_(store),
         executor_(executor),
-        options_(options),
-        memory_locks_(options.memory_locks) {}
+        options_(std::move(options)),
+        memory_locks_(options_.memory_locks) {}
 
   // Runs `action` under the latches of `keys`, the user keys that it reads or writes. They must all
   // be in the region. `done` runs once. If the command succeeds, the optional `finished` runs

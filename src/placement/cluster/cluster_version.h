@@ -37,6 +37,8 @@ inline constexpr std::uint64_t kRawColumnFamilies = 7;
 inline constexpr std::uint64_t kPdSettings = 7;
 // The same version reports the holders of a lock to the deadlock detector once per key.
 inline constexpr std::uint64_t kWaitsPerKey = 7;
+// The same version adds last-change hints to lock and rollback records.
+inline constexpr std::uint64_t kLastChangeHints = 7;
 inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version

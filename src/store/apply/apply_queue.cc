@@ -159,6 +159,8 @@ Status ApplyQueue::Apply(std::vector<ApplyWork>& works, std::vector<ApplyReply>&
     if (const std::optional<LogId> id = applier_.deferred_entry()) {
       RUTILE_RETURN_IF_ERROR(applier_.WriteAndReply(replies));
       works.erase(works.begin(), work);
+      // A step may write the entry's metadata itself, so reads must bypass the cache meanwhile.
+      if (writer_.changes_metadata()) writer_.BeginMetadataChange();
       PauseForSteps(std::move(works), *id, writer_.TakeSteps());
       return {};
     }
@@ -260,6 +262,7 @@ void ApplyQueue::ScheduleStep(Steps steps, Duration delay) {
 
 void ApplyQueue::OnStepsDone(Status status) {
   if (installing_ == nullptr) {
+    if (writer_.changes_metadata()) writer_.EndMetadataChange();
     applier_.OnStepsDone(std::move(status));
   } else if (!status.ok()) {
     Fail(writer_.RecordCorruption(std::move(status)), {}, {});

@@ -47,6 +47,11 @@ Status RollbackKey(mvcc::Reader& reader, const RollbackRequest& request, const s
     record->has_overlapped_rollback = true;
   } else {
     record = Write{.kind = Write::Kind::kRollback, .start_ts = start_ts};
+    // The owner of another lock may commit below this record, and would have to rewrite every hint
+    // that was added while it held the lock.
+    if (key_lock.blocking_lock() == nullptr) {
+      RUTILE_ASSIGN_OR_RETURN(record->last_change, reader.HintFor(key, start_ts));
+    }
   }
   outcome->changes.Put(ColumnFamily::kWrite, mvcc::VersionKey(key, start_ts),
                        mvcc::EncodeWrite(*record));
