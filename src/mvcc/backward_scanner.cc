@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "mvcc/keys.h"
+#include "mvcc/last_change.h"
 #include "mvcc/records.h"
 
 namespace rutile::mvcc {
@@ -42,7 +43,7 @@ Result<std::optional<Version>> BackwardScanner::FindFromNewest(std::string_view 
     if (write.is_version()) {
       return std::optional(Version{.commit_ts = *commit_ts, .write = std::move(write)});
     }
-    NextRecord();
+    if (!SeekLastChange(writes(), write, view().hint_epoch, /*floor=*/seen)) NextRecord();
   }
   // The loop returns at the record at `seen`, so it gets here only if reading failed.
   RUTILE_RETURN_IF_ERROR(writes().status());

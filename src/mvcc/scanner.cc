@@ -5,6 +5,7 @@
 
 #include "codec/keys.h"
 #include "mvcc/keys.h"
+#include "mvcc/last_change.h"
 #include "mvcc/records.h"
 
 namespace rutile::mvcc {
@@ -197,7 +198,11 @@ Result<std::optional<NewerRecord>> Scanner::FindNewerRecord(std::string_view loc
   std::optional<Timestamp> found = first;
   if (direction_ == Direction::kBackward) {
     found = CurrentCommitTs(lock_key);
-    for (; found && *found <= options_.view.at; found = CurrentCommitTs(lock_key)) PrevRecord();
+    for (int steps = 0; found && *found <= options_.view.at; ++steps) {
+      steps < kStepsBeforeSeek ? PrevRecord()
+                               : writes_->SeekBefore(VersionOfLockKey(lock_key, options_.view.at));
+      found = CurrentCommitTs(lock_key);
+    }
     if (!writes_->Valid()) RUTILE_RETURN_IF_ERROR(writes_->status());
   }
   if (!found || *found <= options_.view.at) return std::optional<NewerRecord>();
@@ -232,7 +237,7 @@ Result<std::optional<Version>> ForwardScanner::FindVersion(std::string_view lock
     if (write.is_version()) {
       return std::optional(Version{.commit_ts = *commit_ts, .write = std::move(write)});
     }
-    NextRecord();
+    if (!SeekLastChange(writes(), write, view().hint_epoch)) NextRecord();
   }
   return std::optional<Version>();
 }

@@ -126,6 +126,31 @@ TEST_P(ImportsTest, AnImportResentAfterFaultsIsAppliedOnceOnAllReplicas) {
   EXPECT_GT(repeated, 0);
 }
 
+class ImportsBelowHints : public ImportsFixture {
+ protected:
+  ImportsBelowHints() {
+    ingests_ssts_ = true;
+    limits_.scheduler.hints_enabled = [] { return true; };
+  }
+};
+
+TEST_F(ImportsBelowHints, AreVisibleAtOnceAndAfterACrash) {
+  Write({Key("old")}, "there");
+  const mvcc::Timestamp commit = Now();
+  for (int i = 0; i < 12; ++i) {
+    Must(Await(&TxnKv::Rollback, txn::RollbackRequest{.keys = {Key("old")}, .start_ts = Now()}));
+  }
+  EXPECT_EQ(Read(Key("old"), Now()), "there");
+  StageEverywhere(commit);
+  Must(Ingest(leader_));
+  ExpectAllPairs();
+  world_.RunFor(Seconds(1));
+  for (std::size_t i = 0; i < kStores; ++i) Stop(i);
+  RestartAll();
+  leader_ = AwaitLeaderOf(0);
+  ExpectAllPairs();
+}
+
 using SstImportsTest = ImportsFixture;
 
 TEST_F(SstImportsTest, AnImportThatFitsIntoOneBatchIsAnOrdinaryEntry) {

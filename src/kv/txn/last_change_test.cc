@@ -221,7 +221,7 @@ class HintsOnStores : public testing::TxnStores {
   }
   std::uint64_t ExaminedToRead(const std::string& expected) {
     store::RequestHeader header = Header();
-    header.trace = std::make_shared<RequestTrace>(world_.Now());
+    header.trace = std::make_shared<RequestTrace>(store(leader_).clock().Now());
     EXPECT_EQ(Read(Key("a"), Now(), header), expected);
     return header.trace->count(RequestTrace::Counter::kVersionsExamined);
   }
