@@ -16,7 +16,7 @@ namespace rutile::store {
 //
 // The first slice runs on the thread that serves all clients. Deletion tombstones do not count as
 // records, so an iterator created in that slice must be bounded by max_skipped(). A reader that
-// needs a second slice therefore creates new iterators there and starts again from the beginning.
+// needs a second slice therefore creates new iterators there and resumes where it stopped.
 //
 // Not thread-safe: it is used by one reader during one call.
 class TimeSlice {
