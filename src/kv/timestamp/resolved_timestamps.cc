@@ -108,33 +108,46 @@ Timestamp ResolvedTimestamps::Poll(const KeyRange& range) {
   const Instant now = store_.clock().Now();
   // The idle timestamp must be older than the replicas' states, so that they show earlier writes.
   const Timestamp idle_ts = PollIdle(now);
-  std::optional<Timestamp> lowest;
   std::vector<store::LeaseState> to_advance;
+  const Timestamp lowest = PollReplicas(range, idle_ts, now, &to_advance);
+  for (const store::LeaseState& replica : to_advance) {
+    Advance({.region = replica.region->id, .epoch = replica.region->epoch}, replica.applied);
+  }
+  return lowest;
+}
+
+Timestamp ResolvedTimestamps::PollReplicas(const KeyRange& range, Timestamp idle_ts, Instant now,
+                                           std::vector<store::LeaseState>* to_advance) {
+  State& state = *state_;
+  MutexLock polling(state.poll_mutex);
+  std::optional<Timestamp> lowest;
   {
-    State& state = *state_;
     MutexLock lock(state.mutex);
     // Active replicas leave before the timestamp rises, because they may have new locks below it.
     for (const RegionId id : store_.ListActiveSince(&state.cursor)) state.Unpark(id);
     state.parked_ts = std::max(state.parked_ts, idle_ts);
     if (state.HasParkedIn(range)) lowest = state.parked_ts;
-    for (auto next = state.unparked.begin(); next != state.unparked.end();) {
-      const RegionId id = *next++;
-      ++state.visits;
-      // GetLeaseState() would hide the replicas of a stopping store, and with them their locks.
-      const std::vector<store::LeaseState> found =
-          store_.ListLeaseStates(RegionId(id.value() - 1), 1);
-      if (found.empty() || found.front().region->id != id) {
-        state.unparked.erase(id);
-      } else if (Overlap(*found.front().region, range)) {
-        const Timestamp resolved = state.PollReplica(found.front(), now, &to_advance);
-        lowest = std::min(lowest.value_or(resolved), resolved);
-      }
+  }
+  for (RegionId id;;) {
+    MutexLock lock(state.mutex);  // Stale reads get their turn between two replicas.
+    if (state.unparked.upper_bound(id) == state.unparked.end()) {
+      // A visited replica may just have split, and passed its locks to a child with a higher id.
+      for (const RegionId active : store_.ListActiveSince(&state.cursor)) state.Unpark(active);
+    }
+    const auto next = state.unparked.upper_bound(id);
+    if (next == state.unparked.end()) return lowest.value_or(Timestamp());
+    id = *next;
+    ++state.visits;
+    // GetLeaseState() would hide the replicas of a stopping store, and with them their locks.
+    const std::vector<store::LeaseState> found =
+        store_.ListLeaseStates(RegionId(id.value() - 1), 1);
+    if (found.empty() || found.front().region->id != id) {
+      state.unparked.erase(id);
+    } else if (Overlap(*found.front().region, range)) {
+      const Timestamp resolved = state.PollReplica(found.front(), now, to_advance);
+      lowest = std::min(lowest.value_or(resolved), resolved);
     }
   }
-  for (const store::LeaseState& replica : to_advance) {
-    Advance({.region = replica.region->id, .epoch = replica.region->epoch}, replica.applied);
-  }
-  return lowest.value_or(Timestamp());
 }
 
 std::uint64_t ResolvedTimestamps::visits() const {

@@ -89,6 +89,7 @@ class ResolvedTimestamps {
     Instant idle_refreshed_at GUARDED_BY(mutex) = {};
     txn::StatusCache statuses = txn::StatusCache();
 
+    Mutex poll_mutex;  // It serializes polls, and is taken before `mutex`.
     // Invariant: as of `cursor`, every replica of a user region is in one of these two.
     std::set<RegionId> unparked GUARDED_BY(mutex);
     std::map<std::string, std::shared_ptr<const store::Region>> parked_by_start GUARDED_BY(mutex);
@@ -106,6 +107,8 @@ class ResolvedTimestamps {
   };
   // Returns the timestamp that stands in for idle replicas, and starts advancing it.
   mvcc::Timestamp PollIdle(Instant now);
+  mvcc::Timestamp PollReplicas(const KeyRange& range, mvcc::Timestamp idle_ts, Instant now,
+                               std::vector<store::LeaseState>* to_advance);
   // Gets a fresh timestamp and resolves the region at it. `applied` is the replica's applied index,
   // if the caller knows it. REQUIRES: the caller has set `is_in_flight`.
   void Advance(const store::RequestHeader& header, std::optional<Index> applied);
