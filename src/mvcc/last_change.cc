@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "base/diagnostics/probe.h"
 #include "mvcc/keys.h"
 #include "mvcc/records.h"
 
@@ -14,6 +15,7 @@ bool SeekLastChange(engine::Cursor& writes, const Write& write, HintEpoch epoch,
   const Timestamp target = std::max(write.last_change->commit_ts, floor);
   // A damaged hint must not make the reader loop.
   if (!parts || target >= parts->timestamp) return false;
+  RUTILE_SOMETIMES(true, "mvcc: a read follows a last-change hint");
   writes.Seek(VersionOfLockKey(parts->lock_key, target));
   return true;
 }

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/diagnostics/buggify.h"
 #include "mvcc/keys.h"
 #include "mvcc/last_change.h"
 #include "mvcc/records.h"
@@ -141,7 +142,9 @@ Result<std::optional<LastChangeHint>> Reader::HintFor(std::string_view key, Time
     RUTILE_ASSIGN_OR_RETURN(record, CurrentRecord(lock_key));
   }
   stats_ = before;
-  if (steps < kRecordsBetweenHints) return std::optional<LastChangeHint>();
+  if (steps < kRecordsBetweenHints && !RUTILE_BUGGIFY("buggify mvcc: a hint on a short run")) {
+    return std::optional<LastChangeHint>();
+  }
   if (record && !record->write.is_version()) return record->write.last_change;
   return std::optional(LastChangeHint{record ? record->commit_ts : Timestamp(), hints_.epoch});
 }
