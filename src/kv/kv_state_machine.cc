@@ -10,33 +10,28 @@
 #include "kv/ingest/ingest_command.h"
 #include "kv/raw/raw_value.h"
 #include "mvcc/keys.h"
-#include "mvcc/last_change.h"
 
 namespace rutile::kv {
 namespace {
 
-bool PutsWriteRecord(const store::Mutation& mutation) {
-  return mutation.kind == store::Mutation::Kind::kPut &&
-         mutation.family == engine::ColumnFamily::kWrite;
-}
-
-bool AddsHint(const store::Command& command) {
-  return std::ranges::any_of(command.mutations, [](const store::Mutation& mutation) {
-    return PutsWriteRecord(mutation) && mvcc::HasHint(mutation.value);
-  });
-}
-
-// An import that began below cluster version 6 has no mark, and may be applied after an upgrade.
-// Only its versions have a start_ts that equals their commit_ts.
-bool ImportsRecords(const store::Command& command) {
+// Returns whether the command may add a version below a hint that it has not redirected.
+bool BypassesHints(const store::Command& command, mvcc::Timestamp safe_point) {
   return std::ranges::any_of(command.mutations, [&](const store::Mutation& mutation) {
-    if (!PutsWriteRecord(mutation)) return false;
+    if (mutation.kind != store::Mutation::Kind::kPut ||
+        mutation.family != engine::ColumnFamily::kWrite) {
+      return false;
+    }
     if (command.is_import) return true;
     const auto parts = mvcc::SplitVersionKey(mutation.key);
     codec::Reader record(mutation.value);
-    return parts &&
-           static_cast<mvcc::Write::Kind>(record.Fixed8()) != mvcc::Write::Kind::kRollback &&
-           record.Varint() == parts->timestamp.value();
+    if (!parts || static_cast<mvcc::Write::Kind>(record.Fixed8()) == mvcc::Write::Kind::kRollback) {
+      return false;
+    }
+    // The leader's compactions may have dropped a hint that this replica still has.
+    if (parts->timestamp <= safe_point) return true;
+    // An import that began below cluster version 6 has no mark, and may be applied after an
+    // upgrade. Only its versions have a start_ts that equals their commit_ts.
+    return record.Varint() == parts->timestamp.value();
   });
 }
 
@@ -53,11 +48,11 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
   }
   RUTILE_ASSIGN_OR_RETURN(std::optional<store::RegionError> error, FlashbackErrorFor(command));
   if (error) return store::WriteOutcome(*std::move(error));
-  if (has_hints_ ? ImportsRecords(command) : AddsHint(command)) {
-    if (const auto advanced = AdvanceHintEpoch(batch); !advanced.ok()) return advanced.status();
-  }
   RUTILE_RETURN_IF_ERROR(tap_.OnCommand(id.index, command, batch));
   RUTILE_RETURN_IF_ERROR(history_.OnCommand(command, batch));
+  if (has_hints() && BypassesHints(command, metadata_.safe_point)) {
+    RUTILE_RETURN_IF_ERROR(AdvanceHintEpoch(batch));
+  }
   store::CommandResult result;
   for (store::Mutation& mutation : command.mutations) {
     switch (mutation.kind) {
@@ -86,6 +81,9 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
         break;
       }
       case store::Mutation::Kind::kFlashbackWrite: break;
+      case store::Mutation::Kind::kEnableHints:
+        if (!has_hints()) RUTILE_RETURN_IF_ERROR(AdvanceHintEpoch(batch));
+        break;
       case store::Mutation::Kind::kIngest:
         return ApplyIngest(mutation.value, mvcc::Timestamp(command.timestamp), batch);
       case store::Mutation::Kind::kDeleteRawHistory: {
@@ -127,9 +125,9 @@ Result<store::WriteOutcome> KvStateMachine::ApplyIngest(std::string_view value,
     return store::WriteOutcome(store::RegionError(store::EpochNotMatch{{region}}));
   }
   std::string metadata;
-  if (has_hints_) {
-    RUTILE_ASSIGN_OR_RETURN(const RegionMetadata advanced, AdvanceHintEpoch(batch));
-    metadata = EncodeRegionMetadata(advanced);
+  if (has_hints()) {
+    RUTILE_RETURN_IF_ERROR(AdvanceHintEpoch(batch));
+    metadata = EncodeRegionMetadata(metadata_);
   }
   history_.OnIngest(command, timestamp, region, batch);
   batch.Defer(IngestStep(std::move(command), /*is_sole_replica=*/region.peers.size() == 1,
@@ -148,19 +146,17 @@ Result<RegionMetadata> KvStateMachine::LoadMetadata(store::ApplyBatch& batch) co
 }
 
 void KvStateMachine::StoreMetadata(const RegionMetadata& metadata, store::ApplyBatch& batch) {
-  has_hints_ = !metadata.hint_epoch.IsZero();
+  metadata_ = metadata;
   batch.RecordMetadataChange();
   batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(id_),
                       EncodeRegionMetadata(metadata));
 }
 
-// Imports add versions at any timestamp and take no latches. The epoch stays zero until the first
-// hint, which proves that every replica's binary keeps it.
-Result<RegionMetadata> KvStateMachine::AdvanceHintEpoch(store::ApplyBatch& batch) {
+Status KvStateMachine::AdvanceHintEpoch(store::ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(RegionMetadata metadata, LoadMetadata(batch));
   metadata.hint_epoch = metadata.hint_epoch.Next();
   StoreMetadata(metadata, batch);
-  return metadata;
+  return {};
 }
 
 Status KvStateMachine::RaiseSafePoint(const store::Mutation& mutation, store::ApplyBatch& batch) {
@@ -176,7 +172,6 @@ Status KvStateMachine::RaiseSafePoint(const store::Mutation& mutation, store::Ap
 Status KvStateMachine::SetFlashback(const store::Mutation& mutation, store::ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(RegionMetadata metadata, LoadMetadata(batch));
   RUTILE_ASSIGN_OR_RETURN(metadata.flashback, DecodeFlashback(mutation.value));
-  flashback_ = metadata.flashback;
   StoreMetadata(metadata, batch);
   return {};
 }
@@ -195,7 +190,7 @@ Result<std::optional<store::RegionError>> KvStateMachine::FlashbackErrorFor(
       RUTILE_ASSIGN_OR_RETURN(flashback, DecodeCommandTimestamp(first.value));
     }
   }
-  return CheckFlashback(flashback_, id_, flashback);
+  return CheckFlashback(metadata_.flashback, id_, flashback);
 }
 
 std::vector<store::DataRange> KvStateMachine::Ranges(const store::Region& region) const {
@@ -220,7 +215,7 @@ std::vector<store::DataRange> KvStateMachine::Ranges(const store::Region& region
 // of a finished flashback, because a client that lost the response retries on the children.
 Result<std::optional<store::RegionError>> KvStateMachine::Split(
     const std::vector<store::Region>& children, store::ApplyBatch& batch) {
-  if (auto error = CheckFlashback(flashback_, id_, {})) return error;
+  if (auto error = CheckFlashback(metadata_.flashback, id_, {})) return error;
   RUTILE_ASSIGN_OR_RETURN(const RegionMetadata metadata, LoadMetadata(batch));
   for (const store::Region& child : children) {
     if (child.id == id_) continue;
@@ -232,7 +227,7 @@ Result<std::optional<store::RegionError>> KvStateMachine::Split(
 }
 
 std::optional<store::RegionError> KvStateMachine::CheckMergeAllowed() const {
-  return CheckFlashback(flashback_, id_, {});
+  return CheckFlashback(metadata_.flashback, id_, {});
 }
 
 // The merged region takes the higher safe point, because versions may be missing below either one.
@@ -263,8 +258,7 @@ Status KvStateMachine::Load(engine::KvEngine& engine) {
   }
   RUTILE_ASSIGN_OR_RETURN(const RegionMetadata metadata,
                           ReadMetaRecord(engine, codec::SafePointKey(id_), DecodeRegionMetadata));
-  flashback_ = metadata.flashback;
-  has_hints_ = !metadata.hint_epoch.IsZero();
+  metadata_ = metadata;
   return history_.Load(engine);
 }
 

@@ -48,16 +48,16 @@ class KvStateMachine final : public store::StateMachine {
   Result<RegionMetadata> LoadMetadata(store::ApplyBatch& batch) const;
   Status RaiseSafePoint(const store::Mutation& mutation, store::ApplyBatch& batch);
   Status SetFlashback(const store::Mutation& mutation, store::ApplyBatch& batch);
-  // Invalidates the region's last-change hints, and returns the new metadata.
-  Result<RegionMetadata> AdvanceHintEpoch(store::ApplyBatch& batch);
+  bool has_hints() const { return !metadata_.hint_epoch.IsZero(); }
+  // Invalidates the region's last-change hints.
+  Status AdvanceHintEpoch(store::ApplyBatch& batch);
   void StoreMetadata(const RegionMetadata& metadata, store::ApplyBatch& batch);
   // Returns the error that rejects `command` in the current flashback state, if any.
   Result<std::optional<store::RegionError>> FlashbackErrorFor(const store::Command& command) const;
 
   const RegionId id_;
-  std::uint64_t version_;     // The version in the region's epoch.
-  FlashbackState flashback_;  // As of the last applied entry.
-  bool has_hints_ = false;    // Whether the hint epoch is above zero, as of the same entry.
+  std::uint64_t version_;    // The version in the region's epoch.
+  RegionMetadata metadata_;  // As of the last applied entry.
   RegionHistory history_;
   ChangeTap tap_;
 };

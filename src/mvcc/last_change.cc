@@ -20,11 +20,11 @@ bool SeekLastChange(engine::Cursor& writes, const Write& write, HintEpoch epoch,
   return true;
 }
 
-bool HasHint(std::string_view record) {
+bool HasFirstHint(std::string_view record) {
   // Decoding a put would copy its value.
   if (record.starts_with(static_cast<char>(Write::Kind::kPut))) return false;
   const Result<Write> write = DecodeWrite(record);
-  return write.ok() && write.value().last_change.has_value();
+  return write.ok() && write.value().last_change && write.value().last_change->epoch.IsZero();
 }
 
 }  // namespace rutile::mvcc

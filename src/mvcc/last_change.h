@@ -22,7 +22,7 @@ inline bool HasValidHint(const Write& write, HintEpoch epoch) {
 bool SeekLastChange(engine::Cursor& writes, const Write& write, HintEpoch epoch,
                     Timestamp floor = {});
 
-// Returns whether an encoded write record has a hint, valid or not.
-bool HasHint(std::string_view record);
+// Returns whether an encoded write record has a hint of epoch zero, which its region must leave.
+bool HasFirstHint(std::string_view record);
 
 }  // namespace rutile::mvcc

@@ -84,6 +84,9 @@ class LastChangeHints : public ::testing::Test, public store::ApplyBatch {
       command.mutations.push_back({.family = change.family,
                                    .key = std::string(codec::UserKey(change.key)),
                                    .value = change.value});
+      if (mvcc::HasFirstHint(change.value)) {
+        command.mutations.push_back({.kind = store::Mutation::Kind::kEnableHints});
+      }
     }
     return command;
   }
@@ -179,6 +182,17 @@ TEST_F(LastChangeHints, ReadsEqualAPlainWalk) {
     }
   }
   EXPECT_LT(hinted, plain);
+}
+
+TEST_F(LastChangeHints, DoNotHideACommitWhoseLeaderHasCompactedThemAway) {
+  const store::Command commit = Evaluate("a", Kind::kPut, Ts(4));
+  AddRun("a", Kind::kRollback);
+  Apply({.mutations = {{.kind = store::Mutation::Kind::kRaiseSafePoint,
+                        .value = EncodeCommandTimestamp(Ts(450))}}});
+  Apply(commit);
+  std::size_t examined = 0;
+  EXPECT_EQ(ReadAll("a", {.at = Ts(500), .hint_epoch = CurrentEpoch()}, &examined),
+            std::vector<Ts>(4, Ts(4)));
 }
 
 TEST_F(LastChangeHints, TheEpochFollowsIngestionsSplitsAndMerges) {

@@ -13,6 +13,7 @@
 #include "codec/memcomparable.h"
 #include "kv/gc/safe_point.h"
 #include "kv/txn/metered_snapshot.h"
+#include "mvcc/last_change.h"
 #include "store/apply/command.h"
 #include "store/busy_backoff.h"
 
@@ -240,6 +241,14 @@ void TxnScheduler::Propose(txn::CommandId id, const engine::WriteBatch& changes)
                                   .value = EncodeCommandTimestamp(command.flashback)});
   }
   for (const auto& change : changes.changes()) proposal.mutations.push_back(ToMutation(change));
+  const auto has_first_hint = [](const store::Mutation& mutation) {
+    return mutation.kind == store::Mutation::Kind::kPut &&
+           mutation.family == engine::ColumnFamily::kWrite && mvcc::HasFirstHint(mutation.value);
+  };
+  if (std::ranges::any_of(proposal.mutations, has_first_hint)) {
+    proposal.mutations.push_back({.kind = store::Mutation::Kind::kEnableHints,
+                                  .key = codec::EncodeMemcomparable(command.keys.front())});
+  }
   const store::RequestHeader header = command.header;
   store_.Write(
       header, std::move(proposal),

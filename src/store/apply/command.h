@@ -36,6 +36,9 @@ struct Mutation {
     kIngest = 8,
     // Deletes the history record of the raw key `key` at the timestamp `value` (see raw_history.h).
     kDeleteRawHistory = 9,
+    // Raises the region's hint epoch (see mvcc::HintEpoch) if it is zero. A binary that would not
+    // keep hints true stops here. `key` is any key in the region.
+    kEnableHints = 10,
   };
   Kind kind = Kind::kPut;
   engine::ColumnFamily family = engine::ColumnFamily::kDefault;
