@@ -83,6 +83,13 @@ TEST_F(LargeRows, TheTimeToWriteOneIsNoSlowDiskButALongerStallIs) {
   EXPECT_GT(ReplicaOn(leader_).term, term_);
 }
 
+TEST_F(LargeRows, TheTimeToWriteAnAlmostLargeOneIsNoSlowDisk) {
+  cluster_.machine(leader_).disk().StallFor(Milliseconds(1500));
+  ASSERT_TRUE(Succeeds(Put("row", row_.substr(0, kLargeEntryBytes * 3 / 4))));
+  world_.RunFor(Seconds(8));
+  EXPECT_EQ(ReplicaOn(leader_).term, term_);
+}
+
 TEST_F(LargeRows, OneReachesALaggingFollowerWithoutAnElectionAndSurvivesAPowerCut) {
   const std::size_t follower = (leader_ + 1) % cluster_.size();
   cluster_.Kill(follower);
