@@ -126,8 +126,9 @@ endforeach()
 # These tests run 21 nodes, which need both CPUs of a small machine.
 set_tests_properties(cluster_join_soak features_cluster_join PROPERTIES RUN_SERIAL ON)
 
-# Rows of 120 MiB take several GiB of memory.
-set_tests_properties(cluster_large_rows_soak features_cluster_large_rows PROPERTIES RUN_SERIAL ON)
+# Rows of 120 MiB take several GiB of memory. These tests also forbid elections, which their neighbors could cause.
+set_tests_properties(cluster_large_rows_extended cluster_large_rows_soak features_cluster_large_rows
+                     PROPERTIES RUN_SERIAL ON)
 
 # scripts/test asan and tsan run this test beside the unit tests.
 set_property(TEST cluster_combined APPEND PROPERTY LABELS sanitized)

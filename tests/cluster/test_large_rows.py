@@ -235,7 +235,8 @@ class Mixed(RowsTest):
         wait_until('the first node to lead', leads)
 
     def test_large_rows_wait_for_the_upgrade_and_then_need_only_the_setting_of_the_leader(self):
-        self.nodes = self.cluster(*MEMORY)
+        # A busy machine must not move the leader off the only node that has the setting.
+        self.nodes = self.cluster(*MEMORY, '--late-log-ms', '0')
         self.at = endpoints(self.nodes)
         first = self.nodes[0]
         for node in self.nodes:
