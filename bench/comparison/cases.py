@@ -1,4 +1,4 @@
-"""The workloads that bench/compare measures, and the data that each of them needs."""
+"""The workloads that bench/compare and bench/applications measure, and the data that each of them needs."""
 from __future__ import annotations
 
 import dataclasses
@@ -11,6 +11,8 @@ class DataSet:
     and regions cannot be merged on request."""
     kind: str  # It is 'raw', 'txn' or 'sql'.
     regions: int = 1  # The keys are split into this many regions. TiDB splits its own tables.
+    application: str = ''  # Applications share no cluster, where one's flushes would remove another's tombstones.
+    value_bytes: int = 256
 
 
 @dataclasses.dataclass(frozen=True)
@@ -21,6 +23,7 @@ class Case:
     operation: str  # It is an operation of kvload, a test of sysbench (oltp_*), or a query.
     concurrency: int
     is_short: bool = False  # The case is part of a short run.
+    churns: bool = False  # bench/applications ages the data set with this case.
 
     @property
     def is_sysbench(self) -> bool:
@@ -49,18 +52,37 @@ CASES = [
          'AND YEAR(sold) = 2021 AND MONTH(sold) <= 6', 1),
 ]
 
+HOT_ROW, LARGE = DataSet('txn', 1, 'hot row', 1000), DataSet('raw', 1, 'large values', 1 << 20)
+LARGE_PUT = Case('large-put', 'Raw put of 1 MiB', LARGE, 'put', 1, churns=True)
+KINDS = {'raw': 'raw', 'txn': 'transactional'}
+# Within a data set, the cases that write least come first, so that fresh data stays fresh for longer.
+APPLICATIONS = [
+    *(Case(f'queue-{kind}', f'Queue, {title}', DataSet(kind, 1, 'queue', 1000), 'queue', 4, churns=True)
+      for kind, title in KINDS.items()),
+    Case('hot-lock', 'Hot row, only locked', HOT_ROW, 'hot-lock', 16, churns=True),
+    Case('hot-update', 'Hot row, updated', HOT_ROW, 'hot-update', 16, churns=True),
+    *(Case(f'ycsb-{kind}-{mix}', f'YCSB {mix.upper()}, {title}', DataSet(kind, 1, 'ycsb', 1000), mix, 32,
+           churns=mix == 'a') for kind, title in KINDS.items() for mix in 'cedbfa'),
+    Case('large-get', 'Raw get of 1 MiB', LARGE, 'get', 4),
+    LARGE_PUT,
+]
 
-def select(patterns: list[str], short: bool) -> dict[DataSet, list[Case]]:
+
+def describe(cases: list[Case]) -> str:
+    return 'cases:\n' + '\n'.join(f'  {case.name:22}{case.title} ({case.concurrency} in flight)' for case in cases)
+
+
+def select(patterns: list[str], short: bool, among: list[Case] = CASES) -> dict[DataSet, list[Case]]:
     """Returns the cases whose names match one of the shell `patterns`, grouped by data set. Without patterns, it
     returns all cases, or those of a short run. Raises ValueError for a pattern that matches nothing."""
-    names = set() if patterns else {case.name for case in CASES if case.is_short or not short}
+    names = set() if patterns else {case.name for case in among if case.is_short or not short}
     for pattern in patterns:
-        matches = fnmatch.filter([case.name for case in CASES], pattern)
+        matches = fnmatch.filter([case.name for case in among], pattern)
         if not matches:
             raise ValueError(f'no case matches {pattern!r}')
         names.update(matches)
     groups: dict[DataSet, list[Case]] = {}
-    for case in CASES:
+    for case in among:
         if case.name in names:
             groups.setdefault(case.data, []).append(case)
     return groups

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import pathlib
 import shutil
@@ -18,11 +19,14 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 SCATTER_SECONDS = 15
 
 
-def build_kvload() -> str:
+@functools.cache
+def build_kvload(ycsb: bool = False) -> str:
     if shutil.which('go') is None:
-        raise Failure('the key-value cases need Go 1.26, or a kvload binary (--kvload)')
-    binary = str(ROOT / 'build/clients/bin/kvload')
-    if subprocess.run(['go', '-C', str(ROOT / 'tests/clients/go'), 'build', '-o', binary, './cmd/kvload']).returncode:
+        raise Failure('the key-value cases need Go 1.26, or a kvload binary (bench/compare --kvload)')
+    binary = str(ROOT / 'build/clients/bin' / ('kvload-ycsb' if ycsb else 'kvload'))
+    package = ROOT / 'tests/clients/go/cmd/kvload'
+    module, sources = ('ycsb', [package / 'main.go', package / 'ycsb.go']) if ycsb else ('go', [package])
+    if subprocess.run(['go', '-C', ROOT / 'tests/clients' / module, 'build', '-o', binary, *sources]).returncode:
         raise Failure('cannot build kvload')
     return binary
 
@@ -66,6 +70,9 @@ class KvClient:
             time.sleep(0.2)
         time.sleep(1)  # The last leader transfers finish.
         self._call('run', 'scan', 4, 0.5)  # This fills the client's region cache.
+
+    def warm_cache(self) -> None:
+        self._call('warm')
 
     def answer(self, case: Case) -> object:
         """Returns nothing to compare, because kvload checks what it reads."""

@@ -22,6 +22,7 @@ class Block:
     server_cpu_seconds: float | None = None
     client_cpu_seconds: float | None = None  # The client is kvload or TiDB.
     idle_cpu_seconds: float | None = None  # The other system's servers have used this much in the meantime.
+    write_amplification: float | None = None  # Each replica has written this many bytes per byte of the values.
 
     @property
     def operations_per_second(self) -> float:
@@ -46,11 +47,13 @@ class Summary:
     highest_ratio: float
 
     def cells(self) -> str:
-        return (f'{_figure(self.ours)} / {_figure(self.baseline)} | '
-                f'**{self.ratio:.2f}** [{self.lowest_ratio:.2f}, {self.highest_ratio:.2f}]')
+        return f'{figure(self.ours)} / {figure(self.baseline)} | {self.ratio_cell()}'
+
+    def ratio_cell(self) -> str:
+        return f'**{self.ratio:.2f}** [{self.lowest_ratio:.2f}, {self.highest_ratio:.2f}]'
 
 
-def _figure(value: float) -> str:
+def figure(value: float) -> str:
     return f'{value:,.0f}' if value >= 100 else f'{value:.3g}'
 
 

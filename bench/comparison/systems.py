@@ -2,12 +2,15 @@
 except that their block caches have the same size and regions do not merge."""
 from __future__ import annotations
 
+import argparse
 import contextlib
 import dataclasses
 import json
+import os
 import pathlib
 import re
 import resource
+import shutil
 import subprocess
 import tempfile
 import typing
@@ -29,6 +32,18 @@ class System:
     directory: pathlib.Path  # Its clients keep their files and logs here.
     cpu_seconds: typing.Callable[[], float | None]  # Returns the total of all servers, including PD, if it is known.
     initial_sql: str = ''  # TiDB must run this when it bootstraps.
+    written_bytes: typing.Callable[[], int] = lambda: 0  # Returns all servers' disk writes, or 0 if they are unknown.
+
+
+def executable(path: str) -> str:
+    found = shutil.which(path)
+    if found is None:
+        raise argparse.ArgumentTypeError(f'{path} is not an executable')
+    return os.path.abspath(found)
+
+
+def _written_bytes(pid: int) -> int:
+    return int(pathlib.Path(f'/proc/{pid}/io').read_text().partition('write_bytes:')[2].split()[0])
 
 
 def fetch(url: str) -> str:
@@ -41,13 +56,15 @@ def log_tail(log: pathlib.Path) -> str:
 
 
 @contextlib.contextmanager
-def rutile(binary: str, parent: str, stops_gracefully: bool = False) -> typing.Iterator[System]:
-    with started(3, '--block-cache-bytes', str(BLOCK_CACHE_MIB << 20), '--merge-after-seconds', '0', program=binary,
+def rutile(binary: str, parent: str, stops_gracefully: bool = False,
+           cache_bytes: int = BLOCK_CACHE_MIB << 20) -> typing.Iterator[System]:
+    with started(3, '--block-cache-bytes', str(cache_bytes), '--merge-after-seconds', '0', program=binary,
                  parent=parent) as cluster:
         # An older binary needs TiDB to push down only the functions that it supports.
         yield System(cluster.endpoints(), pathlib.Path(cluster.directory),
                      lambda: sum(process_cpu_seconds(node.process.pid) for node in cluster.nodes),
-                     subprocess.check_output([binary, 'tidb-sql'], text=True))
+                     subprocess.check_output([binary, 'tidb-sql'], text=True),
+                     lambda: sum(_written_bytes(node.process.pid) for node in cluster.nodes))
         if stops_gracefully:
             for node in cluster.nodes:
                 if code := node.stop():

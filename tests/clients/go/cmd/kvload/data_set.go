@@ -16,16 +16,10 @@ import (
 
 const scanLength = 1000
 
-// An operation is what one worker repeats. It fails unless it reads the expected data.
-type operation func(ctx context.Context, worker int) error
-
 // A dataSet is a range of numbered keys in a cluster, either raw or transactional. After connect,
 // it is safe for concurrent use.
 type dataSet struct {
-	transactional bool
-	onePhase      bool
-	keys          int
-	valueBytes    int
+	options
 
 	raw   *rawkv.Client // It is nil for transactional keys.
 	txn   *txnkv.Client // It also splits and lists the regions of raw keys.
@@ -69,14 +63,21 @@ func (d *dataSet) read(ctx context.Context, txn *txnkv.KVTxn, keys [][]byte) err
 	return err
 }
 
+func (d *dataSet) begin() (*txnkv.KVTxn, error) {
+	txn, err := d.txn.Begin()
+	if err == nil {
+		txn.SetEnable1PC(d.onePhase)
+		txn.SetEnableAsyncCommit(d.onePhase)
+	}
+	return txn, err
+}
+
 // transact writes new values to the keys in one optimistic transaction.
 func (d *dataSet) transact(ctx context.Context, keys [][]byte, readFirst bool) error {
-	txn, err := d.txn.Begin()
+	txn, err := d.begin()
 	if err != nil {
 		return err
 	}
-	txn.SetEnable1PC(d.onePhase)
-	txn.SetEnableAsyncCommit(d.onePhase)
 	if readFirst {
 		if err := d.read(ctx, txn, keys); err != nil {
 			return err
@@ -124,6 +125,14 @@ func (d *dataSet) operation(name string, workers int) (operation, error) {
 	switch {
 	case workers < 1 || workers > d.keys:
 		return nil, fmt.Errorf("the concurrency must be between 1 and %d", d.keys)
+	case name == "queue":
+		return d.queue(workers), nil
+	case name == "hot-update" && d.transactional:
+		return func(ctx context.Context, _ int) error { return d.lockRow(ctx, key(0), true) }, nil
+	case name == "hot-lock" && d.transactional:
+		return func(ctx context.Context, _ int) error { return d.lockRow(ctx, key(d.keys-1), false) }, nil
+	case name == "scan" && d.keys < scanLength:
+		return nil, fmt.Errorf("a scan needs at least %d keys", scanLength)
 	case name == "scan":
 		return d.scan, nil
 	case name == "put" && !d.transactional:
@@ -143,8 +152,18 @@ func (d *dataSet) operation(name string, workers int) (operation, error) {
 	return nil, fmt.Errorf("there is no operation %q for this kind of keys", name)
 }
 
+func (d *dataSet) batchKeys() int { return min(500, max(1, (1<<20)/d.valueBytes)) }
+
+func (d *dataSet) warm(ctx context.Context) (err error) {
+	for first := 0; first < d.keys && err == nil; first += d.batchKeys() {
+		_, err = d.count(ctx, key(first), key(first+d.batchKeys()))
+	}
+	return err
+}
+
 func (d *dataSet) preload(ctx context.Context) error {
-	const batch, workers = 500, 4
+	const workers = 4
+	batch := d.batchKeys()
 	var group sync.WaitGroup
 	errs := make([]error, workers)
 	for worker := range workers {

@@ -1,4 +1,4 @@
-// Command kvload generates load through client-go, for bench/compare.
+// Command kvload generates load through client-go, for bench/compare and bench/applications.
 //
 //	kvload -pd HOST:PORT[,...] [-txn] [-one-phase] [-keys N] [-value BYTES] [COMMAND...]
 //
@@ -6,9 +6,11 @@
 // region cache stay warm between runs. It answers each command with one line of JSON.
 //
 //	preload                       write all keys
+//	warm                          read the keys into the block cache
 //	split N                       split the keys into N equal regions, and scatter them
 //	regions                       count the keys' regions, and their leaders on each store
-//	run OP CONCURRENCY SECONDS    OP is put, get or scan; with -txn it is scan, or txnN for N keys
+//	run OP CONCURRENCY SECONDS    OP is put, get, scan or queue; with -txn it is scan, queue,
+//	                              hot-update, hot-lock, or txnN for N keys
 package main
 
 import (
@@ -34,6 +36,19 @@ import (
 const timeout = 5 * time.Minute
 
 type reply map[string]any
+
+var replies = json.NewEncoder(os.Stdout)
+
+// options describe a dataSet.
+type options struct {
+	transactional bool
+	onePhase      bool
+	keys          int
+	valueBytes    int
+}
+
+// An operation is what one worker repeats. It fails unless it reads the expected data.
+type operation func(ctx context.Context, worker int) error
 
 // run repeats op on each of the workers until the duration has passed. It counts the operations
 // that are still in flight then, so the reply covers all the work that the servers have done.
@@ -85,6 +100,8 @@ func execute(data *dataSet, words []string) (reply, error) {
 	switch {
 	case len(words) == 1 && words[0] == "preload":
 		return reply{}, data.preload(withTimeout(timeout))
+	case len(words) == 1 && words[0] == "warm":
+		return reply{}, data.warm(withTimeout(timeout))
 	case len(words) == 1 && words[0] == "regions":
 		return data.regions(withTimeout(timeout))
 	case len(words) == 2 && words[0] == "split":
@@ -110,7 +127,7 @@ func respond(result reply, err error) bool {
 	if err != nil {
 		result = reply{"error": err.Error()}
 	}
-	return json.NewEncoder(os.Stdout).Encode(result) == nil && err == nil
+	return replies.Encode(result) == nil && err == nil
 }
 
 // redirectLog moves client-go's log off the standard output, which carries the replies.
@@ -125,10 +142,10 @@ func main() {
 	pd := flag.String("pd", "", "comma-separated PD endpoints")
 	flag.BoolVar(&data.transactional, "txn", false, "use transactional keys instead of raw keys")
 	flag.BoolVar(&data.onePhase, "one-phase", false, "use one-phase and async commit, as TiDB does")
-	flag.IntVar(&data.keys, "keys", 100000, "number of keys, at least 1000")
+	flag.IntVar(&data.keys, "keys", 100000, "number of keys")
 	flag.IntVar(&data.valueBytes, "value", 256, "value size in bytes")
 	flag.Parse()
-	if *pd == "" || data.keys < scanLength || data.valueBytes < 1 {
+	if *pd == "" || data.keys < 1 || data.valueBytes < 1 {
 		flag.Usage()
 		os.Exit(2)
 	}
