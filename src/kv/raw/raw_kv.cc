@@ -178,7 +178,11 @@ class RawRangeScanner {
     const std::string_view engine_key = iterator_->key();
     const std::string_view stored = iterator_->value();
     view.time_slice->CountRecord(engine_key.size() + stored.size());
-    if (view.time_slice->is_first()) last_key_ = engine_key;
+    if (view.time_slice->is_first()) {
+      // Neighboring keys mostly have one length, and then this is cheaper than an assignment.
+      if (last_key_.size() != engine_key.size()) last_key_.resize(engine_key.size());
+      engine_key.copy(last_key_.data(), engine_key.size());
+    }
     if (!mode_.is_encoded && stored.size() > mvcc::kShortValueMaxBytes &&
         mode_.cf == RawCf::kDefault) {
       RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, IsTxnValue(view, engine_key, stored));
