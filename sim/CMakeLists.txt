@@ -126,6 +126,7 @@ rutile_test(sim
     faults/redundancy_test.cc
     run_file_test.cc
     simulation_test.cc
+    system_tests/background_traffic_test.cc
     system_tests/balance_test.cc
     system_tests/bounds_test.cc
     system_tests/change_feed_test.cc
@@ -164,7 +165,7 @@ rutile_test(scenarios
 # The slow cases of these two binaries run in later tiers. In the first, the tests sim_seeds and sim_scenarios run the
 # same seeds and scenarios through the faster `rutile` binary.
 set(slow_cases Simulation.*:Membership.*AtEveryStep:Seeds/Balance.*)
-set(slowest_cases Zones.Thirty*:Simulation.SwarmOfFaults:Seeds/Balance.SplitRegionsAreScattered*)
+set(slowest_cases BackgroundTraffic.*:Zones.Thirty*:Simulation.SwarmOfFaults:Seeds/Balance.SplitRegionsAreScattered*)
 foreach(repetition RANGE 2 7)
   string(APPEND slowest_cases :Seeds/*/${repetition})
 endforeach()
