@@ -41,6 +41,8 @@ struct FeedRecorder final : feed::Sink {
         events.push_back("delete " + bulk->range.lower + ".." + bulk->range.upper);
       } else if (const auto* resolved = std::get_if<feed::Resolved>(&event)) {
         resolved_ts = resolved->ts;
+      } else if (std::holds_alternative<feed::Initialized>(event)) {
+        is_initialized = true;
       } else if (std::holds_alternative<feed::Ended>(event)) {
         events.emplace_back("ended");
       }
@@ -57,6 +59,7 @@ struct FeedRecorder final : feed::Sink {
   feed::ConsumerId id = {};
   std::vector<std::string> events = {};
   std::vector<std::string> old_values = {};
+  bool is_initialized = false;
   bool is_stalled = false;
   mvcc::Timestamp resolved_ts = {};
 };
@@ -346,6 +349,22 @@ TEST(ChangeFeedTest, ASlowScanGetsNoResolvedTimestampBeforeItsLastRow) {
   watch->feeds->OnDrained(watch->id);
   EXPECT_TRUE(cluster.CatchUp(*watch));
   EXPECT_EQ(watch->events.size(), kRows);
+}
+
+TEST(ChangeFeedTest, AWatchIsEstablishedOnlyAfterTheBulkChangesBelowItsCheckpoint) {
+  WatchedCluster cluster(1);
+  cluster.UseLeader();
+  cluster.Put("k", "1");
+  cluster.SetPaused("apply", true);
+  cluster.BeginDeleteRange("j", "l");
+  cluster.RunFor(Milliseconds(100));
+  const auto watch = cluster.BeginWatch(cluster.Now());
+  cluster.RunFor(Milliseconds(200));
+  EXPECT_FALSE(watch->is_initialized);
+  cluster.SetPaused("apply", false);
+  EXPECT_TRUE(cluster.CatchUp(*watch));
+  EXPECT_TRUE(watch->is_initialized);
+  EXPECT_THAT(watch->events, IsEmpty());
 }
 
 TEST(ChangeFeedTest, TheScanSkipsImportedVersions) {

@@ -197,9 +197,11 @@ Result<bool> RegionFeed::FinishStep(const Step& step, Instant now) {
       registration->End(*std::move(reason));
     }
     if (registration->state() == Registration::State::kWaiting) {
-      // The state at the checkpoint is complete only once the checkpoint is resolved.
+      // The state at the checkpoint is complete only once the checkpoint is resolved. A client
+      // that reads the state itself would miss a bulk change below it that is still in the log.
       const Request& request = registration->request();
-      if (request.initial_from && step.confirmed.value_or(raw_resolved_ts_) < request.checkpoint) {
+      const bool needs_state = request.initial_from || request.wants_bulk_changes;
+      if (needs_state && step.confirmed.value_or(raw_resolved_ts_) < request.checkpoint) {
         has_waiting_ = true;
         continue;
       }
