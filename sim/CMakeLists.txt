@@ -165,17 +165,18 @@ rutile_test(scenarios
 # The slow cases of these two binaries run in later tiers. In the first, the tests sim_seeds and sim_scenarios run the
 # same seeds and scenarios through the faster `rutile` binary.
 set(slow_cases Simulation.*:Membership.*AtEveryStep:Seeds/Balance.*)
-set(slowest_cases BackgroundTraffic.*:Zones.Thirty*:Simulation.SwarmOfFaults:Seeds/Balance.SplitRegionsAreScattered*)
+set(slowest_cases Zones.Thirty*:Simulation.SwarmOfFaults:Seeds/Balance.SplitRegionsAreScattered*)
 foreach(repetition RANGE 2 7)
   string(APPEND slowest_cases :Seeds/*/${repetition})
 endforeach()
-set_tests_properties(sim PROPERTIES ENVIRONMENT GTEST_FILTER=-${slow_cases}:${slowest_cases})
+set_tests_properties(sim PROPERTIES ENVIRONMENT GTEST_FILTER=-${slow_cases}:${slowest_cases}:BackgroundTraffic.*)
 set_tests_properties(scenarios PROPERTIES ENVIRONMENT GTEST_FILTER=-All/ScenarioFiles.*)
 add_test(NAME sim_slow_cases COMMAND sim_test --gtest_filter=${slow_cases}-${slowest_cases})
 add_test(NAME sim_slowest_cases COMMAND sim_test --gtest_filter=${slowest_cases})
+add_test(NAME sim_background_traffic COMMAND sim_test --gtest_filter=BackgroundTraffic.*)
 add_test(NAME scenarios_twice COMMAND scenarios_test --gtest_filter=All/ScenarioFiles.*)
 set_tests_properties(sim_slow_cases PROPERTIES LABELS "world;extended")
-set_tests_properties(sim_slowest_cases scenarios_twice PROPERTIES LABELS "world;soak")
+set_tests_properties(sim_slowest_cases sim_background_traffic scenarios_twice PROPERTIES LABELS "world;soak")
 
 # Planted bugs prove that the scenarios can fail. This test checks that their patches still apply.
 add_test(NAME planted_fit
