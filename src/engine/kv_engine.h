@@ -97,7 +97,12 @@ struct Bounds {
   // If it is not zero, the caller needs only the versions in kWrite with a higher timestamp, and
   // the engine may skip SSTs that have none. Other versions may be missing or appear undeleted.
   std::uint64_t newer_than = 0;
+  // Reads the SSTs even if the records are in memory, in order to find damage. The records that
+  // such an iterator returns may be outdated.
+  bool verifies_ssts = false;
 };
+
+class DeadSpans;
 
 // A consistent point-in-time view of the engine. It is thread-safe and must not outlive the engine.
 //
@@ -117,6 +122,12 @@ class Snapshot {
   // This is a prefix seek. Unlike an iterator, which must look for the nearest key in every SST, it
   // skips the SSTs that have no version of the key.
   virtual std::unique_ptr<Cursor> NewVersionCursor() const = 0;
+
+  // Returns null if the engine does not remember dead spans for this snapshot.
+  virtual const DeadSpans* dead_spans() const { return nullptr; }
+  // Returns a view of this snapshot whose reads fill no cache, or null if it offers none. The view
+  // must not outlive the snapshot. Callers outside the engine use KvEngine::GetBulkSnapshot().
+  virtual std::unique_ptr<const Snapshot> NewBulkView() const { return nullptr; }
 };
 
 class CompactionFilter;
@@ -211,9 +222,9 @@ class KvEngine {
   // deletions free space only after they are flushed. Engines that rewrite all data in a flush gain
   // nothing and ignore the call.
   virtual void StartFlush() {}
-  // Every write gets an increasing sequence number. These return the latest one and the latest
-  // durable one. A Raft log entry may be compacted only if it was applied at or below the durable
-  // sequence.
+  // Sequence numbers never decrease, and consecutive writes may share one. These return the latest
+  // one and the latest durable one. A Raft log entry may be compacted only if it was applied at or
+  // below the durable sequence.
   virtual std::uint64_t WrittenSequence() const = 0;
   virtual std::uint64_t DurableSequence() const = 0;
   // Returns whether so much waits for compaction that bulk writers should pause, before the engine
