@@ -46,6 +46,7 @@ class ForwardingEngine : public KvEngine {
   void SetBoundaries(std::shared_ptr<const KeyBoundaries> boundaries) override {
     engine_->SetBoundaries(std::move(boundaries));
   }
+  void AllowBlobFiles() override { engine_->AllowBlobFiles(); }
   Status Compact(ColumnFamily family, const Bounds& bounds) override {
     return engine_->Compact(family, bounds);
   }

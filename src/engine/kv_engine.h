@@ -166,7 +166,8 @@ class KeyBoundaries {
   virtual std::vector<std::string> Between(std::string_view first, std::string_view last) const = 0;
 };
 
-// A damaged SST. Some of the keys from `first` to `last`, both included, cannot be read.
+// An SST that is damaged or refers to a damaged blob file. Some of the keys from `first` to `last`,
+// both included, cannot be read.
 struct Damage {
   ColumnFamily family = ColumnFamily::kDefault;
   std::string first = {};
@@ -256,6 +257,9 @@ class KvEngine {
   // Makes later compactions split their output at `boundaries`, unless that would create small
   // SSTs. A whole region can then be ingested or deleted without rewriting its neighbors.
   virtual void SetBoundaries(std::shared_ptr<const KeyBoundaries> boundaries) = 0;
+  // Lets the engine store large values in blob files until it is closed. Binaries below cluster
+  // version 7 cannot maintain those. It does not block.
+  virtual void AllowBlobFiles() {}
   // Compacts the durable data within `bounds`. The compaction filter sees all of it, possibly in
   // several passes, except data in a background compaction that began before SetCompactionFilter().
   // Blocking and expensive.
@@ -281,7 +285,8 @@ class KvEngine {
   virtual Status Discard(ColumnFamily family, const std::string& begin, const std::string& end);
   // Deletes the SSTs that lie entirely within [begin, end) without reading them, like RocksDB's
   // DeleteFilesInRange. This is durable immediately, and older snapshots lose the data too. Older
-  // values in the range may reappear, so the caller must delete the remaining keys.
+  // values in the range may reappear, so the caller must delete the remaining keys. The engine may
+  // also keep the SSTs.
   virtual Status DropFiles(ColumnFamily family, const std::string& begin,
                            const std::string& end) = 0;
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -32,12 +33,15 @@ struct RocksOptions {
   // Memtable insertion is half the cost of applying a write, and gets slower as the memtable
   // outgrows the CPU caches: a put was measured to be 15% cheaper with 16 MiB than with 64 MiB.
   std::size_t write_buffer_bytes = std::size_t{16} << 20;
-  // The size at which a compaction starts a new SST.
+  // The size at which a compaction starts a new SST or blob file.
   std::uint64_t sst_bytes = std::uint64_t{16} << 20;
+  // How often the engine checks its blob files for garbage.
+  std::chrono::milliseconds blob_gc_interval = std::chrono::seconds(1);
   // The number of flush and compaction threads.
   int background_jobs = 3;
-  // The number of SSTs that are kept open. A read from any other SST has to open it first. The rest
-  // of the process needs descriptors too; posix::DivideFileLimit() computes the engine's share.
+  // The number of SSTs and blob files that are kept open. A read from any other has to open it
+  // first. The rest of the process needs descriptors too; posix::DivideFileLimit() computes the
+  // engine's share.
   int max_open_files = 512;
   // A compaction fails and is retried later rather than leave less free space than this. The
   // reserve is for flushes and for other users of the disk.

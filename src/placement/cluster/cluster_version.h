@@ -39,6 +39,8 @@ inline constexpr std::uint64_t kPdSettings = 7;
 inline constexpr std::uint64_t kWaitsPerKey = 7;
 // The same version adds last-change hints to lock and rollback records.
 inline constexpr std::uint64_t kLastChangeHints = 7;
+// The same version stores large values in blob files.
+inline constexpr std::uint64_t kBlobFiles = 7;
 inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version
