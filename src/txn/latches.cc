@@ -1,25 +1,33 @@
 #include "txn/latches.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/check.h"
 
 namespace rutile::txn {
 
-bool Latches::Acquire(CommandId command, std::vector<std::string> keys) {
-  std::sort(keys.begin(), keys.end());
-  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+bool Latches::Acquire(CommandId command, const std::vector<std::string>& keys) {
   const auto [it, is_new] = commands_.try_emplace(command);
   RUTILE_CHECK(is_new, "command " + ToString(command) + " has latches already");
   Command& added = it->second;
   added.arrival = arrivals_++;
+  added.keys.reserve(keys.size());
   for (const std::string& key : keys) {
-    std::deque<CommandId>& queue = queues_[key];
-    if (!queue.empty()) ++added.blocked_keys;
-    queue.push_back(command);
+    const KeyHash hash = std::hash<std::string>()(key);
+    const auto [slot, is_free] = queues_.try_emplace(hash);
+    Queue& queue = slot->second;
+    if (is_free) {
+      queue.holder = command;
+    } else if (queue.last() == command) {
+      continue;  // The key is repeated.
+    } else {
+      queue.waiters.push_back(command);
+      ++added.blocked_keys;
+    }
+    added.keys.push_back(hash);
   }
-  added.keys = std::move(keys);
   if (added.blocked_keys == 0) return true;
   ++waiting_;
   return false;
@@ -34,16 +42,18 @@ std::vector<CommandId> Latches::Release(CommandId command) {
 
   // The first element of each pair is the arrival order.
   std::vector<std::pair<std::uint64_t, CommandId>> ready;
-  for (const std::string& key : released.keys) {
-    const auto queue = queues_.find(key);
-    std::deque<CommandId>& commands = queue->second;
-    const bool had_the_key = commands.front() == command;
-    commands.erase(std::find(commands.begin(), commands.end(), command));
-    if (commands.empty()) {
-      queues_.erase(queue);
-    } else if (had_the_key) {
-      Command& next = commands_.at(commands.front());
-      if (--next.blocked_keys == 0) ready.emplace_back(next.arrival, commands.front());
+  for (const KeyHash hash : released.keys) {
+    const auto slot = queues_.find(hash);
+    Queue& queue = slot->second;
+    if (queue.holder != command) {
+      queue.waiters.erase(std::ranges::find(queue.waiters, command));
+    } else if (queue.waiters.empty()) {
+      queues_.erase(slot);
+    } else {
+      queue.holder = queue.waiters.front();
+      queue.waiters.pop_front();
+      Command& next = commands_.at(queue.holder);
+      if (--next.blocked_keys == 0) ready.emplace_back(next.arrival, queue.holder);
     }
   }
   waiting_ -= ready.size();
