@@ -85,9 +85,8 @@ void TxnScheduler::Run(const store::RequestHeader& header, std::vector<std::stri
 
 std::shared_ptr<const std::vector<KeyRange>> TxnScheduler::TryFence(std::vector<KeyRange> ranges) {
   MutexLock lock(mutex_);
-  for (const auto& [id, command] : commands_) {
-    if (HasKeyIn(command.keys, ranges)) return nullptr;
-  }
+  const auto is_fenced = [&](const auto& entry) { return HasKeyIn(entry.second.keys, ranges); };
+  if (std::ranges::any_of(commands_, is_fenced)) return nullptr;
   std::erase_if(fences_, [](const auto& one) { return one.expired(); });
   auto fence = std::make_shared<const std::vector<KeyRange>>(std::move(ranges));
   fences_.push_back(fence);
@@ -145,14 +144,18 @@ bool TxnScheduler::IsExpired(const Command& command) const {
   return command.deadline && store_.clock().Now() >= *command.deadline;
 }
 
+TxnScheduler::Command* TxnScheduler::EndWait(txn::CommandId id) {
+  MutexLock lock(mutex_);
+  const auto found = commands_.find(id);
+  if (found == commands_.end()) return nullptr;
+  found->second.waits_for_latches = false;
+  return &found->second;
+}
+
 void TxnScheduler::Execute(txn::CommandId id) {
-  {
-    MutexLock lock(mutex_);
-    const auto found = commands_.find(id);
-    if (found == commands_.end()) return;
-    found->second.waits_for_latches = false;
-  }
-  Command& command = Find(id);
+  Command* const found = EndWait(id);
+  if (found == nullptr) return;
+  Command& command = *found;
   if (const auto& trace = command.header.trace) {
     trace->Enter(RequestTrace::Stage::kWork, store_.clock().Now());
   }
@@ -213,10 +216,10 @@ void TxnScheduler::Evaluate(txn::CommandId id, const store::ReadView& view) {
     // The delay is long enough for another store to become leader.
     executor_.PostAfter(
         kInjectedProposalDelay,
-        [this, id, changes = std::move(plan.value().changes)] { Propose(id, changes); });
+        [this, id, changes = std::move(plan.value().changes)] { Propose(id, Find(id), changes); });
     return;
   }
-  Propose(id, plan.value().changes);
+  Propose(id, command, plan.value().changes);
 }
 
 bool TxnScheduler::StaysInMemory(const Command& command, const mvcc::Reader& reader,
@@ -231,8 +234,8 @@ bool TxnScheduler::StaysInMemory(const Command& command, const mvcc::Reader& rea
   return stays;
 }
 
-void TxnScheduler::Propose(txn::CommandId id, const engine::WriteBatch& changes) {
-  const Command& command = Find(id);
+void TxnScheduler::Propose(txn::CommandId id, const Command& command,
+                           const engine::WriteBatch& changes) {
   store::Command proposal;
   proposal.mutations.reserve(changes.changes().size() + 1);
   if (!command.flashback.IsZero()) {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <unordered_map>
 #include <variant>
 #include <vector>
 
@@ -129,6 +130,8 @@ class TxnScheduler {
   // fenced.
   Result<Admitted> Admit(Command& command);
   Command& Find(txn::CommandId id);
+  // Ends the wait for latches. Returns null if the command has timed out.
+  Command* EndWait(txn::CommandId id);
   // Takes the snapshot for a command that has its latches. It does nothing if the command has timed
   // out.
   void Execute(txn::CommandId id);
@@ -139,7 +142,7 @@ class TxnScheduler {
   void Evaluate(txn::CommandId id, const store::ReadView& view);
   // Applies the plan to the in-memory locks if possible, and returns whether it did.
   bool StaysInMemory(const Command& command, const mvcc::Reader& reader, const Plan& plan);
-  void Propose(txn::CommandId id, const engine::WriteBatch& changes);
+  void Propose(txn::CommandId id, const Command& command, const engine::WriteBatch& changes);
   void Finish(txn::CommandId id, Completion completion);
   // Releases the latches of a proposed command whose outcome is not known yet, because the store
   // has lost leadership. The command's callback moves to `undetermined_`.
@@ -157,8 +160,8 @@ class TxnScheduler {
   mutable Mutex mutex_;
   txn::Latches latches_ GUARDED_BY(mutex_);
   // The mutex guards the map. A command's fields belong to the task that is currently processing
-  // it.
-  std::map<txn::CommandId, Command> commands_ GUARDED_BY(mutex_);
+  // it. Looked up only, except by TryFence(), whose result does not depend on the order.
+  std::unordered_map<txn::CommandId, Command> commands_ GUARDED_BY(mutex_);
   // The callbacks of commands whose store has lost leadership. The store's write admission bounds
   // their number.
   std::map<txn::CommandId, Done> undetermined_ GUARDED_BY(mutex_);
