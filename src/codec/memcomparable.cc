@@ -45,8 +45,13 @@ void CopyGroups(const char* encoded, std::size_t groups, char* to) {
 }  // namespace
 
 std::string EncodeMemcomparable(std::string_view bytes) {
-  std::string out((bytes.size() / kGroupBytes + 1) * kEncodedGroupBytes, '\0');
-  char* group = out.data();
+  return EncodeMemcomparableWithMargins(bytes, 0, 0);
+}
+
+std::string EncodeMemcomparableWithMargins(std::string_view bytes, std::size_t before,
+                                           std::size_t after) {
+  std::string out(before + (bytes.size() / kGroupBytes + 1) * kEncodedGroupBytes + after, '\0');
+  char* group = out.data() + before;
   for (; bytes.size() >= kGroupBytes; bytes.remove_prefix(kGroupBytes)) {
     std::memcpy(group, bytes.data(), kGroupBytes);
     group[kGroupBytes] = static_cast<char>(kFullGroup);

@@ -15,6 +15,9 @@ namespace rutile::codec {
 // group is followed by a marker byte: 0xff minus the number of padding bytes. If the length is a
 // multiple of eight, the last group consists only of padding.
 std::string EncodeMemcomparable(std::string_view bytes);
+// Like EncodeMemcomparable(), but leaves zero bytes around the encoding for the caller to fill in.
+std::string EncodeMemcomparableWithMargins(std::string_view bytes, std::size_t before,
+                                           std::size_t after);
 
 // Decodes one string from the front of `input` and advances `input` past it. If `input` does not
 // begin with a valid encoding, returns nullopt and leaves it unchanged.

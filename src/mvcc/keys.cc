@@ -4,13 +4,24 @@
 #include "codec/memcomparable.h"
 
 namespace rutile::mvcc {
+namespace {
 
-std::string LockKey(std::string_view user_key) {
-  return codec::DataKey(codec::EncodeMemcomparable(user_key));
+// Returns the codec::DataKey() of the encoded key, with capacity for `spare` more bytes.
+std::string LockKeyWithCapacity(std::string_view user_key, std::size_t spare) {
+  std::string key = codec::EncodeMemcomparableWithMargins(user_key, 1, spare);
+  key.front() = static_cast<char>(codec::RawCf::kDefault);
+  key.resize(key.size() - spare);
+  return key;
 }
 
+}  // namespace
+
+std::string LockKey(std::string_view user_key) { return LockKeyWithCapacity(user_key, 0); }
+
 std::string VersionKey(std::string_view user_key, Timestamp timestamp) {
-  return VersionOfLockKey(LockKey(user_key), timestamp);
+  std::string key = LockKeyWithCapacity(user_key, engine::kVersionBytes);
+  AppendVersion(&key, timestamp);
+  return key;
 }
 
 std::string VersionOfLockKey(std::string_view lock_key, Timestamp timestamp) {

@@ -106,7 +106,10 @@ inline std::size_t EndOfPutHeader(std::string_view write) {
 }  // namespace
 
 std::string EncodeLock(const Lock& lock) {
+  constexpr std::size_t kUsualFieldBytes = 48;
   std::string out(1, static_cast<char>(lock.kind));
+  out.reserve(kUsualFieldBytes + lock.primary.size() +
+              (lock.short_value ? lock.short_value->size() : 0));
   codec::PutBytes(&out, lock.primary);
   codec::PutVarint(&out, lock.start_ts.value());
   codec::PutVarint(&out, lock.ttl_ms);
