@@ -23,6 +23,7 @@ rutile_test(mvcc
     gc_test.cc
     mvcc_test.cc
     ranges_reader_test.cc
+    reader_test.cc
     records_test.cc
     value_cursor_test.cc
   DEPS mvcc engine_testing testing)

@@ -94,8 +94,23 @@ Result<std::optional<Lock>> Reader::LoadLock(std::string_view key) {
 
 Result<std::optional<Version>> Reader::NewestRecord(std::string_view key, Timestamp at) {
   if (!writes_) writes_ = snapshot_.NewVersionCursor();
-  const std::string lock_key = LockKey(key);
-  writes_->Seek(VersionOfLockKey(lock_key, at));
+  std::string target = VersionKey(key, at);
+  if (!IsPositionedFor(target)) {
+    sought_ = std::move(target);
+    writes_->Seek(sought_);
+  }
+  return CurrentRecord(SplitVersionKey(sought_)->lock_key);
+}
+
+bool Reader::IsPositionedFor(std::string_view version_key) const {
+  if (!sought_.starts_with(SplitVersionKey(version_key)->lock_key)) return false;
+  if (version_key < sought_) return false;
+  return writes_->Valid() ? version_key <= writes_->key() : writes_->status().ok();
+}
+
+Result<std::optional<Version>> Reader::NextRecord(std::string_view lock_key) {
+  sought_.clear();
+  writes_->Next();
   return CurrentRecord(lock_key);
 }
 
@@ -124,6 +139,7 @@ Result<std::optional<Version>> Reader::SkipToVersion(std::string_view key,
   std::string lock_key;
   while (record && !record->write.is_version()) {
     if (lock_key.empty()) lock_key = LockKey(key);
+    sought_.clear();
     if (!SeekLastChange(*writes_, record->write, epoch)) writes_->Next();
     RUTILE_ASSIGN_OR_RETURN(record, CurrentRecord(lock_key));
   }
@@ -138,8 +154,7 @@ Result<std::optional<LastChangeHint>> Reader::HintFor(std::string_view key, Time
   std::int64_t steps = 0;
   while (record && !record->write.is_version() && !HasValidHint(record->write, hints_.epoch)) {
     ++steps;
-    writes_->Next();
-    RUTILE_ASSIGN_OR_RETURN(record, CurrentRecord(lock_key));
+    RUTILE_ASSIGN_OR_RETURN(record, NextRecord(lock_key));
   }
   stats_ = before;
   if (steps < kRecordsBetweenHints && !RUTILE_BUGGIFY("buggify mvcc: a hint on a short run")) {
@@ -157,16 +172,19 @@ Result<std::vector<Version>> Reader::HintsAcross(std::string_view key, Timestamp
   while (record && record->commit_ts > commit_ts) {
     const std::optional<LastChangeHint>& hint = record->write.last_change;
     if (hint && hint->commit_ts < commit_ts) found.push_back(*record);
-    writes_->Next();
-    RUTILE_ASSIGN_OR_RETURN(record, CurrentRecord(LockKey(key)));
+    RUTILE_ASSIGN_OR_RETURN(record, NextRecord(LockKey(key)));
   }
   stats_ = before;
   return found;
 }
 
 Result<std::optional<Write>> Reader::RecordAt(std::string_view key, Timestamp at) {
+  const std::string target = VersionKey(key, at);
+  if (IsPositionedFor(target) && (!writes_->Valid() || writes_->key() != target)) {
+    return std::optional<Write>();
+  }
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> bytes,
-                          snapshot_.Get(ColumnFamily::kWrite, VersionKey(key, at)));
+                          snapshot_.Get(ColumnFamily::kWrite, target));
   if (!bytes) return std::optional<Write>();
   RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(*bytes));
   return std::optional(std::move(write));
@@ -185,8 +203,7 @@ Result<TxnCommitRecord> Reader::GetTxnCommitRecord(std::string_view key, Timesta
     } else if (record->commit_ts == start_ts && record->write.has_overlapped_rollback) {
       return TxnCommitRecord(RolledBack());
     }
-    writes_->Next();
-    RUTILE_ASSIGN_OR_RETURN(record, CurrentRecord(lock_key));
+    RUTILE_ASSIGN_OR_RETURN(record, NextRecord(lock_key));
   }
   return TxnCommitRecord(Unknown());
 }

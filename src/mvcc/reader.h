@@ -159,6 +159,10 @@ class Reader {
  private:
   // Returns the record under the cursor, or nullopt if the cursor is not on this key.
   Result<std::optional<Version>> CurrentRecord(std::string_view lock_key);
+  // Steps the cursor, and returns CurrentRecord().
+  Result<std::optional<Version>> NextRecord(std::string_view lock_key);
+  // Returns whether a seek to `version_key` is known to leave the cursor where it is.
+  bool IsPositionedFor(std::string_view version_key) const;
   // Returns the first put or delete from `record` on, which is the one under the cursor.
   Result<std::optional<Version>> SkipToVersion(std::string_view key, std::optional<Version> record,
                                                HintEpoch epoch);
@@ -174,6 +178,8 @@ class Reader {
   bool found_newer_record_ = false;
   ReadStats stats_;
   std::unique_ptr<engine::Cursor> writes_;  // Created on first use.
+  // The target of the seek that has positioned `writes_`. It is empty after any other move.
+  std::string sought_;
 };
 
 }  // namespace rutile::mvcc
