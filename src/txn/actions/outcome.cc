@@ -1,5 +1,7 @@
 #include "txn/actions/outcome.h"
 
+#include <algorithm>
+#include <functional>
 #include <set>
 #include <string_view>
 
@@ -7,6 +9,8 @@ namespace rutile::txn {
 
 Status CheckKeys(const std::vector<std::string>& keys, const char* what) {
   if (keys.empty()) return Status(Code::kInvalidArgument, std::string(what) + " of no keys");
+  // Clients usually send their keys in ascending order.
+  if (std::ranges::adjacent_find(keys, std::greater_equal<>()) == keys.end()) return {};
   std::set<std::string_view> seen;
   for (const std::string& key : keys) {
     if (!seen.insert(key).second) {
