@@ -33,7 +33,7 @@ void ConcurrencyManager::RaiseMaxTs(Timestamp at) {
 }
 
 ConcurrencyManager::Locks ConcurrencyManager::AdmitRead(const mvcc::View& view,
-                                                        const std::vector<std::string>& keys) {
+                                                        std::span<const std::string> keys) {
   RaiseMaxTs(view.at);
   Locks found;
   if (count_.load() == 0) return found;

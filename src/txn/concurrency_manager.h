@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstddef>
 #include <map>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -65,7 +66,7 @@ class ConcurrencyManager {
 
   // Raises max_ts to `view.at` and returns the in-memory locks that block the read. Call it before
   // taking the snapshot.
-  Locks AdmitRead(const mvcc::View& view, const std::vector<std::string>& keys);
+  Locks AdmitRead(const mvcc::View& view, std::span<const std::string> keys);
   // Like AdmitRead(), but for a key range, and returns at most the first `limit` locks. `upper` is
   // exclusive, and empty means unbounded.
   Locks AdmitScan(const mvcc::View& view, std::string_view lower, std::string_view upper,

@@ -25,12 +25,12 @@ mvcc::Lock LockAt(std::uint64_t start_ts, std::uint64_t min_commit_ts = 0) {
 TEST(ConcurrencyManager, ReadsRaiseMaxTsExceptAtTheMaximumTimestamp) {
   ConcurrencyManager manager;
   EXPECT_EQ(manager.max_ts(), Timestamp());
-  manager.AdmitRead({.at = Timestamp(7)}, {"a"});
+  manager.AdmitRead({.at = Timestamp(7)}, std::vector<std::string>{"a"});
   EXPECT_EQ(manager.max_ts(), Timestamp(7));
   manager.AdmitScan({.at = Timestamp(9)}, "a", "b", 1);
   EXPECT_EQ(manager.max_ts(), Timestamp(9));
-  manager.AdmitRead({.at = Timestamp(8)}, {"a"});
-  manager.AdmitRead({.at = mvcc::kMaxTimestamp}, {"a"});
+  manager.AdmitRead({.at = Timestamp(8)}, std::vector<std::string>{"a"});
+  manager.AdmitRead({.at = mvcc::kMaxTimestamp}, std::vector<std::string>{"a"});
   EXPECT_EQ(manager.max_ts(), Timestamp(9));
 }
 
@@ -41,14 +41,16 @@ TEST(ConcurrencyManager, ReadsFindLocksThatMayCommitBelowThem) {
   KeyLocks locks = manager.Lock({{"a", LockAt(5, 10)}, {"b", lock_only}, {"c", LockAt(5, 12)}});
   EXPECT_EQ(manager.locked_keys(), 3u);
   const auto count = [&](const View& view) {
-    return manager.AdmitRead(view, {"a", "b", "c", "d"}).size();
+    return manager.AdmitRead(view, std::vector<std::string>{"a", "b", "c", "d"}).size();
   };
   EXPECT_EQ(count({.at = Timestamp(9)}), 0u);
   EXPECT_EQ(count({.at = Timestamp(10)}), 1u);
   EXPECT_EQ(count({.at = Timestamp(12)}), 2u);
   EXPECT_EQ(count({.at = mvcc::kMaxTimestamp}), 2u);
   EXPECT_EQ(count({.at = Timestamp(12), .bypassed = {Timestamp(5)}}), 0u);
-  EXPECT_EQ(manager.AdmitRead({.at = Timestamp(12)}, {"c"}).at("c").start_ts, Timestamp(5));
+  EXPECT_EQ(
+      manager.AdmitRead({.at = Timestamp(12)}, std::vector<std::string>{"c"}).at("c").start_ts,
+      Timestamp(5));
 
   locks.SetMinCommitTs(Timestamp(20));
   EXPECT_EQ(count({.at = Timestamp(19)}), 0u);
@@ -82,7 +84,7 @@ TEST(ConcurrencyManager, LocksAreReleasedWithTheirGuard) {
     KeyLocks second = std::move(first);
     EXPECT_EQ(manager.locked_keys(), 1u);
     second = manager.Lock({{"b", LockAt(5)}});
-    EXPECT_EQ(manager.AdmitRead({.at = Timestamp(9)}, {"a"}).size(), 0u);
+    EXPECT_EQ(manager.AdmitRead({.at = Timestamp(9)}, std::vector<std::string>{"a"}).size(), 0u);
     EXPECT_EQ(manager.locked_keys(), 1u);
   }
   EXPECT_EQ(manager.locked_keys(), 0u);
@@ -119,7 +121,8 @@ TEST(ConcurrencyManager, NoReaderMissesACommitAtOrBelowIt) {
     readers.emplace_back([&] {
       for (std::size_t i = 0; i < rounds; ++i) {
         const std::uint64_t at = clock.fetch_add(1) + 1;
-        const bool is_locked = !manager.AdmitRead({.at = Timestamp(at)}, {"k"}).empty();
+        const bool is_locked =
+            !manager.AdmitRead({.at = Timestamp(at)}, std::vector<std::string>{"k"}).empty();
         if (!is_locked) seen.push_back({.at = at, .seen = newest_commit.load()});
       }
     });

@@ -24,7 +24,7 @@ class AsyncPrewriteTest : public ::testing::Test {
     return PrewriteAboveMaxTs(concurrency_, reader, request_, &held_).value();
   }
   mvcc::LockMap LocksBlocking(Timestamp at) {
-    return concurrency_.AdmitRead({.at = at}, {"a", "b"});
+    return concurrency_.AdmitRead({.at = at}, std::vector<std::string>{"a", "b"});
   }
 
   sim::World world_{1};

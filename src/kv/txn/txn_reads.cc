@@ -141,7 +141,7 @@ void TxnReads::Get(const store::RequestHeader& header, std::string key, mvcc::Vi
                                     std::move(key), std::move(view));
   }
   using Reply = TxnReply<mvcc::ReadResult>;
-  Locks locks = concurrency_.AdmitRead(view, {key});
+  Locks locks = concurrency_.AdmitRead(view, {&key, 1});
   std::string context =
       ReadIndexContextOf(header, view, [&] { return KeyRange{.lower = key, .upper = key + '\0'}; });
   Read<mvcc::ReadResult>(
