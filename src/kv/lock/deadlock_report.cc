@@ -167,6 +167,12 @@ std::vector<DeadlockReport> WaitReporter::TakeReports(StoreId leader, Term term,
       report.waits.emplace_back(id, std::move(edge));
     }
   }
+  if (!full && reports.size() > 1) {
+    // Between two parts, the leader would have both old and new edges, which can form a false
+    // cycle. The first part of a full report removes all old ones.
+    number_ -= reports.size();
+    return TakeReports(leader, term, /*full=*/true, format);
+  }
   changed_.clear();
   changed_keys_.clear();
   return reports;

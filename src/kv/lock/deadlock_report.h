@@ -78,8 +78,9 @@ class WaitReporter {
   void ReportAgain(WaitId id);
   bool has_changes() const { return !changed_.empty() || !changed_keys_.empty(); }
 
-  // Returns the changes since the last call, divided into reports that each fit a message. It
-  // reports all waits if `full` is set, or if the leader, its term or the format has changed.
+  // Returns the changes since the last call. It instead reports all waits, divided into reports
+  // that each fit a message, if `full` is set, if the changes do not fit one message, or if the
+  // leader, its term or the format has changed.
   std::vector<DeadlockReport> TakeReports(StoreId leader, Term term, bool full,
                                           WaitFormat format = WaitFormat::kPerKey);
 

@@ -195,6 +195,26 @@ TEST_F(DeadlockDetectorLeaderTest, AppliesTheHandOversOfAReportTogether) {
   EXPECT_TRUE(ClosesCycle());
 }
 
+TEST_F(DeadlockDetectorLeaderTest, SeesNoFalseCycleBetweenThePartsOfAReport) {
+  const std::string large(std::size_t{129} << 10, 'a');
+  for (const WaitFormat format : {WaitFormat::kPerKey, WaitFormat::kPerHolder}) {
+    term_ = term_.Next();
+    WaitReporter reporter(StoreId(1), 10, 0);
+    const auto send_parts = [&] {
+      const auto parts = reporter.TakeReports(StoreId(2), term_, false, format);
+      EXPECT_GT(parts.size(), 1U);
+      for (const DeadlockReport& part : parts) EXPECT_EQ(SendReport(1, part), 0U);
+    };
+    EXPECT_FALSE(reporter.RecordWait(WaitId(1), Wait(1, 0, large), {Timestamp(3)}));
+    EXPECT_FALSE(reporter.RecordWait(WaitId(2), Wait(2, 0, "b"), {Timestamp(1)}));
+    send_parts();
+    reporter.SetHolders("b", {Timestamp(3)});
+    reporter.SetHolders(large, {Timestamp(2)});
+    send_parts();
+    EXPECT_TRUE(ClosesCycle());
+  }
+}
+
 TEST_F(DeadlockDetectorLeaderTest, FindsCyclesAcrossStores) {
   SendReport(1, {.number = 1, .is_full = true, .waits = {{WaitId(1), Wait(1, 2)}}});
   EXPECT_TRUE(ClosesCycle());
