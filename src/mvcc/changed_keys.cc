@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "mvcc/keys.h"
+#include "mvcc/last_change.h"
 #include "mvcc/records.h"
 
 namespace rutile::mvcc {
@@ -14,13 +15,14 @@ namespace {
 // Returns the commit_ts of the newest put or delete of the key under the iterator, or zero if there
 // is none. Leaves the iterator on one of the key's records or just past them.
 Result<Timestamp> LastChange(engine::Iterator& iterator, const std::string& lock_key,
-                             std::size_t* scanned_records) {
-  for (; iterator.Valid(); iterator.Next()) {
+                             HintEpoch epoch, std::size_t* scanned_records) {
+  while (iterator.Valid()) {
     const std::optional<VersionKeyParts> parts = SplitVersionKey(iterator.key());
     if (!parts || parts->lock_key != lock_key) break;
     ++*scanned_records;
     RUTILE_ASSIGN_OR_RETURN(const Write write, DecodeWrite(iterator.value()));
     if (write.is_version()) return parts->timestamp;
+    if (!SeekLastChange(iterator, write, epoch)) iterator.Next();
   }
   return Timestamp();
 }
@@ -47,7 +49,7 @@ Result<ChangeScanResult> FindChanges(const engine::Snapshot& snapshot, const Cha
       break;
     }
     RUTILE_ASSIGN_OR_RETURN(const Timestamp changed,
-                            LastChange(*iterator, lock_key, &scanned_records));
+                            LastChange(*iterator, lock_key, scan.hint_epoch, &scanned_records));
     if (changed > scan.until) {
       return Status(Code::kFailedPrecondition, "a transaction has committed at " +
                                                    ToString(changed) + ", above " +

@@ -18,6 +18,7 @@ struct ChangeScan {
   Timestamp until = {};    // Keys whose newest change is exactly here are skipped.
   std::size_t max_keys = 0;
   std::size_t max_records = 0;  // A soft limit on the write records examined.
+  HintEpoch hint_epoch = {};    // See View::hint_epoch.
 };
 
 struct ChangeScanResult {

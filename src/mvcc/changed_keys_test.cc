@@ -80,5 +80,20 @@ TEST_F(ChangedKeys, AChangeAboveTheUpperTimestampIsAnError) {
   EXPECT_EQ(Find({}).status().code(), Code::kFailedPrecondition);
 }
 
+TEST_F(ChangedKeys, ValidHintsSkipRunsOfLockRecords) {
+  Put("a", 30);
+  Put("b", 30);
+  for (std::uint64_t at = 40; at < 90; ++at) Put("a", at, Write::Kind::kLock);
+  engine::WriteBatch batch;
+  batch.Put(ColumnFamily::kWrite, VersionKey("a", Timestamp(90)),
+            EncodeWrite({.kind = Write::Kind::kLock,
+                         .start_ts = Timestamp(89),
+                         .last_change = LastChangeHint{Timestamp(30), HintEpoch(1)}}));
+  engine_.Write(batch);
+  EXPECT_THAT(Find({.max_records = 3, .hint_epoch = HintEpoch(1)}).value().keys,
+              ElementsAre("a", "b"));
+  EXPECT_THAT(Find({.max_records = 50, .hint_epoch = HintEpoch(2)}).value().keys, ElementsAre("a"));
+}
+
 }  // namespace
 }  // namespace rutile::mvcc

@@ -156,15 +156,16 @@ void RegionFlashback::OnLocks(std::vector<std::string> keys) {
 void RegionFlashback::FindChangedKeys() {
   Read(
       [self = shared_from_this()](const store::ReadView& view,
-                                  const RegionMetadata&) -> std::optional<Completion> {
-        Result<mvcc::ChangeScanResult> found = mvcc::FindChanges(view.snapshot,
-                                                                 {.lower = self->next_,
-                                                                  .upper = self->request_.upper,
-                                                                  .after = self->request_.version,
-                                                                  .until = self->request_.commit_ts,
-                                                                  .max_keys = kBatchKeys,
-                                                                  .max_records = kMaxScanRecords},
-                                                                 store::BoundsOf(view.region));
+                                  const RegionMetadata& metadata) -> std::optional<Completion> {
+        const mvcc::ChangeScan scan{.lower = self->next_,
+                                    .upper = self->request_.upper,
+                                    .after = self->request_.version,
+                                    .until = self->request_.commit_ts,
+                                    .max_keys = kBatchKeys,
+                                    .max_records = kMaxScanRecords,
+                                    .hint_epoch = metadata.hint_epoch};
+        Result<mvcc::ChangeScanResult> found =
+            mvcc::FindChanges(view.snapshot, scan, store::BoundsOf(view.region));
         if (!found.ok()) return found.status();
         self->keys_ = std::move(found.value().keys);
         self->next_ = std::move(found.value().next);
