@@ -101,11 +101,17 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
     if (const auto* status = std::get_if<Status>(&admission_)) return GiveUp(*status);
     const BackupSpec& spec = job_->spec_;
     snapshot_ = node_.engine().GetSnapshot();
-    scanner_ = RangeScanner::Create(*snapshot_, spec, range_.keys,
-                                    node_.placement().timekeeper().trusted_clock().ExpirySeconds());
+    const Result<kv::RegionMetadata> metadata =
+        kv::ReadRegionMetadata({.snapshot = *snapshot_, .region = region()});
+    scanner_ =
+        RangeScanner::Create(*snapshot_, spec, range_.keys,
+                             node_.placement().timekeeper().trusted_clock().ExpirySeconds(),
+                             metadata.ok() ? metadata.value().hint_epoch : mvcc::HintEpoch());
     if (!IsReplicaUnchanged()) return GiveUp(store::StaleCommand{});
     if (!spec.raw) {
-      if (const Status status = CheckVersionsAndFindLocks(); !status.ok()) return GiveUp(status);
+      if (!metadata.ok()) return GiveUp(metadata.status());
+      const Status status = CheckVersionsAndFindLocks(metadata.value().safe_point);
+      if (!status.ok()) return GiveUp(status);
     }
     if (locks_.empty()) return WritePiece();
     for (const mvcc::KeyIsLocked& locked : locks_) {
@@ -126,9 +132,7 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
            now->region->epoch.version == region().epoch.version && !now->region->pending_merge;
   }
 
-  Status CheckVersionsAndFindLocks() {
-    RUTILE_ASSIGN_OR_RETURN(const mvcc::Timestamp safe_point,
-                            kv::SafePointOf({.snapshot = *snapshot_, .region = region()}));
+  Status CheckVersionsAndFindLocks(mvcc::Timestamp safe_point) {
     RUTILE_RETURN_IF_ERROR(CheckBackupSafePoint(job_->spec_, safe_point));
     if (!locks_.empty()) return {};
     RUTILE_ASSIGN_OR_RETURN(

@@ -11,6 +11,7 @@
 #include "kv/bulk/txn_value_filter.h"
 #include "kv/raw/raw_value.h"
 #include "mvcc/keys.h"
+#include "mvcc/last_change.h"
 #include "mvcc/lock_scan.h"
 #include "mvcc/records.h"
 #include "mvcc/value_cursor.h"
@@ -41,8 +42,10 @@ engine::Bounds BulkBoundsOf(const KeyRange& keys, bool is_encoded) {
 
 class TxnRangeScanner final : public RangeScanner {
  public:
-  TxnRangeScanner(const engine::Snapshot& snapshot, const BackupSpec& spec, const KeyRange& keys)
+  TxnRangeScanner(const engine::Snapshot& snapshot, const BackupSpec& spec, const KeyRange& keys,
+                  mvcc::HintEpoch hint_epoch)
       : spec_(spec),
+        hint_epoch_(hint_epoch),
         writes_(snapshot.NewIterator(engine::ColumnFamily::kWrite, BulkBoundsOf(keys, true))),
         values_(snapshot.NewIterator(engine::ColumnFamily::kDefault, BulkBoundsOf(keys, true))) {
     writes_->Seek({});
@@ -62,7 +65,7 @@ class TxnRangeScanner final : public RangeScanner {
         RUTILE_ASSIGN_OR_RETURN(const WriteView write, ParseWrite(writes_->value()));
         const bool is_put = write.kind == mvcc::Write::Kind::kPut;
         if (!is_put && write.kind != mvcc::Write::Kind::kDelete) {
-          writes_->Next();
+          if (!mvcc::SeekLastChange(*writes_, decoded_, hint_epoch_)) writes_->Next();
           continue;
         }
         if (is_put || !spec_.since.IsZero()) {
@@ -127,13 +130,14 @@ class TxnRangeScanner final : public RangeScanner {
   }
 
   const BackupSpec& spec_;
+  const mvcc::HintEpoch hint_epoch_;
   const std::unique_ptr<engine::Iterator> writes_;
   const std::unique_ptr<engine::Iterator> values_;
   std::string finished_key_;  // The lock key whose remaining records do not matter.
   int skipped_ = 0;           // The records that Skip() has stepped over in a row.
   std::string value_key_;     // The key under `values_`. It is empty before the first long value.
   codec::MemcomparableDecoder user_key_;
-  mvcc::Write decoded_;
+  mvcc::Write decoded_;  // The record that ParseWrite() saw last, unless that was a put.
 };
 
 class RawRangeScanner final : public RangeScanner {
@@ -188,9 +192,10 @@ class RawRangeScanner final : public RangeScanner {
 
 std::unique_ptr<RangeScanner> RangeScanner::Create(const engine::Snapshot& snapshot,
                                                    const BackupSpec& spec, const KeyRange& keys,
-                                                   std::uint64_t now_seconds) {
+                                                   std::uint64_t now_seconds,
+                                                   mvcc::HintEpoch hint_epoch) {
   if (spec.raw) return std::make_unique<RawRangeScanner>(snapshot, spec, keys, now_seconds);
-  return std::make_unique<TxnRangeScanner>(snapshot, spec, keys);
+  return std::make_unique<TxnRangeScanner>(snapshot, spec, keys, hint_epoch);
 }
 
 Result<std::vector<mvcc::KeyIsLocked>> FindBlockingLocks(const engine::Snapshot& snapshot,

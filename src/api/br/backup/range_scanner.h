@@ -28,9 +28,11 @@ namespace rutile::br {
 class RangeScanner {
  public:
   // `keys` are user keys. `now_seconds` is the Unix time that decides which raw pairs have expired.
+  // `hint_epoch` is that of the keys' region in the snapshot.
   static std::unique_ptr<RangeScanner> Create(const engine::Snapshot& snapshot,
                                               const BackupSpec& spec, const KeyRange& keys,
-                                              std::uint64_t now_seconds);
+                                              std::uint64_t now_seconds,
+                                              mvcc::HintEpoch hint_epoch);
   virtual ~RangeScanner() = default;
 
   // Adds pairs until `piece` is full. Returns the key at which the next piece starts, or nullopt at

@@ -14,6 +14,7 @@
 #include "codec/crc64.h"
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
+#include "engine/read_meter.h"
 #include "engine/testing/engines.h"
 #include "kv/raw/raw_value.h"
 #include "mvcc/keys.h"
@@ -56,7 +57,7 @@ class RangeScannerTest : public ::testing::Test {
     pieces_.clear();
     records_.clear();
     const auto snapshot = engine_->GetSnapshot();
-    const auto scanner = RangeScanner::Create(*snapshot, spec_, keys, kNow);
+    const auto scanner = RangeScanner::Create(*snapshot, spec_, keys, kNow, hint_epoch_);
     while (true) {
       PieceWriter piece(spec_);
       RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> next,
@@ -101,6 +102,7 @@ class RangeScannerTest : public ::testing::Test {
   engine::testing::TemporaryDirectory directory_;
   const std::unique_ptr<external::Storage> storage_ = external::NewLocalStorage(directory_.path());
   BackupSpec spec_ = {.view = {.at = Timestamp(100)}, .piece_bytes = 1 << 20};
+  mvcc::HintEpoch hint_epoch_;
   bool is_canceled_ = false;
   std::vector<::backup::BackupResponse> pieces_;
   std::map<std::string, Records> records_;  // By column family.
@@ -245,6 +247,25 @@ TEST_F(RangeScannerTest, BlockingLocksAreFoundBehindManyOthers) {
   const auto found = FindBlockingLocks(*engine_->GetSnapshot(), {}, spec_.view, 2).value();
   EXPECT_THAT(found, ElementsAre(::testing::Field(&mvcc::KeyIsLocked::key, "d"),
                                  ::testing::Field(&mvcc::KeyIsLocked::key, "e")));
+}
+
+TEST_F(RangeScannerTest, FollowsOnlyValidLastChangeHints) {
+  hint_epoch_ = mvcc::HintEpoch(1);
+  Commit("a", 10, Kind::kPut, "old");
+  for (std::uint64_t at = 20; at < 90; ++at) Commit("a", at, Kind::kLock, "");
+  Store(ColumnFamily::kWrite, mvcc::VersionKey("a", Timestamp(90)),
+        mvcc::EncodeWrite({.kind = Kind::kLock,
+                           .start_ts = Timestamp(89),
+                           .last_change = mvcc::LastChangeHint{Timestamp(10), hint_epoch_}}));
+  const engine::ReadMeter meter;
+  ASSERT_TRUE(BackUp().ok());
+  EXPECT_LT(meter.counts().keys_skipped, 10U);
+  EXPECT_THAT(Versions(), ElementsAre(Pair("a", "10:old")));
+
+  Commit("a", 15, Kind::kPut, "imported");
+  hint_epoch_ = hint_epoch_.Next();
+  ASSERT_TRUE(BackUp().ok());
+  EXPECT_THAT(Versions(), ElementsAre(Pair("a", "15:imported")));
 }
 
 }  // namespace
