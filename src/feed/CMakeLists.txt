@@ -17,5 +17,5 @@ rutile_library(feed
   DEPS base codec env engine mvcc txn store kv)
 
 rutile_test(feed
-  SOURCES feeds_test.cc
-  DEPS feed)
+  SOURCES feeds_test.cc row_reader_test.cc
+  DEPS feed engine_testing)
