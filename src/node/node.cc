@@ -54,6 +54,11 @@ class SharedStateMachine final : public store::StateMachine {
   Identity identity_;
 };
 
+// Returns a thread-safe function that tells whether the cluster has reached `version`.
+auto VersionGate(const std::shared_ptr<placement::StateMachine>& state, std::uint64_t version) {
+  return [state, version] { return state->View()->cluster_version >= version; };
+}
+
 // Returns the executor for tasks that must not block. It is optional; see store::StoreExecutors.
 Executor& ControlExecutor(const Node::Environment& environment) {
   const store::Store::Executors& executors = environment.executors;
@@ -165,9 +170,7 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
   node->gc_filter_ = std::make_shared<kv::GcCompactionFilter>(*node->engine_);
   node->engine_->SetCompactionFilter(node->gc_filter_);
 
-  const auto has_version = [state = node->placement_state_](std::uint64_t version) {
-    return [state, version] { return state->View()->cluster_version >= version; };
-  };
+  const auto has_version = std::bind_front(&VersionGate, node->placement_state_);
   const std::vector<store::Region> initial = own.cluster.InitialRegions();
   RUTILE_ASSIGN_OR_RETURN(
       node->store_,
@@ -232,12 +235,10 @@ void Node::OpenServices(const Environment& environment) {
   OpenTimestampedWrites(environment);
   kv::TimestampedWrites* const writes = changes_->timestamped_writes.get();
   kv::TxnLimits txn_limits = options_.txn;
-  txn_limits.locks.has_waits_per_key = [state = placement_state_] {
-    return state->View()->cluster_version >= placement::cluster_version::kWaitsPerKey;
-  };
-  txn_limits.scheduler.hints_enabled = [state = placement_state_] {
-    return state->View()->cluster_version >= placement::cluster_version::kLastChangeHints;
-  };
+  txn_limits.locks.has_waits_per_key =
+      VersionGate(placement_state_, placement::cluster_version::kWaitsPerKey);
+  txn_limits.scheduler.hints_enabled =
+      VersionGate(placement_state_, placement::cluster_version::kLastChangeHints);
   txn_ =
       std::make_unique<kv::TxnKv>(*store_, environment.requests, txn_limits, Timestamps(), writes);
   raw_ =
@@ -259,9 +260,7 @@ void Node::OpenTimestampedWrites(const Environment& environment) {
   const auto timestamps = [this](std::uint32_t count, kv::TimestampDone done) {
     GetTimestamps(*placement_, count, std::move(done));
   };
-  const auto is_supported = [state = placement_state_] {
-    return state->View()->cluster_version >= placement::cluster_version::kChangeFeeds;
-  };
+  const auto is_supported = VersionGate(placement_state_, placement::cluster_version::kChangeFeeds);
   const auto refresh_version = [this](UniqueFunction<void(Status)> done) {
     placement_->CurrentView(
         [done = std::move(done)](const auto& state) mutable { done(state.status()); });
@@ -318,9 +317,8 @@ const kv::TimestampedWrites& Node::timestamped_writes() const {
 Status Node::OpenImports(const Environment& environment, std::uint64_t process) {
   std::vector<Executor*> executors = environment.imports;
   if (executors.empty()) executors.push_back(&environment.requests);
-  const auto all_nodes_ingest_ssts = [state = placement_state_] {
-    return state->View()->cluster_version >= placement::cluster_version::kIngestion;
-  };
+  const auto all_nodes_ingest_ssts =
+      VersionGate(placement_state_, placement::cluster_version::kIngestion);
   imports_ = std::make_shared<kv::Imports>(
       options_.imports,
       kv::Imports::Deps{.store = *store_,
