@@ -211,6 +211,22 @@ TEST_F(StaleReads, ALockInAFormerlyIdleRegionHoldsBackPolls) {
   EXPECT_GT(PollStores(2), commit);
 }
 
+TEST_F(StaleReads, DoNotTrustTheTimestampThatAnIdleFollowerReports) {
+  PollStores(8);
+  processes_[follower_index()].apply->Pause();
+  Write({Key("a")}, "1");
+  const Timestamp at = Now();
+  PollStores(3);
+  bool is_answered = false;
+  kv_[follower_index()]->Get(Stale(), Key("a"), {.at = at},
+                             [&](const auto&) { is_answered = true; });
+  EXPECT_FALSE(is_answered);
+  processes_[follower_index()].apply->Resume();
+  ASSERT_TRUE(world_.RunUntil([&] { return is_answered; }, Seconds(10)));
+  Resolve();
+  EXPECT_EQ("1", ReadLocally(Key("a"), at));
+}
+
 TEST_F(StaleReads, AnIdleRegionWithoutALeaderHoldsBackPolls) {
   PollStores(8);
   for (std::size_t i = 0; i < kStores; ++i) {
