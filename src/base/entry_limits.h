@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
@@ -19,9 +20,10 @@ inline constexpr std::size_t kLargeEntryBytes = std::size_t{16} << 20;
 inline constexpr std::size_t kMessageCeilingBytes = kEntryCeilingBytes + (std::size_t{4} << 20);
 
 // Returns how much longer than usual a healthy node may take to store `bytes` in one piece.
+// Anything above 8 MiB, the default limit of an entry, gets at least the time of a large entry.
 constexpr Duration LargeEntryAllowance(std::size_t bytes) {
-  if (bytes <= kLargeEntryBytes) return {};
-  return Milliseconds(125) * static_cast<std::int64_t>(bytes >> 20);
+  if (bytes <= kLargeEntryBytes / 2) return {};
+  return Milliseconds(125) * static_cast<std::int64_t>(std::max(bytes, kLargeEntryBytes) >> 20);
 }
 
 }  // namespace rutile

@@ -18,10 +18,6 @@ namespace {
 // The delay before retrying after a resource shortage. Writes that have space never wait for it.
 constexpr Duration kSpaceRetryInterval = Milliseconds(100);
 
-// A healthy disk may need more than the threshold of a slow log for a write above this size, the
-// default limit of an entry. Such a write gets at least the time of the smallest large entry.
-constexpr std::size_t kLargeWriteBytes = kLargeEntryBytes / 2;
-
 std::size_t EstimateSize(const RegionWrite& write) {
   std::size_t bytes = 64;  // The approximate overhead of its item and batch header.
   if (write.state) bytes += write.state->size();
@@ -163,10 +159,8 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
       scheduled_ = false;
     } else {
       writing_since_ = batch.front().since;
-      if (batch.front().bytes > kLargeWriteBytes && space_.ok()) {
-        large_write_end_ =
-            clock_.Now() + LargeEntryAllowance(std::max(batch.front().bytes, kLargeEntryBytes + 1));
-      }
+      const Duration allowance = LargeEntryAllowance(batch.front().bytes);
+      if (allowance > Duration::zero() && space_.ok()) large_write_end_ = clock_.Now() + allowance;
     }
     return batch;
   }
@@ -185,7 +179,9 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     {
       MutexLock lock(mutex_);
       pending_bytes_ -= std::min(bytes, pending_bytes_);
-      if (bytes > kLargeWriteBytes) large_write_end_ = std::min(large_write_end_, clock_.Now());
+      if (LargeEntryAllowance(bytes) > Duration::zero()) {
+        large_write_end_ = std::min(large_write_end_, clock_.Now());
+      }
       writing_since_.reset();
     }
     const HandoffBatch handoffs;
