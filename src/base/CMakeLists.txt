@@ -29,6 +29,7 @@ rutile_test(base
     exceptions_test.cc
     hex_test.cc
     host_port_test.cc
+    id_index_test.cc
     json_test.cc
     key_range_test.cc
     printable_test.cc

@@ -3,9 +3,9 @@
 #include <cstddef>
 #include <map>
 #include <memory>
-#include <unordered_map>
 #include <utility>
 
+#include "base/id_index.h"
 #include "base/ids.h"
 #include "store/lifecycle/activity_log.h"
 
@@ -16,7 +16,7 @@ class Replica;
 // The replicas of a store, by region id.
 //
 // Iteration is in the order of the ids, which keeps simulations deterministic. Every request and
-// every Raft message looks up a replica, so lookups use a hash index instead of the tree.
+// every Raft message looks up a replica, so Lookup() uses a hash index instead of the tree.
 //
 // Not thread-safe: ReplicaRegistry guards it with its mutex.
 class ReplicaMap {
@@ -32,22 +32,22 @@ class ReplicaMap {
   Ordered::const_iterator begin() const { return ordered_.begin(); }
   Ordered::const_iterator end() const { return ordered_.end(); }
   Ordered::const_iterator upper_bound(RegionId id) const { return ordered_.upper_bound(id); }
-  Ordered::const_iterator find(RegionId id) const {
-    const auto found = index_.find(id);
-    return found == index_.end() ? end() : found->second;
-  }
-  bool contains(RegionId id) const { return index_.contains(id); }
-  std::size_t count(RegionId id) const { return index_.count(id); }
+  Ordered::const_iterator find(RegionId id) const { return ordered_.find(id); }
+  bool contains(RegionId id) const { return Lookup(id) != nullptr; }
+  std::size_t count(RegionId id) const { return contains(id) ? 1 : 0; }
   std::size_t size() const { return ordered_.size(); }
   void emplace(RegionId id, std::shared_ptr<Replica> replica) {
     if (activity_ != nullptr) activity_->Record(id);
-    index_.emplace(id, ordered_.emplace(id, std::move(replica)).first);
+    const auto [at, is_new] = ordered_.emplace(id, std::move(replica));
+    if (is_new) index_.Insert(id, *at->second);
   }
 
+  // Returns null if the region has no replica.
+  Replica* Lookup(RegionId id) const { return index_.Find(id); }
   // Removes and returns the region's replica, or returns null if it has none.
   std::shared_ptr<Replica> Take(RegionId id) {
     if (activity_ != nullptr) activity_->Record(id);
-    index_.erase(id);
+    index_.Erase(id);
     auto node = ordered_.extract(id);
     return node.empty() ? nullptr : std::move(node.mapped());
   }
@@ -55,8 +55,7 @@ class ReplicaMap {
  private:
   ActivityLog* const activity_;
   Ordered ordered_;
-  // Looked up only. Invariant: it has exactly the ids of `ordered_`.
-  std::unordered_map<RegionId, Ordered::const_iterator> index_;
+  IdIndex<RegionId, Replica> index_;  // Invariant: it has exactly the ids of `ordered_`.
 };
 
 }  // namespace rutile::store

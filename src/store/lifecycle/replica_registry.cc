@@ -73,8 +73,8 @@ void ReplicaRegistry::Stop() {
 std::shared_ptr<Replica> ReplicaRegistry::Find(RegionId region) const {
   MutexLock lock(mutex_);
   if (stopped_) return nullptr;
-  const auto found = replicas_.find(region);
-  return found == replicas_.end() ? nullptr : found->second;
+  Replica* const replica = replicas_.Lookup(region);
+  return replica == nullptr ? nullptr : replica->shared_from_this();
 }
 
 std::optional<LeaseState> ReplicaRegistry::GetLeaseState(RegionId region) const {
