@@ -69,24 +69,19 @@ std::optional<Term> RegionIndex::TermAt(Index index) const {
   return extent->second.term;
 }
 
-const RegionIndex* LogIndex::Find(RegionId region) const {
-  const auto found = regions_.find(region);
-  return found == regions_.end() ? nullptr : &found->second;
-}
-
 Status LogIndex::Apply(const Item& item, std::uint64_t segment, std::uint64_t block_offset) {
-  auto found = regions_.find(item.region);
-  if (item.clean || (found != regions_.end() && found->second.peer != item.peer)) {
-    if (found != regions_.end()) {
-      DropAll(found->second);
-      PinStateSegment(found->second, 0);
-      regions_.erase(found);
-      found = regions_.end();
-    }
-    if (item.clean) return Status();
+  RegionIndex* known = by_id_.Find(item.region);
+  if (known != nullptr && (item.clean || known->peer != item.peer)) {
+    DropAll(*known);
+    PinStateSegment(*known, 0);
+    by_id_.Erase(item.region);
+    regions_.erase(item.region);
+    known = nullptr;
   }
-  const bool fresh = found == regions_.end();
-  RegionIndex& region = fresh ? regions_[item.region] : found->second;
+  if (item.clean) return Status();
+  const bool fresh = known == nullptr;
+  RegionIndex& region = fresh ? regions_[item.region] : *known;
+  if (fresh) by_id_.Insert(item.region, region);
   region.peer = item.peer;
   region.mark_term = item.term;
   region.mark_epoch = item.epoch;

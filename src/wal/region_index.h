@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/id_index.h"
 #include "base/ids.h"
 #include "base/small_vector.h"
 #include "base/status.h"
@@ -96,7 +97,7 @@ class LogIndex {
   // recovery.
   static Status CheckComplete(RegionId id, const RegionIndex& region);
 
-  const RegionIndex* Find(RegionId region) const;
+  const RegionIndex* Find(RegionId region) const { return by_id_.Find(region); }
   const std::map<RegionId, RegionIndex>& regions() const { return regions_; }
   const SegmentUsage& usage() const { return usage_; }
   RegionLog Describe(const RegionIndex& region) const;
@@ -116,6 +117,7 @@ class LogIndex {
   void PinStateSegment(RegionIndex& region, std::uint64_t segment);
 
   std::map<RegionId, RegionIndex> regions_;
+  IdIndex<RegionId, RegionIndex> by_id_;  // Invariant: it has exactly the ids of `regions_`.
   SegmentUsage usage_;
   // The (segment, offset) of each corrupt block. It is almost always empty. A position stays unique
   // because segment numbers are never reused.

@@ -85,9 +85,10 @@ class WalImpl final : public Wal {
 
   // These are defined in write.cc.
   //
-  // Validates `write` against the region's planned state, updates `planned` and returns the item.
-  Result<Item> PlanWrite(const RegionWrite& write, std::map<RegionId, PlannedRegion>& planned) const
-      REQUIRES(mutex_);
+  // Returns one item for each write, or an error if one does not follow from its region's log.
+  Result<std::vector<PlannedItem>> PlanBatch(const std::vector<RegionWrite>& batch) const;
+  // Validates `write` against the region's planned state, updates that and returns the item.
+  Result<Item> PlanWrite(const RegionWrite& write, PlannedRegion& region) const REQUIRES(mutex_);
   std::optional<Term> TermAt(RegionId id, const PlannedRegion& region, Index index) const
       REQUIRES(mutex_);
   // Checks that the region's planned log contains the entry `at`.

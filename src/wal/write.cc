@@ -7,6 +7,7 @@
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 #include "base/entry_limits.h"
+#include "base/id_index.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"
 #include "wal/format/entry_block.h"
@@ -94,15 +95,29 @@ Status WalImpl::CheckLogMatch(const RegionWrite& write, const PlannedRegion& reg
                                  (term ? ToString(*term) : "unknown"));
 }
 
-Result<Item> WalImpl::PlanWrite(const RegionWrite& write,
-                                std::map<RegionId, PlannedRegion>& planned) const {
-  auto [it, first] = planned.try_emplace(write.region);
-  PlannedRegion& region = it->second;
-  if (first) {
-    if (const RegionIndex* known = index_.Find(write.region)) {
-      region = {.exists = true, .peer = known->peer, .base = known->base, .last = known->last};
+Result<std::vector<PlannedItem>> WalImpl::PlanBatch(const std::vector<RegionWrite>& batch) const {
+  std::vector<PlannedItem> items;
+  items.reserve(batch.size());
+  std::vector<PlannedRegion> regions;
+  regions.reserve(batch.size());  // It must not reallocate, because `planned` points into it.
+  IdIndex<RegionId, PlannedRegion> planned(batch.size());
+  MutexLock lock(mutex_);
+  for (const RegionWrite& write : batch) {
+    PlannedRegion* region = planned.Find(write.region);
+    if (region == nullptr) {
+      region = &regions.emplace_back();
+      planned.Insert(write.region, *region);
+      if (const RegionIndex* known = index_.Find(write.region)) {
+        *region = {.exists = true, .peer = known->peer, .base = known->base, .last = known->last};
+      }
     }
+    RUTILE_ASSIGN_OR_RETURN(Item item, PlanWrite(write, *region));
+    items.push_back({.item = std::move(item), .entries = &write.slice.entries});
   }
+  return items;
+}
+
+Result<Item> WalImpl::PlanWrite(const RegionWrite& write, PlannedRegion& region) const {
   Item item{.region = write.region,
             .peer = write.peer,
             .term = write.term,
@@ -145,17 +160,10 @@ Result<Item> WalImpl::PlanWrite(const RegionWrite& write,
 Status WalImpl::Write(const std::vector<RegionWrite>& batch) {
   RUTILE_RETURN_IF_ERROR(failure_);
   if (batch.empty()) return Status();
-  std::vector<PlannedItem> items;
-  items.reserve(batch.size());
+  RUTILE_ASSIGN_OR_RETURN(std::vector<PlannedItem> items, PlanBatch(batch));
   std::size_t payload = 0;
-  {
-    MutexLock lock(mutex_);
-    std::map<RegionId, PlannedRegion> planned;
-    for (const RegionWrite& write : batch) {
-      RUTILE_ASSIGN_OR_RETURN(Item item, PlanWrite(write, planned));
-      items.push_back({.item = std::move(item), .entries = &write.slice.entries});
-      for (const Entry& entry : write.slice.entries) payload += entry.payload.size();
-    }
+  for (const RegionWrite& write : batch) {
+    for (const Entry& entry : write.slice.entries) payload += entry.payload.size();
   }
   if (payload > options_.max_record_bytes) {
     return Status(Code::kInvalidArgument,
