@@ -17,6 +17,8 @@ namespace {
 
 // The delay before retrying after a resource shortage. Writes that have space never wait for it.
 constexpr Duration kSpaceRetryInterval = Milliseconds(100);
+// A batch reserves memory for at most this many writes, because it may take only part of a backlog.
+constexpr std::size_t kMaxReservedWrites = 256;
 
 std::size_t EstimateSize(const RegionWrite& write) {
   std::size_t bytes = 64;  // The approximate overhead of its item and batch header.
@@ -46,7 +48,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
         on_failure_(std::move(on_failure)),
         on_batch_(std::move(on_batch)) {}
 
-  void Submit(RegionWrite write, Task done) {
+  void Submit(RegionWrite&& write, Task done) {
     Pending pending{.write = std::move(write), .done = std::move(done), .since = clock_.Now()};
     pending.bytes = EstimateSize(pending.write);
     bool post = false;
@@ -147,6 +149,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
   std::vector<Pending> TakeBatch() {
     std::vector<Pending> batch;
     MutexLock lock(mutex_);
+    batch.reserve(std::min(pending_.size(), kMaxReservedWrites));
     std::size_t bytes = 0;
     while (!pending_.empty() && !closed_) {
       bytes += pending_.front().bytes;
@@ -165,11 +168,13 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     return batch;
   }
 
+  // Moves the writes out of `batch`, unless it fails.
   Status WriteAll(std::vector<Pending>& batch) {
     std::vector<RegionWrite> writes;
     writes.reserve(batch.size());
     for (Pending& pending : batch) writes.push_back(std::move(pending.write));
     Status status = wal_.Write(writes);
+    if (status.ok()) return status;
     for (std::size_t i = 0; i < batch.size(); ++i) batch[i].write = std::move(writes[i]);
     return status;
   }

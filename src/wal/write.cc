@@ -194,6 +194,7 @@ WalImpl::BatchLayout WalImpl::Encode(std::vector<PlannedItem>* items) {
   for (const PlannedItem& planned : *items) prefix_bytes += MaxItemBytes(planned.item);
   batch_.assign(prefix_bytes, '\0');
   std::string encoded;
+  encoded.reserve(prefix_bytes);
   for (PlannedItem& planned : *items) {
     Item& item = planned.item;
     if (!item.runs.empty()) {
