@@ -20,6 +20,7 @@ GroupMembers::GroupMembers(Region region, PeerId self, const LogSlice& unapplied
 std::shared_ptr<const Region> GroupMembers::SetRegion(std::shared_ptr<const Region> region) {
   addresses_.Learn(*region);
   addresses_.PruneRemoved(*region);
+  checked_sender_ = {};
   return std::exchange(region_, std::move(region));
 }
 
@@ -42,21 +43,24 @@ NotLeader GroupMembers::NotLeaderIn(const Region& region, PeerId leader) const {
 bool GroupMembers::Accepts(const raft::Message& message) const {
   // An uninitialized peer cannot replay a log from its start, since it lacks the initial
   // descriptor.
-  return !region_->IsUninitialized() || message.type != raft::MessageType::kAppend ||
-         !message.slice.prev.index.IsZero();
+  return message.type != raft::MessageType::kAppend || !message.slice.prev.index.IsZero() ||
+         !region_->IsUninitialized();
 }
 
 bool GroupMembers::OnMessage(StoreId from, const raft::Message& message) {
   if (from.IsZero()) return false;
   addresses_.Learn(message.from, from);
   if (message.type == raft::MessageType::kAppend) addresses_.Learn(message.slice);
-  if (!region_->HasRemoved(message.from)) return false;
   switch (message.type) {
     case raft::MessageType::kPreVote:
     case raft::MessageType::kVote:
     case raft::MessageType::kAppend:
     case raft::MessageType::kHeartbeat:
     case raft::MessageType::kReadIndex:
+      if (message.from == checked_sender_ || !region_->HasRemoved(message.from)) {
+        checked_sender_ = message.from;
+        return false;
+      }
       RUTILE_SOMETIMES(true, "store: a stale peer is notified of its removal");
       return true;
     default: return false;

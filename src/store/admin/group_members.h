@@ -72,6 +72,9 @@ class GroupMembers {
   const PeerId self_;
   std::shared_ptr<const Region> region_;  // Never null. Readers on other threads share it.
   PeerAddresses addresses_;               // Contains at least the peers of `region_`.
+  // The last sender that `region_` has not removed, or zero. It saves reading the descriptor for
+  // each append.
+  PeerId checked_sender_ = {};
 };
 
 }  // namespace rutile::store

@@ -23,6 +23,7 @@ class GroupMembersTest : public testing::LonePeer {
 };
 
 TEST_F(GroupMembersTest, ARemovedPeerIsForgottenAndNotifiedWhenItCampaigns) {
+  EXPECT_FALSE(members_.OnMessage(StoreId(3), From(3, raft::MessageType::kPreVote, Term(1))));
   const auto before = members_.SetRegion(std::make_shared<const Region>(Without(PeerId(3))));
   EXPECT_EQ(std::vector{region_.peers[2]}, members_.RemovedSince(*before));
   EXPECT_FALSE(members_.Find(PeerId(3)));

@@ -35,7 +35,6 @@ struct LeasePromise {
 // shared, so that readers on any thread can compute the lease while the replica is hibernated.
 struct LeaseQuorum {
   PeerId self = {};
-  LogId since = {};  // The term, and the index of the configuration entry.
   raft::Configuration configuration = {};
   Duration lease = {};  // How long a confirmed promise extends the lease.
   std::vector<LeasePromise> promises = {};

@@ -67,11 +67,10 @@ bool LeaseTracker::PollQuery(Instant now, Instant leader_contact, const ReplicaO
 void LeaseTracker::ResetIfOutdated(const ReplicaOptions& options, raft::Raft& raft) {
   if (!raft.is_leader() || !options.hibernate_regions) return quorum_.reset();
   const LogId since{raft.term(), raft.configuration_since()};
-  if (quorum_ != nullptr && quorum_->since == since) return;
-  quorum_ = std::make_shared<const LeaseQuorum>(LeaseQuorum{.self = raft.id(),
-                                                            .since = since,
-                                                            .configuration = raft.configuration(),
-                                                            .lease = options.lease});
+  if (quorum_ != nullptr && quorum_since_ == since) return;
+  quorum_since_ = since;
+  quorum_ = std::make_shared<const LeaseQuorum>(LeaseQuorum{
+      .self = raft.id(), .configuration = raft.configuration(), .lease = options.lease});
   raft.SetLeaseQuorum(false);
 }
 

@@ -65,6 +65,7 @@ class LeaseTracker {
   Instant queried_at_ = {};  // When PollQuery() last returned true.
   // Null unless the replica leads. Readers on other threads share it, so it is copied on write.
   std::shared_ptr<const LeaseQuorum> quorum_;
+  LogId quorum_since_ = {};  // The term of `quorum_`, and the index of its configuration entry.
 };
 
 }  // namespace rutile::store

@@ -26,7 +26,7 @@ void PeerAddresses::Learn(PeerId peer, StoreId store) {
 }
 
 void PeerAddresses::PruneRemoved(const Region& region) {
-  std::erase_if(known_, [&](const auto& known) { return region.HasRemoved(known.peer); });
+  erase_if(known_, [&](const auto& known) { return region.HasRemoved(known.peer); });
 }
 
 std::optional<Peer> PeerAddresses::Find(PeerId peer) const {

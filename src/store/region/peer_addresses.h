@@ -5,6 +5,7 @@
 
 #include "base/ids.h"
 #include "base/log_slice.h"
+#include "base/small_vector.h"
 #include "store/region/region.h"
 
 namespace rutile::store {
@@ -37,7 +38,7 @@ class PeerAddresses {
     StoreId store = {};
   };
 
-  std::vector<Address> known_;  // There are only a few, so a linear search is enough.
+  SmallVector<Address, 3> known_;  // There are only a few, so a linear search is enough.
 };
 
 }  // namespace rutile::store

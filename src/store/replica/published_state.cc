@@ -24,10 +24,10 @@ void PublishedState::PublishLeaseState(const raft::Raft& raft,
                    .is_retired = conditions.is_stopped,
                    .applied = tail.applied()};
   // During a split or a merge, another region's leader may already serve some of these keys.
-  const bool owns_keys = !conditions.is_splitting && !region->pending_merge;
+  const bool owns_keys = state.is_leader && !conditions.is_splitting && !region->pending_merge;
   // The state machine has every write that earlier leaders acknowledged once it has applied an
   // entry of this leader's term (Raft 6.4).
-  if (state.is_leader && owns_keys && tail.TermAt(tail.applied()) == state.term) {
+  if (owns_keys && tail.TermAt(tail.applied()) == state.term) {
     state.lease_until = raft.LeaseUntil();
   }
   // A follower can apply a committed entry, and show it to a reader, before the leader does. That
