@@ -237,7 +237,8 @@ void Store::Write(const RequestHeader& header, Command command, WriteDone done, 
   if (header.region < kFirstUserRegion) return done(RegionError(RegionNotFound{header.region}));
   const std::shared_ptr<Replica> replica = registry_->Find(header.region);
   const std::optional<LeaseState> state =
-      replica != nullptr ? std::optional(replica->lease_state()) : std::nullopt;
+      replica != nullptr ? std::optional(replica->lease_state(/*needed_at=*/Instant::min()))
+                         : std::nullopt;
   if (state) {
     command.epoch = state->region->epoch;
     for (const Mutation& mutation : command.mutations) {

@@ -111,10 +111,11 @@ void LocalReader::Read(const RequestHeader& header, Reader reader, std::string a
   const std::uint64_t metadata_version = replica->metadata_cache().version();
   std::unique_ptr<const engine::Snapshot> snapshot;
   if (ready != Term()) snapshot = SnapshotFor(header, deps_.store.engine);
-  const LeaseState state = replica->lease_state();
+  const Instant now = deps_.store.clock.Now();
+  const LeaseState state = replica->lease_state(now);
   if (const auto error = CheckHeader(header, state)) return reject(*error);
   const bool term_fits = header.term == Term() || header.term == state.term;
-  if (snapshot && term_fits && LeaseHolds(state, ready)) {
+  if (snapshot && term_fits && LeaseHolds(state, ready, now)) {
     return Serve(
         *replica, header, metadata_version,
         {.snapshot = std::move(snapshot), .region = state.region, .reader = std::move(reader)});
@@ -172,10 +173,10 @@ void LocalReader::Serve(Replica& replica, const RequestHeader& header,
   (*least_busy)->Add(std::move(read), time_slice);
 }
 
-bool LocalReader::LeaseHolds(const LeaseState& state, Term ready) const {
+bool LocalReader::LeaseHolds(const LeaseState& state, Term ready, Instant now) const {
   if (RUTILE_BUGGIFY("buggify store: a lease is not used")) return false;
   return deps_.options.replica.lease_reads && state.term == ready && state.lease_until &&
-         deps_.store.clock.Now() < *state.lease_until;
+         now < *state.lease_until;
 }
 
 void LocalReader::RequestReadIndex(Replica& replica, const RequestHeader& header, Reader reader,
@@ -238,7 +239,10 @@ void LocalReader::CatchUp(RegionId region, UniqueFunction<void(std::optional<Reg
   const std::shared_ptr<Replica> replica = deps_.registry.Find(region);
   if (replica == nullptr) return done(RegionNotFound{region});
   const Term ready = replica->ready_term();
-  if (ready != Term() && LeaseHolds(replica->lease_state(), ready)) return done(std::nullopt);
+  const Instant now = deps_.store.clock.Now();
+  if (ready != Term() && LeaseHolds(replica->lease_state(now), ready, now)) {
+    return done(std::nullopt);
+  }
   const AbortOnException guard("queueing a read");
   replica->Read({.from_follower = true,
                  .done = [this, done = std::move(done)](std::optional<RegionError> error,

@@ -64,7 +64,7 @@ class LocalReader {
   std::optional<RegionError> CheckHeader(const RequestHeader& header,
                                          const LeaseState& state) const;
   // `ready` was read before the engine snapshot was taken, and `state` after it.
-  bool LeaseHolds(const LeaseState& state, Term ready) const;
+  bool LeaseHolds(const LeaseState& state, Term ready, Instant now) const;
   void RequestReadIndex(Replica& replica, const RequestHeader& header, Reader reader,
                         std::string admission_request);
   void ServeConfirmed(ConfirmedRead read, Reader reader);

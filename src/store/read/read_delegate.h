@@ -64,7 +64,10 @@ class ReadDelegate {
       // all the rest.
       std::shared_ptr<const Region> kept = std::move(state_.region);
       if (kept != region) kept = region;
-      if (lease_quorum_ != lease_quorum) lease_quorum_ = lease_quorum;
+      if (lease_quorum_ != lease_quorum) {
+        lease_quorum_ = lease_quorum;
+        quorum_lease_ = {};
+      }
       state_ = state;
       state_.region = std::move(kept);
     }
@@ -72,11 +75,13 @@ class ReadDelegate {
   }
   // Returns the term in which lease reads are enabled, or zero if they are disabled.
   Term ready_term() const { return Term(ready_term_.load(std::memory_order_acquire)); }
-  LeaseState Get() const {
+  // The lease in the result may end sooner than it could, if it still holds at `needed_at`.
+  LeaseState Get(Instant needed_at = Instant::max()) const {
     SmallMutexLock lock(mutex_);
     LeaseState state = state_;
     if (state.lease_until && lease_quorum_ != nullptr) {
-      state.lease_until = std::max(*state.lease_until, lease_quorum_->LeaseUntil());
+      if (quorum_lease_ <= needed_at) quorum_lease_ = lease_quorum_->LeaseUntil();
+      state.lease_until = std::max(*state.lease_until, quorum_lease_);
     }
     return state;
   }
@@ -86,6 +91,9 @@ class ReadDelegate {
   mutable SmallMutex mutex_;
   LeaseState state_ GUARDED_BY(mutex_);
   std::shared_ptr<const LeaseQuorum> lease_quorum_ GUARDED_BY(mutex_);
+  // The last result of `lease_quorum_`. It stays safe, because a confirmed promise binds the
+  // follower however its epoch ends.
+  mutable Instant quorum_lease_ GUARDED_BY(mutex_) = {};
 };
 
 }  // namespace rutile::store

@@ -46,6 +46,25 @@ TEST_F(PublishedStateTest, UnappliedCommitsBlockLeaseReadsOnlyIfFollowersServeRe
   EXPECT_TRUE(AllowsLeaseReads({.has_follower_reads = true}));
 }
 
+TEST(ReadDelegate, ReusesALeaseUntilItExpiresOrItsQuorumIsReplaced) {
+  const auto at = [](int seconds) { return Instant(Seconds(seconds)); };
+  StoreLink link;
+  LeaseQuorum quorum{.self = PeerId(1), .lease = Seconds(2)};
+  quorum.configuration.voters = {PeerId(1), PeerId(2), PeerId(3)};
+  quorum.promises.push_back({.peer = PeerId(2), .link = &link, .epoch = 1});
+  const LeaseState state{.term = Term(1), .lease_until = at(1)};
+  ReadDelegate delegate(state);
+  delegate.Publish(nullptr, state, true, std::make_shared<const LeaseQuorum>(quorum));
+  link.Set({.received_epoch = 1, .confirmed_at = at(10)});
+  EXPECT_TRUE(delegate.Get(at(10)).lease_until == at(12));
+  link.Set({.received_epoch = 1, .confirmed_at = at(11)});
+  EXPECT_TRUE(delegate.Get(at(11)).lease_until == at(12));
+  EXPECT_TRUE(delegate.Get(at(12)).lease_until == at(13));
+  quorum.promises.clear();
+  delegate.Publish(nullptr, state, true, std::make_shared<const LeaseQuorum>(quorum));
+  EXPECT_TRUE(delegate.Get(at(12)).lease_until == at(1));
+}
+
 TEST_F(PublishedStateTest, CountsEntriesThatAreAppliedBeforeTheyAreDurable) {
   Propose();
   Acknowledge(2);

@@ -132,7 +132,10 @@ class Replica final : public Ticker::Client,
   }
   RegionId region_id() const { return members_.region_id(); }
   PeerId self() const { return members_.self(); }
-  LeaseState lease_state() const { return published_.read_delegate().Get(); }
+  // See ReadDelegate::Get().
+  LeaseState lease_state(Instant needed_at = Instant::max()) const {
+    return published_.read_delegate().Get(needed_at);
+  }
   Term ready_term() const { return published_.read_delegate().ready_term(); }
   Index committed() const { return published_.committed(); }
   LogHint log_hint() const { return published_.log_hint(); }
