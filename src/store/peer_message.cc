@@ -199,8 +199,7 @@ void PutRaftMessage(std::string* out, const raft::Message& m) {
   if ((fields & kSlice) != 0) PutSlice(out, m.slice);  // This must be last; see GetSlice().
 }
 
-raft::Message GetRaftMessage(codec::Reader& reader, LogMemory* memory) {
-  raft::Message m;
+void GetRaftMessage(codec::Reader& reader, LogMemory* memory, raft::Message& m) {
   m.type = static_cast<raft::MessageType>(reader.Fixed8());
   const std::uint8_t fields = reader.Fixed8();
   const std::uint8_t flags = reader.Fixed8();
@@ -235,7 +234,6 @@ raft::Message GetRaftMessage(codec::Reader& reader, LogMemory* memory) {
     m.room = reader.Varint() - 1;
   }
   if ((fields & kSlice) != 0) m.slice = GetSlice(reader, memory);
-  return m;
 }
 
 bool IsKnown(raft::MessageType type) {
@@ -350,15 +348,14 @@ Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory)
   switch (static_cast<MessageKind>(kind)) {
     case MessageKind::kRaft:
     case MessageKind::kRaftWithPromise: {
-      RaftEnvelope envelope;
+      RaftEnvelope& envelope = message.emplace<RaftEnvelope>();
       envelope.region = RegionId(reader.Varint());
       if (static_cast<MessageKind>(kind) != MessageKind::kRaft)
         envelope.promise_epoch = reader.Varint();
-      envelope.message = GetRaftMessage(reader, memory);
+      GetRaftMessage(reader, memory, envelope.message);
       if (!IsKnown(envelope.message.type) || !envelope.message.slice.Validate()) {
         return Status(Code::kCorruption, "peer message: malformed Raft message");
       }
-      message = std::move(envelope);
       break;
     }
     case MessageKind::kSnapshotChunk: {

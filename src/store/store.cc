@@ -466,7 +466,7 @@ void Store::Receive(StoreId from, std::string_view bytes) {
     return;
   }
   const AbortOnException guard("handling a message from another store");
-  PeerMessage message = std::move(decoded).value();
+  PeerMessage& message = decoded.value();
   if (auto* envelope = std::get_if<RaftEnvelope>(&message)) {
     // Snapshots arrive as chunks. Only SnapshotManager may tell a replica to install one, so such a
     // message from the network is ignored.
