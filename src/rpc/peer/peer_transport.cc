@@ -338,17 +338,18 @@ class PeerTransport::Incoming final : public transport::TypedStreamHandler<PeerB
 
   Status Check(const PeerBatch& batch) const {
     const PeerTransportOptions& options = shared_->options;
-    const std::string prefix =
-        fmt::format("store {} at {} sends messages ", batch.from_store(), from_);
+    const auto prefix = [&] {
+      return fmt::format("store {} at {} sends messages ", batch.from_store(), from_);
+    };
     if (batch.cluster_id() != options.cluster.value()) {
       options.on_other_cluster(ClusterId(batch.cluster_id()), from_);
       return Status(Code::kFailedPrecondition,
-                    fmt::format("{}of cluster {} to a node of cluster {}", prefix,
+                    fmt::format("{}of cluster {} to a node of cluster {}", prefix(),
                                 batch.cluster_id(), ToString(options.cluster)));
     }
     if (batch.to_store() != options.self.value()) {
       return Status(Code::kFailedPrecondition,
-                    fmt::format("{}for store {} to store {}", prefix, batch.to_store(),
+                    fmt::format("{}for store {} to store {}", prefix(), batch.to_store(),
                                 ToString(options.self)));
     }
     if (!shared_->started.load(std::memory_order_acquire)) {
