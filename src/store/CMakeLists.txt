@@ -64,6 +64,7 @@ rutile_library(store
     replica/replica_admin.cc
     replica/replica_inbox.cc
     replica/replica_tick.cc
+    replica/step_queue.cc
     replica/teardown.cc
     replica/ticker.cc
     snapshot/snapshot_file.cc
@@ -124,6 +125,7 @@ rutile_test(store
     replica/proposals_test.cc
     replica/published_state_test.cc
     replica/replica_inbox_test.cc
+    replica/step_queue_test.cc
     replica/teardown_test.cc
     replica/ticker_test.cc
     snapshot/slow_snapshot_test.cc

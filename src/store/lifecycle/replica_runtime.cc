@@ -22,6 +22,7 @@ ReplicaRuntime::ReplicaRuntime(const Deps& deps) : deps_(deps) {
                               .slice_ticks = kElectionTimeoutsPerSlice * options.election_ticks};
   for (Executor* executor : deps.store.executors.regions) {
     tickers_.push_back(std::make_unique<Ticker>(ticks, *executor));
+    step_queues_.push_back(std::make_unique<StepQueue>(*executor));
   }
   for (Executor* executor : deps.store.executors.apply) {
     apply_groups_.push_back(std::make_unique<ApplyGroup>(deps.store.engine, *executor));
@@ -56,6 +57,7 @@ const ReplicaDeps& ReplicaRuntime::DepsOf(RegionId region) {
                           .wal = deps_.logs.WalOf(region),
                           .executor = *executors.regions[raft],
                           .ticker = *tickers_[raft],
+                          .steps = *step_queues_[raft],
                           .liveness = deps_.liveness,
                           .apply = {.clock = store.clock,
                                     .engine = store.engine,

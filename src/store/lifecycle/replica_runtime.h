@@ -13,6 +13,7 @@
 #include "store/region/region.h"
 #include "store/replica/replica_deps.h"
 #include "store/replica/replica_host.h"
+#include "store/replica/step_queue.h"
 #include "store/replica/ticker.h"
 #include "store/store_deps.h"
 #include "store/store_observer.h"
@@ -24,9 +25,10 @@ class ReplicaMap;
 
 // Constructs replicas and binds them to the executors that they run on.
 //
-// It owns one Ticker for each region executor and one ApplyGroup and CoarseTimer for each apply
-// executor. The region id alone selects the executors, so successive replicas of a region share
-// them, and a task of an old replica cannot run concurrently with one of its successor.
+// It owns one Ticker and StepQueue for each region executor and one ApplyGroup and CoarseTimer for
+// each apply executor. The region id alone selects the executors, so successive replicas of a
+// region share them, and a task of an old replica cannot run concurrently with one of its
+// successor.
 //
 // Create() draws from the store's random source, so callers serialize it with the mutex of
 // ReplicaRegistry. The other methods are thread-safe.
@@ -65,6 +67,7 @@ class ReplicaRuntime {
 
   const Deps deps_;
   std::vector<std::unique_ptr<Ticker>> tickers_;
+  std::vector<std::unique_ptr<StepQueue>> step_queues_;
   std::vector<std::unique_ptr<ApplyGroup>> apply_groups_;
   std::vector<std::unique_ptr<CoarseTimer>> apply_timers_;
   std::map<Binding, ReplicaDeps> replica_deps_;  // Only Create() uses it.

@@ -402,47 +402,48 @@ void Replica::ResumeParked() {
 
 // --- Messages and completions.
 
-void Replica::OnMessage(StoreId from, raft::Message message, std::uint64_t promise_epoch) {
-  deps_.executor.Dispatch(WhileAlive([this, from, promise_epoch,
-                                      message = std::move(message)]() mutable {
-    if (teardown_.is_stopped() || !members_.Accepts(message)) return;
-    if (message.snapshot && DeferSnapshot(from, message)) return;
-    if (members_.OnMessage(from, message)) host_.NotifyRemovedPeer(from, message.from, region());
-    SyncLiveness();
-    if (promise_epoch != 0 &&
-        lease_.OnPromise(from, message, promise_epoch, deps_.liveness, raft_)) {
-      lease_.UpdateLeaseQuorum(deps_.clock.Now(), region(), deps_.liveness, options_, raft_);
-    }
-    if (message.type == raft::MessageType::kPreVote || message.type == raft::MessageType::kVote) {
-      hibernation_.DelayEarlyElection(deps_.clock.Now(), options_);
-      CheckPromise(deps_.clock.Now());
-      if (lease_.OnVoteRequest(message, raft_)) {
-        const LeasePromise& promise = *lease_.promise();
-        host_.Send(promise.store,
-                   Encode(LeasePromiseQuery{.region = region_id(), .term = promise.term}));
-      }
-    }
-    if (!message.slice.empty()) CheckLogMemory();
-    if (message.type == raft::MessageType::kReadIndex && message.context) {
-      // This must happen just before the step. See raft::Message::context.
-      *message.context = AdmitReads(*message.context, raft_.is_leader(), region_id(), host_);
-    }
+void Replica::OnMessage(StoreId from, raft::Message&& message, std::uint64_t promise_epoch) {
+  deps_.steps.Push(shared_from_this(), from, std::move(message), promise_epoch);
+}
 
-    const PeerId sender = message.from;
-    const bool is_from_leader = IsSentOnlyByLeaders(message.type);
-    const std::optional<LogId> snapshot =
-        message.snapshot ? std::optional(message.snapshot->id) : std::nullopt;
-    Handle(raft_.Step(deps_.clock.Now(), std::move(message)));
-
-    // A snapshot is useless if the log has reached its index without it. The apply queue removes
-    // the file of the one that it has installed.
-    if (snapshot && !installing_ && !teardown_.is_stopped() &&
-        snapshot->index <= raft_.tail().committed() && snapshot->index != installed()) {
-      deps_.background.Post(
-          WhileAlive([this, id = *snapshot] { RemoveUnusedSnapshot(region_id(), id, deps_); }));
+void Replica::Step(StoreId from, raft::Message& message, std::uint64_t promise_epoch) {
+  if (teardown_.is_stopped() || !members_.Accepts(message)) return;
+  if (message.snapshot && DeferSnapshot(from, message)) return;
+  if (members_.OnMessage(from, message)) host_.NotifyRemovedPeer(from, message.from, region());
+  SyncLiveness();
+  if (promise_epoch != 0 && lease_.OnPromise(from, message, promise_epoch, deps_.liveness, raft_)) {
+    lease_.UpdateLeaseQuorum(deps_.clock.Now(), region(), deps_.liveness, options_, raft_);
+  }
+  if (message.type == raft::MessageType::kPreVote || message.type == raft::MessageType::kVote) {
+    hibernation_.DelayEarlyElection(deps_.clock.Now(), options_);
+    CheckPromise(deps_.clock.Now());
+    if (lease_.OnVoteRequest(message, raft_)) {
+      const LeasePromise& promise = *lease_.promise();
+      host_.Send(promise.store,
+                 Encode(LeasePromiseQuery{.region = region_id(), .term = promise.term}));
     }
-    if (is_from_leader && sender == raft_.leader()) hibernation_.OnLeaderContact(deps_.clock.Now());
-  }));
+  }
+  if (!message.slice.empty()) CheckLogMemory();
+  if (message.type == raft::MessageType::kReadIndex && message.context) {
+    // This must happen just before the step. See raft::Message::context.
+    *message.context = AdmitReads(*message.context, raft_.is_leader(), region_id(), host_);
+  }
+
+  const PeerId sender = message.from;
+  const bool is_from_leader = IsSentOnlyByLeaders(message.type);
+  const std::optional<LogId> snapshot =
+      message.snapshot ? std::optional(message.snapshot->id) : std::nullopt;
+  const Instant now = deps_.clock.Now();
+  Handle(raft_.Step(now, std::move(message)));
+
+  // A snapshot is useless if the log has reached its index without it. The apply queue removes
+  // the file of the one that it has installed.
+  if (snapshot && !installing_ && !teardown_.is_stopped() &&
+      snapshot->index <= raft_.tail().committed() && snapshot->index != installed()) {
+    deps_.background.Post(
+        WhileAlive([this, id = *snapshot] { RemoveUnusedSnapshot(region_id(), id, deps_); }));
+  }
+  if (is_from_leader && sender == raft_.leader()) hibernation_.OnLeaderContact(now);
 }
 
 void Replica::OnPromiseQuery(const LeasePromiseQuery& query) {

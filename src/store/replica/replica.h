@@ -38,7 +38,7 @@ namespace rutile::store {
 
 // One replica of one region. It drives a raft::Raft with the node's log, network and engine.
 //
-// Every input, whether a request, a message, a completion or a tick, becomes a task that steps the
+// Every input, whether a request, a message, a completion or a tick, reaches a task that steps the
 // Raft core and passes the resulting effects to Handle(). The state around the core lives in small
 // classes that make decisions but do no I/O. Replica connects them and acts on their decisions:
 //
@@ -51,6 +51,7 @@ namespace rutile::store {
 // The store owns the replica, and shares it with callers for the length of a call. Tasks hold it
 // weakly: they keep it alive while they run, and do nothing once it is gone.
 class Replica final : public Ticker::Client,
+                      public StepQueue::Client,
                       public ApplyListener,
                       public std::enable_shared_from_this<Replica> {
  public:
@@ -85,7 +86,7 @@ class Replica final : public Ticker::Client,
   void Read(ReadRequest request);
   // `from` is zero for a local message. `promise_epoch` is the support epoch of the lease promise
   // that came with the message, or zero.
-  void OnMessage(StoreId from, raft::Message message, std::uint64_t promise_epoch = 0);
+  void OnMessage(StoreId from, raft::Message&& message, std::uint64_t promise_epoch = 0);
   // Handles a follower's query whether its lease promise is still needed, or the reply that it is
   // not.
   void OnPromiseQuery(const LeasePromiseQuery& query);
@@ -172,6 +173,9 @@ class Replica final : public Ticker::Client,
   void OnApplyFailure(const Status& status) override { host_.OnFailure(status); }
   void OnRangeNeeded(RangeExpansion expansion) override;
   void OnMergeCommitted(const Region& source) override { host_.OnMergeCommitted(source); }
+
+  // StepQueue::Client.
+  void Step(StoreId from, raft::Message& message, std::uint64_t promise_epoch) override;
 
   // These two queue an admitted request. Any thread.
   void Enqueue(WriteRequest request);

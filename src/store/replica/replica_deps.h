@@ -14,6 +14,7 @@
 #include "store/log/log_memory.h"
 #include "store/log/log_metrics.h"
 #include "store/region/region.h"
+#include "store/replica/step_queue.h"
 #include "store/replica/ticker.h"
 #include "wal/wal.h"
 
@@ -31,6 +32,7 @@ struct ReplicaDeps {
   wal::Wal& wal;
   Executor& executor;  // The region's executor, which owns the replica's state.
   Ticker& ticker;
+  StepQueue& steps;
   StoreLiveness& liveness;
   ApplyDeps apply;
   Executor& background;  // Runs blocking work.
