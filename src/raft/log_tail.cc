@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 
 namespace rutile::raft {
 
@@ -314,6 +315,10 @@ bool LogTail::ContentIsConsistent() const {
     if (runs_[i].start <= runs_[i - 1].start || runs_[i].term <= runs_[i - 1].term) return false;
   }
   return runs_.back().start <= last_.index && runs_.back().term == last_.term;
+}
+
+void LogTail::Prefetch() const {
+  if (!resident_.empty()) PrefetchObject(resident_.back());
 }
 
 std::string LogTail::DebugString() const {

@@ -229,6 +229,8 @@ class LogTail {
   std::size_t Evict(std::size_t keep_bytes);
 
   std::string DebugString() const;
+  // Starts loading the end of the log into the CPU cache.
+  void Prefetch() const;
 
   // --- Former names.
 

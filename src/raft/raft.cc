@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "raft/core/core.h"
 
 namespace rutile::raft {
@@ -109,5 +110,14 @@ Index Raft::LowestMatch() const {
 Index Raft::KeptFrom() const { return core_->KeptFrom(); }
 std::vector<PeerId> Raft::StopKeeping(Index below) { return core_->StopKeeping(below); }
 std::string Raft::DebugString() const { return core_->DebugString(); }
+
+void Raft::Prefetch() const {
+  PrefetchObject(*core_);
+  tail().Prefetch();
+  if (const Leadership* leadership = core_->leadership()) {
+    PrefetchObject(*leadership);
+    for (const auto& follower : leadership->followers()) PrefetchObject(follower);
+  }
+}
 
 }  // namespace rutile::raft

@@ -288,6 +288,8 @@ class Raft {
   // leader has retained these entries too.
   Index KeptFrom() const;
   std::string DebugString() const;
+  // Starts loading the state into the CPU cache. A host of many groups may call it before an input.
+  void Prefetch() const;
 
   // --- Former names.
 

@@ -8,6 +8,7 @@
 #include "base/diagnostics/probe.h"
 #include "base/entry_limits.h"
 #include "base/id_index.h"
+#include "base/prefetch.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"
 #include "wal/format/entry_block.h"
@@ -102,6 +103,9 @@ Result<std::vector<PlannedItem>> WalImpl::PlanBatch(const std::vector<RegionWrit
   regions.reserve(batch.size());  // It must not reallocate, because `planned` points into it.
   IdIndex<RegionId, PlannedRegion> planned(batch.size());
   MutexLock lock(mutex_);
+  for (const RegionWrite& write : batch) {
+    if (const RegionIndex* known = index_.Find(write.region)) PrefetchObject(*known);
+  }
   for (const RegionWrite& write : batch) {
     PlannedRegion* region = planned.Find(write.region);
     if (region == nullptr) {

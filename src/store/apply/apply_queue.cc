@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
+#include "base/prefetch.h"
 #include "store/admin/split.h"
 
 namespace rutile::store {
@@ -21,6 +22,16 @@ bool IsMergeOf(RegionId region, const Entry& entry) {
 bool IsDataCommand(RegionId region, const Entry& entry) {
   return region >= kFirstUserRegion && entry.type == EntryType::kNormal &&
          !IsSplit(entry.payload.view()) && !IsMergeOf(region, entry);
+}
+
+// A follower applies its entries long after it has received them, mostly one for each item of work.
+void PrefetchFirstPayloads(const std::vector<ApplyWork>& works) {
+  constexpr std::size_t kMaxPrefetchBytes = 512;
+  for (const ApplyWork& work : works) {
+    if (work.slice.empty()) continue;
+    const std::string_view payload = work.slice.entries.front().payload.view();
+    PrefetchBytes(payload.data(), std::min(payload.size(), kMaxPrefetchBytes));
+  }
 }
 
 }  // namespace
@@ -112,8 +123,10 @@ void ApplyQueue::ScheduleIfDue() {
 }
 
 void ApplyQueue::Run() {
+  PrefetchObject(*this);
   if (state_ == State::kActive) {
     std::vector<ApplyWork> works = backlog_.Take();
+    PrefetchFirstPayloads(works);
     if (!works.empty() && !MaybeWaitForRange(works)) Process(std::move(works));
     return;
   }

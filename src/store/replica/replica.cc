@@ -10,6 +10,7 @@
 #include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 #include "base/entry_limits.h"
+#include "base/prefetch.h"
 #include "store/admin/membership.h"
 #include "store/busy_backoff.h"
 #include "store/peer_message.h"
@@ -265,6 +266,7 @@ void Replica::Enqueue(WriteRequest request) {
 }
 
 void Replica::FlushWrites() {
+  Prefetch();
   WakeForRequest();
   std::vector<WriteRequest> requests = inbox_.TakeWrites();
   std::vector<Bytes> payloads;
@@ -407,6 +409,7 @@ void Replica::OnMessage(StoreId from, raft::Message&& message, std::uint64_t pro
 }
 
 void Replica::Step(StoreId from, raft::Message& message, std::uint64_t promise_epoch) {
+  Prefetch();
   if (teardown_.is_stopped() || !members_.Accepts(message)) return;
   if (message.snapshot && DeferSnapshot(from, message)) return;
   if (members_.OnMessage(from, message)) host_.NotifyRemovedPeer(from, message.from, region());
@@ -461,6 +464,7 @@ void Replica::OnSnapshotSent(PeerId to, LogId id, bool sent) {
 }
 
 void Replica::FlushDurable() {
+  Prefetch();
   const raft::Mark mark = inbox_.TakeDurable();
   if (teardown_.is_stopped()) return MaybeFinishTeardown();
   Handle(raft_.OnDurable(deps_.clock.Now(), mark));
@@ -468,6 +472,7 @@ void Replica::FlushDurable() {
 }
 
 void Replica::FlushApplied() {
+  Prefetch();
   const Index index = inbox_.TakeApplied();
   // The index is taken first. In the other order, a descriptor that arrived in between would wait
   // for the next entry.
@@ -563,6 +568,11 @@ void Replica::Handle(raft::Effects effects) {
   published_.PublishCommitted(raft_.tail());
   host_.OnActive(region_id(), published_.activity_period());
   WakeIfNeeded();
+}
+
+void Replica::Prefetch() const {
+  PrefetchObject(*this);
+  raft_.Prefetch();
 }
 
 void Replica::PublishLeaseState() {

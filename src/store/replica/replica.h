@@ -190,6 +190,8 @@ class Replica final : public Ticker::Client,
   std::optional<RegionError> CheckRequest(const std::optional<RegionEpoch>& epoch,
                                           PeerId peer) const;
   void ResumeParked();
+  // The frequent tasks begin with this. With many regions, they find the CPU cache cold.
+  void Prefetch() const;
   void ServeReads();
   // Carries out the effects of a step of the Raft core.
   void Handle(raft::Effects effects);

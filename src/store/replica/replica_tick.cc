@@ -61,6 +61,7 @@ Index KeepLogForSnapshots(Index target, RegionId region, raft::Raft& raft, const
 }  // namespace
 
 bool Replica::Tick() {
+  Prefetch();
   if (teardown_.is_stopped() || raft_.is_hibernated()) {
     hibernation_.Hibernate();  // This lasts until Handle() finds the core awake.
     if (!teardown_.is_stopped()) CompactLog();
