@@ -3,7 +3,10 @@ find_package(OpenSSL 3 REQUIRED)
 find_package(ZLIB REQUIRED)
 
 # The interfaces of calls and streams, which simulated nodes implement too.
-rutile_library(transport SOURCES message_text.cc DEPS base LIBS protobuf::libprotobuf)
+rutile_library(transport
+  SOURCES byte_chain.cc message_text.cc stream.cc
+  DEPS base
+  LIBS protobuf::libprotobuf)
 rutile_install(transport IN client CLIENT tls_files.h unary_channel.h)
 
 # gRPC over HTTP/2 with TLS: the code that both ends of a connection share, and the calling end.
@@ -30,6 +33,7 @@ rutile_install(transport_h2 IN client)
 
 rutile_test(transport
   SOURCES
+    byte_chain_test.cc
     h2/buffered_socket_test.cc
     h2/keepalive_monitor_test.cc
     h2/message_reader_test.cc

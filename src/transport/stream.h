@@ -12,6 +12,8 @@
 
 namespace rutile::transport {
 
+class ByteChain;
+
 using Message = google::protobuf::MessageLite;
 
 // The sending side of a stream, on both servers and clients.
@@ -25,6 +27,9 @@ class StreamSender {
   // stream's limit, the stream fails with kResourceExhausted. A message may have any size if the
   // queue is empty.
   virtual std::size_t Send(const Message& message) = 0;
+  // Like Send(), for a serialized message of the type of `prototype`. It leaves `encoded` empty.
+  // The default, which is for test doubles, parses the message and calls Send().
+  virtual std::size_t SendEncoded(const Message& prototype, ByteChain* encoded);
   // Ends the stream after everything queued has been written. On a server, `status` is sent to the
   // client. On a client, OK half-closes the stream, and any other status cancels it immediately.
   // Only the first call has an effect.

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -15,6 +16,21 @@ namespace rutile::transport {
 namespace {
 
 Status SocketError(int error) { return Status(Code::kUnavailable, std::strerror(error)); }
+
+ssize_t SendChain(int fd, ByteChain& chain) {
+  if (chain.is_flat()) return ::send(fd, chain.Flatten().data(), chain.size(), MSG_NOSIGNAL);
+  constexpr std::size_t kMaxRuns = 128;
+  std::array<std::string_view, kMaxRuns> runs = {};
+  std::array<iovec, kMaxRuns> vectors = {};
+  const std::size_t count = chain.Peek(runs);
+  for (std::size_t i = 0; i < count; ++i) {
+    vectors[i] = {.iov_base = const_cast<char*>(runs[i].data()), .iov_len = runs[i].size()};
+  }
+  msghdr message = {};
+  message.msg_iov = vectors.data();
+  message.msg_iovlen = count;
+  return ::sendmsg(fd, &message, MSG_NOSIGNAL);
+}
 
 }  // namespace
 
@@ -68,8 +84,7 @@ Result<BufferedSocket::Received> BufferedSocket::Read(std::span<char> buffer) {
 }
 
 Status BufferedSocket::Write() {
-  const std::string_view bytes = unsent();
-  const ssize_t size = ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+  const ssize_t size = SendChain(fd_, output_);
   if (size < 0) {
     if (errno == EINTR) return {};
     if (errno != EAGAIN) return SocketError(errno);
@@ -77,17 +92,14 @@ Status BufferedSocket::Write() {
     write_bytes_ = kMinWriteBytes;
     return {};
   }
-  sent_ += static_cast<std::size_t>(size);
-  if (sent_ == output_.size()) {
-    if (write_bytes_ < kMaxWriteBytes && sent_ == bytes.size()) write_bytes_ *= 2;
-    output_.clear();
-    sent_ = 0;
-  }
+  output_.Consume(static_cast<std::size_t>(size));
+  const bool was_behind = std::exchange(is_behind_, !output_.empty());
+  if (!was_behind && !is_behind_ && write_bytes_ < kMaxWriteBytes) write_bytes_ *= 2;
   return {};
 }
 
 void BufferedSocket::ShrinkOutput() {
-  if (output_.empty()) std::string().swap(output_);
+  if (output_.empty()) ByteChain().Swap(output_);
 }
 
 }  // namespace rutile::transport

@@ -8,6 +8,7 @@
 
 #include "base/status.h"
 #include "base/time.h"
+#include "transport/byte_chain.h"
 
 namespace rutile::transport {
 
@@ -54,11 +55,9 @@ class BufferedSocket {
   // Reads once into `buffer`. The end of the stream is an error.
   Result<Received> Read(std::span<char> buffer);
 
-  // The write buffer. Callers may only append to it.
-  std::string* output() { return &output_; }
-  // The part of the write buffer that the kernel has not accepted yet.
-  std::string_view unsent() const { return std::string_view(output_).substr(sent_); }
-  // Writes once, as much of unsent() as the kernel accepts. If it accepts nothing, is_writable() is
+  // The bytes that the kernel has not accepted yet. Callers may append to them, but remove none.
+  ByteChain* output() { return &output_; }
+  // Writes once, as much of output() as the kernel accepts. If it accepts nothing, is_writable() is
   // false until the next EPOLLOUT.
   Status Write();
   // Frees the memory of the write buffer if it is empty.
@@ -74,9 +73,8 @@ class BufferedSocket {
   bool writable_ = false;
   // The peer sends nothing beyond what the kernel has buffered, and no further event will come.
   bool hung_up_ = false;
-  std::string output_;
-  // How much of output_ has been written. Invariant: sent_ < output_.size(), or both are 0.
-  std::size_t sent_ = 0;
+  ByteChain output_;
+  bool is_behind_ = false;  // The last successful write left a part of output_.
 };
 
 }  // namespace rutile::transport

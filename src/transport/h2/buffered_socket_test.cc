@@ -20,7 +20,7 @@ class BufferedSocketTest : public ::testing::Test {
   }
 
   void PeerSends(std::string_view bytes) {
-    peer_.output()->append(bytes);
+    peer_.output()->Append(bytes);
     ASSERT_TRUE(peer_.Write().ok());
   }
 
@@ -78,25 +78,27 @@ TEST_F(BufferedSocketTest, AFullSocketKeepsTheRestInOrderUntilItIsWritableAgain)
             0);
   std::string sent;
   for (int i = 0; i < 50'000; ++i) sent += std::to_string(i);
-  socket_.output()->append(sent);
+  for (std::size_t offset = 0; offset < sent.size(); offset += 5000) {
+    ByteChain(sent.substr(offset, 5000)).MoveTo(socket_.output());
+  }
   std::string received;
   int stalls = 0;
-  while (!socket_.unsent().empty()) {
+  while (!socket_.output()->empty()) {
     socket_.ShrinkOutput();
     socket_.OnEvents(EPOLLOUT);
-    while (socket_.is_writable() && !socket_.unsent().empty()) ASSERT_TRUE(socket_.Write().ok());
+    while (socket_.is_writable() && !socket_.output()->empty()) ASSERT_TRUE(socket_.Write().ok());
     if (!socket_.is_writable()) ++stalls;
     received += PeerReceives();
   }
   EXPECT_GT(stalls, 0);
   EXPECT_EQ(received, sent);
   socket_.ShrinkOutput();
-  EXPECT_LT(socket_.output()->capacity(), 100u);
+  EXPECT_LT(socket_.output()->Tail()->capacity(), 100u);
 }
 
 TEST_F(BufferedSocketTest, WritingToAClosedPeerIsAnErrorAndNoSignal) {
   peer_.Close();
-  socket_.output()->append("a");
+  socket_.output()->Append("a");
   EXPECT_EQ(socket_.Write().code(), Code::kUnavailable);
 }
 

@@ -190,6 +190,7 @@ struct H2Callbacks {
       nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, OnFrame);
       nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, OnFrameSent);
       nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, OnStreamClose);
+      nghttp2_session_callbacks_set_send_data_callback(callbacks, H2Body::Send);
       return callbacks;
     }();
     return table;
@@ -266,7 +267,7 @@ void H2Connection::Start(int fd, std::string peer) {
 void H2Connection::TakeOver(AcceptedSocket socket) {
   Start(socket.fd, std::move(socket.peer));
   tls_ = std::move(socket.tls);
-  socket_.output()->append(socket.unsent);
+  socket_.output()->Append(socket.unsent);
   Decode(socket.received);
 }
 
@@ -278,6 +279,13 @@ void H2Connection::AddUnsent(std::size_t bytes) {
 void H2Connection::DropUnsent(std::size_t bytes) {
   unsent_ -= bytes;
   if (options_.unsent != nullptr) options_.unsent->Release(bytes);
+}
+
+void H2Connection::CancelUnsent(std::size_t bytes) {
+  if (bytes == 0) return;
+  DropUnsent(bytes);
+  // A frame that waits for the socket must not keep a large block that no quota counts any more.
+  socket_.output()->Flatten();
 }
 
 void H2Connection::Adopt(std::int32_t id, std::shared_ptr<H2Stream> stream) {
@@ -318,7 +326,7 @@ void H2Connection::RemoveStream(H2Stream* stream, const Status& lost) {
   if (found == streams_.end()) return;
   const std::shared_ptr<H2Stream> removed = std::move(found->second);
   streams_.erase(found);
-  DropUnsent(removed->unsent());
+  CancelUnsent(removed->unsent());
   removed->connection_ = nullptr;
   removed->OnClosed(lost);
 }
@@ -422,7 +430,7 @@ void H2Connection::Release(void (H2Connection::*take)(AcceptedSocket), std::stri
                  .peer = peer_,
                  .tls = std::move(tls_),
                  .received = std::move(received),
-                 .unsent = std::string(socket_.unsent())});
+                 .unsent = std::string(socket_.output()->Flatten())});
   broken_ = Unavailable("the socket has a new owner");
   TearDown();
 }
@@ -471,37 +479,39 @@ std::string H2Connection::Decrypt(std::string_view received) {
 
 bool H2Connection::Encode() {
   if (tls_ != nullptr) return EncodeEncrypted();
-  return EncodeTo(socket_.output(), socket_.unsent().size());
+  return EncodeFrames();
 }
 
 bool H2Connection::EncodeEncrypted() {
-  if (tls_->is_ready() && !tls_->has_failed() && socket_.unsent().size() < socket_.write_bytes()) {
-    std::string plaintext;
-    if (!EncodeTo(&plaintext, 0)) return false;
-    if (Status status = tls_->Encrypt(plaintext); !status.ok()) {
+  if (tls_->is_ready() && !tls_->has_failed() && socket_.output()->size() < socket_.write_bytes()) {
+    const bool is_encoded = EncodeFrames();
+    Status status = is_encoded ? tls_->Encrypt(plaintext_.Flatten()) : Status();
+    plaintext_.Clear();
+    if (!is_encoded) return false;
+    if (!status.ok()) {
       Break(std::move(status));
       return false;
     }
   }
-  tls_->TakeOutput(socket_.output());
+  tls_->TakeOutput(socket_.output()->Tail());
   return true;
 }
 
-bool H2Connection::EncodeTo(std::string* out, std::size_t queued) {
+bool H2Connection::EncodeFrames() {
   if (!detector_.is_http2()) return true;
-  while (queued < socket_.write_bytes()) {
+  while (HasRoomForFrames()) {
     const std::uint8_t* frame = nullptr;
+    // DATA frames are not returned here. H2Body::Send() appends them.
     const ssize_t size = nghttp2_session_mem_send(session_, &frame);
     if (size < 0) {
       Break(Unavailable(nghttp2_strerror(static_cast<int>(size))));
       return false;
     }
     if (size == 0) {
-      if (yielding_ && EndYielding()) continue;
+      if (yielding_ && HasRoomForFrames() && EndYielding()) continue;
       break;
     }
-    out->append(reinterpret_cast<const char*>(frame), static_cast<std::size_t>(size));
-    queued += static_cast<std::size_t>(size);
+    frames()->Append(View(frame, static_cast<std::size_t>(size)));
   }
   return true;
 }
@@ -543,7 +553,7 @@ void H2Connection::ReportProgress(Duration time) {
 
 void H2Connection::WriteSocket() {
   while (socket_.is_writable()) {
-    if (!Encode() || socket_.unsent().empty()) return;
+    if (!Encode() || socket_.output()->empty()) return;
     if (Status status = socket_.Write(); !status.ok()) return Break(std::move(status));
   }
 }

@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "env/posix/event_loop.h"
+#include "transport/byte_chain.h"
 #include "transport/h2/accepted_socket.h"
 #include "transport/h2/buffered_socket.h"
 #include "transport/h2/keepalive_monitor.h"
@@ -42,8 +43,9 @@ class H2Stream : public MessageReader::Sink, public std::enable_shared_from_this
   bool is_open() const { return connection_ != nullptr; }
   // Queues framed messages. They are sent with the other output of this round of the loop.
   void Write(std::string framed);
+  void Write(ByteChain* framed);
   // Returns the number of bytes that are waiting to be sent.
-  std::size_t unsent() const { return out_.size() - out_sent_; }
+  std::size_t unsent() const { return out_.size(); }
   // On a client, returns whether the whole request has been passed to nghttp2 for sending. Before
   // that, no server can have executed a unary call.
   bool has_sent_all() const { return has_sent_all_; }
@@ -121,10 +123,9 @@ class H2Stream : public MessageReader::Sink, public std::enable_shared_from_this
   H2Connection* connection_ = nullptr;  // Null unless the stream is open.
   std::int32_t id_ = 0;
   bool is_server_ = false;
-  std::string out_;
-  std::size_t out_sent_ = 0;  // How much of out_ nghttp2 has taken.
-  bool responded_ = false;    // The response headers have been submitted.
-  bool finishing_ = false;    // No data will follow what is in out_.
+  ByteChain out_;
+  bool responded_ = false;  // The response headers have been submitted.
+  bool finishing_ = false;  // No data will follow what is in out_.
   bool has_sent_all_ = false;
   bool has_trailers_ = false;  // The two values below are sent as trailers after out_.
   std::string trailer_code_;
@@ -282,8 +283,10 @@ class H2Connection : public posix::EventLoop::Watcher,
   // failure.
   bool Encode();
   bool EncodeEncrypted();
-  // Appends frames to `out`, which already holds `queued` unsent bytes.
-  bool EncodeTo(std::string* out, std::size_t queued);
+  // Appends frames to frames() until it is full.
+  bool EncodeFrames();
+  ByteChain* frames() { return tls_ == nullptr ? socket_.output() : &plaintext_; }
+  bool HasRoomForFrames() { return frames()->size() < socket_.write_bytes(); }
   // Resumes the streams that have let small messages pass. Returns whether there were any.
   bool EndYielding();
   // These record that message bytes have passed, and whether more of the message must follow.
@@ -298,6 +301,8 @@ class H2Connection : public posix::EventLoop::Watcher,
   Duration CheckKeepAlive();
   void AddUnsent(std::size_t bytes);
   void DropUnsent(std::size_t bytes);
+  // Like DropUnsent(), for bytes that will never be sent.
+  void CancelUnsent(std::size_t bytes);
   void Adopt(std::int32_t id, std::shared_ptr<H2Stream> stream);
   // Removes a stream that has ended, and calls its OnClosed().
   void RemoveStream(H2Stream* stream, const Status& lost);
@@ -309,6 +314,7 @@ class H2Connection : public posix::EventLoop::Watcher,
   BufferedSocket socket_;
   posix::EventLoop::WatchId watch_ = 0;  // 0 while the loop does not watch the socket.
   std::unique_ptr<TlsSession> tls_;      // Null if the connection is not encrypted.
+  ByteChain plaintext_;  // Frames to encrypt. It is empty outside of EncodeEncrypted().
   ProtocolDetector detector_;
   KeepAliveMonitor keepalive_;
   PeerKind peer_kind_ = PeerKind::kUnknown;  // It is known once the peer's settings have arrived.

@@ -22,11 +22,14 @@ inline nghttp2_nv Header(std::string_view name, std::string_view value,
 }
 
 struct H2Body {
-  // nghttp2 calls this for the next bytes of a body. `source` points to the H2Stream, and
+  // nghttp2 calls this for the size of the next DATA frame. `source` points to the H2Stream, and
   // `user_data` to its H2Connection.
   static ssize_t Read(nghttp2_session* session, std::int32_t id, std::uint8_t* buffer,
                       std::size_t length, std::uint32_t* flags, nghttp2_data_source* source,
                       void* user_data);
+  // nghttp2 calls this right after Read(), to output the frame unless it is empty.
+  static int Send(nghttp2_session* session, nghttp2_frame* frame, const std::uint8_t* header,
+                  std::size_t length, nghttp2_data_source* source, void* user_data);
   static void SubmitTrailers(nghttp2_session* session, std::int32_t id, const H2Stream& stream);
 };
 

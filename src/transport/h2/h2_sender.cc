@@ -10,7 +10,8 @@
 
 namespace rutile::transport {
 
-std::size_t H2Sender::Send(const Message& message) {
+template <class Frame>
+std::size_t H2Sender::Queue(const Frame& frame) {
   bool should_flush = false;
   std::size_t waiting = 0;
   {
@@ -19,7 +20,7 @@ std::size_t H2Sender::Send(const Message& message) {
     const std::size_t before = pending_.size() + in_stream_;
     Status encoded;
     const Status caught =
-        CatchExceptions("encoding a message", [&] { encoded = AppendFramed(message, &pending_); });
+        CatchExceptions("encoding a message", [&, out = &pending_] { encoded = frame(out); });
     if (!caught.ok()) encoded = caught;
     waiting = pending_.size() + in_stream_;
     if (before == 0) largest_bytes_ = 0;
@@ -33,7 +34,7 @@ std::size_t H2Sender::Send(const Message& message) {
                            std::to_string(limit_bytes_));
     }
     if (!encoded.ok()) {
-      pending_.clear();
+      pending_.Clear();
       finished_ = true;
       finish_ = std::move(encoded);
       waiting = 0;
@@ -41,6 +42,21 @@ std::size_t H2Sender::Send(const Message& message) {
     should_flush = Schedule();
   }
   if (should_flush) FlushPending();
+  return waiting;
+}
+
+std::size_t H2Sender::Send(const Message& message) {
+  return Queue([&message](ByteChain* out) { return AppendFramed(message, out->Tail()); });
+}
+
+std::size_t H2Sender::SendEncoded(const Message& /*prototype*/, ByteChain* encoded) {
+  const std::size_t waiting = Queue([encoded](ByteChain* out) {
+    const auto prefix = EncodePrefix(encoded->size());
+    out->Append({prefix.data(), prefix.size()});
+    encoded->MoveTo(out);
+    return Status();
+  });
+  encoded->Clear();
   return waiting;
 }
 
@@ -118,14 +134,14 @@ void H2Sender::Open(std::weak_ptr<H2Stream> stream, Finisher finisher) {
 }
 
 void H2Sender::FlushPending() {
-  std::string pending;
+  ByteChain pending;
   std::optional<Status> finish;
   const std::shared_ptr<H2Stream> stream = stream_.lock();
   {
     MutexLock lock(mutex_);
     scheduled_ = false;
     if (closed_) return;
-    pending.swap(pending_);
+    pending.Swap(pending_);
     finish.swap(finish_);
     if (stream != nullptr) in_stream_ = stream->unsent() + pending.size();
   }
@@ -135,7 +151,7 @@ void H2Sender::FlushPending() {
       return Abort(admitted);
     }
     has_written_ = true;
-    stream->Guarded([&] { stream->Write(std::move(pending)); });
+    stream->Guarded([&] { stream->Write(&pending); });
   }
   if (finish) finisher_(*finish);
 }
@@ -143,7 +159,7 @@ void H2Sender::FlushPending() {
 void H2Sender::Close() {
   MutexLock lock(mutex_);
   closed_ = true;
-  pending_.clear();
+  pending_.Clear();
   finish_.reset();
 }
 
@@ -151,7 +167,7 @@ void H2Sender::Abort(const Status& status) {
   {
     MutexLock lock(mutex_);
     if (closed_) return;
-    pending_.clear();
+    pending_.Clear();
     finish_.reset();
     finished_ = true;
   }

@@ -32,6 +32,7 @@ class H2Sender final : public StreamSender, public std::enable_shared_from_this<
         features_(std::move(features)) {}
 
   std::size_t Send(const Message& message) override;
+  std::size_t SendEncoded(const Message& prototype, ByteChain* encoded) override;
   void Finish(Status status) override;
   void FinishWithin(const Status& status, Duration grace) override;
   bool has_queued_output() const override;
@@ -55,6 +56,9 @@ class H2Sender final : public StreamSender, public std::enable_shared_from_this<
   std::size_t waiting() const;
 
  private:
+  // Queues the framed message that `frame` appends to the chain that it is given. See Send().
+  template <class Frame>
+  std::size_t Queue(const Frame& frame);
   // Makes sure that the loop's owner calls FlushPending(). Returns true if the caller is the owner
   // and must call it after unlocking.
   bool Schedule() REQUIRES(mutex_);
@@ -71,7 +75,7 @@ class H2Sender final : public StreamSender, public std::enable_shared_from_this<
   bool has_written_ = false;  // Set by a write and cleared by OnDrained().
 
   mutable Mutex mutex_;
-  std::string pending_ GUARDED_BY(mutex_);  // Framed messages that the stream does not have yet.
+  ByteChain pending_ GUARDED_BY(mutex_);  // Framed messages that the stream does not have yet.
   std::optional<Status> finish_ GUARDED_BY(mutex_);
   std::size_t in_stream_ GUARDED_BY(mutex_) = 0;  // The stream's unsent bytes at the last update.
   // The largest message since the queue was last empty. It does not count toward the limit.

@@ -13,25 +13,14 @@ namespace {
 
 // Output of up to kSmallMessageBytes overtakes that of other streams if there is a backlog.
 constexpr std::size_t kBacklogBytes = 64u << 10;
-// ClearBuffer() frees a buffer whose capacity is larger than this.
-constexpr std::size_t kMaxRetainedBytes = 16u << 10;
 constexpr std::string_view kUnimplemented = "12";  // A gRPC status code.
 // A status may quote a request. Clients reset a stream whose trailers are larger than 8 KiB, and
 // percent-encoding can triple the size.
 constexpr std::size_t kMaxStatusMessageBytes = 2048;
 
-// Empties the buffer, and frees it if it is large, because that capacity may never be needed again.
-void ClearBuffer(std::string* buffer) {
-  if (buffer->capacity() > kMaxRetainedBytes) {
-    std::string().swap(*buffer);
-  } else {
-    buffer->clear();
-  }
-}
-
 }  // namespace
 
-ssize_t H2Body::Read(nghttp2_session* session, std::int32_t id, std::uint8_t* buffer,
+ssize_t H2Body::Read(nghttp2_session* session, std::int32_t id, std::uint8_t* /*buffer*/,
                      std::size_t length, std::uint32_t* flags, nghttp2_data_source* source,
                      void* user_data) {
   auto* stream = static_cast<H2Stream*>(source->ptr);
@@ -40,17 +29,16 @@ ssize_t H2Body::Read(nghttp2_session* session, std::int32_t id, std::uint8_t* bu
     connection.yielding_->push_back(id);
     return NGHTTP2_ERR_DEFERRED;
   }
-  const std::size_t size =
-      stream->out_.copy(reinterpret_cast<char*>(buffer), length, stream->out_sent_);
-  stream->out_sent_ += size;
-  connection.DropUnsent(size);
-  if (stream->unsent() > 0) {
+  const std::size_t size = std::min(length, stream->unsent());
+  if (size > 0) {
+    *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
+    connection.DropUnsent(size);
+  }
+  if (stream->unsent() > size) {
     connection.MeterOutput(/*is_incomplete=*/true);
     return static_cast<ssize_t>(size);
   }
   if (connection.output_meter_.is_active()) connection.MeterOutput(connection.unsent_ > 0);
-  ClearBuffer(&stream->out_);
-  stream->out_sent_ = 0;
   if (stream->finishing_) {
     stream->has_sent_all_ = true;
     *flags |= NGHTTP2_DATA_FLAG_EOF;
@@ -67,6 +55,15 @@ ssize_t H2Body::Read(nghttp2_session* session, std::int32_t id, std::uint8_t* bu
   if (size > 0) return static_cast<ssize_t>(size);
   stream->deferred_ = true;
   return NGHTTP2_ERR_DEFERRED;
+}
+
+int H2Body::Send(nghttp2_session* /*session*/, nghttp2_frame* /*frame*/, const std::uint8_t* header,
+                 std::size_t length, nghttp2_data_source* source, void* user_data) {
+  constexpr std::size_t kFrameHeaderBytes = 9;
+  H2Connection& connection = *static_cast<H2Connection*>(user_data);
+  connection.frames()->Append({reinterpret_cast<const char*>(header), kFrameHeaderBytes});
+  static_cast<H2Stream*>(source->ptr)->out_.MoveTo(connection.frames(), length);
+  return connection.HasRoomForFrames() ? 0 : NGHTTP2_ERR_PAUSE;
 }
 
 void H2Body::SubmitTrailers(nghttp2_session* session, std::int32_t id, const H2Stream& stream) {
@@ -104,17 +101,20 @@ void H2Stream::Resume() {
 }
 
 void H2Stream::Write(std::string framed) {
+  ByteChain chain(std::move(framed));
+  Write(&chain);
+}
+
+void H2Stream::Write(ByteChain* framed) {
   if (!is_open() || finishing_) return;
-  const std::size_t bytes = framed.size();
+  const std::size_t bytes = framed->size();
   if (bytes > kLargeEntryBytes && !is_server_) {
     connection_->keepalive_.OnLargeRequest(posix::PosixClock().Now());
   }
-  if (out_.empty()) {
-    out_ = std::move(framed);
-  } else {
-    out_ += framed;
-  }
-  connection_->AddUnsent(bytes);
+  const std::size_t before = unsent();
+  const Status moved = CatchExceptions("queuing a message", [&] { framed->MoveTo(&out_); });
+  connection_->AddUnsent(unsent() - before);
+  if (!moved.ok()) return Reset();  // The output may end within a message.
   if (connection_->unsent_ > kBacklogBytes && unsent() <= kSmallMessageBytes &&
       !connection_->yielding_) {
     connection_->yielding_.emplace();
@@ -200,9 +200,8 @@ void H2Stream::Reset() {
   if (!is_open()) return;
   finishing_ = true;
   discard_input_ = true;
-  connection_->DropUnsent(unsent());
-  ClearBuffer(&out_);
-  out_sent_ = 0;
+  connection_->CancelUnsent(unsent());
+  out_.Clear();
   nghttp2_submit_rst_stream(connection_->session_, NGHTTP2_FLAG_NONE, id_, NGHTTP2_CANCEL);
   connection_->MarkDirty();
 }
