@@ -36,6 +36,7 @@
 #include "proto/tikvpb.pb.h"
 #include "rpc/dispatch/response_errors.h"
 #include "store/store.h"
+#include "transport/byte_chain.h"
 
 namespace rutile::bench {
 namespace {
@@ -187,8 +188,8 @@ class CommandStream {
   // Returns the responses since the last call, merged into one message.
   tikvpb::BatchCommandsResponse TakeResponses() {
     tikvpb::BatchCommandsResponse all;
-    for (const std::string& message : std::exchange(sent_, {})) {
-      RUTILE_CHECK(all.MergeFromString(message));
+    for (transport::ByteChain& message : std::exchange(sent_, {})) {
+      RUTILE_CHECK(all.MergeFromString(std::string(message.Flatten())));
     }
     return all;
   }
@@ -198,11 +199,16 @@ class CommandStream {
    public:
     explicit Sender(CommandStream& stream) : stream_(stream) {}
     std::size_t Send(const transport::Message& message) override {
+      transport::ByteChain encoded(message.SerializeAsString());
+      return SendEncoded(message, &encoded);
+    }
+    std::size_t SendEncoded(const transport::Message& /*prototype*/,
+                            transport::ByteChain* encoded) override {
       stream_.world_.After({}, [&stream = stream_] {
         stream.handler_->OnDrained();
         stream.handler_->partial_handler()->ProcessPending();
       });
-      return stream_.sent_.emplace_back(message.SerializeAsString()).size();
+      return stream_.sent_.emplace_back(std::move(*encoded)).size();
     }
     void Finish(Status status) override { CheckOk(status); }
 
@@ -220,7 +226,7 @@ class CommandStream {
   rpc::TxnService txn_;
   rpc::StoreService store_;
   rpc::Methods methods_;
-  std::vector<std::string> sent_;
+  std::vector<transport::ByteChain> sent_;
   std::unique_ptr<transport::StreamHandler> handler_;
 };
 

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/tikv/field_encoder.h"
 #include "base/exceptions.h"
 
 namespace rutile::rpc {
@@ -15,11 +16,10 @@ namespace {
 
 // With each response, the recent response size decays by one part in this many.
 constexpr std::size_t kSizeDecayDivisor = 16;
-// The memory of a larger outgoing message is freed instead of reused.
-constexpr std::size_t kMaxReusedMessageBytes = std::size_t{16} << 10;
 // A response up to this size is never dropped under overload.
 constexpr std::size_t kSmallResponseBytes = std::size_t{4} << 10;
 
+using BatchMessage = tikvpb::BatchCommandsResponse;
 using AnyMessage = google::protobuf::Message*;
 using AnyField = const google::protobuf::FieldDescriptor*;
 
@@ -75,6 +75,46 @@ std::unique_ptr<BatchResponses::Response> BusyResponse(int command) {
 
 }  // namespace
 
+ResponseEncoder::ResponseEncoder(const BatchMessage::Response& response)
+    : command_(CommandNumber(response)),
+      message_(response),
+      message_bytes_(response.ByteSizeLong()),
+      response_bytes_(message_bytes_) {}
+
+ResponseEncoder::ResponseEncoder(int command, transport::ByteChain* leading,
+                                 const transport::Message& rest)
+    : command_(command),
+      leading_(leading),
+      message_(rest),
+      message_bytes_(rest.ByteSizeLong()),
+      response_bytes_(FieldEncoder::DelimitedBytes(command, leading->size() + message_bytes_)) {}
+
+std::size_t ResponseEncoder::bytes() const {
+  return FieldEncoder::DelimitedBytes(BatchMessage::kResponsesFieldNumber, response_bytes_);
+}
+
+void ResponseEncoder::MoveTo(transport::ByteChain* out) const {
+  FieldEncoder headers;
+  headers.Header(BatchMessage::kResponsesFieldNumber, response_bytes_);
+  if (leading_ != nullptr) headers.Header(command_, leading_->size() + message_bytes_);
+  out->Append(headers.bytes());
+  if (leading_ != nullptr && !leading_->empty()) leading_->MoveTo(out);
+  if (message_bytes_ == 0) return;
+  std::string& tail = *out->Tail(message_bytes_);
+  const std::size_t offset = tail.size();
+  tail.resize(offset + message_bytes_);
+  message_.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(tail.data() + offset));
+}
+
+template <class Method, class... Args>
+void BatchResponses::EncodeOrFail(Method encode, Args&... args) {
+  const Status caught =
+      CatchExceptions("encoding responses of BatchCommands", [&] { (this->*encode)(args...); });
+  if (caught.ok()) return;
+  CloseLocked();
+  sender_->Finish(caught);
+}
+
 BatchResponses::~BatchResponses() {
   Close();
   // Release the charges of commands that an executor dropped when it shut down.
@@ -100,34 +140,15 @@ BatchResponses::Charge BatchResponses::Reserve(std::size_t command_bytes,
   return charge;
 }
 
-void BatchResponses::Add(const Destination& destination, std::unique_ptr<Response> response,
+void BatchResponses::Add(const Destination& destination, const ResponseEncoder& response,
                          const Charge& charge) {
-  std::size_t bytes = response->ByteSizeLong();
-  if (bytes > limits_.response) {
-    response = NonRetryableResponse(CommandNumber(*response),
-                                    fmt::format("the response has {} bytes, larger than the limit "
-                                                "of {} bytes; request fewer keys at once",
-                                                bytes, limits_.response));
-    bytes = response->ByteSizeLong();
-  }
   MutexLock lock(mutex_);
   command_bytes_ -= charge.command;
   quotas_->commands.Release(charge.command);
   ReleaseResponses(charge.response);
   --pending_commands_;
   if (closed_) return;
-  if (bytes > kSmallResponseBytes && IsOverloaded()) {
-    response = BusyResponse(CommandNumber(*response));
-    bytes = response->ByteSizeLong();
-  }
-  if (destination.message == nullptr) {
-    PushLocked(destination.id, std::move(response), bytes);
-  } else if (destination.id < destination.message->ids.size()) {
-    PushLocked(destination.message->ids[destination.id], std::move(response), bytes);
-  } else {
-    ChargeResponses(bytes);
-    destination.message->responses.emplace(destination.id, std::move(response));
-  }
+  EncodeOrFail(&BatchResponses::QueueLocked, destination, response);
   if (CanSend() && !HandoffBatch::Postpone(*this)) SendLocked();
   FinishIfDone();
   ResumeIfUnblocked();
@@ -146,13 +167,17 @@ void BatchResponses::AddIds(PartialMessage& message, const std::vector<std::uint
   MutexLock lock(mutex_);
   if (closed_) return;
   message.ids.insert(message.ids.end(), ids.begin(), ids.end());
+  EncodeOrFail(&BatchResponses::QueueWaiting, message);
+  SendIfIdle();
+}
+
+void BatchResponses::QueueWaiting(PartialMessage& message) {
   while (!message.responses.empty() && message.responses.begin()->first < message.ids.size()) {
     auto first = message.responses.extract(message.responses.begin());
-    const std::size_t bytes = first.mapped()->ByteSizeLong();
-    ReleaseResponses(bytes);
-    PushLocked(message.ids[first.key()], std::move(first.mapped()), bytes);
+    auto& [command, encoded] = first.mapped();
+    PushLocked({.id = message.ids[first.key()], .bytes = encoded.size(), .command = command});
+    encoded.MoveTo(&encoded_);
   }
-  SendIfIdle();
 }
 
 void BatchResponses::Cork() {
@@ -181,13 +206,18 @@ void BatchResponses::OnHalfClosed() {
 }
 
 void BatchResponses::Close() {
-  std::deque<Ready> ready;
   MutexLock lock(mutex_);
+  CloseLocked();
+}
+
+void BatchResponses::CloseLocked() {
   closed_ = true;
   std::size_t waiting = std::exchange(sending_bytes_, 0);
   for (const Ready& entry : ready_) waiting += entry.bytes;
   ReleaseResponses(waiting);
-  ready.swap(ready_);
+  ready_.clear();
+  encoded_.Clear();
+  message_.Clear();
 }
 
 bool BatchResponses::CanAcceptCommands() {
@@ -202,12 +232,39 @@ bool BatchResponses::CanStartReads() {
   return !reads_blocked_;
 }
 
-void BatchResponses::PushLocked(std::uint64_t id, std::unique_ptr<Response> response,
-                                std::size_t bytes) {
-  recent_response_bytes_ =
-      std::max(bytes, recent_response_bytes_ - recent_response_bytes_ / kSizeDecayDivisor);
+std::unique_ptr<BatchResponses::Response> BatchResponses::ReplacementFor(
+    const ResponseEncoder& response) const {
+  const std::size_t bytes = response.bytes();
+  if (bytes > limits_.response) {
+    return NonRetryableResponse(response.command(),
+                                fmt::format("the response has {} bytes, larger than the limit "
+                                            "of {} bytes; request fewer keys at once",
+                                            bytes, limits_.response));
+  }
+  return bytes > kSmallResponseBytes && IsOverloaded() ? BusyResponse(response.command()) : nullptr;
+}
+
+void BatchResponses::QueueLocked(const Destination& destination, const ResponseEncoder& original) {
+  const std::unique_ptr<Response> error = ReplacementFor(original);
+  const ResponseEncoder response = error == nullptr ? original : ResponseEncoder(*error);
+  const std::size_t bytes = response.bytes();
   ChargeResponses(bytes);
-  ready_.push_back({.id = id, .bytes = bytes, .response = std::move(response)});
+  PartialMessage* const partial = destination.message.get();
+  if (partial != nullptr && destination.id >= partial->ids.size()) {
+    PartialMessage::Waiting& waiting = partial->responses[destination.id];
+    waiting.command = response.command();
+    return response.MoveTo(&waiting.encoded);
+  }
+  PushLocked({.id = partial == nullptr ? destination.id : partial->ids[destination.id],
+              .bytes = bytes,
+              .command = response.command()});
+  response.MoveTo(&encoded_);
+}
+
+void BatchResponses::PushLocked(const Ready& response) {
+  recent_response_bytes_ =
+      std::max(response.bytes, recent_response_bytes_ - recent_response_bytes_ / kSizeDecayDivisor);
+  ready_.push_back(response);
 }
 
 bool BatchResponses::IsOverloaded() const {
@@ -222,28 +279,35 @@ void BatchResponses::SendIfIdle() {
 }
 
 void BatchResponses::SendLocked() {
+  EncodeOrFail(&BatchResponses::BuildMessage);
+  if (closed_) return;
+  sending_ = true;
+  sender_->SendEncoded(BatchMessage::default_instance(), &message_);
+}
+
+void BatchResponses::BuildMessage() {
   // client-go reads the slow score only from the enclosing message, even after GetHealthFeedback.
   bool reports_health = false;
   while (!ready_.empty() &&
          (sending_bytes_ == 0 || sending_bytes_ + ready_.front().bytes <= limits_.message)) {
-    Ready& next = ready_.front();
+    const Ready& next = ready_.front();
+    ids_.Append(FieldEncoder().Varint(next.id).bytes());
     sending_bytes_ += next.bytes;
-    reports_health = reports_health || next.response->has_gethealthfeedback();
-    message_.mutable_responses()->AddAllocated(next.response.release());
-    message_.add_request_ids(next.id);
+    reports_health = reports_health || next.command == Response::kGetHealthFeedback;
     ready_.pop_front();
+  }
+  encoded_.MoveTo(&message_, sending_bytes_);
+  message_.Append(FieldEncoder().Header(BatchMessage::kRequestIdsFieldNumber, ids_.size()).bytes());
+  ids_.MoveTo(&message_);
+  if (const std::uint64_t load = store_.transport_load(); load > 0) {
+    message_.Append(
+        FieldEncoder().Integer(BatchMessage::kTransportLayerLoadFieldNumber, load).bytes());
   }
   const std::int32_t score = store_.SlowScore();
   if (score != std::exchange(reported_score_, score) || reports_health) {
-    store_.FillHealth(message_.mutable_health_feedback());
-  }
-  message_.set_transport_layer_load(store_.transport_load());
-  sending_ = true;
-  sender_->Send(message_);
-  if (sending_bytes_ > kMaxReusedMessageBytes) {
-    tikvpb::BatchCommandsResponse().Swap(&message_);
-  } else {
-    message_.Clear();
+    BatchMessage health;
+    store_.FillHealth(health.mutable_health_feedback());
+    message_.Append(health.SerializeAsString());
   }
 }
 

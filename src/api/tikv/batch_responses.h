@@ -5,6 +5,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "api/tikv/batch_limits.h"
@@ -13,9 +14,33 @@
 #include "base/quota.h"
 #include "env/handoff_batch.h"
 #include "proto/tikvpb.pb.h"
+#include "transport/byte_chain.h"
 #include "transport/stream.h"
 
 namespace rutile::rpc {
+
+// Measures and serializes the response of one command, as a field of BatchCommandsResponse. It
+// refers to its arguments, which must not change while it is in use. Not thread-safe.
+class ResponseEncoder {
+ public:
+  explicit ResponseEncoder(const tikvpb::BatchCommandsResponse::Response& response);
+  // The response of `command`, such as a GetResponse, consists of the serialized fields in
+  // `leading` and those of `rest`.
+  ResponseEncoder(int command, transport::ByteChain* leading, const transport::Message& rest);
+
+  int command() const { return command_; }
+  // Returns how many bytes MoveTo() appends.
+  std::size_t bytes() const;
+  // It consumes `leading`, so it may be called only once.
+  void MoveTo(transport::ByteChain* out) const;
+
+ private:
+  const int command_;
+  transport::ByteChain* const leading_ = nullptr;  // It is null if message_ is the whole Response.
+  const transport::Message& message_;
+  const std::size_t message_bytes_;
+  const std::size_t response_bytes_;  // The size of the whole Response.
+};
 
 // Collects and sends the responses of one BatchCommands stream, and accounts for the memory of its
 // commands and responses. One message is in flight at a time while the next one accumulates, so a
@@ -30,9 +55,14 @@ class BatchResponses final : public HandoffBatch::Consumer,
 
   // A request message that arrives in parts. Its request ids come after all its commands.
   struct PartialMessage {
+    struct Waiting {
+      int command = 0;
+      transport::ByteChain encoded = {};
+    };
+
     std::vector<std::uint64_t> ids = {};  // The ids received so far.
     // The responses that still lack an id, by the index of their command.
-    std::map<std::size_t, std::unique_ptr<Response>> responses = {};
+    std::map<std::size_t, Waiting> responses = {};
   };
   // Identifies the command that a response belongs to.
   struct Destination {
@@ -61,8 +91,11 @@ class BatchResponses final : public HandoffBatch::Consumer,
   // and is raised to the size of recent responses. Zero reserves nothing for the response.
   Charge Reserve(std::size_t command_bytes, std::size_t min_response_bytes);
   // Queues the response of a command and releases its charge.
-  void Add(const Destination& destination, std::unique_ptr<Response> response,
-           const Charge& charge);
+  void Add(const Destination& destination, const ResponseEncoder& response, const Charge& charge);
+  void Add(const Destination& destination, const std::unique_ptr<Response>& response,
+           const Charge& charge) {
+    Add(destination, ResponseEncoder(*response), charge);
+  }
   // Appends the next request ids of `message`, and queues the responses that were waiting for them.
   void AddIds(PartialMessage& message, const std::vector<std::uint64_t>& ids);
 
@@ -86,14 +119,26 @@ class BatchResponses final : public HandoffBatch::Consumer,
   struct Ready {
     std::uint64_t id;
     std::size_t bytes;
-    std::unique_ptr<Response> response;
+    int command;
   };
 
   // Sends the responses that were added during a HandoffBatch.
   void Notify() noexcept override;
 
-  void PushLocked(std::uint64_t id, std::unique_ptr<Response> response, std::size_t bytes)
+  // Calls a method. An exception may leave half a response behind, so it ends the stream.
+  template <class Method, class... Args>
+  void EncodeOrFail(Method encode, Args&... args) REQUIRES(mutex_);
+  // Returns the error that must be sent in place of `response`, or null.
+  std::unique_ptr<Response> ReplacementFor(const ResponseEncoder& response) const REQUIRES(mutex_);
+  void QueueLocked(const Destination& destination, const ResponseEncoder& original)
       REQUIRES(mutex_);
+  // Queues the responses of `message` whose ids have arrived.
+  void QueueWaiting(PartialMessage& message) REQUIRES(mutex_);
+  // Records a response that the caller appends to encoded_.
+  void PushLocked(const Ready& response) REQUIRES(mutex_);
+  // Moves the next responses into message_, and completes it.
+  void BuildMessage() REQUIRES(mutex_);
+  void CloseLocked() REQUIRES(mutex_);
   bool IsOverloaded() const REQUIRES(mutex_);
   void SendLocked() REQUIRES(mutex_);
   bool CanSend() const REQUIRES(mutex_);
@@ -111,8 +156,10 @@ class BatchResponses final : public HandoffBatch::Consumer,
   const BatchLimits limits_;
   Mutex mutex_;
   std::deque<Ready> ready_ GUARDED_BY(mutex_);
-  // The outgoing message. It is empty except during a send, and is kept to reuse its memory.
-  tikvpb::BatchCommandsResponse message_ GUARDED_BY(mutex_);
+  transport::ByteChain encoded_ GUARDED_BY(mutex_);  // The responses of ready_, in order.
+  // The outgoing message and its packed request ids. They are kept only to reuse their memory.
+  transport::ByteChain message_ GUARDED_BY(mutex_);
+  transport::ByteChain ids_ GUARDED_BY(mutex_);
   // The size of the commands in progress.
   std::size_t command_bytes_ GUARDED_BY(mutex_) = 0;
   // The size of the responses that are reserved, queued or in flight.
@@ -135,8 +182,7 @@ class BatchResponses final : public HandoffBatch::Consumer,
 };
 
 // Returns the field number of the command in one request or response of a batch, or 0 if it is
-// empty. The field is an unknown one if proto/tikvpb.proto does not declare the command, or if the
-// response was serialized by its handler.
+// empty. The field is an unknown one if proto/tikvpb.proto does not declare the command.
 int CommandNumber(const tikvpb::BatchCommandsRequest::Request& request);
 int CommandNumber(const BatchResponses::Response& response);
 

@@ -2,20 +2,19 @@
 
 #include <fmt/core.h>
 #include <google/protobuf/io/coded_stream.h>
-#include <google/protobuf/unknown_field_set.h>
 #include <google/protobuf/wire_format_lite.h>
 
 #include <algorithm>
 #include <deque>
-#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "api/tikv/batch_responses.h"
-#include "api/tikv/pair_sinks.h"
+#include "api/tikv/field_encoder.h"
 #include "base/exceptions.h"
 #include "proto/tikvpb.pb.h"
 
@@ -44,27 +43,6 @@ int PeekNestedField(std::string_view bytes, int outer) {
   return WireFormatLite::GetTagFieldNumber(in.ReadTag());
 }
 
-template <class Response>
-void RecordCommand(CallRecorder& recorder, Duration time, const Response& response) {
-  recorder.Record(grpc_code::kOk, time, ErrorsOf(response));
-}
-
-// Records a raw scan, whose response is already encoded. It is decoded only if it begins with a
-// region error or with a pair that carries an error, and then it has no other pairs.
-void RecordCommand(CallRecorder& recorder, Duration time, const std::string& encoded) {
-  using Scan = kvrpcpb::RawScanResponse;
-  const bool has_error =
-      PeekNestedField(encoded, Scan::kRegionErrorFieldNumber) != 0 ||
-      PeekNestedField(encoded, Scan::kKvsFieldNumber) == kvrpcpb::KvPair::kErrorFieldNumber;
-  Scan response;
-  if (has_error && !response.ParseFromString(encoded)) response.Clear();
-  RecordCommand(recorder, time, response);
-}
-
-void RecordCommand(CallRecorder& recorder, Duration time, const ScanResponseEncoder& response) {
-  RecordCommand(recorder, time, response.rest());
-}
-
 // Returns the initial estimate for the size of a read's response. Returns 0 for other commands,
 // whose responses are small.
 std::size_t EstimateResponseBytes(const BatchCommandsRequest::Request& request) {
@@ -86,15 +64,23 @@ std::size_t EstimateResponseBytes(const BatchCommandsRequest::Request& request) 
   }
 }
 
-// Adds the field of a command to `response`, as bytes that the handler serializes itself.
-template <int kCommand>
-std::string* AddEncodedPayload(CommandResponse* response) {
-  return response->GetReflection()->MutableUnknownFields(response)->AddLengthDelimited(kCommand);
+void MoveBytesField(int number, std::string* contents, transport::ByteChain* out) {
+  out->Append(FieldEncoder().Header(number, contents->size()).bytes());
+  transport::ByteChain(std::exchange(*contents, {})).MoveTo(out);
 }
 
-std::shared_ptr<ScanResponseEncoder> AddEncodedScan(CommandResponse* response) {
-  return std::make_shared<ScanResponseEncoder>(
-      AddEncodedPayload<CommandResponse::kScanFieldNumber>(response));
+// Moves a large value or coprocessor result out of `response`, because serializing would copy it.
+template <class Response>
+void MoveLargeField([[maybe_unused]] Response& response,
+                    [[maybe_unused]] transport::ByteChain* out) {
+  if constexpr (std::is_same_v<Response, coprocessor::Response>) {
+    if (response.data().size() < transport::ByteChain::kMinSharedBytes) return;
+    MoveBytesField(Response::kDataFieldNumber, response.mutable_data(), out);
+  } else if constexpr (std::is_same_v<Response, kvrpcpb::GetResponse> ||
+                       std::is_same_v<Response, kvrpcpb::RawGetResponse>) {
+    if (response.value().size() < transport::ByteChain::kMinSharedBytes) return;
+    MoveBytesField(Response::kValueFieldNumber, response.mutable_value(), out);
+  }
 }
 
 // Returns a name such as "/tikvpb.Tikv/BatchCommands/GC". An undeclared command has its number.
@@ -106,31 +92,50 @@ std::string BatchCommandName(int command) {
 
 // The response of a command in progress. If an exception destroys it before it is sent, the client
 // gets an undetermined result, and the other commands of the stream are not affected.
+template <class Response>
 class PendingResponse {
  public:
-  PendingResponse(std::shared_ptr<BatchResponses> responses,
+  PendingResponse(int command, std::shared_ptr<BatchResponses> responses,
                   BatchResponses::Destination destination, const BatchResponses::Charge& charge)
-      : responses_(std::move(responses)), destination_(std::move(destination)), charge_(charge) {}
-  PendingResponse(PendingResponse&&) noexcept = default;
-  PendingResponse& operator=(PendingResponse&&) = delete;
+      : command_(command),
+        responses_(std::move(responses)),
+        destination_(std::move(destination)),
+        charge_(charge) {}
+  PendingResponse(const PendingResponse&) = delete;
+  PendingResponse& operator=(const PendingResponse&) = delete;
   ~PendingResponse() {
-    if (response_ == nullptr || !IsUnwinding()) return;
-    responses_->Add(
-        destination_,
-        UndeterminedResponse(CommandNumber(*response_),
-                             "the command was interrupted by an exception; see the node's log"),
-        charge_);
+    if (responses_ != nullptr && IsUnwinding()) SendUndetermined();
   }
 
-  CommandResponse* response() { return response_.get(); }
-  void Send() { responses_->Add(destination_, std::move(response_), charge_); }
+  Response* response() { return &response_; }
+  // The fields that the handler serializes itself. They precede those of response().
+  transport::ByteChain* leading() { return &leading_; }
+
+  void Send() {
+    if (!CatchExceptions("building a response", [this] {
+           MoveLargeField(response_, &leading_);
+         }).ok()) {
+      return SendUndetermined();
+    }
+    std::exchange(responses_, nullptr)
+        ->Add(destination_, ResponseEncoder(command_, &leading_, response_), charge_);
+  }
 
  private:
-  std::shared_ptr<BatchResponses> responses_;
-  BatchResponses::Destination destination_;
-  BatchResponses::Charge charge_;
-  // It is null once the response is sent.
-  std::unique_ptr<CommandResponse> response_ = std::make_unique<CommandResponse>();
+  void SendUndetermined() {
+    std::exchange(responses_, nullptr)
+        ->Add(destination_,
+              UndeterminedResponse(
+                  command_, "the command was interrupted by an exception; see the node's log"),
+              charge_);
+  }
+
+  const int command_;
+  std::shared_ptr<BatchResponses> responses_;  // It is null once the response is sent.
+  const BatchResponses::Destination destination_;
+  const BatchResponses::Charge charge_;
+  transport::ByteChain leading_;
+  Response response_;
 };
 
 // The handler of one BatchCommands stream. It starts writes as soon as they arrive, and defers
@@ -219,11 +224,11 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   bool DispatchStore(const Request& request, Destination& destination,
                      const BatchResponses::Charge& charge);
 
-  // Invokes a service method and always returns true. `member` returns the field of the response
-  // that the method fills. `more` holds extra arguments, which follow the callback.
-  template <class Service, class Handle, class In, class Member, class... More>
-  bool Call(int command, Service& service, Handle call, const In& request, Member member,
-            Destination& destination, const BatchResponses::Charge& charge, const More&... more) {
+  // Invokes a service method and always returns true. After its callback, the method may take the
+  // caller, or a chain for the fields that it serializes itself.
+  template <class Service, class In, class Out, class... More>
+  bool Call(int command, Service& service, void (Service::*call)(const In&, Out*, Task, More...),
+            const In& request, Destination& destination, const BatchResponses::Charge& charge) {
     static const std::string_view name = CallNameOf(*In::descriptor());
     if (const Status status = ClusterCheck{deps_.raw.cluster()}(request); !status.ok()) {
       EndStream(status, command, destination, charge);
@@ -231,20 +236,26 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
     }
     // An exception destroys the pending response, which notifies the client.
     static_cast<void>(CatchExceptions("starting a command of BatchCommands", [&] {
-      PendingResponse pending(responses_, std::move(destination), charge);
-      auto response = std::invoke(member, pending.response());
+      auto owned = std::make_unique<PendingResponse<Out>>(command, responses_,
+                                                          std::move(destination), charge);
+      PendingResponse<Out>& pending = *owned;
       const std::shared_ptr<RequestTrace> trace =
           deps_.slow == nullptr ? nullptr : deps_.slow->Begin();
       const RequestTrace::Scope scope(trace);
-      (service.*call)(
-          request, response,
-          [pending = std::move(pending), slow = deps_.slow, recorder = RecorderOf(command),
-           response, trace]() mutable {
-            const Duration time = trace ? slow->End(*trace, name) : Duration();
-            if (recorder != nullptr) RecordCommand(*recorder, time, *response);
-            pending.Send();
-          },
-          more...);
+      Task done = [owned = std::move(owned), slow = deps_.slow, recorder = RecorderOf(command),
+                   trace]() mutable {
+        const Duration time = trace ? slow->End(*trace, name) : Duration();
+        if (recorder != nullptr)
+          recorder->Record(grpc_code::kOk, time, ErrorsOf(*owned->response()));
+        std::exchange(owned, nullptr)->Send();
+      };
+      if constexpr (sizeof...(More) == 0) {
+        (service.*call)(request, pending.response(), std::move(done));
+      } else if constexpr ((std::is_same_v<More, transport::ByteChain*> && ...)) {
+        (service.*call)(request, pending.response(), std::move(done), pending.leading());
+      } else {
+        (service.*call)(request, pending.response(), std::move(done), caller_);
+      }
     }));
     return true;
   }
@@ -381,7 +392,7 @@ void BatchStream::Start(const Request& request, Destination destination, std::si
       deps_.unsupported->Record(UnsupportedCalls::Protocol::kGrpc, BatchCommandName(command));
     }
   }
-  responses_->Add(destination, std::move(response), charge);
+  responses_->Add(destination, response, charge);
 }
 
 void BatchStream::EndStream(const Status& status, int command, const Destination& destination,
@@ -394,42 +405,26 @@ void BatchStream::EndStream(const Status& status, int command, const Destination
 
 void BatchStream::Reject(int command, const Destination& destination, const std::string& why) {
   RecordRejection(command, grpc_code::kResourceExhausted);
-  std::unique_ptr<CommandResponse> response = NonRetryableResponse(command, why);
-  responses_->Add(destination, std::move(response), {});
+  responses_->Add(destination, NonRetryableResponse(command, why), {});
 }
 
 bool BatchStream::DispatchRaw(const Request& command, Destination& destination,
                               const BatchResponses::Charge& charge) {
   using Service = RawService;
-  const auto call = [&](auto handle, const auto& request, auto member) {
-    return Call(command.cmd_case(), deps_.raw, handle, request, member, destination, charge);
+  const auto call = [&](auto handle, const auto& request) {
+    return Call(command.cmd_case(), deps_.raw, handle, request, destination, charge);
   };
   switch (command.cmd_case()) {
-    case Request::kRawGet:
-      return call(&Service::Get, command.rawget(), &CommandResponse::mutable_rawget);
-    case Request::kRawBatchGet:
-      return call(&Service::BatchGet, command.rawbatchget(), &CommandResponse::mutable_rawbatchget);
-    case Request::kRawPut:
-      return call(&Service::Put, command.rawput(), &CommandResponse::mutable_rawput);
-    case Request::kRawBatchPut:
-      return call(&Service::BatchPut, command.rawbatchput(), &CommandResponse::mutable_rawbatchput);
-    case Request::kRawDelete:
-      return call(&Service::Delete, command.rawdelete(), &CommandResponse::mutable_rawdelete);
-    case Request::kRawBatchDelete:
-      return call(&Service::BatchDelete, command.rawbatchdelete(),
-                  &CommandResponse::mutable_rawbatchdelete);
-    case Request::kRawScan:
-      return call(&Service::EncodedScan, command.rawscan(),
-                  &AddEncodedPayload<CommandResponse::kRawScanFieldNumber>);
-    case Request::kRawDeleteRange:
-      return call(&Service::DeleteRange, command.rawdeleterange(),
-                  &CommandResponse::mutable_rawdeleterange);
-    case Request::kRawBatchScan:
-      return call(&Service::BatchScan, command.rawbatchscan(),
-                  &CommandResponse::mutable_rawbatchscan);
-    case Request::kRawCoprocessor:
-      return call(&Service::Coprocessor, command.rawcoprocessor(),
-                  &CommandResponse::mutable_rawcoprocessor);
+    case Request::kRawGet: return call(&Service::Get, command.rawget());
+    case Request::kRawBatchGet: return call(&Service::BatchGet, command.rawbatchget());
+    case Request::kRawPut: return call(&Service::Put, command.rawput());
+    case Request::kRawBatchPut: return call(&Service::BatchPut, command.rawbatchput());
+    case Request::kRawDelete: return call(&Service::Delete, command.rawdelete());
+    case Request::kRawBatchDelete: return call(&Service::BatchDelete, command.rawbatchdelete());
+    case Request::kRawScan: return call(&Service::EncodedScan, command.rawscan());
+    case Request::kRawDeleteRange: return call(&Service::DeleteRange, command.rawdeleterange());
+    case Request::kRawBatchScan: return call(&Service::BatchScan, command.rawbatchscan());
+    case Request::kRawCoprocessor: return call(&Service::Coprocessor, command.rawcoprocessor());
     default: return false;
   }
 }
@@ -437,61 +432,36 @@ bool BatchStream::DispatchRaw(const Request& command, Destination& destination,
 bool BatchStream::DispatchTxn(const Request& command, Destination& destination,
                               const BatchResponses::Charge& charge) {
   using Service = TxnService;
-  const auto call = [&](auto handle, const auto& request, auto member, const auto&... more) {
-    return Call(command.cmd_case(), deps_.txn, handle, request, member, destination, charge,
-                more...);
+  const auto call = [&](auto handle, const auto& request) {
+    return Call(command.cmd_case(), deps_.txn, handle, request, destination, charge);
   };
   switch (command.cmd_case()) {
-    case Request::kGet: return call(&Service::Get, command.get(), &CommandResponse::mutable_get);
-    case Request::kBatchGet:
-      return call(&Service::BatchGet, command.batchget(), &CommandResponse::mutable_batchget);
-    case Request::kScan: return call(&Service::EncodedScan, command.scan(), &AddEncodedScan);
-    case Request::kPrewrite:
-      return call(&Service::Prewrite, command.prewrite(), &CommandResponse::mutable_prewrite);
-    case Request::kCommit:
-      return call(&Service::Commit, command.commit(), &CommandResponse::mutable_commit);
-    case Request::kCleanup:
-      return call(&Service::Cleanup, command.cleanup(), &CommandResponse::mutable_cleanup);
-    case Request::kBatchRollback:
-      return call(&Service::BatchRollback, command.batchrollback(),
-                  &CommandResponse::mutable_batchrollback);
-    case Request::kScanLock:
-      return call(&Service::ScanLock, command.scanlock(), &CommandResponse::mutable_scanlock);
-    case Request::kResolveLock:
-      return call(&Service::ResolveLock, command.resolvelock(),
-                  &CommandResponse::mutable_resolvelock, caller_);
-    case Request::kCheckTxnStatus:
-      return call(&Service::CheckTxnStatus, command.checktxnstatus(),
-                  &CommandResponse::mutable_checktxnstatus);
+    case Request::kGet: return call(&Service::Get, command.get());
+    case Request::kBatchGet: return call(&Service::BatchGet, command.batchget());
+    case Request::kScan: return call(&Service::EncodedScan, command.scan());
+    case Request::kPrewrite: return call(&Service::Prewrite, command.prewrite());
+    case Request::kCommit: return call(&Service::Commit, command.commit());
+    case Request::kCleanup: return call(&Service::Cleanup, command.cleanup());
+    case Request::kBatchRollback: return call(&Service::BatchRollback, command.batchrollback());
+    case Request::kScanLock: return call(&Service::ScanLock, command.scanlock());
+    case Request::kResolveLock: return call(&Service::ResolveLock, command.resolvelock());
+    case Request::kCheckTxnStatus: return call(&Service::CheckTxnStatus, command.checktxnstatus());
     case Request::kPessimisticLock:
-      return call(&Service::PessimisticLock, command.pessimisticlock(),
-                  &CommandResponse::mutable_pessimisticlock);
+      return call(&Service::PessimisticLock, command.pessimisticlock());
     case Request::kPessimisticRollback:
-      return call(&Service::PessimisticRollback, command.pessimisticrollback(),
-                  &CommandResponse::mutable_pessimisticrollback, caller_);
+      return call(&Service::PessimisticRollback, command.pessimisticrollback());
     case Request::kCheckSecondaryLocks:
-      return call(&Service::CheckSecondaryLocks, command.checksecondarylocks(),
-                  &CommandResponse::mutable_checksecondarylocks);
-    case Request::kTxnHeartBeat:
-      return call(&Service::TxnHeartBeat, command.txnheartbeat(),
-                  &CommandResponse::mutable_txnheartbeat);
-    case Request::kFlush:
-      return call(&Service::Flush, command.flush(), &CommandResponse::mutable_flush);
-    case Request::kBufferBatchGet:
-      return call(&Service::BufferBatchGet, command.bufferbatchget(),
-                  &CommandResponse::mutable_bufferbatchget);
+      return call(&Service::CheckSecondaryLocks, command.checksecondarylocks());
+    case Request::kTxnHeartBeat: return call(&Service::TxnHeartBeat, command.txnheartbeat());
+    case Request::kFlush: return call(&Service::Flush, command.flush());
+    case Request::kBufferBatchGet: return call(&Service::BufferBatchGet, command.bufferbatchget());
     case Request::kPrepareFlashbackToVersion:
-      return call(&Service::PrepareFlashbackToVersion, command.prepareflashbacktoversion(),
-                  &CommandResponse::mutable_prepareflashbacktoversion);
+      return call(&Service::PrepareFlashbackToVersion, command.prepareflashbacktoversion());
     case Request::kFlashbackToVersion:
-      return call(&Service::FlashbackToVersion, command.flashbacktoversion(),
-                  &CommandResponse::mutable_flashbacktoversion);
+      return call(&Service::FlashbackToVersion, command.flashbacktoversion());
     case Request::kBroadcastTxnStatus:
-      return call(&Service::BroadcastTxnStatus, command.broadcasttxnstatus(),
-                  &CommandResponse::mutable_broadcasttxnstatus);
-    case Request::kDeleteRange:
-      return call(&Service::DeleteRange, command.deleterange(),
-                  &CommandResponse::mutable_deleterange);
+      return call(&Service::BroadcastTxnStatus, command.broadcasttxnstatus());
+    case Request::kDeleteRange: return call(&Service::DeleteRange, command.deleterange());
     default: return false;
   }
 }
@@ -499,16 +469,13 @@ bool BatchStream::DispatchTxn(const Request& command, Destination& destination,
 bool BatchStream::DispatchStore(const Request& command, Destination& destination,
                                 const BatchResponses::Charge& charge) {
   using Service = StoreService;
-  const auto call = [&](auto handle, const auto& request, auto member) {
-    return Call(command.cmd_case(), deps_.store, handle, request, member, destination, charge);
+  const auto call = [&](auto handle, const auto& request) {
+    return Call(command.cmd_case(), deps_.store, handle, request, destination, charge);
   };
   switch (command.cmd_case()) {
-    case Request::kCoprocessor:
-      return call(&Service::Coprocessor, command.coprocessor(),
-                  &CommandResponse::mutable_coprocessor);
+    case Request::kCoprocessor: return call(&Service::Coprocessor, command.coprocessor());
     case Request::kGetHealthFeedback:
-      return call(&Service::GetHealthFeedback, command.gethealthfeedback(),
-                  &CommandResponse::mutable_gethealthfeedback);
+      return call(&Service::GetHealthFeedback, command.gethealthfeedback());
     default: return false;
   }
 }

@@ -415,10 +415,34 @@ TEST_F(BatchTest, LargeResponsesBecomeServerIsBusyUnderOverload) {
     auto response = std::make_unique<CommandResponse>();
     response->mutable_pessimisticlock()->add_values(std::string(20'000, 'v'));
     responses.Expect();
-    responses.Add({.id = i, .message = message}, std::move(response), {});
+    responses.Add({.id = i, .message = message}, response, {});
   }
-  EXPECT_EQ(message->responses[0]->pessimisticlock().values_size(), 1);
-  EXPECT_TRUE(message->responses[1]->pessimisticlock().region_error().has_server_is_busy());
+  BatchCommandsResponse waiting;
+  for (auto& [index, response] : message->responses) {
+    ASSERT_TRUE(waiting.MergeFromString(std::string(response.encoded.Flatten())));
+  }
+  ASSERT_EQ(waiting.responses_size(), 2);
+  EXPECT_EQ(waiting.responses(0).pessimisticlock().values_size(), 1);
+  EXPECT_TRUE(waiting.responses(1).pessimisticlock().region_error().has_server_is_busy());
+}
+
+TEST(ResponseEncoderTest, ItWritesTheBytesOfProtobufAndSharesLeadingFields) {
+  BatchCommandsResponse expected;
+  coprocessor::Response& whole = *expected.add_responses()->mutable_coprocessor();
+  whole.set_data(std::string(20'000, 'd'));
+  transport::ByteChain leading(whole.SerializeAsString());
+  const void* const address = leading.Flatten().data();
+  coprocessor::Response rest;
+  rest.set_can_be_cached(true);
+  whole.MergeFrom(rest);
+  const ResponseEncoder encoder(CommandResponse::kCoprocessor, &leading, rest);
+  transport::ByteChain encoded;
+  encoder.MoveTo(&encoded);
+  std::vector<std::string_view> runs(4);
+  ASSERT_EQ(encoded.Peek(runs), 3U);
+  EXPECT_TRUE(runs[1].data() == address);
+  EXPECT_EQ(encoded.size(), encoder.bytes());
+  EXPECT_TRUE(encoded.Flatten() == expected.SerializeAsString());
 }
 
 TEST_F(BatchTest, RequestsWithoutTheirIdsEndTheStream) {

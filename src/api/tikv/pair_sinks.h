@@ -1,11 +1,11 @@
 #pragma once
 
-#include <string>
 #include <string_view>
 
 #include "kv/raw/raw_kv.h"
 #include "mvcc/scanner.h"
 #include "proto/kvrpcpb.pb.h"
+#include "transport/byte_chain.h"
 
 namespace rutile::rpc {
 
@@ -24,41 +24,25 @@ class MessagePairSink final : public kv::RawPairSink {
   Pairs& pairs_;
 };
 
-// Appends the pairs of a raw scan to a string, in the wire format of RawScanResponse. A KvPair
-// message would take four allocations for each pair, and two more passes to measure and serialize.
+// Encodes the pairs of a scan in the wire format of RawScanResponse and ScanResponse, into the
+// blocks that go to the socket. A KvPair message would take four allocations for each pair, and two
+// more passes to measure and serialize.
 //
 // Not thread-safe.
-class EncodingPairSink final : public kv::RawPairSink {
+class EncodingPairSink final : public kv::RawPairSink, public mvcc::PairSink {
  public:
   // `encoded` must be empty, and outlive the scan.
-  explicit EncodingPairSink(std::string* encoded) : encoded_(*encoded) {}
+  explicit EncodingPairSink(transport::ByteChain* encoded) : encoded_(*encoded) {}
 
   void Add(std::string_view key, std::string_view value) override;
-  void Clear() override { std::string().swap(encoded_); }
+  void Consume(std::string_view key, std::string_view value,
+               mvcc::Timestamp /*commit_ts*/) override {
+    Add(key, value);
+  }
+  void Clear() override { encoded_.Clear(); }
 
  private:
-  std::string& encoded_;
-};
-
-// Builds a serialized ScanResponse. The leading pairs are encoded as they are read. Errors, and all
-// items from the first lock on, are collected in a message, which Finish() appends.
-//
-// Not thread-safe.
-class ScanResponseEncoder final : public mvcc::PairSink {
- public:
-  // `encoded` must be empty, and exist until Finish() has returned.
-  explicit ScanResponseEncoder(std::string* encoded) : encoded_(encoded), pairs_(encoded) {}
-
-  void Consume(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) override;
-  const kvrpcpb::ScanResponse& rest() const { return rest_; }
-  kvrpcpb::ScanResponse* mutable_rest() { return &rest_; }
-  // Completes the response. If the scan has failed, the leading pairs are discarded.
-  void Finish();
-
- private:
-  std::string* const encoded_;
-  EncodingPairSink pairs_;
-  kvrpcpb::ScanResponse rest_;
+  transport::ByteChain& encoded_;
 };
 
 }  // namespace rutile::rpc

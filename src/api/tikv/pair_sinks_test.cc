@@ -10,7 +10,7 @@ namespace {
 
 TEST(PairSinks, EncodingHasTheBytesThatProtobufWrites) {
   kvrpcpb::RawScanResponse response;
-  std::string encoded;
+  transport::ByteChain encoded;
   MessagePairSink message_sink(response.mutable_kvs());
   EncodingPairSink encoding_sink(&encoded);
   // These sizes lie on both sides of the steps in a varint's length.
@@ -22,7 +22,7 @@ TEST(PairSinks, EncodingHasTheBytesThatProtobufWrites) {
     }
   }
   EXPECT_EQ(response.kvs_size(), 36);
-  EXPECT_TRUE(encoded == response.SerializeAsString());
+  EXPECT_TRUE(encoded.Flatten() == response.SerializeAsString());
 }
 
 }  // namespace

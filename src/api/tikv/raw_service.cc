@@ -221,15 +221,10 @@ void RawService::Scan(const kvrpcpb::RawScanRequest& request, kvrpcpb::RawScanRe
            std::move(done));
 }
 
-void RawService::EncodedScan(const kvrpcpb::RawScanRequest& request, std::string* response,
-                             Finished done) {
-  auto owned_errors = std::make_unique<kvrpcpb::RawScanResponse>();
-  kvrpcpb::RawScanResponse* errors = owned_errors.get();
-  ScanInto(request, std::make_unique<EncodingPairSink>(response), errors,
-           [owned_errors = std::move(owned_errors), response, done = std::move(done)]() mutable {
-             owned_errors->AppendToString(response);
-             done();
-           });
+void RawService::EncodedScan(const kvrpcpb::RawScanRequest& request,
+                             kvrpcpb::RawScanResponse* response, Finished done,
+                             transport::ByteChain* pairs) {
+  ScanInto(request, std::make_unique<EncodingPairSink>(pairs), response, std::move(done));
 }
 
 void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,

@@ -38,8 +38,9 @@ class RawService {
   void DeleteRange(const kvrpcpb::RawDeleteRangeRequest&, kvrpcpb::RawDeleteRangeResponse*,
                    Finished done);
   void Scan(const kvrpcpb::RawScanRequest&, kvrpcpb::RawScanResponse*, Finished done);
-  // Like Scan(), but cheaper: `response` receives the serialized RawScanResponse.
-  void EncodedScan(const kvrpcpb::RawScanRequest&, std::string* response, Finished done);
+  // Like Scan(), but cheaper: the pairs that it finds are serialized into `pairs` instead.
+  void EncodedScan(const kvrpcpb::RawScanRequest&, kvrpcpb::RawScanResponse*, Finished done,
+                   transport::ByteChain* pairs);
   void BatchScan(const kvrpcpb::RawBatchScanRequest&, kvrpcpb::RawBatchScanResponse*,
                  Finished done);
   void GetKeyTtl(const kvrpcpb::RawGetKeyTTLRequest&, kvrpcpb::RawGetKeyTTLResponse*,

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "api/testing/txn_testing.h"
-#include "api/tikv/pair_sinks.h"
+#include "transport/byte_chain.h"
 
 namespace rutile::rpc {
 namespace {
@@ -64,12 +64,15 @@ TEST_F(ReadResponsesTest, AnEncodedScanHasTheBytesOfTheMessage) {
     request.set_start_key(Key("a"));
     request.set_end_key(Key("z"));
     request.set_limit(10);
-    std::string encoded;
+    transport::ByteChain encoded;
+    kvrpcpb::ScanResponse rest;
     std::promise<void> finished;
-    service_->EncodedScan(request, std::make_shared<ScanResponseEncoder>(&encoded),
-                          [&finished] { finished.set_value(); });
+    service_->EncodedScan(
+        request, &rest, [&finished] { finished.set_value(); }, &encoded);
     finished.get_future().wait();
-    EXPECT_EQ(encoded, Call(&TxnService::Scan, request).SerializeAsString()) << level;
+    encoded.Append(rest.SerializeAsString());
+    EXPECT_EQ(std::string(encoded.Flatten()), Call(&TxnService::Scan, request).SerializeAsString())
+        << level;
   }
 }
 

@@ -235,11 +235,13 @@ void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse
   ScanInto(request, nullptr, response, std::move(done));
 }
 
-void TxnService::EncodedScan(const kvrpcpb::ScanRequest& request,
-                             const std::shared_ptr<ScanResponseEncoder>& response, Finished done) {
-  ScanInto(request, response.get(), response->mutable_rest(),
-           [response, done = std::move(done)]() mutable {
-             response->Finish();
+void TxnService::EncodedScan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response,
+                             Finished done, transport::ByteChain* pairs) {
+  auto owned_sink = std::make_unique<EncodingPairSink>(pairs);
+  EncodingPairSink* const sink = owned_sink.get();
+  ScanInto(request, sink, response,
+           [owned_sink = std::move(owned_sink), response, done = std::move(done)]() mutable {
+             if (response->has_region_error() || response->has_error()) owned_sink->Clear();
              done();
            });
 }

@@ -12,8 +12,6 @@
 
 namespace rutile::rpc {
 
-class ScanResponseEncoder;
-
 // Serves the transactional calls of TiKV's protocol by translating them to kv::TxnKv.
 //
 // Each method uses its request only during the call, fills `response` later and then runs `done`
@@ -32,9 +30,9 @@ class TxnService {
   void Get(const kvrpcpb::GetRequest&, kvrpcpb::GetResponse*, Finished done);
   void BatchGet(const kvrpcpb::BatchGetRequest&, kvrpcpb::BatchGetResponse*, Finished done);
   void Scan(const kvrpcpb::ScanRequest&, kvrpcpb::ScanResponse*, Finished done);
-  // Like Scan(), but cheaper, because `response` serializes the pairs as they are read.
-  void EncodedScan(const kvrpcpb::ScanRequest&,
-                   const std::shared_ptr<ScanResponseEncoder>& response, Finished done);
+  // Like Scan(), but cheaper: the pairs before the first lock are serialized into `pairs` instead.
+  void EncodedScan(const kvrpcpb::ScanRequest&, kvrpcpb::ScanResponse*, Finished done,
+                   transport::ByteChain* pairs);
   void Prewrite(const kvrpcpb::PrewriteRequest&, kvrpcpb::PrewriteResponse*, Finished done);
   void Commit(const kvrpcpb::CommitRequest&, kvrpcpb::CommitResponse*, Finished done);
   void Cleanup(const kvrpcpb::CleanupRequest&, kvrpcpb::CleanupResponse*, Finished done);
