@@ -131,6 +131,21 @@ void BatchResponses::Expect() {
 BatchResponses::Charge BatchResponses::Reserve(std::size_t command_bytes,
                                                std::size_t min_response_bytes) {
   MutexLock lock(mutex_);
+  return ReserveLocked(command_bytes, min_response_bytes);
+}
+
+std::optional<BatchResponses::Charge> BatchResponses::TryReserve(std::size_t command_bytes,
+                                                                 std::size_t min_response_bytes) {
+  MutexLock lock(mutex_);
+  if (min_response_bytes > 0) {
+    reads_blocked_ = !ResponsesFit();
+    if (reads_blocked_) return std::nullopt;
+  }
+  return ReserveLocked(command_bytes, min_response_bytes);
+}
+
+BatchResponses::Charge BatchResponses::ReserveLocked(std::size_t command_bytes,
+                                                     std::size_t min_response_bytes) {
   Charge charge{.command = command_bytes, .response = 0};
   if (min_response_bytes > 0)
     charge.response = std::max(min_response_bytes, recent_response_bytes_);
@@ -180,8 +195,9 @@ void BatchResponses::QueueWaiting(PartialMessage& message) {
   }
 }
 
-void BatchResponses::Cork() {
+void BatchResponses::Cork(int commands) {
   MutexLock lock(mutex_);
+  pending_commands_ += commands;
   ++cork_depth_;
 }
 
@@ -337,11 +353,13 @@ bool BatchResponses::ResponsesFit() const {
 }
 
 void BatchResponses::ChargeResponses(std::size_t bytes) {
+  if (bytes == 0) return;
   response_bytes_ += bytes;
   quotas_->responses.Acquire(bytes);
 }
 
 void BatchResponses::ReleaseResponses(std::size_t bytes) {
+  if (bytes == 0) return;
   response_bytes_ -= bytes;
   quotas_->responses.Release(bytes);
 }

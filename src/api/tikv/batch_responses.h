@@ -5,6 +5,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -90,6 +91,8 @@ class BatchResponses final : public HandoffBatch::Consumer,
   // Reserves memory for a command that is starting. `min_response_bytes` estimates its response,
   // and is raised to the size of recent responses. Zero reserves nothing for the response.
   Charge Reserve(std::size_t command_bytes, std::size_t min_response_bytes);
+  // Combines CanStartReads() and Reserve(). It always succeeds if `min_response_bytes` is zero.
+  std::optional<Charge> TryReserve(std::size_t command_bytes, std::size_t min_response_bytes);
   // Queues the response of a command and releases its charge.
   void Add(const Destination& destination, const ResponseEncoder& response, const Charge& charge);
   void Add(const Destination& destination, const std::unique_ptr<Response>& response,
@@ -100,8 +103,8 @@ class BatchResponses final : public HandoffBatch::Consumer,
   void AddIds(PartialMessage& message, const std::vector<std::uint64_t>& ids);
 
   // Nothing is sent between Cork() and Uncork(), so that the responses to one request message are
-  // batched.
-  void Cork();
+  // batched. Cork() includes the Expect() for each of its `commands`.
+  void Cork(int commands);
   void Uncork();
   void OnDrained();
   // Records that the client will send no more commands. The stream ends once the last response has
@@ -125,6 +128,7 @@ class BatchResponses final : public HandoffBatch::Consumer,
   // Sends the responses that were added during a HandoffBatch.
   void Notify() noexcept override;
 
+  Charge ReserveLocked(std::size_t command_bytes, std::size_t min_response_bytes) REQUIRES(mutex_);
   // Calls a method. An exception may leave half a response behind, so it ends the stream.
   template <class Method, class... Args>
   void EncodeOrFail(Method encode, Args&... args) REQUIRES(mutex_);

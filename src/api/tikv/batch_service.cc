@@ -43,6 +43,20 @@ int PeekNestedField(std::string_view bytes, int outer) {
   return WireFormatLite::GetTagFieldNumber(in.ReadTag());
 }
 
+std::size_t WholeCommandBytes(const BatchCommandsRequest::Request& request) {
+  constexpr std::size_t kMinCommandBytes = 32;  // An empty command takes memory too.
+  return std::max(request.ByteSizeLong(), kMinCommandBytes);
+}
+
+// Returns the charge for a command in progress. Raw gets and puts keep only a fixed part of their
+// context, which is slow to measure.
+std::size_t StartedCommandBytes(const BatchCommandsRequest::Request& request) {
+  constexpr std::size_t kContextBytes = 48;
+  if (request.has_rawget()) return kContextBytes + request.rawget().key().size();
+  if (!request.has_rawput()) return WholeCommandBytes(request);
+  return kContextBytes + request.rawput().key().size() + request.rawput().value().size();
+}
+
 // Returns the initial estimate for the size of a read's response. Returns 0 for other commands,
 // whose responses are small.
 std::size_t EstimateResponseBytes(const BatchCommandsRequest::Request& request) {
@@ -161,7 +175,7 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
                   static_cast<std::size_t>(batch.request_ids_size()))) {
       return;
     }
-    responses_->Cork();
+    responses_->Cork(batch.requests_size());
     for (int i = 0; i < batch.requests_size(); ++i) {
       Accept(batch.requests(i), {.id = batch.request_ids(i)});
     }
@@ -193,7 +207,7 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   // Ends the stream and returns false if the message that is arriving in parts has too many
   // commands or IDs.
   bool CheckMessageSize(std::size_t commands);
-  // Returns the destination for the next command of a message that arrives in parts.
+  // Expects the next command of a message that arrives in parts, and returns its destination.
   Destination NextDestination();
   // Returns whether `more` bytes of reads may be deferred in addition to `held`. The node-wide
   // limit does not apply if `held` is zero.
@@ -203,7 +217,7 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   }
   // Checks access, and then starts the command or defers it.
   void Accept(const Request& request, Destination destination);
-  void Start(const Request& request, Destination destination, std::size_t bytes);
+  void Start(const Request& request, Destination destination, const BatchResponses::Charge& charge);
   void Reject(int command, const Destination& destination, const std::string& why);
   // Ends the stream because of a command that was about to start.
   void EndStream(const Status& status, int command, const Destination& destination,
@@ -294,6 +308,7 @@ bool BatchStream::CheckMessageSize(std::size_t commands) {
 }
 
 BatchStream::Destination BatchStream::NextDestination() {
+  responses_->Expect();
   if (partial_ == nullptr) partial_ = std::make_shared<BatchResponses::PartialMessage>();
   return {.id = partial_commands_++, .message = partial_};
 }
@@ -314,7 +329,6 @@ void BatchStream::OnPart(const transport::Message& message) {
 void BatchStream::OnLargeField(std::string_view head, std::size_t bytes) {
   if (!CheckMessageSize(partial_commands_ + 1)) return;
   const Destination destination = NextDestination();
-  responses_->Expect();
   Reject(PeekNestedField(head, BatchCommandsRequest::kRequestsFieldNumber), destination,
          fmt::format(
              "the request has {} bytes, larger than the server's limit; send less data at once",
@@ -337,7 +351,8 @@ bool BatchStream::ProcessPending() {
     const std::size_t bytes = next.charge.bytes();
     next.charge.Reset();
     deferred_bytes_ -= bytes;
-    Start(next.request, std::move(next.destination), bytes);
+    Start(next.request, std::move(next.destination),
+          responses_->Reserve(bytes, EstimateResponseBytes(next.request)));
   }
   // A partial message must be read to its end, because its ids are needed to answer its first
   // commands.
@@ -346,19 +361,18 @@ bool BatchStream::ProcessPending() {
 
 void BatchStream::Accept(const Request& request, Destination destination) {
   if (has_ended_) return;
-  responses_->Expect();
   if (const auto denial = caller_ ? caller_->Admit(kBatchCommands, &request) : std::nullopt) {
     RecordRejection(request.cmd_case(), grpc_code::kPermissionDenied);
     return responses_->Add(
         destination, ErrorTextResponse(static_cast<int>(request.cmd_case()), denial->why), {});
   }
-  // An empty command takes memory too.
-  constexpr std::size_t kMinCommandBytes = 32;
-  const std::size_t bytes = std::max(request.ByteSizeLong(), kMinCommandBytes);
-  if (EstimateResponseBytes(request) == 0 ||
-      (destination.message == nullptr && deferred_.empty() && responses_->CanStartReads())) {
-    return Start(request, std::move(destination), bytes);
+  const std::size_t response_bytes = EstimateResponseBytes(request);
+  if (response_bytes == 0 || (destination.message == nullptr && deferred_.empty())) {
+    if (const auto charge = responses_->TryReserve(StartedCommandBytes(request), response_bytes)) {
+      return Start(request, std::move(destination), *charge);
+    }
   }
+  const std::size_t bytes = WholeCommandBytes(request);
   if (destination.message != nullptr) {
     if (!CanDefer(partial_read_bytes_, bytes)) {
       return Reject(static_cast<int>(request.cmd_case()), destination,
@@ -374,8 +388,8 @@ void BatchStream::Accept(const Request& request, Destination destination) {
                        .charge = QuotaCharge::Force(quotas_->deferred, bytes)});
 }
 
-void BatchStream::Start(const Request& request, Destination destination, std::size_t bytes) {
-  const BatchResponses::Charge charge = responses_->Reserve(bytes, EstimateResponseBytes(request));
+void BatchStream::Start(const Request& request, Destination destination,
+                        const BatchResponses::Charge& charge) {
   if (DispatchRaw(request, destination, charge) || DispatchTxn(request, destination, charge) ||
       DispatchStore(request, destination, charge)) {
     return;
