@@ -67,14 +67,14 @@ class TsoRequestQueue : public std::enable_shared_from_this<TsoRequestQueue> {
     while (const std::optional<std::uint32_t> count = PopNext()) {
       // The callback may run during the call or later. Whichever of the callback and this loop
       // finishes second continues pumping.
-      auto other_side_done = std::make_shared<std::atomic<bool>>(false);
-      source_(*count, [self = shared_from_this(), count = *count, began = timer_.Begin(),
-                       other_side_done](Result<placement::Timestamp> result) {
+      other_side_done_ = false;
+      source_(*count, [self = shared_from_this(), count = *count,
+                       began = timer_.Begin()](Result<placement::Timestamp> result) {
         self->timer_.End(began);
         self->Respond(count, std::move(result));
-        if (other_side_done->exchange(true)) self->Pump();
+        if (self->other_side_done_.exchange(true)) self->Pump();
       });
-      if (!other_side_done->exchange(true)) return;
+      if (!other_side_done_.exchange(true)) return;
     }
   }
 
@@ -97,19 +97,21 @@ class TsoRequestQueue : public std::enable_shared_from_this<TsoRequestQueue> {
 
   void Respond(std::uint32_t count, Result<placement::Timestamp> result) {
     if (!result.ok()) return Abort(result.status());
-    pdpb::TsoResponse response;
-    response.mutable_header()->set_cluster_id(cluster_.value());
-    response.set_count(count);
-    response.mutable_timestamp()->set_physical(
+    response_.mutable_header()->set_cluster_id(cluster_.value());
+    response_.set_count(count);
+    response_.mutable_timestamp()->set_physical(
         static_cast<std::int64_t>(result.value().physical_ms));
-    response.mutable_timestamp()->set_logical(static_cast<std::int64_t>(result.value().logical));
-    sender_->Send(response);
+    response_.mutable_timestamp()->set_logical(static_cast<std::int64_t>(result.value().logical));
+    sender_->Send(response_);
   }
 
   const TimestampSource source_;
   const ClusterId cluster_;
   const std::shared_ptr<transport::StreamSender> sender_;
   const TsoTimer timer_;
+  // These two belong to the one request in progress.
+  std::atomic<bool> other_side_done_ = false;
+  pdpb::TsoResponse response_;
   Mutex mutex_;
   // The timestamp count of each queued request.
   std::deque<std::uint32_t> waiting_ GUARDED_BY(mutex_);
