@@ -564,6 +564,8 @@ void H2Connection::NotifyDrained() {
   for (const std::shared_ptr<H2Stream>& stream : drained) {
     if (stream->is_open() && stream->unsent() == 0) stream->Guarded([&] { stream->OnDrained(); });
   }
+  drained.clear();
+  if (drained_.empty()) drained_.swap(drained);  // The next flush reuses its memory.
 }
 
 void H2Connection::Flush() {
