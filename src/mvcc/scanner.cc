@@ -13,24 +13,28 @@ namespace {
 
 using engine::ColumnFamily;
 
-engine::Bounds BoundsOf(const Scanner::Options& options) {
+// Narrows `options.within` to the range of the scan.
+Scanner::Options WithExactBounds(Scanner::Options options) {
+  engine::Bounds& within = options.within;
   std::string lower = LockKey(options.lower);
   std::string upper = options.upper.empty() ? codec::DataEndKey("") : LockKey(options.upper);
-  if (!options.within.upper.empty()) upper = std::min(upper, options.within.upper);
-  return {.lower = std::max(lower, options.within.lower),
-          .upper = std::move(upper),
-          .max_skipped = options.within.max_skipped,
-          .is_bulk = options.within.is_bulk};
+  if (within.lower > lower) lower.swap(within.lower);
+  if (!within.upper.empty() && within.upper < upper) upper.swap(within.upper);
+  within = {.lower = std::move(lower),
+            .upper = std::move(upper),
+            .max_skipped = within.max_skipped,
+            .is_bulk = within.is_bulk};
+  return options;
 }
 
 }  // namespace
 
 Scanner::Scanner(const engine::Snapshot& snapshot, Options options, Direction direction)
-    : options_(std::move(options)),
+    : options_(WithExactBounds(std::move(options))),
       direction_(direction),
-      values_(snapshot, BoundsOf(options_), direction),
-      locks_(snapshot.NewIterator(ColumnFamily::kLock, BoundsOf(options_))),
-      writes_(snapshot.NewIterator(ColumnFamily::kWrite, BoundsOf(options_))) {
+      values_(snapshot, options_.within, direction),
+      locks_(snapshot.NewIterator(ColumnFamily::kLock, options_.within)),
+      writes_(snapshot.NewIterator(ColumnFamily::kWrite, options_.within)) {
   for (engine::Iterator* iterator : {locks_.get(), writes_.get()}) {
     direction_ == Direction::kForward ? iterator->Seek({}) : iterator->SeekBefore({});
   }
@@ -48,7 +52,6 @@ Scanner::Options Scanner::Remainder() const {
   const bool includes_key = position_ == Position::kAtKey;
   const std::string key = position_ == Position::kAfterPlainKey ? LockKey(plain_key_) : lock_key_;
   rest.sample_offset = includes_key ? to_skip_at_key_ : to_skip_;
-  rest.within = BoundsOf(options_);
   if (direction_ == Direction::kForward) {
     rest.within.lower = std::max(rest.within.lower, includes_key ? key : EndOfVersions(key));
   } else {

@@ -144,7 +144,7 @@ class Scanner {
   // Counts one pair, and returns whether sampling includes it.
   bool IsSampled();
 
-  const Options options_;
+  const Options options_;  // Its `within` holds the bounds of the iterators.
   const Direction direction_;
   ValueCursor values_;  // Loads long values.
   const std::unique_ptr<engine::Iterator> locks_;
