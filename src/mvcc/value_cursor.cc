@@ -29,6 +29,11 @@ Result<std::string> ValueCursor::Load(std::string_view lock_key, Timestamp start
 
 std::optional<std::string_view> ValueCursor::Peek(std::string_view lock_key, Timestamp start_ts) {
   if (!has_loaded_) return std::nullopt;
+  if (values_ != nullptr && values_->Valid()) {
+    direction_ == Direction::kForward ? values_->Next() : values_->Prev();
+    const auto next = values_->Valid() ? SplitVersionKey(values_->key()) : std::nullopt;
+    if (next && next->timestamp == start_ts && next->lock_key == lock_key) return values_->value();
+  }
   target_ = lock_key;
   AppendVersion(&target_, start_ts);
   MoveToTarget();
