@@ -193,7 +193,13 @@ std::string EncodeWrite(const Write& write) {
 bool IsPutOfLongValue(std::string_view write) { return EndOfPutHeader(write) == write.size(); }
 
 Timestamp StartTsOfPut(std::string_view write) {
-  return Timestamp(codec::Reader(write.substr(1)).Varint());
+  // The varint is known to end within the record, so this needs none of codec::Reader's checks.
+  std::uint64_t value = 0;
+  for (std::size_t at = 1, shift = 0; shift < 64; ++at, shift += 7) {
+    value |= static_cast<std::uint64_t>(write[at] & 0x7F) << shift;
+    if ((write[at] & 0x80) == 0) break;
+  }
+  return Timestamp(value);
 }
 
 std::optional<std::string_view> ShortValueOf(std::string_view write) {
