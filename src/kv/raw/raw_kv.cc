@@ -68,7 +68,7 @@ Status MalformedRawKey(std::string_view stored) {
 }
 
 // Returns whether `key` is an encoded key followed by a timestamp.
-bool HasVersionSuffix(std::string_view key) {
+inline bool HasVersionSuffix(std::string_view key) {
   constexpr std::size_t kGroupBytes = 9;
   return key.size() % kGroupBytes == engine::kVersionBytes && codec::DecodeMemcomparable(&key) &&
          key.size() == engine::kVersionBytes;
@@ -184,7 +184,7 @@ class RawRangeScanner {
       engine_key.copy(last_key_.data(), engine_key.size());
     }
     if (!mode_.is_encoded && stored.size() > mvcc::kShortValueMaxBytes &&
-        mode_.cf == RawCf::kDefault) {
+        mode_.cf == RawCf::kDefault && HasVersionSuffix(codec::UserKey(engine_key))) {
       RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, IsTxnValue(view, engine_key, stored));
       if (is_transactional) return Step();
     }

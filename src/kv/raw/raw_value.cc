@@ -27,12 +27,11 @@ std::string EncodeRawValue(std::string_view value, std::uint64_t expires_at) {
   return out;
 }
 
-Result<RawValue> DecodeRawValue(std::string_view bytes) {
+Result<RawValue> DecodeExpiringRawValue(std::string_view bytes) {
   if (bytes.empty()) return Status(Code::kCorruption, "raw value: empty");
   const auto flags = static_cast<std::uint8_t>(bytes.back());
   bytes.remove_suffix(1);
-  if (flags > kHasExpiry) return Status(Code::kCorruption, "raw value: unknown flags");
-  if (flags == 0) return RawValue{bytes, 0};
+  if (flags != kHasExpiry) return Status(Code::kCorruption, "raw value: unknown flags");
   if (bytes.size() < 8) return Status(Code::kCorruption, "raw value: too short for its expiry");
   const std::uint64_t expires_at = codec::DecodeFixed64(bytes.data() + bytes.size() - 8);
   bytes.remove_suffix(8);

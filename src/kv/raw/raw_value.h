@@ -30,7 +30,13 @@ std::uint64_t ExpiryAfter(std::uint64_t now_seconds, std::uint64_t ttl_seconds);
 // Appends what follows the user's value.
 void AppendRawValueSuffix(std::string* out, std::uint64_t expires_at);
 std::string EncodeRawValue(std::string_view value, std::uint64_t expires_at);
+// The slow path of DecodeRawValue(). It fails unless the value has an expiry.
+Result<RawValue> DecodeExpiringRawValue(std::string_view bytes);
 // The returned value points into `bytes`.
-Result<RawValue> DecodeRawValue(std::string_view bytes);
+inline Result<RawValue> DecodeRawValue(std::string_view bytes) {
+  if (!bytes.ends_with('\0')) return DecodeExpiringRawValue(bytes);
+  bytes.remove_suffix(1);
+  return RawValue{.value = bytes};
+}
 
 }  // namespace rutile::kv
