@@ -80,6 +80,7 @@ class Scanner {
     key_budget_ = keys;
     has_paused_ = false;
   }
+  std::size_t key_budget() const { return key_budget_; }
   bool has_paused() const { return has_paused_; }
   // Returns how many records it has examined. Those that it has skipped with a seek do not count.
   std::size_t versions() const { return versions_; }

@@ -155,9 +155,12 @@ Result<bool> TxnScanner::FillItems(const mvcc::View& view, const Locks& locks,
   while (items_.size() < scan_.limit) {
     if (time_slice.IsExhausted()) return false;
     if (scan_.sample_step <= 1) {
-      const std::size_t max_pairs =
-          std::min(scan_.limit - items_.size(), time_slice.records_left());
-      if (scanner_->ScanPlainPairs(max_pairs, collector, kPlainRunBytes).pairs > 0) continue;
+      const std::size_t budget = scanner_->key_budget();
+      const std::size_t max_pairs = std::min(scan_.limit - items_.size(), budget);
+      const std::size_t pairs =
+          scanner_->ScanPlainPairs(max_pairs, collector, kPlainRunBytes).pairs;
+      scanner_->SetKeyBudget(budget - pairs);
+      if (pairs > 0) continue;
     }
     Result<std::optional<mvcc::Scanner::Item>> next = scanner_->Next();
     if (!next.ok() && store::TimeSlice::HasSkippedTooMany(next.status())) return false;

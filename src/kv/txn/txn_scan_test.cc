@@ -185,6 +185,15 @@ TEST_F(SlicedScans, VisitEachPairOnce) {
   }
 }
 
+TEST_F(SlicedScans, PairsAndInvisibleKeysShareOneBudget) {
+  engine::testing::EngineUnderTest engine(engine::testing::EngineKind::kMemory);
+  engine::WriteBatch batch;
+  for (std::uint64_t i = 0; i < kKeys; ++i) PutLongValue(batch, Key(i), i < kKeys / 2 ? 10 : 90);
+  engine.Write(batch);
+  EXPECT_EQ(Scan(*engine->GetSnapshot(), {.limit = kKeys}, kKeys - 1).size(), kKeys / 2);
+  EXPECT_EQ(slices_, 2U);
+}
+
 TEST_F(SlicedScans, ResumeWithinAKeyWhoseTombstonesStopTheIterator) {
   engine::testing::EngineUnderTest engine(engine::testing::EngineKind::kRocks);
   engine::WriteBatch batch;
