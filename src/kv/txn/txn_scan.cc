@@ -90,6 +90,19 @@ class TxnScanner::Collector final : public mvcc::PairSink {
     items_.push_back(std::move(item));
   }
 
+  // Returns how many pairs it has taken from `scanner`.
+  std::size_t AddPlainPairs(mvcc::Scanner& scanner, std::size_t max_pairs) {
+    if (scan_.sink == nullptr || !items_.empty() || !locks_.empty()) {
+      return scanner.ScanPlainPairs(max_pairs, *this, kPlainRunBytes).pairs;
+    }
+    const auto run = scanner.ScanPlainPairs(max_pairs, *scan_.sink, kPlainRunBytes);
+    if (run.pairs == 0) return 0;
+    time_slice_.CountRecord(run.bytes, run.pairs);
+    time_slice_.CountResponseBytes(run.pairs * sizeof(mvcc::Scanner::Item) + run.bytes);
+    scan_.limit -= static_cast<std::uint32_t>(run.pairs);
+    return run.pairs;
+  }
+
  private:
   bool TrySink(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) {
     if (scan_.sink == nullptr || !items_.empty() || HasReachedMemoryLock(key)) return false;
@@ -157,8 +170,7 @@ Result<bool> TxnScanner::FillItems(const mvcc::View& view, const Locks& locks,
     if (scan_.sample_step <= 1) {
       const std::size_t budget = scanner_->key_budget();
       const std::size_t max_pairs = std::min(scan_.limit - items_.size(), budget);
-      const std::size_t pairs =
-          scanner_->ScanPlainPairs(max_pairs, collector, kPlainRunBytes).pairs;
+      const std::size_t pairs = collector.AddPlainPairs(*scanner_, max_pairs);
       scanner_->SetKeyBudget(budget - pairs);
       if (pairs > 0) continue;
     }
