@@ -9,6 +9,7 @@
 #include "cop/query.h"
 #include "cop/testing/plans.h"
 #include "kv/testing/txn_stores.h"
+#include "mvcc/last_change.h"
 #include "store/apply/applied_position.h"
 #include "store/read/data_version.h"
 
@@ -136,6 +137,43 @@ TEST_F(CoprocessorCalls, TheResponseCountsTheKeysAndVersionsThatWereRead) {
     const kvrpcpb::ExecutorInputs& work = details.ru_v2().executor_inputs();
     EXPECT_EQ(work.tikv_coprocessor_executor_work_total_batch_table_scan(), bytes);
     EXPECT_EQ(work.tikv_coprocessor_executor_work_total_batch_simple_aggr(), 10U);
+  }
+}
+
+class QueriesOverHistory : public CoprocessorCalls {
+ protected:
+  QueriesOverHistory() {
+    limits_.scheduler.hints_enabled = [] { return true; };
+  }
+
+  void CommitAll(txn::Mutation::Kind kind, const std::vector<std::string>& keys) {
+    const mvcc::Timestamp start = Now();
+    txn::PrewriteRequest request = Puts(keys, "", start);
+    for (txn::Mutation& mutation : request.mutations) mutation.kind = kind;
+    Must(Await(&kv::TxnKv::Prewrite, std::move(request)));
+    Must(Await(&kv::TxnKv::Commit,
+               txn::CommitRequest{.keys = keys, .start_ts = start, .commit_ts = Now()}));
+  }
+  // Checks the sum of the rows below `end`, and returns how many records the query has examined.
+  std::uint64_t ExaminedToSum(const std::string& sum, std::int64_t end, bool is_descending) {
+    tipb::DAGRequest plan = Sum();
+    plan.mutable_executors(0)->mutable_tbl_scan()->set_desc(is_descending);
+    coprocessor::Request request = RequestOf(plan);
+    SetRange(request.mutable_ranges(0), 0, end);
+    const coprocessor::Response response = RunQuery(request);
+    EXPECT_EQ(plans::FormatResponse(response.data()), sum + " ");
+    return response.exec_details_v2().scan_detail_v2().total_versions();
+  }
+};
+
+TEST_F(QueriesOverHistory, FollowLastChangeHints) {
+  Write(Keys(1), plans::RowOf(7, ""));
+  for (int i = 0; i < 50; ++i) CommitAll(txn::Mutation::Kind::kLock, Keys(1));
+  constexpr std::uint64_t kMaxExamined =
+      mvcc::kRecordsBetweenHints + 2 + 2 * mvcc::kStepsBeforeSeek;
+  for (const bool is_descending : {false, true}) {
+    EXPECT_LE(ExaminedToSum("7", 1, is_descending), kMaxExamined) << "a point read";
+    EXPECT_LE(ExaminedToSum("7", 9, is_descending), kMaxExamined) << "a scan";
   }
 }
 
