@@ -2,6 +2,7 @@ rutile_library(mvcc
   SOURCES
     backward_scanner.cc
     changed_keys.cc
+    dead_run.cc
     duplicates.cc
     gc.cc
     gc_classifier.cc

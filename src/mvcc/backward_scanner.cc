@@ -31,8 +31,7 @@ Result<std::optional<Version>> BackwardScanner::FindVersion(std::string_view loc
 Result<std::optional<Version>> BackwardScanner::FindFromNewest(std::string_view lock_key,
                                                                Timestamp seen,
                                                                std::optional<Version> newest_seen) {
-  // Looking above the view costs a second seek if there is a record, so it is done only on request.
-  writes().Seek(VersionOfLockKey(lock_key, view().detects_newer_data ? kMaxTimestamp : view().at));
+  writes().Seek(VersionOfLockKey(lock_key, kMaxTimestamp));
   if (const std::optional<Timestamp> newest = CurrentCommitTs(lock_key);
       newest && DetectNewer(*newest)) {
     writes().Seek(VersionOfLockKey(lock_key, view().at));

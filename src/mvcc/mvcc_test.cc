@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/diagnostics/buggify.h"
 #include "engine/memory/damaged_engine.h"
 #include "engine/memory/memory_engine.h"
 #include "engine/testing/engines.h"
@@ -347,6 +348,8 @@ class CountingSnapshot final : public engine::Snapshot {
   std::unique_ptr<engine::Cursor> NewVersionCursor() const override {
     return std::make_unique<Counting<engine::Cursor>>(snapshot_.NewVersionCursor(), &moves_);
   }
+  const engine::DeadSpans* dead_spans() const override { return dead_spans_; }
+  void ExposeDeadSpans() { dead_spans_ = snapshot_.dead_spans(); }
   int moves() const { return moves_.made; }
 
  private:
@@ -396,6 +399,7 @@ class CountingSnapshot final : public engine::Snapshot {
   };
 
   const engine::Snapshot& snapshot_;
+  const engine::DeadSpans* dead_spans_ = nullptr;
   mutable Moves moves_;
 };
 
@@ -418,8 +422,8 @@ TEST(Mvcc, UnreadVersionsAreSkippedWithSeeks) {
       const auto scanner = NewScanner(counting, {.view = {.at = Timestamp(at)}}, reverse);
       EXPECT_EQ(at < 10 ? 0u : 3u, ShowAll(*scanner).size());
       // Each key takes up to eight steps and a seek to reach the version, and again to leave the
-      // key.
-      EXPECT_LE(counting.moves(), 3 * 2 * 9 + 2);
+      // key. A backward scan also seeks to the newest record.
+      EXPECT_LE(counting.moves(), 3 * (2 * 9 + (reverse ? 1 : 0)) + 2);
     }
   }
 }
@@ -466,6 +470,175 @@ TEST(Mvcc, AFewVersionsAreSteppedOverBackwards) {
   // One move per record, and one initial seek in each of the two column families.
   EXPECT_EQ(300 + 2, counting.moves());
 }
+
+class DeadKeys : public ::testing::TestWithParam<EngineKind> {
+ protected:
+  using Kind = Write::Kind;
+  // The tests that count have at most two records in most dead keys.
+  static constexpr std::size_t kRecordsPerLookup = 2 * DeadRun::kKeysPerLookup;
+
+  // Lists everything that a scan reports.
+  struct Transcript final : PairSink {
+    void Consume(std::string_view key, std::string_view, Timestamp commit_ts) override {
+      lines.push_back(fmt::format("{} at {}", key, commit_ts.value()));
+    }
+    void Add(const Scanner::Item& item) {
+      if (const auto* pair = std::get_if<Scanner::Pair>(&item)) {
+        Consume(pair->key, pair->value, pair->commit_ts);
+      } else if (const auto* newer = std::get_if<NewerRecord>(&item)) {
+        Consume(newer->key + " is newer", "", newer->commit_ts);
+      } else {
+        lines.push_back(std::get<KeyIsLocked>(item).key + " is locked");
+      }
+    }
+    std::vector<std::string> lines;
+  };
+
+  static std::string Key(std::uint64_t number) { return fmt::format("{:04}", number); }
+
+  // Adds a record at a new timestamp to `count` consecutive keys.
+  void Commit(Kind kind, std::uint64_t first, std::uint64_t count = 1) {
+    Write write{.kind = kind, .start_ts = Timestamp(now_++)};
+    if (kind == Kind::kPut) write.short_value = "v";
+    engine::WriteBatch batch;
+    for (std::uint64_t i = first; i < first + count; ++i) {
+      batch.Put(ColumnFamily::kWrite, VersionKey(Key(i), Timestamp(now_)), EncodeWrite(write));
+    }
+    engine_.Write(batch);
+  }
+
+  void ChangeRandomly(Random& random, std::uint64_t keys) {
+    static constexpr Kind kKinds[] = {Kind::kDelete, Kind::kLock, Kind::kRollback};
+    const std::uint64_t first = random.Below(keys);
+    const Kind kind = random.OneIn(3) ? Kind::kPut : kKinds[random.Below(3)];
+    Commit(kind, first, kind == Kind::kPut || random.OneIn(2) ? 1 : random.Below(keys - first) + 1);
+    engine::WriteBatch batch;
+    if (random.OneIn(2)) batch.DeleteRange(ColumnFamily::kLock, "", "");
+    const Lock lock{.kind = random.OneIn(2) ? Lock::Kind::kPut : Lock::Kind::kLock,
+                    .start_ts = Timestamp(1),
+                    .short_value = "v"};
+    if (random.OneIn(2))
+      batch.Put(ColumnFamily::kLock, LockKey(Key(random.Below(keys))), EncodeLock(lock));
+    engine_.Write(batch);
+  }
+
+  // Scans to the end, with a second scanner after `budget` keys. Sets examined_.
+  std::vector<std::string> Scan(const engine::Snapshot& snapshot, const Scanner::Options& options,
+                                bool reverse, std::size_t budget = SIZE_MAX) {
+    Transcript transcript;
+    bool met_newer_data = false;
+    examined_ = 0;
+    auto scanner = NewScanner(snapshot, options, reverse);
+    scanner->SetKeyBudget(budget);
+    while (scanner != nullptr) {
+      if (options.sample_step <= 1) scanner->ScanPlainPairs(2, transcript);
+      if (const auto item = scanner->Next().value()) {
+        transcript.Add(*item);
+        continue;
+      }
+      examined_ += scanner->versions();
+      met_newer_data = met_newer_data || scanner->met_newer_data();
+      scanner =
+          scanner->has_paused() ? NewScanner(snapshot, scanner->Remainder(), reverse) : nullptr;
+    }
+    if (met_newer_data) transcript.lines.emplace_back("met newer data");
+    return transcript.lines;
+  }
+  std::size_t CountPairs(bool reverse, std::size_t budget = SIZE_MAX) {
+    return Scan(*engine_->GetSnapshot(), {.view = {.at = Timestamp(now_)}}, reverse, budget).size();
+  }
+
+  EngineUnderTest engine_{GetParam()};
+  std::uint64_t now_ = 100;
+  std::size_t examined_ = 0;
+};
+
+TEST_P(DeadKeys, AreWalkedOnce) {
+  for (const bool reverse : {false, true}) {
+    engine_.Reopen();  // This drops the spans.
+    Commit(reverse ? Kind::kDelete : Kind::kRollback, 0, 300);
+    EXPECT_EQ(CountPairs(reverse, /*budget=*/110), 0U);
+    EXPECT_GE(examined_, 300U);
+    for (const bool next_is_reverse : {false, true}) {
+      EXPECT_EQ(CountPairs(next_is_reverse), 0U);
+      EXPECT_LE(examined_, kRecordsPerLookup);
+    }
+  }
+}
+
+TEST_P(DeadKeys, OneScanClosesTheHolesThatWritesLeave) {
+  Commit(Kind::kDelete, 0, 300);
+  CountPairs(/*reverse=*/false);
+  for (const bool reverse : {false, true}) {
+    for (std::uint64_t i = 20; i < 300; i += 20) Commit(Kind::kLock, i);
+    CountPairs(reverse);
+    EXPECT_EQ(CountPairs(reverse), 0U);
+    EXPECT_LE(examined_, kRecordsPerLookup);
+  }
+}
+
+TEST_P(DeadKeys, ALiveQueueStaysCheap) {
+  Commit(Kind::kPut, 0);
+  for (std::uint64_t head = 1; head < 400; ++head) {
+    Commit(Kind::kPut, head);
+    Commit(Kind::kDelete, head - 1);
+    ASSERT_EQ(CountPairs(/*reverse=*/head > 200), 1U);
+    ASSERT_LE(examined_, 2 * (DeadRun::kKeysPerPiece + kRecordsPerLookup)) << head;
+  }
+}
+
+TEST_P(DeadKeys, AKeyThatWasReadOnlyInPartIsNotDead) {
+  constexpr std::uint64_t kLive = DeadRun::kKeysPerPiece - 1;
+  Commit(Kind::kPut, kLive);
+  Commit(Kind::kLock, 0, kLive + 1);
+  const auto snapshot = engine_->GetSnapshot();
+  const View view{.at = Timestamp(now_)};
+  // Both scans stop between the lock record and the put.
+  CountingSnapshot failing(*snapshot, /*fail_after=*/2 + kLive);
+  failing.ExposeDeadSpans();
+  EXPECT_FALSE(ForwardScanner(failing, {.view = view}).Next().ok());
+  Scan(*snapshot, {.view = view, .within = {.upper = VersionKey(Key(kLive), view.at.Prev())}},
+       /*reverse=*/false);
+  EXPECT_EQ(CountPairs(/*reverse=*/false), 1U);
+}
+
+TEST_P(DeadKeys, ScansEqualThoseWithoutSpans) {
+  constexpr std::uint64_t kKeys = 50;
+  const std::uint64_t first = FromEnvironment("RUTILE_SEED", 1);
+  const std::uint64_t seeds =
+      (GetParam() == EngineKind::kMemory ? 16 : 2) * FromEnvironment("RUTILE_TEST_SCALE", 1);
+  for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
+    SCOPED_TRACE("RUTILE_SEED=" + std::to_string(seed));
+    SeededRandom random(seed);
+    const Buggify buggify(seed, 100);
+    engine::WriteBatch clear;
+    for (const auto family : {ColumnFamily::kWrite, ColumnFamily::kLock})
+      clear.DeleteRange(family, "", "");
+    engine_.Write(clear);
+    Commit(Kind::kDelete, 0, kKeys);
+    auto older = engine_->GetSnapshot();
+    for (int step = 0; step < 120; ++step) {
+      if (random.OneIn(3)) ChangeRandomly(random, kKeys);
+      if (random.OneIn(10)) older = engine_->GetSnapshot();
+      const auto latest = engine_->GetSnapshot();
+      const engine::Snapshot& snapshot = random.OneIn(4) ? *older : *latest;
+      Scanner::Options options{
+          .lower = random.OneIn(3) ? Key(random.Below(kKeys / 2)) : "",
+          .upper = random.OneIn(3) ? Key(kKeys - random.Below(kKeys / 2)) : "",
+          .view = {.at = Timestamp(now_ - (random.OneIn(3) ? random.Below(9) : 0)),
+                   .must_be_latest = random.OneIn(4)},
+          .sample_step = static_cast<std::uint32_t>(random.Below(3))};
+      if (random.OneIn(3)) options.view.committed.insert(Timestamp(1));
+      const bool reverse = random.OneIn(2);
+      const auto expected = Scan(CountingSnapshot(snapshot), options, reverse);
+      ASSERT_EQ(Scan(snapshot, options, reverse, random.Below(2 * kKeys)), expected) << step;
+    }
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Engines, DeadKeys,
+                         ::testing::Values(EngineKind::kMemory, EngineKind::kRocks),
+                         [](const auto& param) { return ToString(param.param); });
 
 TEST(MvccDamage, AnUnreadableVersionIsAnErrorAndNotAMissingKey) {
   sim::World world(1);

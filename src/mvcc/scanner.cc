@@ -27,6 +27,12 @@ Scanner::Options WithExactBounds(Scanner::Options options) {
   return options;
 }
 
+// Returns whether `bound` may have versions of the key on both sides.
+bool DividesVersions(std::string_view bound, std::string_view lock_key) {
+  return bound.size() > lock_key.size() && bound.starts_with(lock_key) &&
+         bound < EndOfVersions(lock_key);
+}
+
 }  // namespace
 
 Scanner::Scanner(const engine::Snapshot& snapshot, Options options, Direction direction)
@@ -34,7 +40,9 @@ Scanner::Scanner(const engine::Snapshot& snapshot, Options options, Direction di
       direction_(direction),
       values_(snapshot, options_.within, direction),
       locks_(snapshot.NewIterator(ColumnFamily::kLock, options_.within)),
-      writes_(snapshot.NewIterator(ColumnFamily::kWrite, options_.within)) {
+      writes_(snapshot.NewIterator(ColumnFamily::kWrite, options_.within)),
+      dead_run_(snapshot, ColumnFamily::kWrite, direction == Direction::kBackward,
+                options_.view.at.value()) {
   for (engine::Iterator* iterator : {locks_.get(), writes_.get()}) {
     direction_ == Direction::kForward ? iterator->Seek({}) : iterator->SeekBefore({});
   }
@@ -46,7 +54,8 @@ Result<std::optional<Scanner::Item>> Scanner::Next() {
   return item;
 }
 
-Scanner::Options Scanner::Remainder() const {
+Scanner::Options Scanner::Remainder() {
+  dead_run_.End();
   Options rest = options_;
   if (position_ == Position::kStart) return rest;
   const bool includes_key = position_ == Position::kAtKey;
@@ -71,11 +80,14 @@ Result<std::optional<Scanner::Item>> Scanner::FindNextItem() {
     position_ = Position::kAtKey;
     to_skip_at_key_ = to_skip_;
     const std::string_view lock_key = lock_key_;
-    if (lock_key.empty()) return std::optional<Item>();
+    if (lock_key.empty()) {
+      dead_run_.End();
+      return std::optional<Item>();
+    }
     RUTILE_ASSIGN_OR_RETURN(std::optional<Lock> lock, ConsumeLock(lock_key));
     if (lock && Blocks(*lock, options_.view) &&
         !LatestReadBypassesLock(*lock, lock_key, options_.view)) {
-      SkipVersions(lock_key);
+      SkipLiveKey(lock_key);
       if (options_.view.committed.contains(lock->start_ts)) {
         RUTILE_ASSIGN_OR_RETURN(std::optional<Item> pair,
                                 ReadPairFromLock(lock_key, *std::move(lock)));
@@ -91,12 +103,16 @@ Result<std::optional<Scanner::Item>> Scanner::FindNextItem() {
     if (first) {
       RUTILE_ASSIGN_OR_RETURN(std::optional<NewerRecord> newer, FindNewerRecord(lock_key, *first));
       if (newer) {
-        SkipVersions(lock_key);
+        SkipLiveKey(lock_key);
         return std::optional<Item>(*std::move(newer));
       }
     }
-    SkipVersions(lock_key);
-    if (!version || version->write.kind == Write::Kind::kDelete || !IsSampled()) continue;
+    if (!version || version->write.kind == Write::Kind::kDelete) {
+      SkipAbsentKey(lock_key);
+      continue;
+    }
+    SkipLiveKey(lock_key);
+    if (!IsSampled()) continue;
     Pair pair = {.commit_ts = version->commit_ts};
     RUTILE_ASSIGN_OR_RETURN(pair.key, UserKeyOf(lock_key));
     if (!options_.key_only) {
@@ -105,6 +121,22 @@ Result<std::optional<Scanner::Item>> Scanner::FindNextItem() {
     }
     return std::optional<Item>(std::move(pair));
   }
+}
+
+void Scanner::SkipLiveKey(std::string_view lock_key) {
+  dead_run_.End();
+  SkipVersions(lock_key);
+}
+
+void Scanner::SkipAbsentKey(std::string_view lock_key) {
+  // The key has only a lock, or lies in a span that writes() has already left.
+  if (!newest_) return;
+  const bool may_have_missed_records = (!writes_->Valid() && !writes_->status().ok()) ||
+                                       DividesVersions(options_.within.lower, lock_key) ||
+                                       DividesVersions(options_.within.upper, lock_key);
+  if (*newest_ > options_.view.at || may_have_missed_records) return SkipLiveKey(lock_key);
+  if (dead_run_.Extend(lock_key, newest_->value())) return dead_run_.SeekPast(*writes_);
+  SkipVersions(lock_key);
 }
 
 Scanner::PlainScanResult Scanner::ScanPlainPairs(std::size_t max_pairs, PairSink& sink,
@@ -144,6 +176,7 @@ Scanner::PlainScanResult Scanner::ScanPlainPairs(std::size_t max_pairs, PairSink
     NextRecord();
   }
   if (scanned.pairs > 0) {
+    dead_run_.End();
     plain_key_ = scanned.last_key;
     position_ = Position::kAfterPlainKey;
   }
@@ -172,6 +205,7 @@ Status Scanner::LoadNextKey() {
     if (is_first || !writes_->Valid()) next = lock_key;
   }
   lock_key_ = next;
+  newest_.reset();
   return {};
 }
 

@@ -12,6 +12,7 @@
 #include "base/status.h"
 #include "codec/memcomparable.h"
 #include "engine/kv_engine.h"
+#include "mvcc/dead_run.h"
 #include "mvcc/reader.h"
 #include "mvcc/types.h"
 #include "mvcc/value_cursor.h"
@@ -29,6 +30,7 @@ class PairSink {
 // Scans a key range at one timestamp, forward or backward. It returns the visible pairs in key
 // order, and a KeyIsLocked item in place of each key that a lock blocks. It merges an iterator over
 // the lock CF with one over the write CF, and a ValueCursor follows them to load long values.
+// Only the write iterator seeks past known runs of dead keys, so locks among them are still found.
 //
 // Not thread-safe. It must not outlive the snapshot.
 class Scanner {
@@ -73,7 +75,7 @@ class Scanner {
                                  std::optional<std::size_t> max_bytes = std::nullopt);
   // Returns the options for a scanner that continues this scan on the same snapshot. It may be
   // called after an error, but not after the end.
-  Options Remainder() const;
+  Options Remainder();
   // Limits how many more keys Next() examines. When the budget is used up, Next() returns nullopt
   // and has_paused() is true. The scan resumes when a new budget is set. The default is unlimited.
   void SetKeyBudget(std::size_t keys) {
@@ -84,8 +86,7 @@ class Scanner {
   bool has_paused() const { return has_paused_; }
   // Returns how many records it has examined. Those that it has skipped with a seek do not count.
   std::size_t versions() const { return versions_; }
-  // Returns whether it has met a lock of any kind, or a write record above the view. A backward
-  // scan needs View::detects_newer_data for this.
+  // Returns whether it has met a lock of any kind, or a write record above the view.
   bool met_newer_data() const { return met_newer_data_; }
 
  protected:
@@ -108,6 +109,7 @@ class Scanner {
   std::optional<Timestamp> CurrentCommitTs(std::string_view lock_key) const;
   // Returns whether a record is above the view, and remembers it for met_newer_data().
   bool DetectNewer(Timestamp commit_ts) {
+    if (!newest_ || *newest_ < commit_ts) newest_ = commit_ts;
     if (commit_ts <= options_.view.at) return false;
     met_newer_data_ = true;
     return true;
@@ -123,12 +125,18 @@ class Scanner {
   };
 
   // Returns the key's newest visible put or delete. REQUIRES: writes() is on the key's first record
-  // in scan direction, or the key has no write records.
+  // in scan direction, or the key has no write records. It must pass a record above the view to
+  // DetectNewer() if the key has one, and otherwise the key's newest record.
   virtual Result<std::optional<Version>> FindVersion(std::string_view lock_key) = 0;
   // Moves writes() past the key's remaining records, to the next key in scan direction.
   virtual void SkipVersions(std::string_view lock_key) = 0;
 
   Result<std::optional<Item>> FindNextItem();
+  // Like SkipVersions(), for a key that is not known to be dead.
+  void SkipLiveKey(std::string_view lock_key);
+  // Like SkipVersions(), for a key in which FindVersion() has found no value. It may also skip dead
+  // keys that follow.
+  void SkipAbsentKey(std::string_view lock_key);
   // Sets lock_key_ to the next key that has a lock or a write record, or clears it at the end.
   Status LoadNextKey();
   // If the key has a lock, moves past it and returns it.
@@ -150,7 +158,9 @@ class Scanner {
   ValueCursor values_;  // Loads long values.
   const std::unique_ptr<engine::Iterator> locks_;
   const std::unique_ptr<engine::Iterator> writes_;
-  std::string lock_key_ = {};  // The current key, as LockKey() encodes it.
+  std::string lock_key_ = {};             // The current key, as LockKey() encodes it.
+  std::optional<Timestamp> newest_ = {};  // The current key's highest argument of DetectNewer().
+  DeadRun dead_run_;
   // ScanPlainPairs() decodes into these in turn, so it keeps the previous key without a copy.
   std::array<codec::MemcomparableDecoder, 2> user_keys_ = {};
   std::string plain_key_ = {};  // The last user key that ScanPlainPairs() has passed on.

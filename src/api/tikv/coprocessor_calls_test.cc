@@ -169,12 +169,19 @@ class QueriesOverHistory : public CoprocessorCalls {
 TEST_F(QueriesOverHistory, FollowLastChangeHints) {
   Write(Keys(1), plans::RowOf(7, ""));
   for (int i = 0; i < 50; ++i) CommitAll(txn::Mutation::Kind::kLock, Keys(1));
-  constexpr std::uint64_t kMaxExamined =
-      mvcc::kRecordsBetweenHints + 2 + 2 * mvcc::kStepsBeforeSeek;
+  constexpr std::uint64_t kMaxRecords = mvcc::kRecordsBetweenHints + 2 + 2 * mvcc::kStepsBeforeSeek;
   for (const bool is_descending : {false, true}) {
-    EXPECT_LE(ExaminedToSum("7", 1, is_descending), kMaxExamined) << "a point read";
-    EXPECT_LE(ExaminedToSum("7", 9, is_descending), kMaxExamined) << "a scan";
+    EXPECT_LE(ExaminedToSum("7", 1, is_descending), kMaxRecords) << "a point read";
+    EXPECT_LE(ExaminedToSum("7", 9, is_descending), kMaxRecords) << "a scan";
   }
+}
+
+TEST_F(QueriesOverHistory, WalkDeletedRowsOnce) {
+  Write(Keys(201), plans::RowOf(1, ""));
+  CommitAll(txn::Mutation::Kind::kDelete, Keys(200));
+  EXPECT_EQ(ExaminedToSum("1", 999, /*is_descending=*/false), 401U);
+  Write({plans::RowKey(100)}, plans::RowOf(1, ""));
+  for (const bool reverse : {false, true, false}) EXPECT_LE(ExaminedToSum("2", 999, reverse), 30U);
 }
 
 TEST_F(CoprocessorCalls, AQueryStopsOnlyOnceItHasExceededTheLimitOnKeys) {

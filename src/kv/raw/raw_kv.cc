@@ -14,6 +14,7 @@
 #include "kv/raw/raw_value.h"
 #include "kv/txn/range_removal.h"
 #include "kv/txn/txn_scheduler.h"
+#include "mvcc/dead_run.h"
 #include "mvcc/types.h"
 #include "store/busy_backoff.h"
 
@@ -149,9 +150,11 @@ class RawRangeScanner {
         if (view.time_slice->IsExhausted()) return std::nullopt;
         if (Status status = VisitOne(view, visit); !status.ok()) return status;
       }
-      if (remaining_ == 0 || iterator_->status().ok()) continue;
-      if (store::TimeSlice::HasSkippedTooMany(iterator_->status())) return std::nullopt;
-      return iterator_->status();
+      if (remaining_ > 0 && !iterator_->status().ok()) {
+        if (store::TimeSlice::HasSkippedTooMany(iterator_->status())) return std::nullopt;
+        return iterator_->status();
+      }
+      expired_->End();
     }
     return Done();
   }
@@ -159,6 +162,7 @@ class RawRangeScanner {
   void OpenRange(const store::ReadView& view, engine::Bounds bounds) {
     if (last_key_.empty()) {
       remaining_ = limit_;
+      expired_.emplace(view.snapshot, kFamily, mode_.reverse, mode_.now_seconds);
       if (remaining_ > 0) view.time_slice->CountLookup(0);
     } else if (mode_.reverse) {
       bounds.upper = last_key_;
@@ -168,8 +172,7 @@ class RawRangeScanner {
     bounds.max_skipped = view.time_slice->max_skipped();
     bounds.is_bulk = !view.time_slice->is_first();
     iterator_ = view.snapshot.NewIterator(kFamily, std::move(bounds));
-    if (remaining_ == 0) return;
-    mode_.reverse ? iterator_->SeekBefore({}) : iterator_->Seek({});
+    if (remaining_ > 0) expired_->SeekPast(*iterator_);
   }
 
   // Visits the current entry and advances the iterator, unless the limit has been reached.
@@ -186,17 +189,24 @@ class RawRangeScanner {
     if (!mode_.is_encoded && stored.size() > mvcc::kShortValueMaxBytes &&
         mode_.cf == RawCf::kDefault && HasVersionSuffix(codec::UserKey(engine_key))) {
       RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, IsTxnValue(view, engine_key, stored));
-      if (is_transactional) return Step();
+      if (is_transactional) {
+        expired_->End();
+        return Step();
+      }
     }
     RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(stored));
     const bool may_expire = raw.expires_at != 0 && !mode_.includes_expired;
     if (may_expire && mode_.now_seconds == 0) return UnknownTimeError();
-    if (!may_expire || raw.IsLive(mode_.now_seconds)) {
-      const std::string_view key = codec::UserKey(engine_key, mode_.cf);
-      if (mode_.is_encoded && !decoder_.Decode(key)) return MalformedRawKey(key);
-      visit(mode_.is_encoded ? decoder_.decoded() : key, raw.value);
-      if (--remaining_ == 0) return {};
+    if (may_expire && !raw.IsLive(mode_.now_seconds)) {
+      if (!expired_->Extend(engine_key, raw.expires_at)) return Step();
+      expired_->SeekPast(*iterator_);
+      return {};
     }
+    expired_->End();
+    const std::string_view key = codec::UserKey(engine_key, mode_.cf);
+    if (mode_.is_encoded && !decoder_.Decode(key)) return MalformedRawKey(key);
+    visit(mode_.is_encoded ? decoder_.decoded() : key, raw.value);
+    if (--remaining_ == 0) return {};
     return Step();
   }
 
@@ -214,6 +224,7 @@ class RawRangeScanner {
   // The last engine key of the current range that the first time slice has examined, if any. It is
   // a copy, because an iterator that has skipped too many tombstones loses its position.
   std::string last_key_;
+  std::optional<mvcc::DeadRun> expired_;  // Each range has its own, for all its time slices.
   codec::MemcomparableDecoder decoder_;
 };
 

@@ -103,6 +103,55 @@ TEST_F(RawKvTest, AScanThatFailsHalfwayReturnsNoPairs) {
   EXPECT_THAT(Show(Await(Scan({{"", ""}}, {.limit = 1}))), ::testing::ElementsAre("a=1"));
 }
 
+// Has a run of expired values that is several time slices long, between the keys "a" and "z".
+class ExpiredRawRuns : public RawKvTest {
+ protected:
+  static constexpr std::size_t kExpired = 200;
+
+  void SetUp() override {
+    long_reads_.time_slice.records = 30;
+    RawKvTest::SetUp();
+    if (IsSkipped()) return;
+    FreezeAt(0);
+    std::vector<RawPair> pairs = {{"a", "v"}, {"z", "v"}};
+    for (std::size_t i = 0; i < kExpired; ++i)
+      pairs.push_back({"k" + std::to_string(100 + i), "v", 5});
+    EXPECT_EQ("none", ErrorOf(Put(std::move(pairs))));
+    Advance(5000);
+  }
+
+  std::size_t CountPairs(bool reverse) {
+    const auto pending = Scan({{"", ""}}, {.limit = 1000, .reverse = reverse});
+    took_one_slice_ = pending->reply.has_value();
+    return Show(Await(pending)).size();
+  }
+
+  bool took_one_slice_ = false;
+};
+
+TEST_F(ExpiredRawRuns, AreWalkedOnce) {
+  EXPECT_EQ(CountPairs(/*reverse=*/false), 2U);
+  EXPECT_FALSE(took_one_slice_);
+  for (const bool reverse : {false, true}) {
+    EXPECT_EQ(CountPairs(reverse), 2U);
+    EXPECT_TRUE(took_one_slice_);
+  }
+}
+
+TEST_F(ExpiredRawRuns, DoNotHideALaterPut) {
+  EXPECT_EQ(CountPairs(/*reverse=*/true), 2U);
+  MustPut("k200", "v");
+  for (const bool reverse : {false, true, false}) EXPECT_EQ(CountPairs(reverse), 3U);
+}
+
+TEST_F(ExpiredRawRuns, DoNotHideValuesFromAnEarlierClock) {
+  for (const char* key : {"k150", "k250"}) MustPut(key, "v", 1);
+  Advance(1000);
+  EXPECT_EQ(CountPairs(/*reverse=*/false), 2U);
+  SetWall(clock(leader_).WallMillis() - 1000);
+  for (const bool reverse : {false, true}) EXPECT_EQ(CountPairs(reverse), 4U);
+}
+
 // Collects the error that each call returns for an invalid request.
 class InvalidRawRequests : public RawKvTest {
  protected:
