@@ -75,8 +75,8 @@ std::vector<WalImpl::RewriteTask> WalImpl::PlanRewrite() {
       --left;
     }
     for (auto at = region.extents.begin(); left > 0 && !needs_purge_; ++at) {
-      if (at->segment != *segment) continue;
-      add(id, *at, at->live_bytes);
+      if (at->second.segment != *segment) continue;
+      add(id, at->second, at->second.live_bytes);
       --left;
     }
     if (!tasks.empty() && RUTILE_BUGGIFY("buggify wal: less is moved in a turn")) {
@@ -255,8 +255,8 @@ std::map<RegionId, Index> WalImpl::PinningRegions() const {
     }
     if (bytes < min_bytes) continue;
     const auto last = std::find_if(region.extents.rbegin(), region.extents.rend(),
-                                   [&](const auto& at) { return at.segment <= newest_old; });
-    pinning.emplace(id, last->last());
+                                   [&](const auto& at) { return at.second.segment <= newest_old; });
+    pinning.emplace(id, last->first);
   }
   return pinning;
 }

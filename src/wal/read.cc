@@ -33,7 +33,7 @@ Status WalImpl::FindReadRanges(RegionId region, Index prev, Index to, std::size_
   *prev_id = {.term = *term, .index = prev};
   std::size_t bytes = 0;
   for (auto at = known->Find(prev.Next()); at != known->extents.end(); ++at) {
-    const Extent& extent = *at;
+    const Extent& extent = at->second;
     if (extent.first > to || bytes > max_bytes) break;
     ranges->push_back({.extent = extent,
                        .segment = segments_.at(extent.segment),

@@ -115,7 +115,7 @@ Result<RegionCopy> CopyRegion(FileSystem& files, const std::string& directory, R
                   .slice = {.prev = index->base},
                   .state = index->state};
   std::uint64_t bytes = 0;
-  for (const Extent& extent : index->extents) {
+  for (const auto& [last, extent] : index->extents) {
     RUTILE_ASSIGN_OR_RETURN(Entries entries,
                             ReadExtentEntries(*log.segments.at(extent.segment), region, extent));
     for (const Entry& entry : entries) bytes += entry.payload.size();

@@ -65,12 +65,8 @@ SegmentUsage::Usage SegmentUsage::Get(std::uint64_t segment) const {
 std::optional<Term> RegionIndex::TermAt(Index index) const {
   if (index == base.index) return base.term;
   const auto extent = Find(index);
-  if (extent == extents.end() || index < extent->first) return std::nullopt;
-  return extent->term;
-}
-
-std::vector<Extent>::const_iterator RegionIndex::Find(Index index) const {
-  return std::ranges::lower_bound(extents, index, {}, &Extent::last);
+  if (extent == extents.end() || index < extent->second.first) return std::nullopt;
+  return extent->second.term;
 }
 
 Status LogIndex::Apply(const Item& item, std::uint64_t segment, std::uint64_t block_offset) {
@@ -119,12 +115,11 @@ Status LogIndex::ApplyAppend(RegionIndex& region, bool fresh, const Item& item,
     // Avoid the lookup if possible. Most appends truncate and compact nothing, and with many
     // regions each lookup misses the CPU cache.
     if (item.prev.index < region.last.index) {
-      const std::ptrdiff_t kept = SplitAfter(region, item.prev.index);
-      Replace(region, kept, std::ssize(region.extents), {});
+      Drop(region, SplitAfter(region, item.prev.index), region.extents.end());
     }
     region.last = item.prev;
   }
-  Replace(region, std::ssize(region.extents), std::ssize(region.extents), extents);
+  Insert(region, region.extents.end(), extents);
   region.last = item.LastEntry();
   if (item.base.index < region.base.index || item.base.index > region.last.index) {
     return Contradiction(item, "its base " + ToString(item.base) + " is outside of (" +
@@ -137,7 +132,9 @@ Status LogIndex::ApplyAppend(RegionIndex& region, bool fresh, const Item& item,
                                    ToString(*base_term));
   }
   if (item.base == region.base) return Status();
-  Replace(region, 0, SplitAfter(region, item.base.index), {});
+  // Split before calling begin(), because the split may insert a new first extent.
+  const auto rest = SplitAfter(region, item.base.index);
+  Drop(region, region.extents.begin(), rest);
   region.base = item.base;
   return Status();
 }
@@ -163,9 +160,11 @@ Status LogIndex::ApplyMoved(RegionIndex& region, bool fresh, const Item& item,
                                      ", but the entry at that index has term " + ToString(*term));
     }
   }
-  // The copy replaces its source extents. Split at the lower end first, which shifts the upper one.
-  const std::ptrdiff_t begin = SplitAfter(region, item.prev.index);
-  Replace(region, begin, SplitAfter(region, to), extents);
+  // The copy replaces its source extents. Split at the upper end first. In the other order, the
+  // second split could insert an extent before the iterator that marks the lower end.
+  const auto position = SplitAfter(region, to);
+  Drop(region, SplitAfter(region, item.prev.index), position);
+  Insert(region, position, extents);
   return Status();
 }
 
@@ -179,11 +178,10 @@ void LogIndex::RemoveReference(RegionIndex& region, std::uint64_t segment, std::
   usage_.Remove(segment, bytes);
 }
 
-std::ptrdiff_t LogIndex::SplitAfter(RegionIndex& region, Index last) {
-  const auto found = std::ranges::upper_bound(region.extents, last, {}, &Extent::last);
-  const std::ptrdiff_t position = found - region.extents.begin();
-  if (found == region.extents.end() || found->first > last) return position;
-  Extent& rest = *found;
+ExtentMap::iterator LogIndex::SplitAfter(RegionIndex& region, Index last) {
+  const auto found = region.extents.upper_bound(last);
+  if (found == region.extents.end() || found->second.first > last) return found;
+  Extent& rest = found->second;
   Extent before = rest;
   before.count = static_cast<std::uint32_t>(last.DistanceFrom(rest.first) + 1);
   before.live_bytes =
@@ -193,28 +191,22 @@ std::ptrdiff_t LogIndex::SplitAfter(RegionIndex& region, Index last) {
   rest.count -= before.count;
   rest.live_bytes -= before.live_bytes;
   AddReference(region, before.segment, 0);  // Its bytes are already counted.
-  region.extents.insert(found, before);
-  return position + 1;
+  region.extents.emplace_hint(found, last, before);
+  return found;
 }
 
-void LogIndex::Replace(RegionIndex& region, std::ptrdiff_t begin, std::ptrdiff_t end,
-                       const Extents& extents) {
-  std::vector<Extent>& all = region.extents;
-  for (auto old = all.begin() + begin; old < all.begin() + end; ++old) {
-    RemoveReference(region, old->segment, old->live_bytes);
+void LogIndex::Drop(RegionIndex& region, ExtentMap::iterator begin, ExtentMap::iterator end) {
+  for (auto extent = begin; extent != end; ++extent) {
+    RemoveReference(region, extent->second.segment, extent->second.live_bytes);
   }
+  region.extents.erase(begin, end);
+}
+
+void LogIndex::Insert(RegionIndex& region, ExtentMap::iterator position, const Extents& extents) {
   for (const Extent& extent : extents) {
     AddReference(region, extent.segment, extent.live_bytes);
-    if (begin < end) {
-      *(all.begin() + begin) = extent;
-    } else {
-      all.insert(all.begin() + begin, extent);
-    }
-    ++begin;
+    region.extents.emplace_hint(position, extent.last(), extent);
   }
-  if (begin >= end) return;
-  all.erase(all.begin() + begin, all.begin() + end);
-  if (all.size() < all.capacity() / 2) all = std::vector<Extent>(all.begin(), all.end());
 }
 
 void LogIndex::PinStateSegment(RegionIndex& region, std::uint64_t segment) {
@@ -226,9 +218,9 @@ void LogIndex::PinStateSegment(RegionIndex& region, std::uint64_t segment) {
 
 Status LogIndex::CheckComplete(RegionId id, const RegionIndex& region) {
   Index next = region.base.index.Next();
-  for (const Extent& extent : region.extents) {
+  for (const auto& [last, extent] : region.extents) {
     if (extent.first != next) break;
-    next = extent.last().Next();
+    next = last.Next();
   }
   if (next == region.last.index.Next()) return Status();
   return Status(Code::kCorruption, "the log of region " + ToString(id) + " is (" +
@@ -238,13 +230,13 @@ Status LogIndex::CheckComplete(RegionId id, const RegionIndex& region) {
 
 RegionLog LogIndex::Describe(const RegionIndex& region) const {
   RegionLog log{.peer = region.peer, .base = region.base, .last = region.last};
-  for (const Extent& extent : region.extents) {
+  for (const auto& [last, extent] : region.extents) {
     if (log.runs.empty() || log.runs.back().term != extent.term) {
       log.runs.push_back({.start = extent.first, .term = extent.term});
     }
     if (!IsLost(extent)) continue;
     if (!log.lost) log.lost = LostEntries{.first = {extent.term, extent.first}};
-    log.lost->last = {extent.term, extent.last()};
+    log.lost->last = {extent.term, last};
   }
   log.state = region.state;
   return log;

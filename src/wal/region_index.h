@@ -1,6 +1,5 @@
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -53,14 +52,16 @@ class SegmentUsage {
   std::uint64_t total_ = 0;
 };
 
+// A region's extents, keyed by the index of their last entry. It is a tree because a region may
+// have 100,000 extents, and a rewrite replaces some in the middle.
+using ExtentMap = std::map<Index, Extent>;
+
 // The bounds, state and on-disk locations of one region's log. It holds no payloads.
 struct RegionIndex {
   PeerId peer = {};
   LogId base = {};
   LogId last = {};
-  // They cover (base, last] in order, but may have gaps during recovery. An array makes an append
-  // cheap. A compaction or a rewrite shifts it, but each of those handles many extents at once.
-  std::vector<Extent> extents = {};
+  ExtentMap extents = {};   // Covers (base, last]. It may have gaps during recovery.
   SegmentUsage usage = {};  // The references held by `extents` and `state`.
   std::string state = {};
   // The segment that holds `state`. If there is no state, the segment of the region's newest item.
@@ -72,7 +73,7 @@ struct RegionIndex {
   // Returns the term of an entry or of the base, or nullopt if the index is not covered.
   std::optional<Term> TermAt(Index index) const;
   // Returns the extent that contains `index`, or else the first one after it.
-  std::vector<Extent>::const_iterator Find(Index index) const;
+  ExtentMap::const_iterator Find(Index index) const { return extents.lower_bound(index); }
 };
 
 // The in-memory index of all regions in one WAL stream. The write path and recovery both feed it
@@ -107,13 +108,11 @@ class LogIndex {
   Status ApplyAppend(RegionIndex& region, bool fresh, const Item& item, const Extents& extents);
   void AddReference(RegionIndex& region, std::uint64_t segment, std::uint64_t bytes);
   void RemoveReference(RegionIndex& region, std::uint64_t segment, std::uint64_t bytes);
-  // Returns the position of the first extent after index `last`. Splits an extent that spans that
-  // boundary, which shifts the later ones.
-  std::ptrdiff_t SplitAfter(RegionIndex& region, Index last);
-  // Replaces the extents at the positions [begin, end) with `extents`.
-  void Replace(RegionIndex& region, std::ptrdiff_t begin, std::ptrdiff_t end,
-               const Extents& extents);
-  void DropAll(RegionIndex& region) { Replace(region, 0, std::ssize(region.extents), {}); }
+  // Returns the first extent after index `last`. Splits an extent that spans that boundary.
+  ExtentMap::iterator SplitAfter(RegionIndex& region, Index last);
+  void Drop(RegionIndex& region, ExtentMap::iterator begin, ExtentMap::iterator end);
+  void DropAll(RegionIndex& region) { Drop(region, region.extents.begin(), region.extents.end()); }
+  void Insert(RegionIndex& region, ExtentMap::iterator position, const Extents& extents);
   // Moves the region's state reference to `segment`. Zero only releases it.
   void PinStateSegment(RegionIndex& region, std::uint64_t segment);
 

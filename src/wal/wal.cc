@@ -105,7 +105,7 @@ std::map<RegionId, RegionLog> WalImpl::DescribeRegions() const {
   for (const auto& [id, region] : index_.regions()) {
     RegionLog& log = regions.emplace(id, index_.Describe(region)).first->second;
     if (!log.lost) continue;
-    const Extent& extent = *region.Find(log.lost->first.index);
+    const Extent& extent = region.Find(log.lost->first.index)->second;
     log.lost->path = segments_.at(extent.segment)->path;
     log.lost->offset = extent.offset;
   }
