@@ -282,10 +282,7 @@ void H2Connection::DropUnsent(std::size_t bytes) {
 }
 
 void H2Connection::CancelUnsent(std::size_t bytes) {
-  if (bytes == 0) return;
-  DropUnsent(bytes);
-  // A frame that waits for the socket must not keep a large block that no quota counts any more.
-  socket_.output()->Flatten();
+  if (bytes > 0) DropUnsent(bytes);
 }
 
 void H2Connection::Adopt(std::int32_t id, std::shared_ptr<H2Stream> stream) {
@@ -341,8 +338,9 @@ void H2Connection::GoAway() {
 
 void H2Connection::Close(const Status& why) {
   if (!is_open()) return;
+  if (!broken_.ok()) return;  // After Break(), the output may end within a frame.
   closing_ = true;
-  if (broken_.ok()) broken_ = why.ok() ? Unavailable("the connection is closed") : why;
+  broken_ = why.ok() ? Unavailable("the connection is closed") : why;
   MarkDirty();
 }
 
@@ -458,6 +456,7 @@ bool H2Connection::Decode(std::string_view plaintext) {
     if (unsent_ == 0 || plaintext.size() < step || !broken_.ok()) continue;
     if (posix::PosixClock().Now() - last_write < kMaxResponseDelay) continue;
     WriteSocket();
+    if (!broken_.ok() && !closing_) return false;
     last_write = posix::PosixClock().Now();
   }
   return true;
@@ -556,6 +555,10 @@ void H2Connection::WriteSocket() {
     if (!Encode() || socket_.output()->empty()) return;
     if (Status status = socket_.Write(); !status.ok()) return Break(std::move(status));
   }
+  // A frame that waits for the socket must not keep a large block that no quota counts any more.
+  const Status copied =
+      CatchExceptions("buffering output", [this] { socket_.output()->Flatten(); });
+  if (!copied.ok()) Break(Unavailable(std::string(copied.message())));
 }
 
 void H2Connection::NotifyDrained() {

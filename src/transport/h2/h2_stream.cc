@@ -61,8 +61,17 @@ int H2Body::Send(nghttp2_session* /*session*/, nghttp2_frame* /*frame*/, const s
                  std::size_t length, nghttp2_data_source* source, void* user_data) {
   constexpr std::size_t kFrameHeaderBytes = 9;
   H2Connection& connection = *static_cast<H2Connection*>(user_data);
-  connection.frames()->Append({reinterpret_cast<const char*>(header), kFrameHeaderBytes});
-  static_cast<H2Stream*>(source->ptr)->out_.MoveTo(connection.frames(), length);
+  auto* stream = static_cast<H2Stream*>(source->ptr);
+  const std::size_t charged = stream->unsent() - length;  // Read() has released the frame's bytes.
+  const Status moved = CatchExceptions("queuing a frame", [&] {
+    connection.frames()->Append({reinterpret_cast<const char*>(header), kFrameHeaderBytes});
+    stream->out_.MoveTo(connection.frames(), length);
+  });
+  if (!moved.ok()) {
+    // Whatever the stream still holds is released when it closes.
+    connection.AddUnsent(stream->unsent() - charged);
+    return NGHTTP2_ERR_CALLBACK_FAILURE;
+  }
   return connection.HasRoomForFrames() ? 0 : NGHTTP2_ERR_PAUSE;
 }
 
