@@ -128,6 +128,11 @@ void BatchResponses::Expect() {
   ++pending_commands_;
 }
 
+void BatchResponses::Forget() {
+  MutexLock lock(mutex_);
+  --pending_commands_;
+}
+
 BatchResponses::Charge BatchResponses::Reserve(std::size_t command_bytes,
                                                std::size_t min_response_bytes) {
   MutexLock lock(mutex_);

@@ -88,6 +88,8 @@ class BatchResponses final : public HandoffBatch::Consumer,
 
   // Records that a command has arrived. Exactly one Add() must follow.
   void Expect();
+  // Stops expecting a command that is dropped because the stream has ended.
+  void Forget();
   // Reserves memory for a command that is starting. `min_response_bytes` estimates its response,
   // and is raised to the size of recent responses. Zero reserves nothing for the response.
   Charge Reserve(std::size_t command_bytes, std::size_t min_response_bytes);

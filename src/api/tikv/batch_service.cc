@@ -360,7 +360,7 @@ bool BatchStream::ProcessPending() {
 }
 
 void BatchStream::Accept(const Request& request, Destination destination) {
-  if (has_ended_) return;
+  if (has_ended_) return responses_->Forget();
   if (const auto denial = caller_ ? caller_->Admit(kBatchCommands, &request) : std::nullopt) {
     RecordRejection(request.cmd_case(), grpc_code::kPermissionDenied);
     return responses_->Add(
