@@ -1,5 +1,6 @@
 #include "store/replica/step_queue.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -10,6 +11,8 @@ namespace {
 
 // A buffer that a burst has grown beyond this many messages is freed.
 constexpr std::size_t kMaxRetainedInputs = 256;
+// After this many steps, the executor's other tasks get a turn.
+constexpr int kMaxStepsPerTask = 256;
 
 }  // namespace
 
@@ -23,14 +26,23 @@ void StepQueue::Push(std::shared_ptr<Client> client, StoreId from, raft::Message
   executor_.Dispatch([this] { Run(); });
 }
 
+// One task is pending for each of the two buffers that is not empty. Whichever runs first continues
+// with `running_`, which holds the older messages, with the oldest at its end.
 void StepQueue::Run() {
-  {
-    MutexLock lock(mutex_);
-    running_.swap(waiting_);
+  if (running_.empty()) {
+    {
+      MutexLock lock(mutex_);
+      running_.swap(waiting_);
+    }
+    std::reverse(running_.begin(), running_.end());
   }
   RUTILE_SOMETIMES(running_.size() > 1, "store: one task steps several messages");
-  for (Input& input : running_) input.client->Step(input.from, input.message, input.promise_epoch);
-  running_.clear();
+  for (int steps = 0; !running_.empty(); ++steps) {
+    if (steps == kMaxStepsPerTask) return executor_.Post([this] { Run(); });
+    Input& input = running_.back();
+    input.client->Step(input.from, input.message, input.promise_epoch);
+    running_.pop_back();
+  }
   if (running_.capacity() > kMaxRetainedInputs) running_ = std::vector<Input>();
 }
 

@@ -57,5 +57,22 @@ TEST_F(StepQueueTest, AMessageThatArrivesDuringATaskGetsTheNextOne) {
   EXPECT_EQ((std::vector<std::uint64_t>{1, 2, 3}), client_->senders);
 }
 
+TEST_F(StepQueueTest, ABacklogTakesSeveralTasksAndKeepsItsOrder) {
+  std::vector<std::uint64_t> senders;
+  senders.reserve(601);
+  for (std::uint64_t from = 1; from <= 600; ++from) Push(senders.emplace_back(from));
+  client_->on_step = [&] { Push(senders.emplace_back(601u)); };
+  EXPECT_EQ(4, RunTasks());
+  EXPECT_EQ(senders, client_->senders);
+}
+
+TEST_F(StepQueueTest, AnInputIsReleasedBeforeTheNextStep) {
+  const auto first = std::make_shared<Recorder>();
+  queue_.Push(first, StoreId(1), {}, 0);
+  client_->on_step = [&] { EXPECT_EQ(1, first.use_count()); };
+  Push(2);
+  EXPECT_EQ(1, RunTasks());
+}
+
 }  // namespace
 }  // namespace rutile::store
