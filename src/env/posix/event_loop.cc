@@ -296,9 +296,9 @@ class EventLoop::Loop final : public HandoffBatch::Consumer,
       }
       running_.clear();
     }
-    std::vector<std::shared_ptr<Flusher>> dirty;
-    dirty.swap(dirty_);
-    for (const std::shared_ptr<Flusher>& flusher : dirty) flusher->Flush();
+    flushing_.swap(dirty_);
+    for (const std::shared_ptr<Flusher>& flusher : flushing_) flusher->Flush();
+    flushing_.clear();
   }
 
   // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for each thread.
@@ -322,11 +322,12 @@ class EventLoop::Loop final : public HandoffBatch::Consumer,
   bool caller_is_running_ = false;  // Another thread is running a round.
   bool waits_for_caller_ = false;   // The loop's thread has woken and waits for that round.
   bool stopping_ = false;
-  // Only the owner accesses these four fields.
+  // Only the owner accesses these five fields.
   std::vector<Task> running_;  // The tasks of the current pass. It is kept to reuse its memory.
   std::map<WatchId, Watcher*> watchers_;
   WatchId next_watch_ = kWakeId + 1;
   std::vector<std::shared_ptr<Flusher>> dirty_;      // The flushers to run at the end of the round.
+  std::vector<std::shared_ptr<Flusher>> flushing_;   // Those that are running now.
   std::array<epoll_event, kMaxEvents> events_ = {};  // Only the loop's thread uses it.
   std::thread thread_;  // It is declared last because it uses the other members.
 };
