@@ -27,6 +27,7 @@ rutile_test(wal
     concurrency_test.cc
     format/entry_block_test.cc
     format/format_test.cc
+    format/segment_files_test.cc
     log_streams_test.cc
     log_writer_test.cc
     purge_test.cc

@@ -178,6 +178,7 @@ Status WalImpl::Write(const std::vector<RegionWrite>& batch) {
   if (payload > kMaxRetainedBatchBytes) batch_.reserve(payload + payload / 16);
   const bool grows = std::any_of(batch.begin(), batch.end(),
                                  [](const RegionWrite& write) { return !write.slice.empty(); });
+  segment_files_.Observe(batch);
   std::uint64_t reserve = kControlReserve;
   if (grows && !segment_files_.HasSpare(options_.segment_bytes)) {
     reserve += active_->header.bytes / kGrowthReserveDivisor;
@@ -325,20 +326,23 @@ Status WalImpl::Sync() {
 
 Status WalImpl::Prefill() {
   RUTILE_RETURN_IF_ERROR(failure_);
-  if (!segment_files_.wants_spare()) return Status();
+  const std::uint64_t file_bytes = segment_files_.written_bytes();
+  const std::uint64_t file_syncs = segment_files_.syncs();
+  if (Status filled = segment_files_.FillAhead(*active_, end_); !filled.ok()) {
+    return FailPermanently(std::move(filled));
+  }
   // Pace the work so that the first spare is ready when the active segment is half full, and a
   // second one when it is full.
   const std::uint64_t progress = end_ * options_.segment_bytes / active_->header.bytes;
   const std::uint64_t wanted =
       std::min(segment_files_.spares() == 0 ? 2 * progress : progress, options_.segment_bytes);
   const std::uint64_t done = segment_files_.prefilled();
-  if (done >= wanted) return Status();
+  const bool is_due = segment_files_.wants_spare() && done < wanted;
+  if (!is_due && segment_files_.syncs() == file_syncs) return Status();
   // When behind schedule, fill twice the size of a large batch. Otherwise the log would keep
   // rotating into short segments.
   const std::uint64_t step = wanted - done > kPrefillBytes ? 2 * kPrefillBytes : kPrefillBytes;
-  const std::uint64_t file_bytes = segment_files_.written_bytes();
-  const std::uint64_t file_syncs = segment_files_.syncs();
-  const Status status = segment_files_.Prefill(step);
+  const Status status = is_due ? segment_files_.Prefill(step) : Status();
   {
     MutexLock lock(mutex_);
     stats_.spare_segments = segment_files_.spares();

@@ -17,6 +17,10 @@ constexpr std::uint64_t kFillStep = std::uint64_t{1} << 20;
 // The minimum size of a segment that is needed before its file is fully prepared. That happens at
 // the first start, and after a process that was killed soon after it started.
 constexpr std::uint64_t kMinSegmentBytes = std::uint64_t{4} << 20;
+// Files are not filled while the last kAveragedBatches or so average at least half of kBulkBytes in
+// entries of at least that size.
+constexpr std::uint64_t kBulkBytes = std::uint64_t{64} << 10;
+constexpr std::uint64_t kAveragedBatches = 16;
 
 }  // namespace
 
@@ -140,7 +144,53 @@ Status SegmentFiles::Prefill(std::uint64_t bytes) {
     const std::uint64_t bytes_needed = options_.segment_bytes * (copies_on_write_ ? 2 : 1);
     RUTILE_RETURN_IF_ERROR(StartFilling(options_.segment_bytes, bytes_needed));
   }
-  return Fill(bytes);
+  return skips_filling() ? Status() : Fill(bytes);
+}
+
+void SegmentFiles::Observe(const std::vector<RegionWrite>& batch) {
+  std::uint64_t bytes = 0;
+  for (const RegionWrite& write : batch) {
+    for (const Entry& entry : write.slice.entries) {
+      if (entry.payload.size() >= kBulkBytes) bytes += entry.payload.size();
+    }
+  }
+  large_bytes_per_batch_ =
+      (large_bytes_per_batch_ * (kAveragedBatches - 1) + bytes) / kAveragedBatches;
+}
+
+bool SegmentFiles::skips_filling() const {
+  return !copies_on_write_ && large_bytes_per_batch_ >= kBulkBytes / 2;
+}
+
+// The sync of the segment's header makes the new size durable.
+Status SegmentFiles::FinishUnfilled() {
+  if (Status status = filling_->file->Truncate(filling_->bytes); !status.ok()) {
+    const std::string path = Path(filling_->name);
+    AbandonFilling();
+    return std::move(status).WithContext("preparing " + path);
+  }
+  spares_.push_front({.name = filling_->name,
+                      .bytes = filling_->bytes,
+                      .unfilled = filling_->bytes - filling_->filled});
+  filling_.reset();
+  return Status();
+}
+
+Status SegmentFiles::FillAhead(const Segment& active, std::uint64_t end) {
+  if (active_unfilled_ == 0 || copies_on_write_ || skips_filling()) return Status();
+  const std::uint64_t size = active.header.bytes;
+  const std::uint64_t next_page = (end + kPageBytes - 1) / kPageBytes * kPageBytes;
+  const std::uint64_t from = std::max(size - active_unfilled_, next_page);
+  if (from >= std::min(size, end + kFillStep)) return Status();
+  const std::uint64_t step = std::min(kFillStep, size - from);
+  active_unfilled_ = size - from - step;
+  Status status = active.file->WriteAt(from, std::string(step, '\0'));
+  if (IsRetryableError(status)) return Status();  // The log also works without the zeros.
+  if (status.ok()) status = active.file->Sync();
+  active.file->DropCache();
+  ++syncs_;
+  written_bytes_ += step;
+  return std::move(status).WithContext("zero-filling " + active.path);
 }
 
 Status SegmentFiles::Prepare(std::uint64_t bytes) {
@@ -155,6 +205,7 @@ Status SegmentFiles::Prepare(std::uint64_t bytes) {
   // A node on a full disk starts by removing a spare, and its engine takes a little of that space.
   const std::uint64_t needed = std::max(bytes, options_.segment_bytes / 16 * 15);
   if (!filling_) RUTILE_RETURN_IF_ERROR(StartFilling(bytes, needed));
+  if (skips_filling()) return FinishUnfilled();
   if (const std::uint64_t end = std::max(bytes, filling_->filled); end < filling_->bytes) {
     // Release the space that was reserved for the rest of the file.
     RUTILE_RETURN_IF_ERROR(filling_->file->Truncate(filling_->filled));
@@ -206,6 +257,7 @@ Result<std::shared_ptr<Segment>> SegmentFiles::CreateSegment(SegmentHeader heade
   }
   RUTILE_RETURN_IF_ERROR(files_.Rename(Path(spare.name), segment->path));
   spares_.pop_front();
+  active_unfilled_ = spare.unfilled;
   // Reopen the file so that errors show its new name. If no descriptor is available, keep the old
   // one.
   Result<std::unique_ptr<File>> renamed = files_.Open(segment->path);

@@ -34,9 +34,12 @@ struct Segment {
 // done ahead of time in small steps. It also means that a full disk does not stop the log in the
 // middle of a segment.
 //
-// Neither benefit applies to copy-on-write file systems such as btrfs and ZFS. They are detected
-// when a write to a preallocated file runs out of space. From then on, space for new files is only
-// reserved, which covers one write of each block, and files are not recycled.
+// For a stream of large entries, filling would double the bytes written and speed up few syncs. The
+// next file is then only reserved. If small writes follow, FillAhead() fills it while it is in use.
+//
+// Neither benefit of filling applies to copy-on-write file systems such as btrfs and ZFS. They are
+// detected when a write to a preallocated file runs out of space. From then on, space for new files
+// is only reserved, which covers one write of each block, and files are not recycled.
 //
 // Retryable errors (see IsRetryableError) leave the log unchanged. Not thread-safe: it is used only
 // on the log executor.
@@ -64,6 +67,11 @@ class SegmentFiles {
   // Zero-fills up to `bytes` more of the pending spare file. Starts a new one if more spares are
   // wanted.
   Status Prefill(std::uint64_t bytes);
+  // Records a batch that is about to be written, to detect a stream of large entries.
+  void Observe(const std::vector<RegionWrite>& batch);
+  // Zero-fills a little of the newest segment beyond its data, which end at `end`, if the segment
+  // was only reserved and the stream of large entries has ended. Any error is permanent.
+  Status FillAhead(const Segment& active, std::uint64_t end);
   // Returns how many bytes of the pending spare file are filled.
   std::uint64_t prefilled() const { return filling_ ? filling_->filled : 0; }
   bool wants_spare() const;
@@ -87,6 +95,7 @@ class SegmentFiles {
   struct Spare {
     std::string name;
     std::uint64_t bytes = 0;
+    std::uint64_t unfilled = 0;  // This many bytes at its end are only reserved.
   };
   // A spare file that is being zero-filled.
   struct PendingSpare {
@@ -99,6 +108,9 @@ class SegmentFiles {
   // Creates a pending spare of size `bytes`. Fails unless the disk has `free_bytes` free.
   Status StartFilling(std::uint64_t bytes, std::uint64_t free_bytes);
   Status Fill(std::uint64_t bytes);
+  bool skips_filling() const;
+  // Makes the pending file the next spare without filling the rest of it.
+  Status FinishUnfilled();
   void AbandonFilling();
   Status WriteHeader(const SegmentHeader& header, File* file);
 
@@ -107,6 +119,10 @@ class SegmentFiles {
   std::deque<Spare> spares_;
   std::deque<Spare> discards_;  // Retired segments that still have their ".log" names.
   std::optional<PendingSpare> filling_;
+  // The moving average of the bytes that a batch has in large entries.
+  std::uint64_t large_bytes_per_batch_ = 0;
+  // This many bytes at the end of the newest segment have not been zero-filled.
+  std::uint64_t active_unfilled_ = 0;
   bool copies_on_write_ = false;
   bool has_retired_ = false;    // A segment was retired since the last directory sync.
   std::uint64_t next_new_ = 1;  // The number for the next ".new" file.
