@@ -28,6 +28,9 @@ rutile_library(engine
     memory/memory_sst.cc
     memory/sorted_map.cc
     range_guard.cc
+    rocks/blob/blob_catalog.cc
+    rocks/blob/blob_files.cc
+    rocks/blob/rocks_blobs.cc
     rocks/block_cache.cc
     rocks/damage/rocks_damage.cc
     rocks/damage/rocks_health.cc
@@ -65,6 +68,7 @@ rutile_test(engine
     lost_ranges_test.cc
     memory/memory_crash_test.cc
     memory/memory_engine_test.cc
+    rocks/blob/rocks_blobs_test.cc
     rocks/damage/rocks_damage_test.cc
     rocks/rocks_boundaries_test.cc
     rocks/rocks_engine_test.cc

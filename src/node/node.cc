@@ -26,8 +26,11 @@ namespace {
 class SharedStateMachine final : public store::StateMachine {
  public:
   SharedStateMachine(std::shared_ptr<placement::StateMachine> machine, FileSystem& files,
-                     Identity identity)
-      : machine_(std::move(machine)), files_(files), identity_(std::move(identity)) {}
+                     engine::KvEngine& engine, Identity identity)
+      : machine_(std::move(machine)),
+        files_(files),
+        engine_(engine),
+        identity_(std::move(identity)) {}
   Result<store::WriteOutcome> Apply(LogId id, std::string_view command,
                                     store::ApplyBatch& batch) override {
     RUTILE_RETURN_IF_ERROR(RecordVersion(placement::ClusterVersionFor(command)));
@@ -45,12 +48,16 @@ class SharedStateMachine final : public store::StateMachine {
   Status RecordVersion(std::uint64_t at_least) {
     const std::uint64_t version = std::max(at_least, machine_->View()->cluster_version);
     const Status status = RecordClusterVersion(files_, version, &identity_);
+    if (identity_.cluster_version >= placement::cluster_version::kBlobFiles) {
+      engine_.AllowBlobFiles();
+    }
     // A node must keep running on a full disk. The next command tries again.
     return status.code() == Code::kResourceExhausted ? Status() : status;
   }
 
   const std::shared_ptr<placement::StateMachine> machine_;
   FileSystem& files_;
+  engine::KvEngine& engine_;
   Identity identity_;
 };
 
@@ -226,7 +233,8 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
 std::unique_ptr<store::StateMachine> Node::NewStateMachine(FileSystem& files,
                                                            const store::Region& region) {
   if (region.id == store::kPlacementRegion) {
-    return std::make_unique<SharedStateMachine>(placement_state_, files, options_.identity);
+    return std::make_unique<SharedStateMachine>(placement_state_, files, *engine_,
+                                                options_.identity);
   }
   return std::make_unique<kv::KvStateMachine>(region, changes_->taps);
 }

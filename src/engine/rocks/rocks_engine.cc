@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/mutex.h"
 #include "engine/lost_ranges.h"
+#include "engine/rocks/blob/rocks_blobs.h"
 #include "engine/rocks/damage/rocks_damage.h"
 #include "engine/rocks/damage/rocks_health.h"
 #include "engine/rocks/damage/rocks_meta_copies.h"
@@ -103,18 +104,21 @@ using NamedValues = std::vector<std::pair<std::string, std::uint64_t>>;
 class RocksEngine final : public KvEngine {
  public:
   // `env` wraps `base_env`, which must outlive the engine.
-  RocksEngine(std::string directory, rocksdb::Env& base_env, std::unique_ptr<rocksdb::Env> env,
-              std::unique_ptr<rocksdb::DB> db, const RocksHandles& handles, RocksHelpers helpers)
+  RocksEngine(const RocksOptions& options, rocksdb::Env& base_env,
+              std::unique_ptr<rocksdb::Env> env, std::unique_ptr<rocksdb::DB> db,
+              const RocksHandles& handles, RocksHelpers helpers)
       : helpers_(std::move(helpers)),
         base_env_(base_env),
         env_(std::move(env)),
         db_(std::move(db)),
         families_{.db = *db_,
                   .handles = handles,
-                  .directory = std::move(directory),
+                  .directory = options.directory,
                   .suspects = *helpers_.suspects,
                   .meta_copies = *helpers_.meta_copies},
-        scrub_(families_, *helpers_.dropper),
+        blob_catalog_(Of(ColumnFamily::kDefault)),
+        scrub_(families_, blob_catalog_, *helpers_.dropper),
+        blobs_(std::in_place, Of(ColumnFamily::kDefault), blob_catalog_, options),
         range_tombstone_remover_(std::in_place, families_) {
     // There is no WAL to replay, so everything that the database contains is durable.
     helpers_.health->RaiseDurable(db_->GetLatestSequenceNumber());
@@ -127,6 +131,7 @@ class RocksEngine final : public KvEngine {
     helpers_.space->DisableWaiting();
     rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/true);
     range_tombstone_remover_.reset();
+    blobs_.reset();
     for (rocksdb::ColumnFamilyHandle* handle : families_.handles) {
       // This fails only for a handle of another database.
       const rocksdb::Status destroyed = db_->DestroyColumnFamilyHandle(handle);
@@ -148,6 +153,7 @@ class RocksEngine final : public KvEngine {
     // An error here is a read error. Nothing has been written yet, so the engine stays usable.
     RUTILE_RETURN_IF_ERROR(ConvertBatch(batch, families_, &converted));
     if (converted.Count() == 0) return {};
+    blobs_->BeforeWrite(batch);
     DisablePerfCounters();
     rocksdb::WriteOptions options;
     options.disableWAL = true;
@@ -238,6 +244,8 @@ class RocksEngine final : public KvEngine {
     helpers_.boundaries->Set(std::move(boundaries));
   }
 
+  void AllowBlobFiles() override { blobs_->Allow(); }
+
   // No writes may run concurrently. A manual compaction begins with a flush, and RocksDB before 8.1
   // leaves concurrent writes to an empty column family out of that flush but counts them as
   // durable.
@@ -268,6 +276,10 @@ class RocksEngine final : public KvEngine {
 
   Status DropFiles(ColumnFamily family, const std::string& begin, const std::string& end) override {
     RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
+    // RocksDB frees a blob only when a compaction drops its reference.
+    if (family == ColumnFamily::kDefault && blob_catalog_.Current()->HasSstWithin(begin, end)) {
+      return {};
+    }
     return DropSstsInRange(Of(family), begin, end);
   }
 
@@ -292,6 +304,9 @@ class RocksEngine final : public KvEngine {
     std::uint64_t bytes = 0;
     const rocksdb::Status status =
         db_->GetApproximateSizes(options, Of(family).handle, &range, 1, &bytes);
+    if (family == ColumnFamily::kDefault) {
+      bytes += blob_catalog_.Current()->BytesIn(bounds.lower, upper);
+    }
     return status.ok() ? bytes : 0;
   }
 
@@ -315,6 +330,9 @@ class RocksEngine final : public KvEngine {
     add_sum_over_cfs("pending_compaction_bytes", P::kEstimatePendingCompactionBytes);
     add_sum_over_cfs("table_reader_bytes", P::kEstimateTableReadersMem);
     add_sum_over_cfs("table_file_bytes", P::kTotalSstFilesSize);
+    // Dashboards show table_file_bytes as the size of the engine, so it includes blob files.
+    statistics.back().second +=
+        GetIntPropertyOrZero(Of(ColumnFamily::kDefault).handle, P::kTotalBlobFileSize);
     const auto add_db_wide = [&](const char* name, const std::string& property) {
       statistics.emplace_back(name, GetIntPropertyOrZero(families_.handles.front(), property));
     };
@@ -379,8 +397,10 @@ class RocksEngine final : public KvEngine {
   const std::unique_ptr<rocksdb::Env> env_;  // It must outlive db_.
   const std::unique_ptr<rocksdb::DB> db_;
   RocksColumnFamilies families_;
+  BlobCatalog blob_catalog_;
   RocksScrubber scrub_;
-  // It is stopped before the members above are destroyed.
+  // These two are stopped before the members above are destroyed.
+  std::optional<RocksBlobs> blobs_;
   std::optional<RangeTombstoneRemover> range_tombstone_remover_;
 
   Mutex flush_mutex_;  // Only callers of Flush() wait for it.
@@ -410,8 +430,8 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
       .boundaries = std::make_shared<RocksBoundaries>(),
       .meta_copies = std::make_shared<RocksMetaCopies>(options.directory, base_env, options.logger),
       .dropper = std::make_shared<RocksSstDropper>(&settings)};
-  std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(
-      NewSpaceFileSystem(NewMeteredFileSystem(base_env.GetFileSystem()), helpers.space));
+  std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(NewSpaceFileSystem(
+      NewBlobFileSystem(NewMeteredFileSystem(base_env.GetFileSystem())), helpers.space));
   settings.env = env.get();
   const std::vector<std::string> missing_ssts = helpers.meta_copies->RestoreAll();
   settings.listeners.push_back(NewRocksListener(helpers, *env->GetFileSystem(), options.directory));
@@ -444,7 +464,7 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
   RUTILE_CHECK(opened.size() == handles.size());
   std::copy(opened.begin(), opened.end(), handles.begin());
   helpers.space->EnableWaiting();
-  return TrackLostRanges(std::make_unique<RocksEngine>(options.directory, base_env, std::move(env),
+  return TrackLostRanges(std::make_unique<RocksEngine>(options, base_env, std::move(env),
                                                        std::move(db), handles, helpers));
 }
 

@@ -56,6 +56,10 @@ class RocksListener final : public rocksdb::EventListener {
     if (info.reason != TableFileCreationReason::kCompaction) return;
     helpers_.space->AddOutput(info.job_id, info.file_path);
   }
+  void OnBlobFileCreationStarted(const rocksdb::BlobFileCreationBriefInfo& info) override {
+    if (info.reason != rocksdb::BlobFileCreationReason::kCompaction) return;
+    helpers_.space->AddOutput(info.job_id, info.file_path);
+  }
 
   // RocksDB calls this before the SST becomes part of the database.
   void OnTableFileCreated(const rocksdb::TableFileCreationInfo& info) override {

@@ -62,6 +62,7 @@ ReadMeter::ReadMeter() {
   perf.internal_delete_skipped_count = perf.internal_key_skipped_count = 0;
   perf.block_cache_hit_count = perf.block_read_count = 0;
   perf.block_read_byte = perf.block_read_time = 0;
+  perf.blob_cache_hit_count = perf.blob_read_count = perf.blob_read_byte = 0;
 }
 
 ReadMeter::~ReadMeter() {
@@ -73,9 +74,9 @@ ReadCounts ReadMeter::counts() const {
   const rocksdb::PerfContext& perf = *rocksdb::get_perf_context();
   return {.tombstones_skipped = perf.internal_delete_skipped_count,
           .keys_skipped = perf.internal_key_skipped_count,
-          .block_cache_hits = perf.block_cache_hit_count,
-          .block_reads = perf.block_read_count,
-          .block_read_bytes = perf.block_read_byte,
+          .block_cache_hits = perf.block_cache_hit_count + perf.blob_cache_hit_count,
+          .block_reads = perf.block_read_count + perf.blob_read_count,
+          .block_read_bytes = perf.block_read_byte + perf.blob_read_byte,
           .block_read_nanos = perf.block_read_time};
 }
 

@@ -16,6 +16,7 @@
 
 #include "codec/integers.h"
 #include "codec/keys.h"
+#include "engine/rocks/blob/rocks_blobs.h"
 #include "engine/rocks/rocks_log.h"
 
 namespace rutile::engine {
@@ -207,6 +208,12 @@ void ConfigureColumnFamily(ColumnFamily family, rocksdb::ColumnFamilyOptions* ou
     // The hash index and a short restart interval reduce the number of such keys.
     table.data_block_index_type = rocksdb::BlockBasedTableOptions::kDataBlockBinaryAndHash;
     table.block_restart_interval = 4;
+    // RocksBlobs decides when these take effect.
+    out->min_blob_size = kMinBlobBytes;
+    out->blob_file_size = out->target_file_size_base;
+    out->blob_compression_type = out->compression;
+    out->blob_cache = table.block_cache;
+    out->table_properties_collector_factories.push_back(NewBlobReferenceCollectorFactory());
   }
   if (family == ColumnFamily::kWrite) {
     out->table_properties_collector_factories.push_back(

@@ -34,9 +34,9 @@ constexpr std::uint64_t kMarginBytes = std::uint64_t{1} << 20;
 // The purpose of a file, which decides how it handles a full disk.
 enum class FileKind : std::uint8_t { kFlush, kCompaction, kOptions, kOther };
 
-// Classifies a file that is not the output of a compaction, so any SST counts as a flush.
+// Classifies a file that is not the output of a compaction, so any data file counts as a flush.
 FileKind FileKindOf(std::string_view path) {
-  if (path.ends_with(".sst")) return FileKind::kFlush;
+  if (path.ends_with(".sst") || path.ends_with(".blob")) return FileKind::kFlush;
   return path.find("/OPTIONS-") == std::string_view::npos ? FileKind::kOther : FileKind::kOptions;
 }
 
@@ -134,7 +134,7 @@ class SpaceFileSystem final : public rocksdb::FileSystemWrapper {
     }
     if (status.ok()) {
       *file = std::make_unique<SpaceFile>(std::move(*file), *this, path, kind, *space_);
-      if (kind == FileKind::kFlush) SetUnread(path, true);
+      if (kind == FileKind::kFlush && path.ends_with(".sst")) SetUnread(path, true);
     }
     return status;
   }

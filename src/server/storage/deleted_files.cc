@@ -22,7 +22,8 @@ constexpr char kFilesDeleted[] = "files_deleted";
 constexpr std::string_view kDeletedMark = " (deleted)";
 
 bool IsNeededToStart(const std::string& name) {
-  return name.ends_with(wal::kLogSuffix) || name.ends_with(".sst") || name.starts_with("MANIFEST-");
+  return name.ends_with(wal::kLogSuffix) || name.ends_with(".sst") || name.ends_with(".blob") ||
+         name.starts_with("MANIFEST-");
 }
 
 }  // namespace

@@ -26,8 +26,8 @@ constexpr std::uint64_t kScrubMinSstBytes = std::uint64_t{256} << 10;
 
 // Extracts the file number from a message such as "... in /data/kv/000012.sst offset 5 size 9".
 // RocksDB reports the location of an error only in this form.
-std::optional<std::uint64_t> ParseSstNumber(const std::string& text) {
-  const std::size_t end = text.rfind(".sst");
+std::optional<std::uint64_t> ParseEngineFileNumber(const std::string& text, const char* extension) {
+  const std::size_t end = text.rfind(extension);
   if (end == std::string::npos || end == 0) return std::nullopt;
   const std::size_t begin = text.find_last_not_of("0123456789", end - 1) + 1;
   std::uint64_t number = 0;
@@ -69,7 +69,8 @@ rocksdb::Status VerifySst(rocksdb::Env& env, const std::string& path) {
 
 void RocksSuspects::Record(const rocksdb::Status& status) {
   if (status.ok() || !IsDamage(status)) return;
-  const std::optional<std::uint64_t> number = ParseSstNumber(status.ToString());
+  std::optional<std::uint64_t> number = ParseEngineFileNumber(status.ToString(), ".sst");
+  if (!number) number = ParseEngineFileNumber(LastAccessedBlobFile(), ".blob");
   if (!number) return;
   MutexLock lock(mutex_);
   numbers_.insert(*number);
@@ -82,20 +83,20 @@ std::set<std::uint64_t> RocksSuspects::TakeAll() {
 
 std::vector<Damage> RocksScrubber::Step() {
   const std::set<std::uint64_t> suspects = families_.suspects.TakeAll();
-  auto next = ssts_.upper_bound(last_verified_);
-  if (next == ssts_.end() || !suspects.empty() || !damaged_.empty()) {
+  auto next = sizes_.upper_bound(last_verified_);
+  if (next == sizes_.end() || !suspects.empty() || !damaged_.empty() || !damaged_blobs_.empty()) {
     // Listing all SSTs blocks RocksDB briefly, so it is done only when necessary.
-    if (next == ssts_.end()) last_verified_ = 0;
+    if (next == sizes_.end()) last_verified_ = 0;
     ListSsts();
-    next = ssts_.upper_bound(last_verified_);
+    next = sizes_.upper_bound(last_verified_);
   }
-  for (std::uint64_t bytes = 0; next != ssts_.end() && bytes < kScrubStepBytes;) {
+  for (std::uint64_t bytes = 0; next != sizes_.end() && bytes < kScrubStepBytes;) {
     last_verified_ = next->first;
-    bytes += std::max(next->second.bytes, kScrubMinSstBytes);
+    bytes += std::max(next->second, kScrubMinSstBytes);
     Verify(last_verified_);  // This may list the SSTs again.
-    next = ssts_.upper_bound(last_verified_);
+    next = sizes_.upper_bound(last_verified_);
   }
-  if (next == ssts_.end()) passes_.fetch_add(1, std::memory_order_relaxed);
+  if (next == sizes_.end()) passes_.fetch_add(1, std::memory_order_relaxed);
   for (const std::uint64_t number : suspects) Verify(number);
   UpdateCompactionPauses();
   std::vector<Damage> all;
@@ -123,9 +124,38 @@ void RocksScrubber::ListSsts() {
     }
   }
   std::erase_if(damaged_, [&](const auto& one) { return !ssts_.contains(one.first); });
+  blobs_ = catalog_.Current();
+  sizes_.clear();
+  for (const auto& [number, sst] : ssts_) sizes_[number] = sst.bytes;
+  for (const auto& [number, blob] : blobs_->files) {
+    if (blob.live_bytes > 0) sizes_[number] = blob.record_bytes;
+  }
+  std::erase_if(damaged_blobs_, [&](const auto& one) { return !sizes_.contains(one.first); });
+  AttributeBlobDamage();
+}
+
+void RocksScrubber::AttributeBlobDamage() {
+  for (const auto& [blob, what] : damaged_blobs_) {
+    for (const auto& [number, sst] : blobs_->ssts) {
+      const auto listed = ssts_.find(number);
+      if (listed == ssts_.end() || !sst.references->files.contains(blob)) continue;
+      const SstInfo& info = listed->second;
+      damaged_[number] = {.first = info.first, .last = info.last, .what = what, .file = number};
+    }
+  }
+}
+
+void RocksScrubber::VerifyBlob(std::uint64_t number) {
+  if (!sizes_.contains(number) || damaged_blobs_.contains(number)) return;
+  const BlobFile& blob = blobs_->files.at(number);
+  const rocksdb::Status status = VerifyBlobFile(*families_.db.GetEnv(), blob);
+  if (!IsDamage(status)) return;
+  damaged_blobs_[number] = blob.path + ": " + status.ToString();
+  ListSsts();  // This forgets the file if it has become obsolete since it was listed.
 }
 
 void RocksScrubber::Verify(std::uint64_t number) {
+  if (blobs_->files.contains(number)) return VerifyBlob(number);
   const auto found = ssts_.find(number);
   if (found == ssts_.end() || damaged_.contains(number)) return;
   const SstInfo info = found->second;
@@ -157,7 +187,7 @@ void RocksScrubber::VerifyMeta() {
     if (info.family == ColumnFamily::kMeta) numbers.push_back(number);
   }
   for (const std::uint64_t number : numbers) Verify(number);
-  ssts_.clear();  // The first step lists them again.
+  sizes_.clear();  // The first step lists them again.
 }
 
 Status RocksScrubber::Drop(const Damage& sst) {

@@ -4,12 +4,14 @@
 #include <atomic>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "base/mutex.h"
 #include "engine/kv_engine.h"
+#include "engine/rocks/blob/blob_catalog.h"
 #include "engine/rocks/rocks_read.h"
 
 namespace rocksdb {
@@ -23,11 +25,12 @@ class RocksSstDropper;
 // Reads the SST at `path` from disk and verifies the checksums of all its blocks.
 rocksdb::Status VerifySst(rocksdb::Env& env, const std::string& path);
 
-// Collects the file numbers of the SSTs on which a read has failed, for the scrubber to verify.
+// Collects the numbers of the files on which a read has failed, for the scrubber to verify.
 // Thread-safe.
 class RocksSuspects {
  public:
-  // If `status` reports damage and names an SST, records that SST.
+  // If `status` reports damage, records the SST that it names, or else the blob file that this
+  // thread has last accessed.
   void Record(const rocksdb::Status& status);
   // Returns the recorded file numbers and clears them.
   std::set<std::uint64_t> TakeAll();
@@ -37,7 +40,8 @@ class RocksSuspects {
   std::set<std::uint64_t> numbers_ GUARDED_BY(mutex_);
 };
 
-// Finds damaged SSTs. Each step verifies the next few SSTs in file number order, and all suspects.
+// Finds damaged SSTs. Each step verifies the next few SSTs and blob files in file number order, and
+// all suspects. An SST that refers to a damaged blob file counts as damaged.
 //
 // While a column family has a damaged SST, its automatic compactions are disabled, because RocksDB
 // would pick the same SST again and again.
@@ -46,8 +50,8 @@ class RocksSuspects {
 class RocksScrubber {
  public:
   // The arguments outlive the scrubber.
-  RocksScrubber(RocksColumnFamilies& families, RocksSstDropper& dropper)
-      : families_(families), dropper_(dropper) {}
+  RocksScrubber(RocksColumnFamilies& families, const BlobCatalog& catalog, RocksSstDropper& dropper)
+      : families_(families), catalog_(catalog), dropper_(dropper) {}
 
   // See KvEngine::FindDamage().
   std::vector<Damage> Step();
@@ -71,11 +75,20 @@ class RocksScrubber {
 
   void ListSsts();
   void Verify(std::uint64_t number);
+  void VerifyBlob(std::uint64_t number);
+  // Marks the SSTs that refer to damaged blob files as damaged.
+  void AttributeBlobDamage();
   // Disables automatic compactions for exactly the column families that have a damaged SST.
   void UpdateCompactionPauses();
 
   RocksColumnFamilies& families_;
+  const BlobCatalog& catalog_;
   RocksSstDropper& dropper_;
+  // The sizes of the files to verify, by number: all SSTs and the blob files that they refer to.
+  std::map<std::uint64_t, std::uint64_t> sizes_;
+  std::shared_ptr<const BlobLayout> blobs_;             // The last listing of blob files.
+  std::map<std::uint64_t, std::string> damaged_blobs_;  // The error of each, by file number.
+
   std::map<std::uint64_t, SstInfo> ssts_;    // The last listing, by file number.
   std::uint64_t last_verified_ = 0;          // The file number that the current pass has reached.
   std::map<std::uint64_t, Damage> damaged_;  // The key is the file number.

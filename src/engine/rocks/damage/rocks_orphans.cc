@@ -1,5 +1,6 @@
 #include "engine/rocks/damage/rocks_orphans.h"
 
+#include <fmt/core.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/metadata.h>
@@ -16,9 +17,9 @@
 namespace rutile::engine {
 namespace {
 
-// Collects the names of the database's live SSTs, in the form "/000012.sst".
-rocksdb::Status ListLiveSsts(const rocksdb::Options& options, const std::string& directory,
-                             std::set<std::string>* names) {
+// Collects the names of the database's live SSTs and blob files, in the form "/000012.sst".
+rocksdb::Status ListLiveFiles(const rocksdb::Options& options, const std::string& directory,
+                              std::set<std::string>* names) {
   std::vector<std::string> families;
   rocksdb::Status status = rocksdb::DB::ListColumnFamilies(options, directory, &families);
   if (!status.ok()) return status;
@@ -31,6 +32,11 @@ rocksdb::Status ListLiveSsts(const rocksdb::Options& options, const std::string&
   std::vector<rocksdb::LiveFileMetaData> files;
   db->GetLiveFilesMetaData(&files);
   for (const rocksdb::LiveFileMetaData& file : files) names->insert(file.name);
+  rocksdb::ColumnFamilyMetaData default_family;
+  db->GetColumnFamilyMetaData(&default_family);
+  for (const rocksdb::BlobMetaData& file : default_family.blob_files) {
+    names->insert(fmt::format("/{:06}.blob", file.blob_file_number));
+  }
   for (rocksdb::ColumnFamilyHandle* handle : handles) {
     db->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
   }
@@ -44,14 +50,15 @@ Result<std::uint64_t> RemoveOrphanedSsts(const std::string& directory, rocksdb::
   if (env != nullptr) options.env = env;
   options.info_log = NewRocksLog(nullptr);
   std::set<std::string> known;
-  const rocksdb::Status listed = ListLiveSsts(options, directory, &known);
+  const rocksdb::Status listed = ListLiveFiles(options, directory, &known);
   if (!listed.ok()) return FromRocks(listed, directory);
   std::vector<std::string> found;
   const rocksdb::Status read = options.env->GetChildren(directory, &found);
   if (!read.ok()) return FromRocks(read, directory);
   std::uint64_t bytes = 0;
   for (const std::string& name : found) {
-    if (!name.ends_with(".sst") || known.contains("/" + name)) continue;
+    const bool is_data = name.ends_with(".sst") || name.ends_with(".blob");
+    if (!is_data || known.contains("/" + name)) continue;
     const std::string path = directory + "/" + name;
     std::uint64_t size = 0;
     options.env->GetFileSize(path, &size).PermitUncheckedError();

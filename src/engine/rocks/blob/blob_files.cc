@@ -1,0 +1,176 @@
+#include "engine/rocks/blob/blob_files.h"
+
+#include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
+
+#include <algorithm>
+#include <bit>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include "base/mutex.h"
+#include "codec/crc32c.h"
+#include "codec/integers.h"
+
+namespace rutile::engine {
+namespace {
+
+// Verifies one file in the format of RocksDB's db/blob/blob_log_format.h. Not thread-safe.
+class BlobVerifier {
+ public:
+  explicit BlobVerifier(rocksdb::SequentialFile& file) : file_(file) {}
+
+  rocksdb::Status Verify(const BlobFile& blob) {
+    Expect(Read(kHeaderBytes) == HeaderOf(blob), "bad header");
+    for (std::uint64_t done = 0; status_.ok() && done < blob.record_bytes;) done += VerifyRecord();
+    codec::Reader footer(Read(kFooterBytes));
+    const std::uint32_t crc = codec::Crc32c(footer.Raw(kFooterBytes - sizeof(std::uint32_t)));
+    Expect(footer.Fixed32() == Mask(crc), "bad footer");
+    Expect(Read(1).empty(), "data after the footer");
+    return status_;
+  }
+
+ private:
+  static constexpr std::uint32_t kMagicNumber = 0x00248f37;
+  static constexpr std::size_t kHeaderBytes = 30;
+  static constexpr std::size_t kFooterBytes = 32;
+  static constexpr std::size_t kReadBytes = std::size_t{256} << 10;
+
+  static std::uint32_t Mask(std::uint32_t crc) { return std::rotr(crc, 15) + 0xa282ead8; }
+
+  // The header has no checksum, but all its fields are known.
+  static std::string HeaderOf(const BlobFile& blob) {
+    std::string header;
+    codec::PutFixed32(&header, kMagicNumber);
+    codec::PutFixed32(&header, 1);  // The format version.
+    codec::PutFixed32(&header, 0);  // The column family.
+    codec::PutFixed8(&header, 0);   // The flags.
+    codec::PutFixed8(&header, blob.compression);
+    header.resize(kHeaderBytes);
+    return header;
+  }
+
+  // Verifies the next record and returns its size.
+  std::uint64_t VerifyRecord() {
+    codec::Reader header(Read(kBlobRecordHeaderBytes));
+    codec::Reader fields(header.Raw(3 * sizeof(std::uint64_t)));
+    Expect(header.Fixed32() == Mask(codec::Crc32c(fields.rest())), "bad record header");
+    const std::uint32_t expected = header.Fixed32();
+    const std::uint64_t key_bytes = fields.Fixed64();
+    const std::uint64_t bytes = key_bytes + fields.Fixed64();
+    std::uint32_t crc = 0;
+    for (std::uint64_t done = 0; status_.ok() && done < bytes; done += kReadBytes) {
+      crc = codec::Crc32c(Read(std::min<std::uint64_t>(kReadBytes, bytes - done)), crc);
+    }
+    Expect(Mask(crc) == expected, "checksum mismatch");
+    return kBlobRecordHeaderBytes + bytes;
+  }
+
+  // Returns fewer bytes at the end of the file or after an error. The next call invalidates them.
+  std::string_view Read(std::size_t bytes) {
+    rocksdb::Slice result;
+    if (status_.ok()) status_ = file_.Read(bytes, &result, buffer_.data());
+    return result.ToStringView();
+  }
+
+  void Expect(bool holds, const char* otherwise) {
+    if (!holds && status_.ok()) status_ = rocksdb::Status::Corruption("blob file", otherwise);
+  }
+
+  rocksdb::SequentialFile& file_;
+  std::string buffer_ = std::string(kReadBytes, '\0');
+  rocksdb::Status status_;  // The first error.
+};
+
+std::string& ThreadBlobPath() {
+  thread_local std::string path;
+  return path;
+}
+
+// Implements NewBlobFileSystem(). Thread-safe.
+class BlobFileSystem final : public rocksdb::FileSystemWrapper {
+ public:
+  using FileSystemWrapper::FileSystemWrapper;
+
+  const char* Name() const override { return "BlobFileSystem"; }
+
+  // This is RocksDB 7.8's first step in opening a blob file.
+  rocksdb::IOStatus GetFileSize(const std::string& path, const rocksdb::IOOptions& options,
+                                std::uint64_t* size, rocksdb::IODebugContext* debug) override {
+    if (path.ends_with(".blob")) ThreadBlobPath() = path;
+    return target()->GetFileSize(path, options, size, debug);
+  }
+
+  rocksdb::IOStatus NewRandomAccessFile(const std::string& path,
+                                        const rocksdb::FileOptions& options,
+                                        std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                                        rocksdb::IODebugContext* debug) override {
+    rocksdb::IOStatus status = target()->NewRandomAccessFile(path, options, file, debug);
+    if (!path.ends_with(".blob")) return status;
+    ThreadBlobPath() = path;
+    if (!status.ok()) return status;
+    const auto slot = std::make_shared<Slot>(std::move(*file));
+    *file = std::make_unique<Reader>(path, slot);
+    MutexLock lock(mutex_);
+    opened_[NameOf(path)] = slot;
+    return status;
+  }
+
+  rocksdb::IOStatus DeleteFile(const std::string& path, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* debug) override {
+    // RocksDB deletes a file only when no read can reach it any more.
+    if (const std::shared_ptr<Slot> slot = Forget(path)) *slot = nullptr;
+    return target()->DeleteFile(path, options, debug);
+  }
+
+ private:
+  using Slot = std::unique_ptr<rocksdb::FSRandomAccessFile>;
+
+  class Reader final : public rocksdb::FSRandomAccessFile {
+   public:
+    Reader(std::string path, std::shared_ptr<Slot> slot)
+        : path_(std::move(path)), slot_(std::move(slot)) {}
+
+    rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size,
+                           const rocksdb::IOOptions& options, rocksdb::Slice* result, char* scratch,
+                           rocksdb::IODebugContext* debug) const override {
+      ThreadBlobPath() = path_;
+      if (*slot_ == nullptr) return rocksdb::IOStatus::PathNotFound(path_);
+      return (*slot_)->Read(offset, size, options, result, scratch, debug);
+    }
+
+   private:
+    const std::string path_;
+    const std::shared_ptr<Slot> slot_;
+  };
+
+  static std::string NameOf(const std::string& path) { return path.substr(path.rfind('/') + 1); }
+
+  std::shared_ptr<Slot> Forget(const std::string& path) {
+    MutexLock lock(mutex_);
+    const auto found = opened_.extract(NameOf(path));
+    return found.empty() ? nullptr : found.mapped().lock();
+  }
+
+  Mutex mutex_;
+  // The key is the file name. RocksDB has at most one reader for each file.
+  std::map<std::string, std::weak_ptr<Slot>> opened_ GUARDED_BY(mutex_);
+};
+
+}  // namespace
+
+rocksdb::Status VerifyBlobFile(rocksdb::Env& env, const BlobFile& blob) {
+  std::unique_ptr<rocksdb::SequentialFile> file;
+  const rocksdb::Status opened = env.NewSequentialFile(blob.path, &file, rocksdb::EnvOptions());
+  return opened.ok() ? BlobVerifier(*file).Verify(blob) : opened;
+}
+
+std::shared_ptr<rocksdb::FileSystem> NewBlobFileSystem(
+    const std::shared_ptr<rocksdb::FileSystem>& base) {
+  return std::make_shared<BlobFileSystem>(base);
+}
+
+const std::string& LastAccessedBlobFile() { return ThreadBlobPath(); }
+
+}  // namespace rutile::engine

@@ -1,0 +1,69 @@
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <thread>
+
+#include "engine/rocks/blob/blob_catalog.h"
+#include "engine/rocks/rocks_engine.h"
+
+namespace rutile::engine {
+
+// Values of kDefault with at least this size are stored in blob files.
+inline constexpr std::size_t kMinBlobBytes = std::size_t{256} << 10;
+
+// Returns the number of the newest blob file that the next GC step should empty, together with all
+// older ones, or 0 if no step is due. `file_bytes` is the usual size of a blob file.
+std::uint64_t PickBlobGcCutoff(const BlobLayout& layout, std::uint64_t file_bytes);
+
+// Turns blob files on when the first large value is written, and collects their garbage.
+//
+// RocksDB deletes a blob file when compactions have dropped all references to it. Its own GC makes
+// every compaction copy the values of the oldest files, even if those hold no garbage. So that GC
+// is on only while this class's thread compacts the SSTs that refer to files worth emptying.
+//
+// Thread-safe. A database without large values has no such thread.
+class RocksBlobs {
+ public:
+  // `catalog` must outlive this object.
+  RocksBlobs(const RocksColumnFamily& family, const BlobCatalog& catalog,
+             const RocksOptions& options);
+  ~RocksBlobs();
+  RocksBlobs(const RocksBlobs&) = delete;
+  RocksBlobs& operator=(const RocksBlobs&) = delete;
+
+  // See KvEngine::AllowBlobFiles().
+  void Allow() { is_allowed_ = true; }
+  // Must be called before `batch` is written. It blocks for the first large value.
+  void BeforeWrite(const WriteBatch& batch);
+
+ private:
+  void StartThread();
+  void Run();
+  // Requests compactions for the SSTs that may overwrite or delete many blobs. RocksDB counts only
+  // the size of SSTs, so it would leave them in the upper levels.
+  void ExposeGarbage(const BlobLayout& layout);
+  // Moves the live values out of the blob files up to `cutoff`. Returns whether all have moved.
+  bool Relocate(const BlobLayout& layout, std::uint64_t cutoff);
+  bool RelocateFrom(const BlobLayout::Sst& sst, std::uint64_t cutoff);
+  void SuggestCompaction(const std::string& first, const std::string& last);
+  // Sleeps for `time`. Returns false if the thread should stop.
+  bool WaitUnlessStopped(std::chrono::nanoseconds time);
+
+  const RocksColumnFamily family_;
+  const BlobCatalog& catalog_;
+  const std::uint64_t file_bytes_;
+  const std::chrono::milliseconds interval_;
+  std::atomic<bool> is_allowed_ = false;
+  std::atomic<bool> is_enabled_ = false;
+  std::atomic<bool> is_stopping_ = false;
+  std::mutex mutex_;
+  std::condition_variable stop_requested_;
+  std::thread thread_;
+};
+
+}  // namespace rutile::engine

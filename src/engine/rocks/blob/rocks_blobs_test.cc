@@ -1,0 +1,234 @@
+#include "engine/rocks/blob/rocks_blobs.h"
+
+#include <gtest/gtest.h>
+#include <rocksdb/env.h>
+#include <rocksdb/table_properties.h>
+
+#include <filesystem>
+#include <fstream>
+#include <set>
+#include <thread>
+
+#include "base/random.h"
+#include "codec/integers.h"
+#include "engine/read_meter.h"
+#include "engine/rocks/damage/rocks_orphans.h"
+#include "engine/testing/engines.h"
+#include "env/posix/posix_files.h"
+
+namespace rutile::engine {
+namespace {
+
+// An engine whose blob files hold four values each. The parameter says whether it is encrypted.
+class Blobs : public ::testing::TestWithParam<bool> {
+ protected:
+  static constexpr ColumnFamily kFamily = ColumnFamily::kDefault;
+
+  void SetUp() override {
+    SeededRandom random(1);
+    while (noise_.size() < kMinBlobBytes) codec::PutFixed64(&noise_, random.Next());
+    if (GetParam()) {
+      posix::PosixFileSystem files(directory_.path());
+      keyring_ = crypto::Keyring::Create(files, {std::string(32, 'k')}).value();
+      env_ = NewEncryptedRocksEnv(*keyring_);
+    }
+    Reopen();
+    engine_->AllowBlobFiles();
+  }
+  void Reopen() {
+    engine_ = nullptr;
+    engine_ = OpenRocksEngine({.directory = directory_.path(),
+                               .sst_bytes = 4 * kMinBlobBytes,
+                               .blob_gc_interval = std::chrono::milliseconds(2),
+                               .env = env_.get()})
+                  .value();
+  }
+
+  // Each character of `keys` is a key.
+  void Put(std::string_view keys) {
+    WriteBatch batch;
+    for (const char key : keys) batch.Put(kFamily, {key}, noise_ + key);
+    ASSERT_TRUE(engine_->Write(batch).ok() && engine_->Flush().ok());
+  }
+  void DeleteRange(const std::string& begin, const std::string& end) {
+    WriteBatch batch;
+    batch.DeleteRange(kFamily, begin, end);
+    ASSERT_TRUE(engine_->DeleteRanges(batch).ok() && engine_->Flush().ok());
+  }
+  void Compact() { ASSERT_TRUE(engine_->Compact(kFamily, {}).ok()); }
+
+  // Returns the keys that have their correct values, followed by "!" after an error.
+  std::string Scan() const {
+    std::string keys;
+    const auto snapshot = engine_->GetSnapshot();
+    const auto iterator = snapshot->NewIterator(kFamily, {});
+    for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
+      if (iterator->value() == noise_ + iterator->key()[0]) keys += iterator->key();
+    }
+    return iterator->status().ok() ? keys : keys + "!";
+  }
+
+  // Returns the blob files that take disk space, including deleted ones that are still open.
+  std::set<std::string> Files() const {
+    const std::string directory = std::filesystem::canonical(directory_.path());
+    std::set<std::string> paths;
+    for (const auto& entry : std::filesystem::directory_iterator(directory)) {
+      if (entry.path().extension() == ".blob") paths.insert(entry.path());
+    }
+    for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+      std::error_code closed;
+      const std::string path = std::filesystem::read_symlink(entry.path(), closed);
+      if (path.starts_with(directory) && path.ends_with(".blob (deleted)")) paths.insert(path);
+    }
+    return paths;
+  }
+  void AwaitFiles(std::size_t count) const {
+    while (Files().size() != count) std::this_thread::yield();
+  }
+
+  static void Flip(const std::string& path, std::streamoff at) {
+    std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
+    const auto from = at < 0 ? std::ios::end : std::ios::beg;
+    const auto byte = static_cast<char>(file.seekg(at, from).get() ^ 4);
+    file.seekp(at, from).put(byte);
+  }
+
+  testing::TemporaryDirectory directory_;
+  std::string noise_;
+  std::unique_ptr<crypto::Keyring> keyring_;
+  std::shared_ptr<rocksdb::Env> env_;
+  std::unique_ptr<KvEngine> engine_;
+};
+
+TEST_P(Blobs, AreWrittenOnlyWhenAllowed) {
+  Reopen();
+  Put("a");
+  EXPECT_TRUE(Files().empty());
+  engine_->AllowBlobFiles();
+  Put("b");
+  EXPECT_EQ(Files().size(), 1u);
+  Reopen();
+  EXPECT_EQ(Scan(), "ab");
+}
+
+TEST_P(Blobs, AreNotRewrittenAndCountTowardTheirRange) {
+  Put("aceg");
+  Put("bdfh");
+  const std::set<std::string> files = Files();
+  Compact();
+  Reopen();
+  EXPECT_EQ(Files(), files);
+  EXPECT_EQ(engine_->ApproximateBytes(kFamily, {}) / kMinBlobBytes, 8u);
+  EXPECT_EQ(engine_->ApproximateBytes(kFamily, {.lower = "b", .upper = "e"}) / kMinBlobBytes, 3u);
+  EXPECT_TRUE(engine_->FindDamage().empty());
+}
+
+TEST_P(Blobs, AreCachedAndCanBeReadInBothDirections) {
+  Put("ab");
+  const auto snapshot = engine_->GetSnapshot();
+  const auto iterator = snapshot->NewIterator(kFamily, {});
+  iterator->SeekBefore("");
+  iterator->Prev();
+  EXPECT_TRUE(iterator->value() == noise_ + 'a');
+  iterator->Next();
+  EXPECT_TRUE(iterator->value() == noise_ + 'b');
+  const ReadMeter meter;
+  EXPECT_TRUE(engine_->Get(kFamily, "a").value() == noise_ + 'a');
+  EXPECT_LT(meter.counts().block_read_bytes, kMinBlobBytes);
+}
+
+TEST_P(Blobs, OverwritesAndDeletionsFreeTheirSpace) {
+  Put("abcdefgh");
+  Compact();
+  EXPECT_EQ(Scan(), "abcdefgh");
+  Put("abcd");
+  AwaitFiles(2);
+  Compact();
+  ASSERT_TRUE(engine_->Discard(kFamily, "", "").ok() && engine_->Flush().ok());
+  AwaitFiles(0);
+}
+
+TEST_P(Blobs, LiveValuesMoveOutOfFilesThatAreMostlyGarbage) {
+  Put("aceg");
+  Put("bdfh");
+  Compact();
+  DeleteRange("b", "h");
+  AwaitFiles(1);
+  EXPECT_EQ(Scan(), "ah");
+  EXPECT_TRUE(engine_->FindDamage().empty());
+}
+
+TEST_P(Blobs, DamageIsFoundInEachPartOfAFile) {
+  Put("a");
+  const std::string path = *Files().begin();
+  const std::streamoff start = GetParam() ? crypto::Keyring::kHeaderBytes : 0;
+  for (const std::streamoff at : {start + 13, start + 40, start + 999, std::streamoff{-9}}) {
+    Flip(path, at);
+    Reopen();
+    EXPECT_EQ(engine_->FindDamage().size(), 1u) << at;
+    Flip(path, at);
+  }
+}
+
+TEST_P(Blobs, ADamagedAndAMissingFileAreRepairedLikeSsts) {
+  Put("ab");
+  Compact();
+  Put("mn");
+  Put("yz");
+  Flip(*Files().begin(), -999);
+  std::filesystem::remove(*Files().rbegin());
+  Reopen();
+  EXPECT_EQ(engine_->Get(kFamily, "b").status().code(), Code::kCorruption);
+  EXPECT_TRUE(LastAccessedBlobFile().ends_with(
+      std::filesystem::path(*Files().begin()).filename().string()));
+  EXPECT_EQ(engine_->Get(kFamily, "y").status().code(), Code::kCorruption);
+  const std::vector<Damage> found = engine_->FindDamage();
+  ASSERT_EQ(found.size(), 2u);
+  for (const Damage& sst : found) {
+    EXPECT_NE(sst.what.find(".blob"), std::string::npos) << sst.what;
+    while (engine_->DropDamaged(sst).code() == Code::kUnavailable) std::this_thread::yield();
+    ASSERT_TRUE(engine_->Discard(kFamily, sst.first, sst.last + '\0').ok());
+  }
+  EXPECT_TRUE(engine_->FindDamage().empty());
+  EXPECT_EQ(Scan(), "mn");
+}
+
+TEST_P(Blobs, OnlyOrphanedFilesAreRemoved) {
+  Put("a");
+  engine_ = nullptr;
+  const std::set<std::string> files = Files();
+  std::filesystem::copy_file(*files.begin(), directory_.path() + "/000999.blob");
+  EXPECT_GT(RemoveOrphanedSsts(directory_.path(), env_.get()).value(), kMinBlobBytes);
+  EXPECT_EQ(Files(), files);
+}
+
+INSTANTIATE_TEST_SUITE_P(Encryption, Blobs, ::testing::Bool());
+
+TEST(BlobGc, CopiesValuesOnlyToFreeEnoughGarbage) {
+  const auto cutoff = [](std::initializer_list<std::uint64_t> live_percentages) {
+    BlobLayout layout;
+    layout.ssts[99] = {};
+    std::uint64_t number = 0;
+    for (const std::uint64_t live : live_percentages) {
+      layout.files[++number] = {.record_bytes = 100, .live_bytes = live};
+    }
+    return PickBlobGcCutoff(layout, 100);
+  };
+  EXPECT_EQ(cutoff({60, 60, 60, 60}), 0u);
+  EXPECT_EQ(cutoff({10}), 0u);
+  EXPECT_EQ(cutoff({20, 20, 100, 100}), 2u);
+  EXPECT_EQ(cutoff({100, 100, 100, 100, 10, 10, 10, 10, 10}), 4u);
+}
+
+TEST(BlobReferenceFormat, HasGoldenBytes) {
+  const std::unique_ptr<rocksdb::TablePropertiesCollector> collector(
+      NewBlobReferenceCollectorFactory()->CreateTablePropertiesCollector({}));
+  ASSERT_TRUE(
+      collector->AddUserKey("k", "\x01\x07\x3f\x10\x04", rocksdb::kEntryBlobIndex, 0, 0).ok());
+  rocksdb::UserCollectedProperties properties;
+  ASSERT_TRUE(collector->Finish(&properties).ok());
+  EXPECT_EQ(properties["rutile.blobs"], "\x01\x07\x31\x04\x01k\x31");
+}
+
+}  // namespace
+}  // namespace rutile::engine
