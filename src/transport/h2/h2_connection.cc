@@ -281,10 +281,6 @@ void H2Connection::DropUnsent(std::size_t bytes) {
   if (options_.unsent != nullptr) options_.unsent->Release(bytes);
 }
 
-void H2Connection::CancelUnsent(std::size_t bytes) {
-  if (bytes > 0) DropUnsent(bytes);
-}
-
 void H2Connection::Adopt(std::int32_t id, std::shared_ptr<H2Stream> stream) {
   stream->connection_ = this;
   stream->id_ = id;
@@ -323,7 +319,7 @@ void H2Connection::RemoveStream(H2Stream* stream, const Status& lost) {
   if (found == streams_.end()) return;
   const std::shared_ptr<H2Stream> removed = std::move(found->second);
   streams_.erase(found);
-  CancelUnsent(removed->unsent());
+  DropUnsent(removed->unsent());
   removed->connection_ = nullptr;
   removed->OnClosed(lost);
 }

@@ -301,8 +301,6 @@ class H2Connection : public posix::EventLoop::Watcher,
   Duration CheckKeepAlive();
   void AddUnsent(std::size_t bytes);
   void DropUnsent(std::size_t bytes);
-  // Like DropUnsent(), for bytes that will never be sent.
-  void CancelUnsent(std::size_t bytes);
   void Adopt(std::int32_t id, std::shared_ptr<H2Stream> stream);
   // Removes a stream that has ended, and calls its OnClosed().
   void RemoveStream(H2Stream* stream, const Status& lost);

@@ -209,7 +209,7 @@ void H2Stream::Reset() {
   if (!is_open()) return;
   finishing_ = true;
   discard_input_ = true;
-  connection_->CancelUnsent(unsent());
+  connection_->DropUnsent(unsent());
   out_.Clear();
   nghttp2_submit_rst_stream(connection_->session_, NGHTTP2_FLAG_NONE, id_, NGHTTP2_CANCEL);
   connection_->MarkDirty();
