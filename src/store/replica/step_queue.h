@@ -14,9 +14,9 @@ namespace rutile::store {
 // Carries Raft messages to the replicas on one executor.
 //
 // With many regions, a batch from the network has about one message for each replica, so a queue
-// per replica would combine nothing. Here one task steps all messages that have accumulated, from a
-// reused buffer. Messages keep their order. One may overtake other tasks of the executor, as if the
-// network had delivered it sooner.
+// per replica would combine nothing. Here one task steps the messages that have accumulated, from a
+// reused buffer. Messages keep their order. They are not ordered with other tasks of the executor,
+// as if the network had delivered them sooner or later.
 //
 // Thread-safe.
 class StepQueue {
