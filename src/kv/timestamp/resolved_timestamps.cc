@@ -197,8 +197,8 @@ Timestamp ResolvedTimestamps::State::PollReplica(const store::LeaseState& replic
   Resolved& resolved = regions[region.id];
   const bool is_current = resolved.version == region.epoch.version;
   const bool is_idle = is_current && resolved.unlocked_at == replica.applied &&
-                       replica.has_consistent_data && replica.leader != PeerId() &&
-                       now >= resolved.in_demand_until;
+                       !replica.has_unapplied_entries && replica.has_consistent_data &&
+                       replica.leader != PeerId() && now >= resolved.in_demand_until;
   if (is_idle) {
     resolved.while_idle = parked_ts;
     if (!resolved.is_in_flight && resolved.at <= parked_ts &&

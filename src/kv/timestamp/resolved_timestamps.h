@@ -33,7 +33,7 @@ namespace rutile::kv {
 //
 // Every client polls for the lowest resolved timestamp, and must not keep all regions awake by
 // doing so. A poll therefore skips idle replicas: those that had no locks when they were last
-// resolved, have applied nothing since, know their leader and have had no recent stale read. One
+// resolved, have received nothing since, know their leader and have had no recent stale read. One
 // timestamp for the whole store stands in for them. It is only reported: a stale read is served
 // locally only after its own replica has been resolved.
 //

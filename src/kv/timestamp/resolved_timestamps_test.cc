@@ -227,6 +227,16 @@ TEST_F(StaleReads, DoNotTrustTheTimestampThatAnIdleFollowerReports) {
   EXPECT_EQ("1", ReadLocally(Key("a"), at));
 }
 
+TEST_F(StaleReads, AFollowerWithUnappliedEntriesHoldsBackPolls) {
+  PollStores(8);
+  processes_[follower_index()].apply->Pause();
+  const Timestamp before = Now();
+  Write({Key("a")}, "1");
+  EXPECT_LT(PollStores(3), before);
+  processes_[follower_index()].apply->Resume();
+  EXPECT_GT(PollStores(3), before);
+}
+
 TEST_F(StaleReads, AnIdleRegionWithoutALeaderHoldsBackPolls) {
   PollStores(8);
   for (std::size_t i = 0; i < kStores; ++i) {

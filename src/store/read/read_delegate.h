@@ -34,6 +34,7 @@ struct LeaseState {
   bool has_consistent_data = false;
   bool is_retired = false;  // The replica has left its group.
   Index applied = {};
+  bool has_unapplied_entries = false;  // They need not be committed.
 };
 
 // Publishes a replica's LeaseState to other threads, so that they can serve lease reads.

@@ -22,7 +22,8 @@ void PublishedState::PublishLeaseState(const raft::Raft& raft,
                    .generation = conditions.generation,
                    .has_consistent_data = !conditions.is_installing && !conditions.is_stopped,
                    .is_retired = conditions.is_stopped,
-                   .applied = tail.applied()};
+                   .applied = tail.applied(),
+                   .has_unapplied_entries = tail.applied() < tail.last().index};
   // During a split or a merge, another region's leader may already serve some of these keys.
   const bool owns_keys = state.is_leader && !conditions.is_splitting && !region->pending_merge;
   // The state machine has every write that earlier leaders acknowledged once it has applied an
