@@ -90,7 +90,7 @@ REAL = ('src/env/posix/', 'src/rpc/', 'src/transport/h2/', 'src/transport/http/'
 MACHINE = re.compile(r'thread|future|condition_variable|semaphore|latch|barrier|stop_token|random|ctime|time\.h'
                      r'|fstream|filesystem|csignal|signal\.h|sys/.*|unistd\.h|fcntl\.h|poll\.h|dirent\.h|pthread\.h'
                      r'|sched\.h|netdb\.h|netinet/.*|arpa/.*|net/.*')
-MACHINE_ALLOWED = REAL + ('src/base/mutex.h', 'src/testing/', 'fuzz/')
+MACHINE_ALLOWED = REAL + ('src/base/cond_var.h', 'src/testing/', 'fuzz/')
 # Rooms of their own inside another, by how their paths begin.
 INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/client/grpc/': 'client_grpc', 'src/rpc/dispatch/': 'rpc_dispatch',
                'src/transport/http/': 'transport_http', 'src/transport/h2/': 'transport_h2',
@@ -115,7 +115,7 @@ BANNED = (
          REAL),
     Rule('thread', r'\bstd::(thread|jthread|async|promise|packaged_task|latch|barrier|condition_variable(_any)?'
          r'|(counting|binary)_semaphore)\b|\bthis_thread::(yield|get_id)\b|\bpthread_create\b', 'take an env Executor',
-         REAL + ('src/base/mutex.h',), tests=False),
+         REAL + ('src/base/cond_var.h',), tests=False),
     Rule('mutex', r'\bstd::(recursive_|shared_|timed_)?mutex\b', 'use Mutex (base/mutex.h)',
          REAL + ('src/base/mutex.h',), tests=False),
     Rule('chance', r'\bstd::random_device\b|\bs?rand\(|\bstd::(mt19937|minstd_rand|default_random_engine'

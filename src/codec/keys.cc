@@ -54,6 +54,7 @@ std::string RegionKeysEnd() { return PrefixEnd(kRegion); }
 
 RegionId RegionOfDescriptorKey(std::string_view key) { return RegionOf(key, kDescriptor); }
 RegionId RegionOfTombstoneKey(std::string_view key) { return RegionOf(key, kTombstone); }
+bool IsAppliedKey(std::string_view key) { return RegionOf(key, kApplied) != RegionId(); }
 
 std::string PlacementKey(std::string_view name) {
   std::string key(1, kPlacement);

@@ -60,6 +60,7 @@ std::string RegionKeysEnd();
 RegionId RegionOfDescriptorKey(std::string_view key);
 // Returns the region id if `key` is a tombstone key, and zero otherwise.
 RegionId RegionOfTombstoneKey(std::string_view key);
+bool IsAppliedKey(std::string_view key);
 
 // These return the key of placement's record `name`, and the bounds [begin, end) of all such keys.
 std::string PlacementKey(std::string_view name);

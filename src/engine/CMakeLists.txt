@@ -18,6 +18,16 @@ set(RUTILE_ROCKSDB ${rocksdb} PARENT_SCOPE)  # The br module reads and writes Ti
 
 rutile_library(engine
   SOURCES
+    cache/cached_snapshot.cc
+    cache/caching_engine.cc
+    cache/gap_iterator.cc
+    cache/newest_version_cursor.cc
+    cache/page_iterator.cc
+    cache/range_cache.cc
+    cache/read_cache.cc
+    cache/resident_records.cc
+    cache/row_cache.cc
+    cache/span_map.cc
     delete_range.cc
     deletion_tracker.cc
     kv_engine.cc
@@ -26,7 +36,6 @@ rutile_library(engine
     memory/image.cc
     memory/memory_engine.cc
     memory/memory_sst.cc
-    memory/sorted_map.cc
     range_guard.cc
     rocks/blob/blob_catalog.cc
     rocks/blob/blob_files.cc
@@ -43,6 +52,7 @@ rutile_library(engine
     rocks/rocks_compaction_filter.cc
     rocks/rocks_encryption.cc
     rocks/rocks_engine.cc
+    rocks/rocks_flush_trigger.cc
     rocks/rocks_listener.cc
     rocks/rocks_log.cc
     rocks/rocks_range_tombstones.cc
@@ -52,6 +62,7 @@ rutile_library(engine
     rocks/rocks_space.cc
     rocks/rocks_sst_writer.cc
     rocks/rocks_status.cc
+    sorted_map.cc
   DEPS base codec codec_crc env crypto
   LIBS ${rocksdb})
 
@@ -62,6 +73,8 @@ rutile_library(engine_testing
 
 rutile_test(engine
   SOURCES
+    cache/read_cache_test.cc
+    cache/resident_records_test.cc
     contract_random_test.cc
     contract_test.cc
     delete_range_test.cc

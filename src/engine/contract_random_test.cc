@@ -67,8 +67,7 @@ class ModelChecker {
     const WriteBatch batch = RandomBatch(random_, 12);
     engine_.Write(batch);
     model_.Apply(batch);
-    if (engine_->WrittenSequence() == before) return;  // The batch contained only empty ranges.
-    ASSERT_GT(engine_->WrittenSequence(), before);
+    ASSERT_GE(engine_->WrittenSequence(), before);
     history_.emplace_back(engine_->WrittenSequence(), model_);
   }
 

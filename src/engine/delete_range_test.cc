@@ -165,9 +165,10 @@ TEST_P(DeleteRangesTest, AnOlderSnapshotFailsOnlyInTheDroppedRange) {
   EXPECT_TRUE(engine_->LostRanges().empty());
 }
 
-TEST_P(DeleteRangesTest, AnOpenIteratorKeepsTheDroppedRange) {
+// Other iterators may begin in the read cache, and fail when they leave it; see ReadCacheTest.
+TEST_P(DeleteRangesTest, AnOpenBulkIteratorKeepsTheDroppedRange) {
   const auto older = engine_->GetSnapshot();
-  const auto iterator = older->NewIterator(ColumnFamily::kDefault, {});
+  const auto iterator = older->NewIterator(ColumnFamily::kDefault, {.is_bulk = true});
   ASSERT_TRUE(engine_->DeleteRanges(Deletion()).ok());
   int keys = 0;
   for (iterator->Seek(""); iterator->Valid(); iterator->Next()) ++keys;

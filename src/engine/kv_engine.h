@@ -103,6 +103,7 @@ struct Bounds {
 };
 
 class DeadSpans;
+class RangeGuardSource;
 
 // A consistent point-in-time view of the engine. It is thread-safe and must not outlive the engine.
 //
@@ -117,7 +118,8 @@ class Snapshot {
   virtual std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const = 0;
   // Returns a cursor over the versions of one key at a time in kWrite. After Seek(target), it
   // visits only keys that differ from `target` in the last kVersionBytes, and becomes invalid at
-  // the first other key. `target` must have at least kVersionBytes bytes.
+  // the first other key. `target` must have at least kVersionBytes bytes. Without their versions,
+  // keys must not be prefixes of each other in a way that interleaves their versions.
   //
   // This is a prefix seek. Unlike an iterator, which must look for the nearest key in every SST, it
   // skips the SSTs that have no version of the key.
@@ -128,6 +130,9 @@ class Snapshot {
   // Returns a view of this snapshot whose reads fill no cache, or null if it offers none. The view
   // must not outlive the snapshot. Callers outside the engine use KvEngine::GetBulkSnapshot().
   virtual std::unique_ptr<const Snapshot> NewBulkView() const { return nullptr; }
+  // An iterator that begins in a cache may open the SSTs later, when some have been dropped. It
+  // then takes a guard from `source`, which must outlive the snapshot. Call this before any read.
+  virtual void GuardLateReads(const RangeGuardSource& /*source*/) const {}
 };
 
 class CompactionFilter;
@@ -212,7 +217,7 @@ class KvEngine {
   virtual std::unique_ptr<const Snapshot> GetLastingSnapshot() const { return GetSnapshot(); }
   // Returns a snapshot whose reads do not fill the block cache, except in kMeta.
   virtual std::unique_ptr<const Snapshot> GetBulkSnapshot() const { return GetSnapshot(); }
-  // Reads the latest value, without the cost of creating a snapshot.
+  // Reads the latest value.
   virtual Result<std::optional<std::string>> Get(ColumnFamily family,
                                                  std::string_view key) const = 0;
 

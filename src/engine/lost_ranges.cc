@@ -202,7 +202,7 @@ class LostRangeEngine final : public ForwardingEngine {
  private:
   // A snapshot whose reads fail in the lost ranges, and in the ranges that deletions have made
   // unreadable for it. The engine must outlive it.
-  class GuardedSnapshot final : public Snapshot {
+  class GuardedSnapshot final : public Snapshot, private RangeGuardSource {
    public:
     GuardedSnapshot(const LostRangeEngine& engine, decltype(&KvEngine::GetSnapshot) take,
                     bool is_lasting = false)
@@ -211,6 +211,7 @@ class LostRangeEngine final : public ForwardingEngine {
       taken_.earliest = engine_.deletions_.now();
       base_ = (engine_.base().*take)();
       taken_.latest = engine_.deletions_.now();
+      base_->GuardLateReads(*this);
     }
     ~GuardedSnapshot() override {
       if (is_lasting_) engine_.deletions_.RemoveLastingSnapshot();
@@ -223,19 +224,16 @@ class LostRangeEngine final : public ForwardingEngine {
       return engine_.FailIfUnreadable(base_->Get(family, key), family, key, taken_);
     }
     std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const override {
-      std::unique_ptr<Iterator> iterator = base_->NewIterator(family, bounds);
-      const std::optional<RangeGuard> guard = engine_.GuardFor(taken_);
-      if (!guard) return iterator;
-      return guard->Guard(std::move(iterator), family, std::move(bounds));
+      return NewGuardedIterator(*base_, family, std::move(bounds));
     }
     std::unique_ptr<Cursor> NewVersionCursor() const override {
-      std::unique_ptr<Cursor> cursor = base_->NewVersionCursor();
-      const std::optional<RangeGuard> guard = engine_.GuardFor(taken_);
-      if (!guard) return cursor;
-      return guard->GuardVersions(std::move(cursor));
+      return NewGuardedVersionCursor(*base_);
     }
+    const DeadSpans* dead_spans() const override { return base_->dead_spans(); }
 
    private:
+    std::optional<RangeGuard> CurrentGuard() const override { return engine_.GuardFor(taken_); }
+
     const LostRangeEngine& engine_;
     const bool is_lasting_;
     DeletionTracker::Time taken_;

@@ -26,7 +26,9 @@ class RangeGuardedCursor : public Base {
   Base& base() { return *base_; }
   // Records that the last move has covered [begin, end).
   void Cover(ColumnFamily family, std::string_view begin, std::string_view end) {
-    failure_ = guard_.Check(family, begin, end);
+    // A move that has exceeded Bounds::max_skipped claims nothing, and the caller repeats it.
+    const bool gave_up = !base_->Valid() && base_->status().code() == Code::kDeadlineExceeded;
+    failure_ = gave_up ? Status() : guard_.Check(family, begin, end);
   }
 
  private:
@@ -129,6 +131,22 @@ std::unique_ptr<Iterator> RangeGuard::Guard(std::unique_ptr<Iterator> base, Colu
 
 std::unique_ptr<Cursor> RangeGuard::GuardVersions(std::unique_ptr<Cursor> base) const {
   return std::make_unique<RangeGuardedVersions>(std::move(base), *this);
+}
+
+std::unique_ptr<Iterator> RangeGuardSource::NewGuardedIterator(const Snapshot& snapshot,
+                                                               ColumnFamily family,
+                                                               Bounds bounds) const {
+  std::unique_ptr<Iterator> iterator = snapshot.NewIterator(family, bounds);
+  const std::optional<RangeGuard> guard = CurrentGuard();
+  if (!guard) return iterator;
+  return guard->Guard(std::move(iterator), family, std::move(bounds));
+}
+
+std::unique_ptr<Cursor> RangeGuardSource::NewGuardedVersionCursor(const Snapshot& snapshot) const {
+  std::unique_ptr<Cursor> cursor = snapshot.NewVersionCursor();
+  const std::optional<RangeGuard> guard = CurrentGuard();
+  if (!guard) return cursor;
+  return guard->GuardVersions(std::move(cursor));
 }
 
 }  // namespace rutile::engine

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -35,6 +36,19 @@ class RangeGuard {
  private:
   std::shared_ptr<const Ranges> ranges_;
   OnHit on_hit_;
+};
+
+// Knows the ranges that one snapshot cannot read, which may grow while it is open. Thread-safe.
+class RangeGuardSource {
+ public:
+  virtual ~RangeGuardSource() = default;
+  // Returns nullopt if the snapshot can read everything.
+  virtual std::optional<RangeGuard> CurrentGuard() const = 0;
+
+  // These create an iterator of `snapshot`, and then guard it.
+  std::unique_ptr<Iterator> NewGuardedIterator(const Snapshot& snapshot, ColumnFamily family,
+                                               Bounds bounds) const;
+  std::unique_ptr<Cursor> NewGuardedVersionCursor(const Snapshot& snapshot) const;
 };
 
 // Returns whether `range` overlaps [begin, end) in `family`. An empty `end` means no upper bound.

@@ -100,6 +100,10 @@ class DamagedEngine final : public ForwardingEngine {
       if (engine_.ssts_->empty()) return base_->NewVersionCursor();
       return engine_.Guard(/*for_scans=*/true).GuardVersions(base_->NewVersionCursor());
     }
+    const DeadSpans* dead_spans() const override { return base_->dead_spans(); }
+    void GuardLateReads(const RangeGuardSource& source) const override {
+      base_->GuardLateReads(source);
+    }
 
    private:
     const std::unique_ptr<const Snapshot> base_;

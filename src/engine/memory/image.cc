@@ -58,7 +58,7 @@ Result<Contents> DecodeImage(std::string_view image) {
   for (SortedMap& map : contents.families) {
     for (std::uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
       std::string key(reader.Bytes());
-      map = map.Put(std::move(key), std::string(reader.Bytes()));
+      map.Put(std::move(key), std::string(reader.Bytes()));
     }
   }
   if (!reader.Done()) return Status(Code::kCorruption, "the image's records are malformed");

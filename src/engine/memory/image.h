@@ -7,7 +7,7 @@
 
 #include "base/status.h"
 #include "engine/kv_engine.h"
-#include "engine/memory/sorted_map.h"
+#include "engine/sorted_map.h"
 
 namespace rutile::engine {
 

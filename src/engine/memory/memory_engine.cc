@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/diagnostics/buggify.h"
 #include "base/mutex.h"
+#include "engine/cache/caching_engine.h"
 #include "engine/compaction_filter.h"
 #include "engine/memory/image.h"
 #include "engine/memory/memory_sst.h"
@@ -15,55 +16,8 @@ namespace rutile::engine {
 namespace {
 
 constexpr char kImageName[] = "image";
-
-class MemoryIterator final : public Iterator {
- public:
-  MemoryIterator(SortedMap map, Bounds bounds) : map_(std::move(map)), bounds_(std::move(bounds)) {}
-
-  bool Valid() const override { return record_ != nullptr; }
-
-  void Seek(std::string_view key) override {
-    MoveTo(map_.FirstAtLeast(key < bounds_.lower ? bounds_.lower : key));
-  }
-
-  void SeekBefore(std::string_view key) override {
-    if (key.empty() || (!bounds_.upper.empty() && bounds_.upper < key)) key = bounds_.upper;
-    MoveTo(key.empty() ? map_.Last() : map_.LastBelow(key));
-  }
-
-  void Next() override {
-    RUTILE_CHECK(Valid());
-    MoveTo(map_.FirstAbove(record_->key));
-  }
-
-  void Prev() override {
-    RUTILE_CHECK(Valid());
-    MoveTo(map_.LastBelow(record_->key));
-  }
-
-  std::string_view key() const override {
-    RUTILE_CHECK(Valid());
-    return record_->key;
-  }
-
-  std::string_view value() const override {
-    RUTILE_CHECK(Valid());
-    return record_->value;
-  }
-
-  Status status() const override { return {}; }
-
- private:
-  void MoveTo(const SortedMap::Record* record) {
-    const bool within = record != nullptr && record->key >= bounds_.lower &&
-                        (bounds_.upper.empty() || record->key < bounds_.upper);
-    record_ = within ? record : nullptr;
-  }
-
-  const SortedMap map_;
-  const Bounds bounds_;
-  const SortedMap::Record* record_ = nullptr;  // Points into map_, or is null.
-};
+// It is small, so that simulations evict from the caches.
+constexpr std::size_t kSimulatedCacheBytes = std::size_t{256} << 10;
 
 // An iterator that fails as if it had exceeded Bounds::max_skipped. This engine keeps no
 // tombstones, so a buggify point decides when that happens.
@@ -83,40 +37,35 @@ class SkipLimitIterator final : public Iterator {
 
 class MemoryVersionCursor final : public Cursor {
  public:
-  explicit MemoryVersionCursor(SortedMap writes) : writes_(std::move(writes), {}) {}
+  explicit MemoryVersionCursor(const SortedMap& writes) : writes_(writes.NewIterator({})) {}
 
   void Seek(std::string_view key) override {
     RUTILE_CHECK(key.size() >= kVersionBytes);
     user_key_ = key.substr(0, key.size() - kVersionBytes);
-    writes_.Seek(key);
+    writes_->Seek(key);
   }
   bool Valid() const override {
-    return writes_.Valid() && writes_.key().size() == user_key_.size() + kVersionBytes &&
-           writes_.key().starts_with(user_key_);
+    return writes_->Valid() && writes_->key().size() == user_key_.size() + kVersionBytes &&
+           writes_->key().starts_with(user_key_);
   }
   void Next() override {
     RUTILE_CHECK(Valid());
-    writes_.Next();
+    writes_->Next();
   }
   std::string_view key() const override {
     RUTILE_CHECK(Valid());
-    return writes_.key();
+    return writes_->key();
   }
   std::string_view value() const override {
     RUTILE_CHECK(Valid());
-    return writes_.value();
+    return writes_->value();
   }
   Status status() const override { return {}; }
 
  private:
-  MemoryIterator writes_;
+  const std::unique_ptr<Iterator> writes_;
   std::string user_key_;  // The key of the last Seek(), without its version suffix.
 };
-
-std::optional<std::string> ValueOf(const SortedMap& map, std::string_view key) {
-  const SortedMap::Record* record = map.Find(key);
-  return record == nullptr ? std::nullopt : std::optional(record->value);
-}
 
 // Holds the contents of the open snapshots, where DropFiles() can change them. Thread-safe.
 class OpenSnapshots {
@@ -165,14 +114,14 @@ class MemorySnapshot final : public Snapshot {
   MemorySnapshot& operator=(const MemorySnapshot&) = delete;
 
   Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
-    return ValueOf(open_.Of(handle_, family), key);
+    return open_.Of(handle_, family).Get(key);
   }
 
   std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const override {
     if (bounds.max_skipped != 0 && RUTILE_BUGGIFY("buggify engine: many deleted keys")) {
       return std::make_unique<SkipLimitIterator>();
     }
-    return std::make_unique<MemoryIterator>(open_.Of(handle_, family), std::move(bounds));
+    return open_.Of(handle_, family).NewIterator(std::move(bounds));
   }
 
   std::unique_ptr<Cursor> NewVersionCursor() const override {
@@ -186,7 +135,7 @@ class MemorySnapshot final : public Snapshot {
 
 // Keeps two versions of the data as persistent maps: the current contents and those of the image on
 // disk. Thread-safe. See OpenMemoryEngine().
-class MemoryEngine final : public KvEngine {
+class MemoryEngine final : public BackingEngine {
  public:
   MemoryEngine(FileSystem& files, std::string directory, Contents contents)
       : files_(files),
@@ -198,18 +147,11 @@ class MemoryEngine final : public KvEngine {
     RUTILE_CHECK(open_snapshots_.size() == 0, "a snapshot outlives its engine");
   }
 
-  Status Write(const WriteBatch& batch) override {
+  Status WriteChanges(Changes changes) override {
     MutexLock lock(mutex_);
     if (!failure_.ok()) return failure_;
-    if (batch.empty()) return {};
-    for (const WriteBatch::Change& change : batch.changes()) {
-      SortedMap& map = contents_.of(change.family);
-      switch (change.kind) {
-        case WriteBatch::Kind::kPut: map = map.Put(change.key, change.value); break;
-        case WriteBatch::Kind::kDelete: map = map.Delete(change.key); break;
-        case WriteBatch::Kind::kDeleteRange: map = map.DeleteRange(change.key, change.value); break;
-      }
-    }
+    if (changes.empty()) return {};
+    for (const WriteBatch::Change* change : changes) contents_.of(change->family).Apply(*change);
     ++contents_.sequence;
     return {};
   }
@@ -219,8 +161,11 @@ class MemoryEngine final : public KvEngine {
   }
 
   Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
-    return ValueOf(CurrentContents(family), key);
+    return CurrentContents(family).Get(key);
   }
+
+  bool NeedsFlush() override { return false; }
+  std::size_t ChargeBlockCache(std::size_t /*bytes*/) override { return kSimulatedCacheBytes; }
 
   Status Flush() override {
     // Held while the image is written, so that an older image never replaces a newer one. Only
@@ -309,7 +254,7 @@ class MemoryEngine final : public KvEngine {
     }
     if (dropped.empty()) return {};
     for (const SortedMap::Record* record : dropped) {
-      durable.of(family) = durable.of(family).Delete(record->key);
+      durable.of(family).Delete(record->key);
     }
     RUTILE_RETURN_IF_ERROR(
         WriteFileAtomically(files_, directory_, kImageName, EncodeImage(durable)));
@@ -319,7 +264,7 @@ class MemoryEngine final : public KvEngine {
     for (const SortedMap::Record* record : dropped) {
       const SortedMap::Record* current = map.Find(record->key);
       // Keep the record if it was overwritten after the last flush.
-      if (current != nullptr && current->value == record->value) map = map.Delete(record->key);
+      if (current != nullptr && current->value == record->value) map.Delete(record->key);
     }
     return {};
   }
@@ -340,13 +285,13 @@ class MemoryEngine final : public KvEngine {
     RUTILE_SOMETIMES(open_snapshots_.size() > 0, "engine: SSTs are dropped under a snapshot");
     const auto drop = [&](Contents* contents) {
       SortedMap& map = contents->of(family);
-      map = map.DeleteRange(begin, end);
+      map.DeleteRange(begin, end);
       bool reappears = false;
       for (const auto* record = older.FirstAtLeast(begin);
            record != nullptr && (end.empty() || record->key < end);
            record = older.FirstAbove(record->key)) {
         reappears = !reappears;
-        if (reappears) map = map.Put(record->key, record->value);
+        if (reappears) map.Put(record->key, record->value);
       }
     };
     drop(&durable);
@@ -376,9 +321,7 @@ class MemoryEngine final : public KvEngine {
   std::vector<std::pair<std::string, std::uint64_t>> Statistics() const override {
     const Contents current_contents = CurrentContents();
     std::vector<std::pair<std::string, std::uint64_t>> statistics = {
-        {"written_sequence", current_contents.sequence},
-        {"durable_sequence", DurableSequence()},
-        {"open_snapshots", open_snapshots_.size()}};
+        {"durable_sequence", DurableSequence()}, {"open_snapshots", open_snapshots_.size()}};
     for (const ColumnFamily family : kAllColumnFamilies) {
       const std::string name(ToString(family));
       statistics.emplace_back(name + "_keys", current_contents.of(family).size());
@@ -391,7 +334,7 @@ class MemoryEngine final : public KvEngine {
   static void AddRecords(const SortedMap& sst, SortedMap* family) {
     for (const auto* record = sst.FirstAtLeast({}); record != nullptr;
          record = sst.FirstAbove(record->key)) {
-      *family = family->Put(record->key, record->value);
+      family->Put(record->key, record->value);
     }
   }
 
@@ -444,7 +387,7 @@ Result<std::unique_ptr<KvEngine>> OpenMemoryEngine(FileSystem& files, std::strin
   } else if (image.status().code() != Code::kNotFound) {
     return image.status();
   }
-  return std::unique_ptr<KvEngine>(
+  return WithCaches(
       std::make_unique<MemoryEngine>(files, std::move(directory), std::move(contents)));
 }
 

@@ -14,7 +14,7 @@ namespace rutile::engine {
 // Flush() atomically replaces one file in `directory` with an image of all column families, and
 // opening reads that image. A crash therefore goes back to the last Flush() that succeeded, or that
 // failed after its image had become durable. Flush() writes all the data, whereas a snapshot only
-// copies four pointers.
+// copies four pointers. The engine has the same caches as the RocksDB engine; see WithCaches().
 //
 // There are no background compactions: only Compact() runs the compaction filter. Unlike in
 // RocksDB, a snapshot still sees the records that the filter drops. DropFiles() takes data from

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "engine/memory/image.h"
-#include "engine/memory/sorted_map.h"
+#include "engine/sorted_map.h"
 #include "engine/testing/engines.h"
 #include "engine/testing/model.h"
 #include "env/posix/posix_files.h"
@@ -50,9 +50,9 @@ class FailingFiles final : public FileSystem {
 Contents Example() {
   Contents contents;
   contents.sequence = 7;
-  contents.of(ColumnFamily::kDefault) =
-      contents.of(ColumnFamily::kDefault).Put("a", "1").Put("b", "");
-  contents.of(ColumnFamily::kMeta) = contents.of(ColumnFamily::kMeta).Put("m", "xy");
+  contents.of(ColumnFamily::kDefault).Put("a", "1");
+  contents.of(ColumnFamily::kDefault).Put("b", "");
+  contents.of(ColumnFamily::kMeta).Put("m", "xy");
   return contents;
 }
 
@@ -103,11 +103,11 @@ TEST(SortedMap, ShapeDoesNotDependOnTheOrderOfInsertion) {
   SortedMap descending;
   constexpr int kKeys = 3000;
   for (int i = 0; i < kKeys; ++i) {
-    ascending = ascending.Put(std::to_string(i), "v");
-    descending = descending.Put(std::to_string(kKeys - 1 - i), "v");
+    ascending.Put(std::to_string(i), "v");
+    descending.Put(std::to_string(kKeys - 1 - i), "v");
   }
-  for (int i = 0; i < kKeys; i += 2) ascending = ascending.Delete(std::to_string(i));
-  for (int i = 0; i < kKeys; i += 2) descending = descending.Delete(std::to_string(i));
+  for (int i = 0; i < kKeys; i += 2) ascending.Delete(std::to_string(i));
+  for (int i = 0; i < kKeys; i += 2) descending.Delete(std::to_string(i));
   EXPECT_EQ(ascending.size(), kKeys / 2u);
   EXPECT_EQ(ascending.bytes(), descending.bytes());
   const SortedMap::Record* a = ascending.FirstAtLeast("");
@@ -120,8 +120,13 @@ TEST(SortedMap, ShapeDoesNotDependOnTheOrderOfInsertion) {
 }
 
 TEST(SortedMap, ModificationsDoNotAffectOldCopies) {
-  const SortedMap one = SortedMap().Put("a", "1").Put("b", "2");
-  const SortedMap two = one.Put("a", "3").Delete("b").Put("c", "4");
+  SortedMap one;
+  one.Put("a", "1");
+  one.Put("b", "2");
+  SortedMap two = one;
+  two.Put("a", "3");
+  two.Delete("b");
+  two.Put("c", "4");
   EXPECT_EQ(one.Find("a")->value, "1");
   EXPECT_EQ(one.Find("b")->value, "2");
   EXPECT_EQ(one.Find("c"), nullptr);

@@ -20,7 +20,7 @@ class MemorySstWriter final : public SstWriter {
     if (records_.size() > 0 && records_.Last()->key >= key) {
       return Status(Code::kInvalidArgument, "the keys of an SST must be strictly increasing");
     }
-    records_ = records_.Put(std::string(key), std::string(value));
+    records_.Put(std::string(key), std::string(value));
     return {};
   }
 

@@ -4,7 +4,7 @@
 
 #include "base/status.h"
 #include "engine/kv_engine.h"
-#include "engine/memory/sorted_map.h"
+#include "engine/sorted_map.h"
 #include "env/env.h"
 
 namespace rutile::engine {

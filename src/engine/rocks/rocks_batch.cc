@@ -4,7 +4,6 @@
 #include <rocksdb/write_batch.h>
 
 #include <algorithm>
-#include <span>
 #include <tuple>
 #include <vector>
 
@@ -22,8 +21,8 @@ bool IsPutWithin(const Change& change, const Change& range) {
 
 // Expands `range` into point deletions; rocks_range_tombstones.h explains why. `earlier` are the
 // changes that precede `range` in the same batch.
-Status ConvertRange(const RocksColumnFamily& family, std::span<const Change> earlier,
-                    const Change& range, rocksdb::WriteBatch* converted) {
+Status ConvertRange(const RocksColumnFamily& family, Changes earlier, const Change& range,
+                    rocksdb::WriteBatch* converted) {
   if (!range.value.empty() && range.value <= range.key) return {};
   const rocksdb::Slice upper(range.value);
   rocksdb::ReadOptions options;
@@ -36,9 +35,9 @@ Status ConvertRange(const RocksColumnFamily& family, std::span<const Change> ear
     status = converted->Delete(family.handle, iterator->key());
   }
   if (status.ok()) status = iterator->status();
-  for (const Change& change : earlier) {
-    if (status.ok() && IsPutWithin(change, range)) {
-      status = converted->Delete(family.handle, change.key);
+  for (const Change* change : earlier) {
+    if (status.ok() && IsPutWithin(*change, range)) {
+      status = converted->Delete(family.handle, change->key);
     }
   }
   return family.ToReadStatus(status);
@@ -47,10 +46,8 @@ Status ConvertRange(const RocksColumnFamily& family, std::span<const Change> ear
 // Returns the last change of each key, sorted by key. RocksDB inserts sorted keys faster, because
 // it searches from the previous position, and a value that is overwritten in the same batch is
 // never visible. `changes` must contain no range deletion, whose effect depends on the order.
-std::vector<const Change*> SortAndDeduplicate(std::span<const Change> changes) {
-  std::vector<const Change*> sorted;
-  sorted.reserve(changes.size());
-  for (const Change& change : changes) sorted.push_back(&change);
+std::vector<const Change*> SortAndDeduplicate(Changes changes) {
+  std::vector<const Change*> sorted(changes.begin(), changes.end());
   std::stable_sort(sorted.begin(), sorted.end(), [](const Change* a, const Change* b) {
     return std::tie(a->family, a->key) < std::tie(b->family, b->key);
   });
@@ -62,11 +59,10 @@ std::vector<const Change*> SortAndDeduplicate(std::span<const Change> changes) {
   return sorted;
 }
 
-Status ConvertInOrder(const WriteBatch& batch, const RocksColumnFamilies& families,
+Status ConvertInOrder(Changes changes, const RocksColumnFamilies& families,
                       rocksdb::WriteBatch* converted) {
-  const std::span<const Change> changes(batch.changes());
   for (std::size_t i = 0; i < changes.size(); ++i) {
-    const Change& change = changes[i];
+    const Change& change = *changes[i];
     const RocksColumnFamily family = families.Of(change.family);
     rocksdb::Status status;
     switch (change.kind) {
@@ -85,13 +81,12 @@ Status ConvertInOrder(const WriteBatch& batch, const RocksColumnFamilies& famili
 
 }  // namespace
 
-Status ConvertBatch(const WriteBatch& batch, const RocksColumnFamilies& families,
+Status ConvertBatch(Changes changes, const RocksColumnFamilies& families,
                     rocksdb::WriteBatch* converted) {
-  const bool has_range = std::any_of(
-      batch.changes().begin(), batch.changes().end(),
-      [](const Change& change) { return change.kind == WriteBatch::Kind::kDeleteRange; });
-  if (has_range) return ConvertInOrder(batch, families, converted);
-  for (const Change* change : SortAndDeduplicate(batch.changes())) {
+  const bool has_range = std::ranges::any_of(
+      changes, [](const Change* change) { return change->kind == WriteBatch::Kind::kDeleteRange; });
+  if (has_range) return ConvertInOrder(changes, families, converted);
+  for (const Change* change : SortAndDeduplicate(changes)) {
     const RocksColumnFamily family = families.Of(change->family);
     const rocksdb::Status status = change->kind == WriteBatch::Kind::kPut
                                        ? converted->Put(family.handle, change->key, change->value)

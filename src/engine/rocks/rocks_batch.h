@@ -1,7 +1,7 @@
 #pragma once
 
 #include "base/status.h"
-#include "engine/kv_engine.h"
+#include "engine/backing_engine.h"
 #include "engine/rocks/rocks_read.h"
 
 namespace rocksdb {
@@ -10,9 +10,9 @@ class WriteBatch;
 
 namespace rutile::engine {
 
-// Appends the changes of `batch` to `converted`, with the same overall effect. A DeleteRange is
+// Appends `changes` to `converted`, with the same overall effect. A DeleteRange is
 // expanded by reading the database, so no other thread may write to that range concurrently.
-Status ConvertBatch(const WriteBatch& batch, const RocksColumnFamilies& families,
+Status ConvertBatch(Changes changes, const RocksColumnFamilies& families,
                     rocksdb::WriteBatch* converted);
 
 }  // namespace rutile::engine

@@ -1,9 +1,12 @@
 #include "engine/rocks/rocks_engine.h"
 
 #include <fmt/core.h>
+#include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
+#include <rocksdb/table.h>
+#include <rocksdb/write_buffer_manager.h>
 
 #include <algorithm>
 #include <atomic>
@@ -14,6 +17,7 @@
 
 #include "base/check.h"
 #include "base/mutex.h"
+#include "engine/cache/caching_engine.h"
 #include "engine/lost_ranges.h"
 #include "engine/rocks/blob/rocks_blobs.h"
 #include "engine/rocks/damage/rocks_damage.h"
@@ -25,6 +29,7 @@
 #include "engine/rocks/rocks_boundaries.h"
 #include "engine/rocks/rocks_compaction_filter.h"
 #include "engine/rocks/rocks_compat.h"
+#include "engine/rocks/rocks_flush_trigger.h"
 #include "engine/rocks/rocks_listener.h"
 #include "engine/rocks/rocks_range_tombstones.h"
 #include "engine/rocks/rocks_read.h"
@@ -59,12 +64,17 @@ auto WithMetaRepair(const RocksColumnFamilies& families, ColumnFamily family, Re
 class RocksSnapshot final : public Snapshot {
  public:
   // `families` and `open`, the count of open snapshots, belong to the engine.
-  RocksSnapshot(const RocksColumnFamilies& families, std::atomic<std::uint64_t>& open, bool is_bulk)
-      : families_(families), open_(open), snapshot_(families.db.GetSnapshot()), is_bulk_(is_bulk) {
+  // With `bulk_view_of`, this is a bulk view and owns no snapshot.
+  RocksSnapshot(const RocksColumnFamilies& families, std::atomic<std::uint64_t>& open,
+                const rocksdb::Snapshot* bulk_view_of = nullptr)
+      : families_(families),
+        open_(open),
+        snapshot_(bulk_view_of != nullptr ? bulk_view_of : families.db.GetSnapshot()),
+        is_bulk_(bulk_view_of != nullptr) {
     open_.fetch_add(1, std::memory_order_relaxed);
   }
   ~RocksSnapshot() override {
-    families_.db.ReleaseSnapshot(snapshot_);
+    if (!is_bulk_) families_.db.ReleaseSnapshot(snapshot_);
     open_.fetch_sub(1, std::memory_order_relaxed);
   }
   RocksSnapshot(const RocksSnapshot&) = delete;
@@ -81,6 +91,10 @@ class RocksSnapshot final : public Snapshot {
 
   std::unique_ptr<Cursor> NewVersionCursor() const override {
     return NewRocksVersionCursor(Of(ColumnFamily::kWrite), snapshot_);
+  }
+
+  std::unique_ptr<const Snapshot> NewBulkView() const override {
+    return std::make_unique<RocksSnapshot>(families_, open_, snapshot_);
   }
 
  private:
@@ -101,7 +115,7 @@ using NamedValues = std::vector<std::pair<std::string, std::uint64_t>>;
 // Implements KvEngine on a RocksDB database. Its helpers track durability and errors (RocksHealth),
 // handle a full disk (RocksSpace) and find damaged SSTs (RocksScrubber). See KvEngine for the
 // threading rules.
-class RocksEngine final : public KvEngine {
+class RocksEngine final : public BackingEngine {
  public:
   // `env` wraps `base_env`, which must outlive the engine.
   RocksEngine(const RocksOptions& options, rocksdb::Env& base_env,
@@ -144,31 +158,40 @@ class RocksEngine final : public KvEngine {
   RocksEngine(const RocksEngine&) = delete;
   RocksEngine& operator=(const RocksEngine&) = delete;
 
-  Status Write(const WriteBatch& batch) override {
+  Status WriteChanges(Changes changes) override {
     RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
-    if (batch.empty()) return {};
+    if (changes.empty()) return {};
     // RocksDB adds a type, a column family id and two lengths to each change.
     constexpr std::size_t kRecordBytes = 12;
-    rocksdb::WriteBatch converted(batch.size_bytes() + kRecordBytes * (batch.changes().size() + 1));
+    std::size_t bytes = kRecordBytes;
+    for (const auto* change : changes)
+      bytes += kRecordBytes + change->key.size() + change->value.size();
+    rocksdb::WriteBatch converted(bytes);
     // An error here is a read error. Nothing has been written yet, so the engine stays usable.
-    RUTILE_RETURN_IF_ERROR(ConvertBatch(batch, families_, &converted));
+    RUTILE_RETURN_IF_ERROR(ConvertBatch(changes, families_, &converted));
     if (converted.Count() == 0) return {};
-    blobs_->BeforeWrite(batch);
+    blobs_->BeforeWrite(changes);
     DisablePerfCounters();
     rocksdb::WriteOptions options;
     options.disableWAL = true;
     // Without this, concurrent writers search the memtable from the top for each key of a batch.
     options.memtable_insert_hint_per_batch = true;
     Status status = FromRocks(db_->Write(options, &converted), families_.directory);
+    helpers_.flush_trigger->OnWritten(converted);
     return status.ok() ? status : helpers_.health->Fail(std::move(status));
   }
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
-    return std::make_unique<RocksSnapshot>(families_, open_snapshots_, /*is_bulk=*/false);
+    return std::make_unique<RocksSnapshot>(families_, open_snapshots_);
   }
 
-  std::unique_ptr<const Snapshot> GetBulkSnapshot() const override {
-    return std::make_unique<RocksSnapshot>(families_, open_snapshots_, /*is_bulk=*/true);
+  bool NeedsFlush() override { return helpers_.flush_trigger->IsDue(families_); }
+
+  std::size_t ChargeBlockCache(std::size_t bytes) override {
+    const std::size_t before = cache_charge_.memory_usage();
+    bytes >= before ? cache_charge_.ReserveMem(bytes - before)
+                    : cache_charge_.FreeMem(before - bytes);
+    return block_cache_ != nullptr ? block_cache_->GetCapacity() : 0;
   }
 
   Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
@@ -197,13 +220,14 @@ class RocksEngine final : public KvEngine {
   }
 
   void StartFlush() override {
-    // While a flush is in progress, another one would only stall writes.
+    // While a flush is in progress, another one would only stall writes, unless it is due.
     std::uint64_t immutable_memtables = 0;
     for (rocksdb::ColumnFamilyHandle* handle : families_.handles) {
       immutable_memtables +=
           GetIntPropertyOrZero(handle, rocksdb::DB::Properties::kNumImmutableMemTable);
     }
-    if (immutable_memtables > 0 || DurableSequence() >= WrittenSequence()) return;
+    if (immutable_memtables > 0 && !helpers_.flush_trigger->AreMemtablesFull(families_)) return;
+    if (DurableSequence() >= WrittenSequence()) return;
     rocksdb::FlushOptions options;
     options.wait = false;
     options.allow_write_stall = true;
@@ -313,7 +337,6 @@ class RocksEngine final : public KvEngine {
   NamedValues Statistics() const override {
     using P = rocksdb::DB::Properties;
     NamedValues statistics = {
-        {"written_sequence", WrittenSequence()},
         {"durable_sequence", DurableSequence()},
         {"open_snapshots", open_snapshots_.load(std::memory_order_relaxed)},
         {"scrub_passes", scrub_.passes()},
@@ -403,6 +426,11 @@ class RocksEngine final : public KvEngine {
   std::optional<RocksBlobs> blobs_;
   std::optional<RangeTombstoneRemover> range_tombstone_remover_;
 
+  const std::shared_ptr<rocksdb::Cache> block_cache_ =
+      db_->GetOptions().table_factory->GetOptions<rocksdb::BlockBasedTableOptions>()->block_cache;
+  // This is RocksDB's public way to reserve memory in a cache. It manages no write buffers.
+  rocksdb::WriteBufferManager cache_charge_{0, block_cache_};
+
   Mutex flush_mutex_;  // Only callers of Flush() wait for it.
 
   // This count is used only for checks and statistics, so relaxed ordering is enough.
@@ -429,7 +457,8 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
       .filter = std::make_shared<RocksFilterSlot>(),
       .boundaries = std::make_shared<RocksBoundaries>(),
       .meta_copies = std::make_shared<RocksMetaCopies>(options.directory, base_env, options.logger),
-      .dropper = std::make_shared<RocksSstDropper>(&settings)};
+      .dropper = std::make_shared<RocksSstDropper>(&settings),
+      .flush_trigger = std::make_shared<RocksFlushTrigger>(&settings)};
   std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(NewSpaceFileSystem(
       NewBlobFileSystem(NewMeteredFileSystem(base_env.GetFileSystem())), helpers.space));
   settings.env = env.get();
@@ -464,8 +493,8 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
   RUTILE_CHECK(opened.size() == handles.size());
   std::copy(opened.begin(), opened.end(), handles.begin());
   helpers.space->EnableWaiting();
-  return TrackLostRanges(std::make_unique<RocksEngine>(options, base_env, std::move(env),
-                                                       std::move(db), handles, helpers));
+  return TrackLostRanges(WithCaches(std::make_unique<RocksEngine>(
+      options, base_env, std::move(env), std::move(db), handles, helpers)));
 }
 
 }  // namespace rutile::engine

@@ -389,7 +389,9 @@ TEST(RocksRead, AnIteratorSkipsAtMostMaxSkippedTombstones) {
     forward ? limited->Next() : limited->Prev();
     EXPECT_FALSE(limited->Valid());
     EXPECT_EQ(limited->status().code(), Code::kDeadlineExceeded);
-
+  }
+  // These come last, because the engine then remembers the gap.
+  for (const bool forward : {true, false}) {
     const auto unlimited = snapshot->NewIterator(ColumnFamily::kDefault, {});
     forward ? unlimited->Seek("") : unlimited->SeekBefore("");
     forward ? unlimited->Next() : unlimited->Prev();

@@ -90,6 +90,12 @@ class RocksListener final : public rocksdb::EventListener {
         FromRocks(*error, directory_).WithContext("background flush or compaction")));
   }
 
+  // A recovery would flush, which a BackingEngine must not do on its own.
+  void OnErrorRecoveryBegin(BackgroundErrorReason /*reason*/, rocksdb::Status /*error*/,
+                            bool* auto_recovery) override {
+    *auto_recovery = false;
+  }
+
  private:
   const RocksHelpers helpers_;
   rocksdb::FileSystem& files_;

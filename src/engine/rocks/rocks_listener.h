@@ -12,6 +12,7 @@ namespace rutile::engine {
 
 class RocksBoundaries;
 class RocksFilterSlot;
+class RocksFlushTrigger;
 class RocksHealth;
 class RocksMetaCopies;
 class RocksSpace;
@@ -27,6 +28,7 @@ struct RocksHelpers {
   std::shared_ptr<RocksBoundaries> boundaries;
   std::shared_ptr<const RocksMetaCopies> meta_copies;
   std::shared_ptr<RocksSstDropper> dropper;
+  std::shared_ptr<RocksFlushTrigger> flush_trigger;
 };
 
 // Returns the listener that reports RocksDB's flushes, compactions and background errors to the

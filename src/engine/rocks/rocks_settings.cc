@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "codec/integers.h"
-#include "codec/keys.h"
 #include "engine/rocks/blob/rocks_blobs.h"
 #include "engine/rocks/rocks_log.h"
 
@@ -74,24 +73,6 @@ class MaxTimestampCollector final : public rocksdb::TablePropertiesCollector {
 
  private:
   std::uint64_t max_ts_ = 0;
-};
-
-// Gives the applied position of each region a memtable insert hint of its own. Every write stores a
-// new version of that key directly before the previous one, so the hint saves the skip list search.
-//
-// RocksDB 7.8 would use the same hint for a range tombstone that begins at such a key, although
-// those are in another skip list. Rutile writes none; see rocks_range_tombstones.h.
-class AppliedKeyExtractor final : public rocksdb::SliceTransform {
- public:
-  const char* Name() const override { return "rutile.AppliedKey"; }
-  rocksdb::Slice Transform(const rocksdb::Slice& key) const override { return key; }
-  bool InDomain(const rocksdb::Slice& key) const override {
-    return key.size() == sample_.size() && key[0] == sample_.front() &&
-           key[key.size() - 1] == sample_.back();
-  }
-
- private:
-  const std::string sample_ = codec::AppliedKey(RegionId(1));
 };
 
 void ConfigureDurability(rocksdb::Options* out) {
@@ -166,6 +147,9 @@ void ConfigureRocks(const RocksOptions& options, rocksdb::Options* out) {
   out->write_buffer_size = options.write_buffer_bytes;
   out->db_write_buffer_size = 3 * options.write_buffer_bytes;
   out->max_write_buffer_number = 4;
+  // Most keys that are read were not written recently, and searching the memtable for one takes as
+  // long as finding it in a cached block. A memtable Bloom filter avoids that search.
+  out->memtable_prefix_bloom_size_ratio = 0.01;
   out->max_background_jobs = options.background_jobs;
   out->max_open_files = options.max_open_files;
   // Sync SSTs incrementally as they grow, and write no faster than the disk accepts. Otherwise the
@@ -191,15 +175,9 @@ void ConfigureColumnFamily(ColumnFamily family, rocksdb::ColumnFamilyOptions* ou
     out->table_properties_collector_factories.push_back(
         rocksdb::NewCompactOnDeletionCollectorFactory(kDeletionsInARow, kDeletionsInARow - 2));
   }
-  if (family == ColumnFamily::kMeta) {
-    out->memtable_insert_with_hint_prefix_extractor = std::make_shared<AppliedKeyExtractor>();
-  } else {
-    // Most keys that are read were not written recently, and searching the memtable for one takes
-    // as long as finding it in a cached block. A memtable Bloom filter avoids that search. That of
-    // kWrite holds prefixes.
-    out->memtable_whole_key_filtering = family != ColumnFamily::kWrite;
-    out->memtable_prefix_bloom_size_ratio = 0.01;
-  }
+  // The memtable Bloom filter of kWrite holds prefixes, and kMeta has none.
+  out->memtable_whole_key_filtering =
+      family == ColumnFamily::kDefault || family == ColumnFamily::kLock;
   // Almost every lock is deleted soon, and scans must skip the tombstones until they are compacted.
   if (family == ColumnFamily::kLock) out->level0_file_num_compaction_trigger = 1;
   auto table = *out->table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();

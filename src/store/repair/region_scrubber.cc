@@ -53,7 +53,8 @@ void RegionScrubber::Step() {
 Result<bool> RegionScrubber::ReadSome(DataRange& range) const {
   const std::unique_ptr<const engine::Snapshot> snapshot = deps_.engine.GetSnapshot();
   const std::unique_ptr<engine::Iterator> iterator = snapshot->NewIterator(
-      range.family, {.lower = range.begin, .upper = range.end, .is_bulk = true});
+      range.family,
+      {.lower = range.begin, .upper = range.end, .is_bulk = true, .verifies_ssts = true});
   std::size_t bytes = 0;
   for (iterator->Seek(range.begin); iterator->Valid(); iterator->Next()) {
     if (bytes >= kRegionScrubStepBytes) {

@@ -22,9 +22,9 @@ constexpr int kMaxBlobGcPause = 60;
 // A compaction is requested if it may free this many times the bytes that it rewrites.
 constexpr std::uint64_t kMinBlobGain = 16;
 
-bool PutsBlob(const WriteBatch::Change& change) {
-  return change.kind == WriteBatch::Kind::kPut && change.family == ColumnFamily::kDefault &&
-         change.value.size() >= kMinBlobBytes;
+bool PutsBlob(const WriteBatch::Change* change) {
+  return change->kind == WriteBatch::Kind::kPut && change->family == ColumnFamily::kDefault &&
+         change->value.size() >= kMinBlobBytes;
 }
 
 // Returns the size of the SSTs that overlap `sst`, including itself.
@@ -89,9 +89,9 @@ RocksBlobs::~RocksBlobs() {
   if (thread_.joinable()) thread_.join();
 }
 
-void RocksBlobs::BeforeWrite(const WriteBatch& batch) {
-  if (batch.size_bytes() < kMinBlobBytes || is_enabled_ || !is_allowed_) return;
-  if (std::ranges::none_of(batch.changes(), PutsBlob) || is_enabled_.exchange(true)) return;
+void RocksBlobs::BeforeWrite(Changes changes) {
+  if (is_enabled_ || !is_allowed_) return;
+  if (std::ranges::none_of(changes, PutsBlob) || is_enabled_.exchange(true)) return;
   // An option takes effect even if RocksDB cannot save its OPTIONS file.
   family_.db.SetOptions(family_.handle, {{"enable_blob_files", "true"}}).PermitUncheckedError();
   StartThread();

@@ -8,6 +8,7 @@
 #include <mutex>
 #include <thread>
 
+#include "engine/backing_engine.h"
 #include "engine/rocks/blob/blob_catalog.h"
 #include "engine/rocks/rocks_engine.h"
 
@@ -38,8 +39,8 @@ class RocksBlobs {
 
   // See KvEngine::AllowBlobFiles().
   void Allow() { is_allowed_ = true; }
-  // Must be called before `batch` is written. It blocks for the first large value.
-  void BeforeWrite(const WriteBatch& batch);
+  // Must be called before `changes` are written. It blocks for the first large value.
+  void BeforeWrite(Changes changes);
 
  private:
   void StartThread();
