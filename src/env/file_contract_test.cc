@@ -195,7 +195,8 @@ TEST_P(FileContract, FreeBytesIsPositive) {
 
 TEST_P(FileContract, ReserveChangesNeitherSizeNorContents) {
   const std::unique_ptr<File> file = CreateFile("f", "abc");
-  EXPECT_TRUE(file->Reserve(10'000).ok());
+  const Status reserved = file->Reserve(10'000);
+  EXPECT_TRUE(reserved.ok() || reserved.code() == Code::kUnimplemented);
   EXPECT_EQ(file->Size().value(), 3u);
   EXPECT_TRUE(file->WriteAt(5, "f").ok());
   EXPECT_EQ(files_.ReadAll("f").value(), std::string("abc\0\0f", 6));

@@ -97,7 +97,9 @@ class PosixFile final : public File {
 
   Status Reserve(std::uint64_t size) override {
     while (::fallocate(descriptor_.get(), FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(size)) != 0) {
-      if (errno == EOPNOTSUPP || errno == ENOSYS) return {};
+      if (errno == EOPNOTSUPP || errno == ENOSYS) {
+        return Status(Code::kUnimplemented, "the file system cannot preallocate " + path_);
+      }
       if (errno != EINTR) return FileError("allocate", path_, errno);
     }
     return {};

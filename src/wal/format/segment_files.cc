@@ -22,6 +22,9 @@ constexpr std::uint64_t kMinSegmentBytes = std::uint64_t{4} << 20;
 constexpr std::uint64_t kBulkBytes = std::uint64_t{64} << 10;
 constexpr std::uint64_t kAveragedBatches = 16;
 
+// Without preallocation, a file that is not filled would be sparse and could run out of space.
+bool SupportsReserving(File& file) { return file.Reserve(1).code() != Code::kUnimplemented; }
+
 }  // namespace
 
 Status SegmentFiles::Adopt(const std::string& name) {
@@ -94,6 +97,7 @@ Status SegmentFiles::StartFilling(std::uint64_t bytes, std::uint64_t free_bytes)
   filling_ = PendingSpare{.name = name, .file = std::move(file), .bytes = bytes};
   // Reserving the space detects an exceeded quota now, before megabytes are written in vain.
   Status status = filling_->file->Reserve(bytes);
+  if (status.code() == Code::kUnimplemented) status = Status();
   if (status.ok() && copies_on_write_) {
     status = filling_->file->Truncate(bytes);
     filling_->filled = bytes;
@@ -144,7 +148,7 @@ Status SegmentFiles::Prefill(std::uint64_t bytes) {
     const std::uint64_t bytes_needed = options_.segment_bytes * (copies_on_write_ ? 2 : 1);
     RUTILE_RETURN_IF_ERROR(StartFilling(options_.segment_bytes, bytes_needed));
   }
-  return skips_filling() ? Status() : Fill(bytes);
+  return skips_filling() && SupportsReserving(*filling_->file) ? Status() : Fill(bytes);
 }
 
 void SegmentFiles::Observe(const std::vector<RegionWrite>& batch) {
@@ -205,7 +209,7 @@ Status SegmentFiles::Prepare(std::uint64_t bytes) {
   // A node on a full disk starts by removing a spare, and its engine takes a little of that space.
   const std::uint64_t needed = std::max(bytes, options_.segment_bytes / 16 * 15);
   if (!filling_) RUTILE_RETURN_IF_ERROR(StartFilling(bytes, needed));
-  if (skips_filling()) return FinishUnfilled();
+  if (skips_filling() && SupportsReserving(*filling_->file)) return FinishUnfilled();
   if (const std::uint64_t end = std::max(bytes, filling_->filled); end < filling_->bytes) {
     // Release the space that was reserved for the rest of the file.
     RUTILE_RETURN_IF_ERROR(filling_->file->Truncate(filling_->filled));
