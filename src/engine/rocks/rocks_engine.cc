@@ -300,11 +300,12 @@ class RocksEngine final : public BackingEngine {
 
   Status DropFiles(ColumnFamily family, const std::string& begin, const std::string& end) override {
     RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
-    // RocksDB frees a blob only when a compaction drops its reference.
-    if (family == ColumnFamily::kDefault && blob_catalog_.Current()->HasSstWithin(begin, end)) {
-      return {};
+    if (family != ColumnFamily::kDefault) return DropSstsInRange(Of(family), begin, end);
+    // RocksDB frees a blob only when a compaction drops its reference, so such SSTs must stay.
+    for (const Bounds& range : blob_catalog_.Current()->SplitAtSsts(begin, end)) {
+      RUTILE_RETURN_IF_ERROR(DropSstsInRange(Of(family), range.lower, range.upper));
     }
-    return DropSstsInRange(Of(family), begin, end);
+    return {};
   }
 
   bool HasSnapshotBefore(std::uint64_t sequence) const override {

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 #include <utility>
 
 #include "codec/integers.h"
@@ -17,6 +18,8 @@ namespace rutile::engine {
 namespace {
 
 constexpr char kBlobsProperty[] = "rutile.blobs";
+// While the files stay the same, only one in this many calls tries an unreadable SST again.
+constexpr std::uint64_t kCallsPerCatalogRetry = 64;
 
 std::string EncodeBlobReferences(const BlobReferences& references) {
   std::string encoded;
@@ -133,28 +136,33 @@ std::uint64_t BlobLayout::BytesIn(std::string_view begin, std::string_view end) 
   return bytes;
 }
 
-bool BlobLayout::HasSstWithin(std::string_view begin, std::string_view end) const {
-  return std::ranges::any_of(ssts, [&](const auto& one) {
-    return begin <= one.second.first && (end.empty() || one.second.last < end);
-  });
+std::vector<Bounds> BlobLayout::SplitAtSsts(std::string begin, const std::string& end) const {
+  const auto is_before_end = [&](const std::string& key) { return end.empty() || key < end; };
+  std::set<std::string> cuts;
+  for (const auto& [number, sst] : ssts) {
+    if (begin <= sst.first && is_before_end(sst.last)) cuts.insert(sst.last);
+  }
+  std::vector<Bounds> ranges;
+  for (const std::string& cut : cuts) {
+    if (begin < cut) ranges.push_back({.lower = begin, .upper = cut});
+    begin = cut + '\0';
+  }
+  if (is_before_end(begin)) ranges.push_back({.lower = begin, .upper = end});
+  return ranges;
 }
 
 std::shared_ptr<const BlobLayout> BlobCatalog::Current() const {
-  std::shared_ptr<const BlobLayout> layout;
-  {
-    MutexLock lock(mutex_);
-    layout = layout_;
-  }
-  const auto is_current = [&] {
-    return layout->version == Property(rocksdb::DB::Properties::kCurrentSuperVersionNumber);
+  const auto is_stale = [this](const BlobLayout& layout) {
+    return layout.version != Property(rocksdb::DB::Properties::kCurrentSuperVersionNumber);
   };
-  if (layout->is_complete && is_current()) return layout;
-  layout = std::make_shared<BlobLayout>(Load(*layout));
+  MutexLock lock(mutex_);  // One load serves all callers that wait for it.
+  const bool retries = !layout_->is_complete && ++incomplete_calls_ % kCallsPerCatalogRetry == 0;
+  if (retries || is_stale(*layout_)) layout_ = std::make_shared<BlobLayout>(Load(*layout_));
   // A compaction may have deleted an SST before it was read.
-  if (!layout->is_complete && !is_current()) layout = std::make_shared<BlobLayout>(Load(*layout));
-  MutexLock lock(mutex_);
-  layout_ = layout;
-  return layout;
+  if (!layout_->is_complete && is_stale(*layout_)) {
+    layout_ = std::make_shared<BlobLayout>(Load(*layout_));
+  }
+  return layout_;
 }
 
 std::uint64_t BlobCatalog::Property(const std::string& name) const {

@@ -51,8 +51,9 @@ struct BlobLayout {
 
   // Estimates the size of the blob records with keys in [begin, end).
   std::uint64_t BytesIn(std::string_view begin, std::string_view end) const;
-  // Returns whether one of `ssts` lies entirely within [begin, end). An empty `end` is no limit.
-  bool HasSstWithin(std::string_view begin, std::string_view end) const;
+  // Splits [begin, end) into ranges that contain none of `ssts` entirely, by leaving out their last
+  // keys. An empty `end` is no limit.
+  std::vector<Bounds> SplitAtSsts(std::string begin, const std::string& end) const;
 
   // The keys are file numbers, so the oldest file comes first.
   std::map<std::uint64_t, BlobFile> files = {};
@@ -78,6 +79,7 @@ class BlobCatalog {
   mutable Mutex mutex_;
   mutable std::shared_ptr<const BlobLayout> layout_ GUARDED_BY(mutex_) =
       std::make_shared<BlobLayout>();
+  mutable std::uint64_t incomplete_calls_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace rutile::engine

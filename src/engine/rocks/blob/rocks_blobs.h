@@ -19,7 +19,8 @@ inline constexpr std::size_t kMinBlobBytes = std::size_t{256} << 10;
 
 // Returns the number of the newest blob file that the next GC step should empty, together with all
 // older ones, or 0 if no step is due. `file_bytes` is the usual size of a blob file.
-std::uint64_t PickBlobGcCutoff(const BlobLayout& layout, std::uint64_t file_bytes);
+std::uint64_t PickBlobGcCutoff(const BlobLayout& layout, std::uint64_t file_bytes,
+                               bool is_oldest_expired);
 
 // Turns blob files on when the first large value is written, and collects their garbage.
 //
@@ -45,13 +46,17 @@ class RocksBlobs {
  private:
   void StartThread();
   void Run();
-  // Requests compactions for the SSTs that may overwrite or delete many blobs. RocksDB counts only
-  // the size of SSTs, so it would leave them in the upper levels.
-  void ExposeGarbage(const BlobLayout& layout);
+  // Compacts the SSTs that may overwrite or delete many blobs. RocksDB counts only the size of
+  // SSTs, so it would leave them in the upper levels. Returns false if a compaction fails.
+  bool ExposeGarbage(const BlobLayout& layout);
+  // Returns whether the oldest file has reached the age at which RocksDB rewrites an SST. Rewriting
+  // it too takes old data keys out of use.
+  bool IsOldestExpired(const BlobLayout& layout) const;
   // Moves the live values out of the blob files up to `cutoff`. Returns whether all have moved.
   bool Relocate(const BlobLayout& layout, std::uint64_t cutoff);
-  bool RelocateFrom(const BlobLayout::Sst& sst, std::uint64_t cutoff);
-  void SuggestCompaction(const std::string& first, const std::string& last);
+  // Compacts an SST into `level`, or into the first level in use after level 0 if that is deeper.
+  // Returns true also if the SST is gone.
+  bool CompactInto(const std::string& path, int level);
   // Sleeps for `time`. Returns false if the thread should stop.
   bool WaitUnlessStopped(std::chrono::nanoseconds time);
 

@@ -55,7 +55,8 @@ class Blobs : public ::testing::TestWithParam<bool> {
     batch.DeleteRange(kFamily, begin, end);
     ASSERT_TRUE(engine_->DeleteRanges(batch).ok() && engine_->Flush().ok());
   }
-  void Compact() { ASSERT_TRUE(engine_->Compact(kFamily, {}).ok()); }
+  // Until an SST is compacted, RocksDB may rewrite it at any time to clear its sequence numbers.
+  void Compact(const Bounds& bounds = {}) { ASSERT_TRUE(engine_->Compact(kFamily, bounds).ok()); }
 
   // Returns the keys that have their correct values, followed by "!" after an error.
   std::string Scan() const {
@@ -103,6 +104,7 @@ class Blobs : public ::testing::TestWithParam<bool> {
 TEST_P(Blobs, AreWrittenOnlyWhenAllowed) {
   Reopen();
   Put("a");
+  Compact();
   EXPECT_TRUE(Files().empty());
   engine_->AllowBlobFiles();
   Put("b");
@@ -148,6 +150,66 @@ TEST_P(Blobs, OverwritesAndDeletionsFreeTheirSpace) {
   AwaitFiles(0);
 }
 
+TEST_P(Blobs, ADeletionWithinLevelZeroFreesTheirSpace) {
+  Put("ab");
+  DeleteRange("a", "c");
+  AwaitFiles(0);
+}
+
+TEST_P(Blobs, DoNotKeepOtherSstsFromBeingDropped) {
+  for (const std::string key : {"a", "m", "z"}) {
+    WriteBatch batch;
+    batch.Put(kFamily, key, key == "m" ? noise_ + key : key);
+    ASSERT_TRUE(engine_->Write(batch).ok() && engine_->Flush().ok());
+    Compact({.lower = key});
+  }
+  ASSERT_TRUE(engine_->DropFiles(kFamily, "", "").ok());
+  EXPECT_FALSE(engine_->Get(kFamily, "a").value());
+  EXPECT_FALSE(engine_->Get(kFamily, "z").value());
+  EXPECT_EQ(Scan(), "m");
+}
+
+TEST_P(Blobs, AnOldFileIsRewrittenWithTheNewestKey) {
+  Put("a");
+  const std::string old = *Files().begin();
+  if (GetParam()) {
+    posix::PosixFileSystem files(directory_.path());
+    ASSERT_TRUE(keyring_->Rotate(files, {std::string(32, 'n'), std::string(32, 'k')}).value());
+  }
+  Reopen();
+  std::filesystem::last_write_time(old,
+                                   std::filesystem::last_write_time(old) - std::chrono::days(31));
+  while (std::filesystem::exists(old)) std::this_thread::yield();
+  Reopen();
+  EXPECT_EQ(Scan(), "a");
+  std::string header(crypto::Keyring::kHeaderBytes, '\0');
+  std::ifstream(*Files().begin(), std::ios::binary).read(header.data(), std::ssize(header));
+  EXPECT_TRUE(!GetParam() || keyring_->IsCurrent(header));
+}
+
+TEST_P(Blobs, TravelInARaftSnapshotThatReplacesOthers) {
+  Put("ab");
+  const SstFile sst{.family = kFamily, .path = directory_.path() + "/snapshot"};
+  {
+    const auto writer = engine_->NewSstWriter(sst).value();
+    const auto snapshot = engine_->GetBulkSnapshot();
+    const auto iterator = snapshot->NewIterator(kFamily, {});
+    for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
+      ASSERT_TRUE(writer->Put(iterator->key(), iterator->value()).ok());
+    }
+    ASSERT_TRUE(writer->Finish().ok());
+  }
+  WriteBatch batch;
+  batch.Put(kFamily, "a", noise_);
+  ASSERT_TRUE(engine_->Write(batch).ok() && engine_->Flush().ok());
+  ASSERT_TRUE(engine_->Ingest({sst}).ok());
+  EXPECT_EQ(Scan(), "ab");
+  Compact();
+  AwaitFiles(1);
+  Reopen();
+  EXPECT_EQ(Scan(), "ab");
+}
+
 TEST_P(Blobs, LiveValuesMoveOutOfFilesThatAreMostlyGarbage) {
   Put("aceg");
   Put("bdfh");
@@ -160,6 +222,7 @@ TEST_P(Blobs, LiveValuesMoveOutOfFilesThatAreMostlyGarbage) {
 
 TEST_P(Blobs, DamageIsFoundInEachPartOfAFile) {
   Put("a");
+  Compact();
   const std::string path = *Files().begin();
   const std::streamoff start = GetParam() ? crypto::Keyring::kHeaderBytes : 0;
   for (const std::streamoff at : {start + 13, start + 40, start + 999, std::streamoff{-9}}) {
@@ -174,14 +237,16 @@ TEST_P(Blobs, ADamagedAndAMissingFileAreRepairedLikeSsts) {
   Put("ab");
   Compact();
   Put("mn");
-  Put("yz");
+  Compact({.lower = "m"});
+  Put("pq");
+  Compact({.lower = "p"});
   Flip(*Files().begin(), -999);
   std::filesystem::remove(*Files().rbegin());
   Reopen();
   EXPECT_EQ(engine_->Get(kFamily, "b").status().code(), Code::kCorruption);
   EXPECT_TRUE(LastAccessedBlobFile().ends_with(
       std::filesystem::path(*Files().begin()).filename().string()));
-  EXPECT_EQ(engine_->Get(kFamily, "y").status().code(), Code::kCorruption);
+  EXPECT_EQ(engine_->Get(kFamily, "p").status().code(), Code::kCorruption);
   const std::vector<Damage> found = engine_->FindDamage();
   ASSERT_EQ(found.size(), 2u);
   for (const Damage& sst : found) {
@@ -212,7 +277,7 @@ TEST(BlobGc, CopiesValuesOnlyToFreeEnoughGarbage) {
     for (const std::uint64_t live : live_percentages) {
       layout.files[++number] = {.record_bytes = 100, .live_bytes = live};
     }
-    return PickBlobGcCutoff(layout, 100);
+    return PickBlobGcCutoff(layout, 100, /*is_oldest_expired=*/false);
   };
   EXPECT_EQ(cutoff({60, 60, 60, 60}), 0u);
   EXPECT_EQ(cutoff({10}), 0u);
