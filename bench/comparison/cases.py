@@ -20,7 +20,7 @@ class Case:
     name: str
     title: str
     data: DataSet
-    operation: str  # It is an operation of kvload, a test of sysbench (oltp_*), or a query.
+    operation: str  # It is an operation of kvload, a test of sysbench (oltp_*), 'tpcc', or a query.
     concurrency: int
     is_short: bool = False  # The case is part of a short run.
     churns: bool = False  # bench/applications ages the data set with this case.
@@ -54,6 +54,7 @@ CASES = [
 
 HOT_ROW, LARGE = DataSet('txn', 1, 'hot row', 1000), DataSet('raw', 1, 'large values', 1 << 20)
 LARGE_PUT = Case('large-put', 'Raw put of 1 MiB', LARGE, 'put', 1, churns=True)
+TPCC = Case('tpcc', 'TPC-C-like mix', DataSet('sql', 1, 'tpcc'), 'tpcc', 8, churns=True)
 KINDS = {'raw': 'raw', 'txn': 'transactional'}
 # Within a data set, the cases that write least come first, so that fresh data stays fresh for longer.
 APPLICATIONS = [
@@ -65,6 +66,7 @@ APPLICATIONS = [
            churns=mix == 'a') for kind, title in KINDS.items() for mix in 'cedbfa'),
     Case('large-get', 'Raw get of 1 MiB', LARGE, 'get', 4),
     LARGE_PUT,
+    TPCC,
 ]
 
 

@@ -2,6 +2,9 @@
 from __future__ import annotations
 
 import contextlib
+import importlib.util
+import os
+import shutil
 import typing
 
 from . import cases, kv, rounds, systems
@@ -15,6 +18,12 @@ class Client(typing.Protocol):
     def answer(self, case: cases.Case) -> object: ...
     def warm_up(self, case: cases.Case) -> None: ...
     def run(self, case: cases.Case, seconds: float) -> rounds.Block: ...
+
+
+def missing_sql_tools() -> list[str]:
+    tools = {'an executable tidb-server in TIDB_SERVER': shutil.which(os.environ.get('TIDB_SERVER', '')),
+             'sysbench': shutil.which('sysbench'), 'python3-pymysql': importlib.util.find_spec('pymysql')}
+    return [name for name, found in tools.items() if not found]
 
 
 def start_client(stack: contextlib.ExitStack, system: systems.System, group: list[cases.Case], kvload: str,

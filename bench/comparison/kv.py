@@ -74,6 +74,9 @@ class KvClient:
     def warm_cache(self) -> None:
         self._call('warm')
 
+    def check(self) -> None:
+        """Does nothing, because kvload checks what it reads."""
+
     def answer(self, case: Case) -> object:
         """Returns nothing to compare, because kvload checks what it reads."""
         return None

@@ -50,18 +50,23 @@ def _load_sales(sql: tidb.Session, rows: int) -> None:
             f'FROM (SELECT n + {first} AS i FROM numbers) AS t WHERE i < {rows}')
 
 
+def start_tidb(stack: contextlib.ExitStack, system: System) -> tidb.Server:
+    config = CONFIG
+    if system.initial_sql:
+        (system.directory / 'initial.sql').write_text(system.initial_sql)
+        config = f'initialize-sql-file = "{system.directory}/initial.sql"\n{config}'
+    server = tidb.Server(str(system.directory / 'tidb'), system.endpoints, config)
+    stack.callback(server.kill)
+    return server
+
+
 class SqlClient:
     """A TiDB server that runs on one system until `stack` is closed. It loads only the tables that `cases` use."""
 
     def __init__(self, stack: contextlib.ExitStack, system: System, cases: list[Case], sysbench_rows: int,
                  sales_rows: int) -> None:
         self._cases, self._sysbench_rows, self._sales_rows = cases, sysbench_rows, sales_rows
-        config = CONFIG
-        if system.initial_sql:
-            (system.directory / 'initial.sql').write_text(system.initial_sql)
-            config = f'initialize-sql-file = "{system.directory}/initial.sql"\n{config}'
-        self._server = tidb.Server(str(system.directory / 'tidb'), system.endpoints, config)
-        stack.callback(self._server.kill)
+        self._server = start_tidb(stack, system)
         self.pid = self._server.process.pid
 
     def load(self) -> None:

@@ -27,11 +27,19 @@ def parse(report: str) -> Block:
                  'a deadlock or a write conflict, which sysbench has retried' if retries else '')
 
 
-def run(test: str, port: int, rows: int, threads: int, seconds: float) -> Block:
+def _call(test: str, port: int, rows: int, *arguments: str, timeout: float | None = None) -> str:
     ran = subprocess.run(
         ['sysbench', test, '--db-driver=mysql', '--mysql-host=127.0.0.1', f'--mysql-port={port}', '--mysql-user=root',
-         '--mysql-db=test', f'--table-size={rows}', f'--threads={threads}', f'--time={max(1, round(seconds))}',
-         '--rand-type=uniform', '--histogram=on', 'run'], text=True, capture_output=True, timeout=seconds + 120)
+         '--mysql-db=test', f'--table-size={rows}', *arguments], text=True, capture_output=True, timeout=timeout)
     if ran.returncode != 0:
-        raise Failure(f'sysbench {test}: {(ran.stdout + ran.stderr)[-1000:]}')
-    return parse(ran.stdout)
+        raise Failure(f'sysbench {test} has exited with code {ran.returncode}: {(ran.stdout + ran.stderr)[-1000:]}')
+    return ran.stdout
+
+
+def prepare(test: str, port: int, rows: int) -> None:
+    _call(test, port, rows, 'prepare')
+
+
+def run(test: str, port: int, rows: int, threads: int, seconds: float) -> Block:
+    return parse(_call(test, port, rows, f'--threads={threads}', f'--time={max(1, round(seconds))}',
+                       '--rand-type=uniform', '--histogram=on', 'run', timeout=seconds + 120))
