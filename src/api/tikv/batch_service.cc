@@ -83,18 +83,23 @@ void MoveBytesField(int number, std::string* contents, transport::ByteChain* out
   transport::ByteChain(std::exchange(*contents, {})).MoveTo(out);
 }
 
-// Moves a large value or coprocessor result out of `response`, because serializing would copy it.
-template <class Response>
-void MoveLargeField([[maybe_unused]] Response& response,
-                    [[maybe_unused]] transport::ByteChain* out) {
-  if constexpr (std::is_same_v<Response, coprocessor::Response>) {
-    if (response.data().size() < transport::ByteChain::kMinSharedBytes) return;
-    MoveBytesField(Response::kDataFieldNumber, response.mutable_data(), out);
-  } else if constexpr (std::is_same_v<Response, kvrpcpb::GetResponse> ||
-                       std::is_same_v<Response, kvrpcpb::RawGetResponse>) {
-    if (response.value().size() < transport::ByteChain::kMinSharedBytes) return;
-    MoveBytesField(Response::kValueFieldNumber, response.mutable_value(), out);
-  }
+// These move a large value or coprocessor result out of `response`, because serializing would copy
+// it.
+void MoveLargeField(const transport::Message& /*response*/, transport::ByteChain* /*out*/) {}
+
+void MoveLargeField(coprocessor::Response& response, transport::ByteChain* out) {
+  if (response.data().size() < transport::ByteChain::kMinSharedBytes) return;
+  MoveBytesField(coprocessor::Response::kDataFieldNumber, response.mutable_data(), out);
+}
+
+void MoveLargeField(kvrpcpb::GetResponse& response, transport::ByteChain* out) {
+  if (response.value().size() < transport::ByteChain::kMinSharedBytes) return;
+  MoveBytesField(kvrpcpb::GetResponse::kValueFieldNumber, response.mutable_value(), out);
+}
+
+void MoveLargeField(kvrpcpb::RawGetResponse& response, transport::ByteChain* out) {
+  if (response.value().size() < transport::ByteChain::kMinSharedBytes) return;
+  MoveBytesField(kvrpcpb::RawGetResponse::kValueFieldNumber, response.mutable_value(), out);
 }
 
 // Returns a name such as "/tikvpb.Tikv/BatchCommands/GC". An undeclared command has its number.
