@@ -129,6 +129,7 @@ rutile_test(sim
     system_tests/background_traffic_test.cc
     system_tests/balance_test.cc
     system_tests/bounds_test.cc
+    system_tests/caches_test.cc
     system_tests/change_feed_test.cc
     system_tests/control_test.cc
     system_tests/health_test.cc
