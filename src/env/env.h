@@ -81,7 +81,7 @@ class File {
   virtual Status Truncate(std::uint64_t size) = 0;
   // Preallocates disk space for the first `size` bytes without changing the file's size or
   // contents. This detects a full disk before writing. After an error, some of the space may be
-  // allocated. Returns OK if the file system does not support preallocation.
+  // allocated. Returns kUnimplemented if the file system does not support preallocation.
   virtual Status Reserve(std::uint64_t size) = 0;
   // Makes all earlier writes survive a power failure (fdatasync). After an error, the state of
   // every byte written since the last successful Sync() is unknown: the caller must stop using the
