@@ -50,6 +50,7 @@ rutile_library(engine
     rocks/rocks_batch.cc
     rocks/rocks_boundaries.cc
     rocks/rocks_compaction_filter.cc
+    rocks/rocks_crc.cc
     rocks/rocks_encryption.cc
     rocks/rocks_engine.cc
     rocks/rocks_flush_trigger.cc
@@ -65,6 +66,10 @@ rutile_library(engine
     sorted_map.cc
   DEPS base codec codec_crc env crypto
   LIBS ${rocksdb})
+if(rocksdb STREQUAL "RocksDB::rocksdb")
+  set(crc _ZN7rocksdb6crc32c6ExtendEjPKcm)  # See rocks/rocks_crc.cc.
+  target_link_options(rutile_engine INTERFACE LINKER:--wrap=${crc},--undefined=__wrap_${crc})
+endif()
 
 # Engines in temporary directories, for the tests of this module and of those that depend on it.
 rutile_library(engine_testing
