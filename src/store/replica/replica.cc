@@ -405,6 +405,14 @@ void Replica::ResumeParked() {
 // --- Messages and completions.
 
 void Replica::OnMessage(StoreId from, raft::Message&& message, std::uint64_t promise_epoch) {
+  if (message.snapshot) {
+    // It comes from a thread that waits for the disk. Other messages must not depend on that thread
+    // to schedule their steps.
+    auto step = [this, from, snapshot = std::move(message)]() mutable {
+      Step(from, snapshot, /*promise_epoch=*/0);
+    };
+    return deps_.executor.Dispatch(WhileAlive(std::move(step)));
+  }
   deps_.steps.Push(shared_from_this(), from, std::move(message), promise_epoch);
 }
 
