@@ -73,7 +73,9 @@ class QueryCache(ClusterTest):
         self.assert_misses_and_then_hits(16)
 
     def test_reads_report_the_counters_of_rocksdb(self):
-        self.assertEqual(self.count().exec_details_v2.scan_detail_v2.rocksdb_delete_skipped_count, 20)
+        self.write(range(20, 25))
+        self.ask_region('KvDeleteRange', start_key=row_key(20), end_key=row_key(25))
+        self.assertEqual(self.count().exec_details_v2.scan_detail_v2.rocksdb_delete_skipped_count, 5)
         self.server.stop()
         self.server.start().await_serving()
         scan = self.count().exec_details_v2.scan_detail_v2
@@ -81,5 +83,5 @@ class QueryCache(ClusterTest):
         self.assertGreater(scan.rocksdb_block_read_count + scan.rocksdb_block_cache_hit_count, 0)
         self.assertGreater(scan.read_pool_schedule_wait_nanos, 0)
         for response in (self.ask_region('KvGet', key=row_key(1), version=self.now()),
-                         self.ask_region('KvBatchGet', keys=[row_key(1)], version=self.now())):
+                         self.ask_region('KvBatchGet', keys=[row_key(2)], version=self.now())):
             self.assertGreater(response.exec_details_v2.scan_detail_v2.rocksdb_block_cache_hit_count, 0)
