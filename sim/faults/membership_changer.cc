@@ -71,9 +71,9 @@ bool MembershipChanger::CanHostReplica(std::size_t node) const {
   return true;
 }
 
-// Returns whether, after these steps, the region has at most kMaxVoters voters and survives the
-// loss of all expendable nodes together, even if the balancer makes all of them voters to reach the
-// replica count.
+// Returns whether, after these steps, the region has at most kMaxVoters or fewer voters than
+// before, and survives the loss of all expendable nodes together, even if the balancer makes all of
+// them voters to reach the replica count.
 bool MembershipChanger::HasSafeVoters(const store::Region& region, const Steps& steps) const {
   std::size_t voters = 0, expendable = 0;
   for (const store::Peer& peer : region.peers) {
@@ -85,7 +85,10 @@ bool MembershipChanger::HasSafeVoters(const store::Region& region, const Steps& 
     ++voters;
     if (expendable_.contains(NodeOf(peer.store))) ++expendable;
   }
-  return voters <= kMaxVoters && voters - expendable > expendable_.size();
+  // Placement rules can give a region so many voters that no single change reaches the maximum.
+  const auto before = std::ranges::count(region.peers, store::PeerRole::kVoter, &store::Peer::role);
+  return (voters <= kMaxVoters || std::cmp_less(voters, before)) &&
+         voters - expendable > expendable_.size();
 }
 
 std::vector<std::vector<MembershipChanger::Steps>> MembershipChanger::ValidChanges(
