@@ -33,7 +33,7 @@ void RocksFlushTrigger::OnWritten(const rocksdb::WriteBatch& batch) {
 
 bool RocksFlushTrigger::IsDue(const RocksColumnFamilies& families) {
   const std::size_t step = max_bytes_of_each_ / kChecksPerMemtable;
-  // Of the writers of one round, only one gets to check.
+  // The exchange ensures that only one concurrent writer queries RocksDB.
   return unchecked_bytes_ > step && unchecked_bytes_.exchange(0) > step &&
          AreMemtablesFull(families);
 }

@@ -81,7 +81,7 @@ class TimeSlice {
  private:
   static constexpr std::size_t kRecordsPerLookup = 8;
   // Skipping this many deletion tombstones takes about half a millisecond. Transactions leave one
-  // in the lock CF for each key that they write.
+  // in the lock CF for each lock that has reached RocksDB.
   static constexpr std::uint64_t kMaxSkipped = 4096;
 
   const Limits limits_;
