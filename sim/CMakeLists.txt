@@ -158,6 +158,11 @@ rutile_test(majority_loss
   SOURCES system_tests/majority_loss_test.cc
   DEPS base client codec engine recovery sim)
 
+# Runs simulated nodes on RocksDB.
+rutile_test(blob_files
+  SOURCES system_tests/blob_files_test.cc
+  DEPS base codec engine engine_testing env kv node store)
+
 # Runs the scenario files in tests/scenarios.
 rutile_test(scenarios
   SOURCES scenario/scenario_files_test.cc scenario/scenario_language_test.cc

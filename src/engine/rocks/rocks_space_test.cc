@@ -8,12 +8,17 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <thread>
 
+#include "base/random.h"
+#include "codec/integers.h"
+#include "engine/rocks/blob/rocks_blobs.h"
 #include "engine/rocks/damage/rocks_orphans.h"
 #include "engine/rocks/rocks_engine.h"
 #include "engine/rocks/rocks_log.h"
@@ -86,10 +91,16 @@ class LimitedSpace final : public rocksdb::FileSystemWrapper {
 
 class FullDisk : public ::testing::Test {
  protected:
-  FullDisk() {
+  static constexpr std::uint64_t kReserve = 2 << 20;
+
+  FullDisk() { Reopen(); }
+  void Reopen() {
+    engine_ = nullptr;
     engine_ = OpenRocksEngine({.directory = directory_.path(),
                                .write_buffer_bytes = 64 << 10,
-                               .reserved_free_bytes = 2 << 20,
+                               .sst_bytes = 4 * kMinBlobBytes,
+                               .blob_gc_interval = std::chrono::milliseconds(2),
+                               .reserved_free_bytes = kReserve,
                                .fail_on_no_space = &fail_on_no_space_,
                                .logger = &logger_,
                                .env = env_.get()})
@@ -211,6 +222,88 @@ TEST_F(FullDisk, StartFlushEventuallyMakesWritesDurable) {
 
 TEST_F(FullDisk, RocksDbWritesNoLogFile) {
   EXPECT_FALSE(std::ifstream(directory_.path() + "/LOG").good());
+}
+
+// An engine whose blob files hold four values each. Each character of `keys` is a key.
+class BlobsOnAFullDisk : public FullDisk {
+ protected:
+  BlobsOnAFullDisk() {
+    SeededRandom random(1);
+    while (noise_.size() < kMinBlobBytes) codec::PutFixed64(&noise_, random.Next());
+    engine_->AllowBlobFiles();
+  }
+  void Put(std::string_view keys) {
+    WriteBatch batch;
+    for (const char key : keys) batch.Put(ColumnFamily::kDefault, {key}, noise_ + key);
+    ASSERT_TRUE(engine_->Write(batch).ok());
+  }
+  void DeleteRange(const std::string& begin, const std::string& end) {
+    WriteBatch batch;
+    batch.DeleteRange(ColumnFamily::kDefault, begin, end);
+    ASSERT_TRUE(engine_->DeleteRanges(batch).ok() && engine_->Flush().ok());
+  }
+  bool Has(std::string_view keys) const {
+    return std::ranges::all_of(keys, [this](char key) {
+      return engine_->Get(ColumnFamily::kDefault, {&key, 1}).value() == noise_ + key;
+    });
+  }
+  int CountBlobFiles() const {
+    int count = 0;
+    for (const auto& entry : std::filesystem::directory_iterator(directory_.path())) {
+      if (entry.path().extension() == ".blob") ++count;
+    }
+    return count;
+  }
+  // Leaves two blob files that are mostly garbage, and space for an SST but not for a value.
+  void FailGc() {
+    for (const char* keys : {"aceg", "bdfh"}) {
+      Put(keys);
+      ASSERT_TRUE(engine_->Flush().ok());
+    }
+    ASSERT_TRUE(engine_->Compact(ColumnFamily::kDefault, {}).ok());
+    space_->bytes = kReserve + kMinBlobBytes / 2;
+    DeleteRange("b", "h");
+    while (!WasLogged(".blob") && CountBlobFiles() > 1) std::this_thread::yield();
+    ASSERT_TRUE(WasLogged("No space")) << "the GC has used the reserve";
+    EXPECT_EQ(Statistic("failed"), 0u);
+    EXPECT_TRUE(Has("ah"));
+  }
+
+  std::string noise_;
+};
+
+TEST_F(BlobsOnAFullDisk, AFlushWaitsUntilItsBlobFileFits) {
+  space_->bytes = (1 << 20) + kMinBlobBytes / 2;  // This is enough for the SST.
+  Put("ab");
+  std::thread flusher([&] { EXPECT_TRUE(engine_->Flush().ok()); });
+  AwaitBlockedFlush();
+  EXPECT_LT(engine_->DurableSequence(), engine_->WrittenSequence());
+  EXPECT_TRUE(Has("ab"));
+  space_->bytes = kPlenty;
+  flusher.join();
+  Reopen();
+  EXPECT_EQ(CountBlobFiles(), 1);
+  EXPECT_TRUE(Has("ab"));
+  EXPECT_TRUE(engine_->FindDamage().empty());
+}
+
+TEST_F(BlobsOnAFullDisk, TheGcFailsBeforeUsingTheReserveAndIsRetried) {
+  ASSERT_NO_FATAL_FAILURE(FailGc());
+  space_->bytes = kPlenty;
+  while (CountBlobFiles() > 1) std::this_thread::yield();
+  Reopen();
+  EXPECT_TRUE(Has("ah"));
+  EXPECT_TRUE(engine_->FindDamage().empty());
+}
+
+TEST_F(BlobsOnAFullDisk, DeletingAllValuesFreesTheirFilesWithoutSpaceForACompaction) {
+  ASSERT_NO_FATAL_FAILURE(FailGc());
+  space_->bytes = kReserve - kMinBlobBytes;
+  Reopen();
+  EXPECT_TRUE(Has("ah"));
+  DeleteRange("a", "z");
+  while (CountBlobFiles() > 0) std::this_thread::yield();
+  EXPECT_EQ(Statistic("failed"), 0u);
 }
 
 TEST(RocksSpace, ReservedBlocksDoNotCountAsFreeSpace) {
