@@ -5,16 +5,16 @@ import random
 import shutil
 
 from features import without
-from harness import ClusterTest, endpoints, run, wait_until
+from harness import NEWEST_VERSION, ClusterTest, endpoints, run, wait_until
 
 FIRST, SECOND = '1a' * 32, '2b' * 32
 MARK = 'confidential'
 HEX = ('--format', 'hex')
 
 
-def rows(begin, end):
+def rows(begin, end, size=1000):
     """With so much noise that nobody compresses them."""
-    return ''.join(f'{i:08}\t{(random.Random(i).randbytes(1000) + MARK.encode()).hex()}\n' for i in range(begin, end))
+    return ''.join(f'{i:08}\t{(random.Random(i).randbytes(size) + MARK.encode()).hex()}\n' for i in range(begin, end))
 
 
 def telling_files(node):
@@ -152,6 +152,27 @@ class Encryption(ClusterTest):
         new.kill()
         self.assert_scrubbed_clean(new.start().await_listening())
         self.assert_ok(run('scan', *HEX, at=new.address), rows(0, 3000))
+
+    @without('tiny-regions')  # All values must be in one region.
+    def test_values_in_blob_files_survive_a_restart_and_move_in_a_snapshot(self):
+        large = rows(0, 5, size=300_000)
+        old = self.serving('old', *self.key)
+        wait_until('the version', lambda: old.status()['cluster_version'] == NEWEST_VERSION)
+        self.assert_ok(run('batch-put', '-', *HEX, at=old.address, stdin=large))
+        old.stop()  # This flushes.
+        self.assertTrue(any(pathlib.Path(old.directory, 'kv').glob('*.blob')))
+        self.assertEqual(telling_files(old), [])
+        old.start().await_serving()
+        new = self.serving('new', '--join', old.address, *self.key, name='n2')
+        self.assert_ok(run('region', 'add-peer', '2', str(new.status()['store_id']), at=old.address))
+        wait_until('the ingestion', lambda: new.status()['engine']['table_file_bytes'] > 1 << 20)
+        new.kill()
+        self.assertEqual(telling_files(new), [])
+        self.assert_scrubbed_clean(new.start().await_listening())
+        peer = next(one['peer'] for one in new.status()['replicas'] if one['region'] == 2)
+        wait_until('the transfer',
+                   lambda: run('region', 'transfer-leader', '2', str(peer), at=old.address).returncode == 0)
+        self.assert_ok(run('scan', *HEX, at=new.address), large)
 
     def test_ssts_with_the_stray_header_of_an_earlier_release_are_repaired(self):
         node = self.serving('data', *self.key)
