@@ -57,6 +57,19 @@ TEST(RocksStatistics, WritesThatWaitForFlushesCountAsStalled) {
   EXPECT_GT(StatisticOf(*engine, "write_stall_micros"), 0U);
 }
 
+// Until the engine knows that, each iterator walks its records twice.
+TEST(RocksStatistics, ASmallDatabaseIsKnownToHaveNoRangeTombstonesWhenItOpens) {
+  TemporaryDirectory directory;
+  for (int start = 0; start < 2; ++start) {
+    const auto engine = OpenRocksEngine({.directory = directory.path()}).value();
+    EXPECT_EQ(StatisticOf(*engine, "may_have_range_deletions"), 0U);
+    WriteBatch batch;
+    batch.Put(ColumnFamily::kDefault, "key", "value");
+    ASSERT_TRUE(engine->Write(batch).ok());
+    ASSERT_TRUE(engine->Flush().ok());
+  }
+}
+
 TEST(RocksStatistics, AMeterCountsOnlyTheReadsDuringItsLifetime) {
   TemporaryDirectory directory;
   const auto engine = OpenRocksEngine({.directory = directory.path()}).value();

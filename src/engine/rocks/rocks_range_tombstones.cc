@@ -19,6 +19,20 @@ namespace {
 // being compacted or because the disk is full.
 constexpr std::chrono::milliseconds kInitialBackoff(100);
 constexpr std::chrono::milliseconds kMaxBackoff(30'000);
+// Reading the properties of more SSTs would delay the start of the node.
+constexpr std::size_t kMaxSstsCheckedAtOpen = 256;
+
+bool IsSmallAndClean(const RocksColumnFamilies& families) {
+  std::vector<rocksdb::LiveFileMetaData> ssts;
+  families.db.GetLiveFilesMetaData(&ssts);
+  if (ssts.size() > kMaxSstsCheckedAtOpen) return false;
+  return std::ranges::all_of(families.handles, [&](rocksdb::ColumnFamilyHandle* family) {
+    rocksdb::TablePropertiesCollection found;
+    return families.db.GetPropertiesOfAllTables(family, &found).ok() &&
+           std::ranges::all_of(
+               found, [](const auto& sst) { return sst.second->num_range_deletions == 0; });
+  });
+}
 
 // Moves two iterators in step. `visible_` honors range tombstones but may skip keys silently.
 // `unfiltered_` ignores them and reports every error. A key that only `unfiltered_` sees must be
@@ -122,30 +136,26 @@ std::unique_ptr<rocksdb::Iterator> NewCrossCheckedIterator(const RocksColumnFami
   return std::make_unique<CrossCheckedIterator>(family, options);
 }
 
-RangeTombstoneRemover::RangeTombstoneRemover(RocksColumnFamilies& families)
-    : families_(families), thread_([this] { Run(); }) {}
-
-RangeTombstoneRemover::~RangeTombstoneRemover() {
-  {
-    const std::lock_guard lock(mutex_);
-    is_stopping_ = true;
+RangeTombstoneRemover::RangeTombstoneRemover(RocksColumnFamilies& families) : families_(families) {
+  if (IsSmallAndClean(families_)) {
+    families_.may_have_range_tombstones.store(false, std::memory_order_release);
+  } else {
+    thread_.Start([this] { Run(); });
   }
-  stop_requested_.notify_all();
-  thread_.join();
 }
 
 void RangeTombstoneRemover::Run() {
   for (Backoff backoff(kInitialBackoff, kMaxBackoff);;) {
     bool done = true;
     for (rocksdb::ColumnFamilyHandle* family : families_.handles) {
-      if (is_stopping_) return;
+      if (thread_.is_stopping()) return;
       done = RemoveFrom(family) && done;
     }
     if (done) {
       families_.may_have_range_tombstones.store(false, std::memory_order_release);
       return;
     }
-    if (!WaitUnlessStopped(backoff.Next())) return;
+    if (!thread_.WaitUnlessStopped(backoff.Next())) return;
   }
 }
 
@@ -156,7 +166,7 @@ bool RangeTombstoneRemover::RemoveFrom(rocksdb::ColumnFamilyHandle* family) {
   for (const auto& [file, properties] : found) {
     if (properties->num_range_deletions == 0) continue;
     clean = false;
-    if (is_stopping_) return false;
+    if (thread_.is_stopping()) return false;
     // Compact to the bottommost level, where a range tombstone has nothing left to cover. The next
     // attempt checks the result, because a snapshot may still need the tombstone.
     families_.db
@@ -165,11 +175,6 @@ bool RangeTombstoneRemover::RemoveFrom(rocksdb::ColumnFamilyHandle* family) {
         .PermitUncheckedError();
   }
   return clean;
-}
-
-bool RangeTombstoneRemover::WaitUnlessStopped(std::chrono::nanoseconds time) {
-  std::unique_lock lock(mutex_);
-  return !stop_requested_.wait_for(lock, time, [this] { return is_stopping_.load(); });
 }
 
 }  // namespace rutile::engine

@@ -1,13 +1,9 @@
 #pragma once
 
-#include <atomic>
-#include <chrono>
-#include <condition_variable>
 #include <memory>
-#include <mutex>
-#include <thread>
 
 #include "engine/rocks/rocks_read.h"
+#include "engine/rocks/stoppable_thread.h"
 
 namespace rutile::engine {
 
@@ -24,25 +20,18 @@ std::unique_ptr<rocksdb::Iterator> NewCrossCheckedIterator(const RocksColumnFami
 // contain any, and retries with backoff until none is left. The destructor stops the thread.
 class RangeTombstoneRemover {
  public:
-  // Clears `families.may_have_range_tombstones` when it has finished. `families` must outlive this
+  // Clears `families.may_have_range_tombstones` when it has finished. A small database without
+  // range tombstones needs no thread, and is finished on return. `families` must outlive this
   // object.
   explicit RangeTombstoneRemover(RocksColumnFamilies& families);
-  ~RangeTombstoneRemover();
-  RangeTombstoneRemover(const RangeTombstoneRemover&) = delete;
-  RangeTombstoneRemover& operator=(const RangeTombstoneRemover&) = delete;
 
  private:
   void Run();
   // Compacts the SSTs that have range tombstones. Returns true only if it found none.
   bool RemoveFrom(rocksdb::ColumnFamilyHandle* family);
-  // Sleeps for `time`. Returns false if the remover is stopping.
-  bool WaitUnlessStopped(std::chrono::nanoseconds time);
 
   RocksColumnFamilies& families_;
-  std::atomic<bool> is_stopping_ = false;
-  std::mutex mutex_;
-  std::condition_variable stop_requested_;
-  std::thread thread_;  // It is declared last because it uses the other members.
+  StoppableThread thread_;
 };
 
 }  // namespace rutile::engine

@@ -84,16 +84,7 @@ RocksBlobs::RocksBlobs(const RocksColumnFamily& family, const BlobCatalog& catal
       catalog_(catalog),
       file_bytes_(options.sst_bytes),
       interval_(options.blob_gc_interval) {
-  if (!catalog_.Current()->files.empty()) StartThread();
-}
-
-RocksBlobs::~RocksBlobs() {
-  {
-    const std::lock_guard lock(mutex_);
-    is_stopping_ = true;
-  }
-  stop_requested_.notify_all();
-  if (thread_.joinable()) thread_.join();
+  if (!catalog_.Current()->files.empty()) thread_.Start([this] { Run(); });
 }
 
 void RocksBlobs::BeforeWrite(Changes changes) {
@@ -101,18 +92,14 @@ void RocksBlobs::BeforeWrite(Changes changes) {
   if (std::ranges::none_of(changes, PutsBlob) || is_enabled_.exchange(true)) return;
   // An option takes effect even if RocksDB cannot save its OPTIONS file.
   family_.db.SetOptions(family_.handle, {{"enable_blob_files", "true"}}).PermitUncheckedError();
-  StartThread();
-}
-
-void RocksBlobs::StartThread() {
-  if (!thread_.joinable()) thread_ = std::thread([this] { Run(); });
+  thread_.Start([this] { Run(); });
 }
 
 void RocksBlobs::Run() {
   posix::RunInBackground(/*nice=*/0);
   Backoff backoff(interval_, kMaxBlobGcPause * interval_);
   std::uint64_t exposed_version = 0;
-  for (std::chrono::nanoseconds pause = interval_; WaitUnlessStopped(pause);) {
+  for (std::chrono::nanoseconds pause = interval_; thread_.WaitUnlessStopped(pause);) {
     pause = interval_;
     // The scrubber disables compactions while a file is damaged.
     if (family_.db.GetOptions(family_.handle).disable_auto_compactions) continue;
@@ -194,11 +181,6 @@ bool RocksBlobs::CompactInto(const std::string& path, int level) {
   const rocksdb::Status status =
       db.CompactFiles(options, family_.handle, {path}, std::max(level, static_cast<int>(base)));
   return status.ok() || status.IsInvalidArgument();
-}
-
-bool RocksBlobs::WaitUnlessStopped(std::chrono::nanoseconds time) {
-  std::unique_lock lock(mutex_);
-  return !stop_requested_.wait_for(lock, time, [this] { return is_stopping_.load(); });
 }
 
 }  // namespace rutile::engine

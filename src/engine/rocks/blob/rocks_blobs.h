@@ -2,15 +2,14 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
-#include <mutex>
-#include <thread>
+#include <string>
 
 #include "engine/backing_engine.h"
 #include "engine/rocks/blob/blob_catalog.h"
 #include "engine/rocks/rocks_engine.h"
+#include "engine/rocks/stoppable_thread.h"
 
 namespace rutile::engine {
 
@@ -34,9 +33,6 @@ class RocksBlobs {
   // `catalog` must outlive this object.
   RocksBlobs(const RocksColumnFamily& family, const BlobCatalog& catalog,
              const RocksOptions& options);
-  ~RocksBlobs();
-  RocksBlobs(const RocksBlobs&) = delete;
-  RocksBlobs& operator=(const RocksBlobs&) = delete;
 
   // See KvEngine::AllowBlobFiles().
   void Allow() { is_allowed_ = true; }
@@ -44,7 +40,6 @@ class RocksBlobs {
   void BeforeWrite(Changes changes);
 
  private:
-  void StartThread();
   void Run();
   // Compacts the SSTs that may overwrite or delete many blobs. RocksDB counts only the size of
   // SSTs, so it would leave them in the upper levels. Returns false if a compaction fails.
@@ -57,8 +52,6 @@ class RocksBlobs {
   // Compacts an SST into `level`, or into the first level in use after level 0 if that is deeper.
   // Returns true also if the SST is gone.
   bool CompactInto(const std::string& path, int level);
-  // Sleeps for `time`. Returns false if the thread should stop.
-  bool WaitUnlessStopped(std::chrono::nanoseconds time);
 
   const RocksColumnFamily family_;
   const BlobCatalog& catalog_;
@@ -66,10 +59,7 @@ class RocksBlobs {
   const std::chrono::milliseconds interval_;
   std::atomic<bool> is_allowed_ = false;
   std::atomic<bool> is_enabled_ = false;
-  std::atomic<bool> is_stopping_ = false;
-  std::mutex mutex_;
-  std::condition_variable stop_requested_;
-  std::thread thread_;
+  StoppableThread thread_;
 };
 
 }  // namespace rutile::engine
