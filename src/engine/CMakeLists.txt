@@ -54,6 +54,7 @@ rutile_library(engine
     rocks/rocks_encryption.cc
     rocks/rocks_engine.cc
     rocks/rocks_flush_trigger.cc
+    rocks/rocks_iterator_pool.cc
     rocks/rocks_listener.cc
     rocks/rocks_log.cc
     rocks/rocks_range_tombstones.cc
@@ -91,6 +92,7 @@ rutile_test(engine
     rocks/rocks_boundaries_test.cc
     rocks/rocks_engine_test.cc
     rocks/rocks_exchange_test.cc
+    rocks/rocks_iterator_pool_test.cc
     rocks/rocks_space_test.cc
     rocks/rocks_writers_test.cc
   DEPS engine engine_testing

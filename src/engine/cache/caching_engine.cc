@@ -135,8 +135,9 @@ class CachingEngine final : public ForwardingEngine {
   }
 
   void ReleaseIdleSnapshot() const {
+    std::shared_ptr<const Snapshot> idle;  // It is released after the mutex.
     MutexLock lock(mutex_);
-    if (!is_storing_) stored_.reset();
+    if (!is_storing_) idle.swap(stored_);
   }
 
   // Writes to the backing engine. Readers do not see that until Publish().

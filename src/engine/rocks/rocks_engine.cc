@@ -30,6 +30,7 @@
 #include "engine/rocks/rocks_compaction_filter.h"
 #include "engine/rocks/rocks_compat.h"
 #include "engine/rocks/rocks_flush_trigger.h"
+#include "engine/rocks/rocks_iterator_pool.h"
 #include "engine/rocks/rocks_listener.h"
 #include "engine/rocks/rocks_range_tombstones.h"
 #include "engine/rocks/rocks_read.h"
@@ -63,18 +64,22 @@ auto WithMetaRepair(const RocksColumnFamilies& families, ColumnFamily family, Re
 
 class RocksSnapshot final : public Snapshot {
  public:
-  // `families` and `open`, the count of open snapshots, belong to the engine.
+  // `families`, `iterators` and `open`, the count of open snapshots, belong to the engine.
   // With `bulk_view_of`, this is a bulk view and owns no snapshot.
-  RocksSnapshot(const RocksColumnFamilies& families, std::atomic<std::uint64_t>& open,
-                const rocksdb::Snapshot* bulk_view_of = nullptr)
+  RocksSnapshot(const RocksColumnFamilies& families, RocksIteratorPool& iterators,
+                std::atomic<std::uint64_t>& open, const rocksdb::Snapshot* bulk_view_of = nullptr)
       : families_(families),
+        iterators_(iterators),
         open_(open),
         snapshot_(bulk_view_of != nullptr ? bulk_view_of : families.db.GetSnapshot()),
         is_bulk_(bulk_view_of != nullptr) {
     open_.fetch_add(1, std::memory_order_relaxed);
   }
   ~RocksSnapshot() override {
-    if (!is_bulk_) families_.db.ReleaseSnapshot(snapshot_);
+    if (!is_bulk_) {
+      iterators_.Clear();
+      families_.db.ReleaseSnapshot(snapshot_);
+    }
     open_.fetch_sub(1, std::memory_order_relaxed);
   }
   RocksSnapshot(const RocksSnapshot&) = delete;
@@ -94,17 +99,19 @@ class RocksSnapshot final : public Snapshot {
   }
 
   std::unique_ptr<const Snapshot> NewBulkView() const override {
-    return std::make_unique<RocksSnapshot>(families_, open_, snapshot_);
+    return std::make_unique<RocksSnapshot>(families_, iterators_, open_, snapshot_);
   }
 
  private:
   RocksColumnFamily Of(ColumnFamily family) const {
     RocksColumnFamily rocks = families_.Of(family);
     rocks.fills_cache = !is_bulk_ || family == ColumnFamily::kMeta;
+    rocks.iterators = &iterators_;
     return rocks;
   }
 
   const RocksColumnFamilies& families_;
+  RocksIteratorPool& iterators_;
   std::atomic<std::uint64_t>& open_;
   const rocksdb::Snapshot* const snapshot_;
   const bool is_bulk_;
@@ -177,12 +184,13 @@ class RocksEngine final : public BackingEngine {
     // Without this, concurrent writers search the memtable from the top for each key of a batch.
     options.memtable_insert_hint_per_batch = true;
     Status status = FromRocks(db_->Write(options, &converted), families_.directory);
+    iterators_.Clear();
     helpers_.flush_trigger->OnWritten(converted);
     return status.ok() ? status : helpers_.health->Fail(std::move(status));
   }
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
-    return std::make_unique<RocksSnapshot>(families_, open_snapshots_);
+    return std::make_unique<RocksSnapshot>(families_, iterators_, open_snapshots_);
   }
 
   bool NeedsFlush() override { return helpers_.flush_trigger->IsDue(families_); }
@@ -286,7 +294,11 @@ class RocksEngine final : public BackingEngine {
                      families_.directory);
   }
 
-  std::vector<Damage> FindDamage() override { return scrub_.Step(); }
+  // The scrubber's periodic call also releases the SSTs that idle iterators pin.
+  std::vector<Damage> FindDamage() override {
+    iterators_.Clear();
+    return scrub_.Step();
+  }
 
   Status DropDamaged(const Damage& sst) override {
     RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
@@ -421,6 +433,7 @@ class RocksEngine final : public BackingEngine {
   const std::unique_ptr<rocksdb::Env> env_;  // It must outlive db_.
   const std::unique_ptr<rocksdb::DB> db_;
   RocksColumnFamilies families_;
+  mutable RocksIteratorPool iterators_{*db_};
   BlobCatalog blob_catalog_;
   RocksScrubber scrub_;
   // These two are stopped before the members above are destroyed.

@@ -2,14 +2,14 @@
 
 #include <rocksdb/db.h>
 
-#include <functional>
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
 #include "engine/rocks/damage/rocks_damage.h"
+#include "engine/rocks/rocks_iterator_pool.h"
 #include "engine/rocks/rocks_range_tombstones.h"
 #include "engine/rocks/rocks_read_meter.h"
-#include "engine/rocks/rocks_settings.h"
 #include "engine/rocks/rocks_status.h"
 
 namespace rutile::engine {
@@ -43,10 +43,14 @@ class RocksCursor : public Base {
   Status status() const final { return family_.ToReadStatus(iterator_->status()); }
 
  protected:
-  RocksCursor(const RocksColumnFamily& family, const rocksdb::ReadOptions& options)
-      : family_(family), iterator_(NewCheckedIterator(family, options)) {}
+  RocksCursor(const RocksColumnFamily& family, const rocksdb::Snapshot* snapshot, Bounds bounds,
+              bool is_prefix_seek)
+      : family_(family),
+        lease_(family, snapshot, std::move(bounds), is_prefix_seek),
+        iterator_(&lease_.iterator()) {}
 
   rocksdb::Iterator& iterator() { return *iterator_; }
+  const Bounds& bounds() const { return lease_.bounds(); }
 
   void LoadPosition() {
     is_valid_ = iterator_->Valid();
@@ -57,55 +61,28 @@ class RocksCursor : public Base {
 
  private:
   const RocksColumnFamily family_;
-  const std::unique_ptr<rocksdb::Iterator> iterator_;
+  const RocksIteratorPool::Lease lease_;
+  rocksdb::Iterator* const iterator_;
   bool is_valid_ = false;
   std::string_view key_;
   std::string_view value_;
 };
 
-// Owns the bounds of an iterator, because RocksDB keeps only pointers to them.
-struct RocksBounds {
-  explicit RocksBounds(Bounds from)
-      : bounds(std::move(from)), lower(bounds.lower), upper(bounds.upper) {}
-  RocksBounds(const RocksBounds&) = delete;
-  RocksBounds& operator=(const RocksBounds&) = delete;
-
-  rocksdb::ReadOptions Options(const rocksdb::Snapshot* snapshot) const {
-    rocksdb::ReadOptions options;
-    options.snapshot = snapshot;
-    options.total_order_seek = true;
-    options.max_skippable_internal_keys = bounds.max_skipped;
-    options.fill_cache = !bounds.is_bulk;
-    if (bounds.newer_than != 0) {
-      options.table_filter = std::bind_front(MayHaveVersionsAbove, bounds.newer_than);
-    }
-    if (!bounds.lower.empty()) options.iterate_lower_bound = &lower;
-    if (!bounds.upper.empty()) options.iterate_upper_bound = &upper;
-    return options;
-  }
-
-  const Bounds bounds;
-  const rocksdb::Slice lower;
-  const rocksdb::Slice upper;
-};
-
-// RocksBounds is the first base class, so that the bounds outlive RocksDB's iterator.
-class RocksIterator final : private RocksBounds, public RocksCursor<Iterator> {
+class RocksIterator final : public RocksCursor<Iterator> {
  public:
   RocksIterator(const RocksColumnFamily& family, const rocksdb::Snapshot* snapshot, Bounds within)
-      : RocksBounds(std::move(within)),
-        RocksCursor(family, Options(snapshot)),
-        is_empty_range_(!bounds.upper.empty() && bounds.upper <= bounds.lower) {}
+      : RocksCursor(family, snapshot, std::move(within), /*is_prefix_seek=*/false),
+        is_empty_range_(!bounds().upper.empty() && bounds().upper <= bounds().lower) {}
 
   void Seek(std::string_view key) override {
     if (is_empty_range_) return;
-    iterator().Seek(key < bounds.lower ? lower : rocksdb::Slice(key));
+    iterator().Seek(std::max<std::string_view>(key, bounds().lower));
     LoadPosition();
   }
 
   void SeekBefore(std::string_view key) override {
     if (is_empty_range_) return;
-    if (key.empty() || (!bounds.upper.empty() && bounds.upper <= key)) {
+    if (key.empty() || (!bounds().upper.empty() && bounds().upper <= key)) {
       iterator().SeekToLast();
     } else {
       iterator().SeekForPrev(key);
@@ -124,17 +101,10 @@ class RocksIterator final : private RocksBounds, public RocksCursor<Iterator> {
   const bool is_empty_range_;  // No key can lie between the bounds.
 };
 
-rocksdb::ReadOptions OptionsForVersions(const rocksdb::Snapshot* snapshot) {
-  rocksdb::ReadOptions options;
-  options.snapshot = snapshot;
-  options.prefix_same_as_start = true;
-  return options;
-}
-
 class RocksVersionCursor final : public RocksCursor<Cursor> {
  public:
   RocksVersionCursor(const RocksColumnFamily& writes, const rocksdb::Snapshot* snapshot)
-      : RocksCursor(writes, OptionsForVersions(snapshot)) {}
+      : RocksCursor(writes, snapshot, {}, /*is_prefix_seek=*/true) {}
 
   void Seek(std::string_view key) override {
     RUTILE_CHECK(key.size() >= kVersionBytes);

@@ -21,6 +21,7 @@ struct ReadOptions;
 
 namespace rutile::engine {
 
+class RocksIteratorPool;
 class RocksMetaCopies;
 class RocksSuspects;
 
@@ -37,7 +38,8 @@ struct RocksColumnFamily {
   RocksSuspects& suspects;
   // Whether SSTs may contain range tombstones; see rocks_range_tombstones.h.
   bool may_have_range_tombstones = true;
-  bool fills_cache = true;  // Whether reads may add blocks to the block cache.
+  bool fills_cache = true;                 // Whether reads may add blocks to the block cache.
+  RocksIteratorPool* iterators = nullptr;  // Without a pool, each cursor opens a new iterator.
 };
 
 // The handles are indexed by the value of ColumnFamily.
