@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/diagnostics/buggify.h"
+#include "base/exceptions.h"
 
 namespace rutile::engine {
 namespace {
@@ -20,7 +21,10 @@ PageIterator::PageIterator(const CacheReader& reader, ColumnFamily family, Bound
       family_(family),
       bounds_(std::move(bounds)) {}
 
-PageIterator::~PageIterator() { FinishCopyAfterLastRecord(); }
+PageIterator::~PageIterator() {
+  // Without memory for the page, it is not cached.
+  static_cast<void>(CatchExceptions("caching a page", [this] { FinishCopyAfterLastRecord(); }));
+}
 
 void PageIterator::Seek(std::string_view target) {
   FinishCopyAfterLastRecord();

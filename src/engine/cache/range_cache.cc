@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/exceptions.h"
+
 namespace rutile::engine {
 namespace {
 
@@ -39,6 +41,8 @@ RangeCache::PageLookup RangeCache::FindPage(std::string_view key, CacheVersion v
 void RangeCache::Offer(Kind kind, KnownSpan span) {
   const CacheVersion version = span.version;
   if (span.end <= span.begin) return;
+  // A span that was added but not cut would hide later writes.
+  const AbortOnException guard("caching a key range");
   MutexLock lock(mutex_);
   if (version < oldest_version_ || !recent_writes_.HasAllAfter(version)) return;
   std::vector<std::pair<std::string_view, std::string_view>> written;

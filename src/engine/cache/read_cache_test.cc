@@ -67,6 +67,23 @@ TEST_F(ReadCacheTest, ARowStaysCachedThroughWrites) {
   EXPECT_EQ(Blocks(meter), 0u);
 }
 
+TEST_F(ReadCacheTest, RowsThatGrowAndShrinkStayRightAndWithinTheLimit) {
+  block_cache_.Resize(std::size_t{2} << 20);
+  EXPECT_TRUE(engine_->FindDamage().empty());
+  SeededRandom random(1);
+  std::vector<std::optional<std::string>> rows(500);
+  for (int step = 0; step < 10'000; ++step) {
+    const std::uint64_t row = random.Below(rows.size());
+    if (random.OneIn(3)) {
+      Put(row, 1, kFamily,
+          rows[row].emplace(random.Below(5000), static_cast<char>('a' + step % 26)));
+    }
+    ASSERT_EQ(engine_->Get(kFamily, DenseKey(row)).value(), rows[row]) << "step " << step;
+  }
+  EXPECT_GT(Statistic("read_cache_bytes"), 128u << 10);
+  EXPECT_LE(Statistic("read_cache_bytes"), 256u << 10);
+}
+
 TEST_F(ReadCacheTest, TheNewestVersionStaysCachedThroughWrites) {
   const auto newest = [this] {
     const auto snapshot = engine_->GetSnapshot();

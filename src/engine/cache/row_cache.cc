@@ -1,26 +1,33 @@
 #include "engine/cache/row_cache.h"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
+
+#include "base/exceptions.h"
 
 namespace rutile::engine {
 namespace {
 
-// The hash table's node and bucket, the clock's entry, and the allocator's rounding.
-constexpr std::size_t kRowOverheadBytes = 112;
-
-std::size_t HashOfRow(std::string_view key) { return std::hash<std::string_view>()(key); }
+// The header, the entries in the index and the clock, and the allocator's rounding.
+constexpr std::size_t kRowOverheadBytes = 96;
 
 }  // namespace
 
+std::size_t RowCache::Row::memory() const { return capacity + kRowOverheadBytes; }
+
+RowCache::KeyHash RowCache::HashOf(std::string_view key) {
+  return KeyHash(std::hash<std::string_view>()(key));
+}
+
 bool RowCache::Find(std::string_view key, CacheVersion version, std::optional<std::string>* value) {
-  const std::size_t hash = HashOfRow(key);
-  Shard& shard = shards_[hash % kShards];
+  const KeyHash hash = HashOf(key);
+  Shard& shard = ShardOf(hash);
   MutexLock lock(shard.mutex);
   Row* row = CurrentRow(shard, hash, key);
   if (row == nullptr || row->version > version) return false;
   row->was_hit = true;
-  shard.admission.OnHit(row->bytes.size() + kRowOverheadBytes);
+  shard.admission.OnHit(row->memory());
   *value = row->exists ? std::optional(row->value()) : std::nullopt;
   return true;
 }
@@ -29,8 +36,8 @@ void RowCache::Offer(std::string_view key, CacheVersion version, std::string_vie
                      std::optional<std::string_view> value) {
   const std::size_t bytes = key.size() + value.value_or("").size();
   if (bytes > kMaxCachedRecordBytes || version < oldest_version_) return;
-  const std::size_t hash = HashOfRow(key);
-  Shard& shard = shards_[hash % kShards];
+  const KeyHash hash = HashOf(key);
+  Shard& shard = ShardOf(hash);
   MutexLock lock(shard.mutex);
   if (shard.LastWriteOf(hash) > version) return;
   if (shard.admission.Admit(bytes + kRowOverheadBytes)) {
@@ -41,18 +48,18 @@ void RowCache::Offer(std::string_view key, CacheVersion version, std::string_vie
 void RowCache::OnPut(std::string_view key, CacheVersion version, std::string_view suffix,
                      std::string_view value) {
   if (key.size() + value.size() > kMaxCachedRecordBytes) return OnDelete(key, version);
-  const std::size_t hash = HashOfRow(key);
-  Shard& shard = shards_[hash % kShards];
+  const KeyHash hash = HashOf(key);
+  Shard& shard = ShardOf(hash);
   MutexLock lock(shard.mutex);
   shard.LastWriteOf(hash) = version;
-  const Row* row = CurrentRow(shard, hash, key);
+  Row* row = CurrentRow(shard, hash, key);
   if (row == nullptr || (row->exists && row->value().substr(0, suffix.size()) < suffix)) return;
   Store(shard, hash, key, version, suffix, value);
 }
 
 void RowCache::OnDelete(std::string_view key, CacheVersion version) {
-  const std::size_t hash = HashOfRow(key);
-  Shard& shard = shards_[hash % kShards];
+  const KeyHash hash = HashOf(key);
+  Shard& shard = ShardOf(hash);
   MutexLock lock(shard.mutex);
   shard.LastWriteOf(hash) = version;
   if (Row* row = CurrentRow(shard, hash, key)) row->version = kNoCacheVersion;
@@ -65,43 +72,62 @@ void RowCache::Trim() {
   }
 }
 
-RowCache::Row* RowCache::CurrentRow(Shard& shard, std::size_t hash, std::string_view key) const {
-  const auto found = shard.rows.find(hash);
-  if (found == shard.rows.end()) return nullptr;
-  Row& row = found->second;
-  const bool is_current = row.version != kNoCacheVersion && row.version >= oldest_version_;
-  return is_current && row.key() == key ? &row : nullptr;
+RowCache::Row* RowCache::CurrentRow(Shard& shard, KeyHash hash, std::string_view key) const {
+  Row* row = shard.index.Find(hash);
+  const bool is_current =
+      row != nullptr && row->version != kNoCacheVersion && row->version >= oldest_version_;
+  return is_current && row->key() == key ? row : nullptr;
 }
 
-void RowCache::Store(Shard& shard, std::size_t hash, std::string_view key, CacheVersion version,
+void RowCache::Store(Shard& shard, KeyHash hash, std::string_view key, CacheVersion version,
                      std::string_view suffix, std::optional<std::string_view> value) {
-  const auto [position, is_new] = shard.rows.try_emplace(hash);
-  if (is_new) shard.clock.push_back(hash);
-  Row& row = position->second;
-  const std::size_t before = is_new ? 0 : row.bytes.capacity() + kRowOverheadBytes;
-  row.bytes.reserve(key.size() + suffix.size() + value.value_or("").size());
-  row.bytes.assign(key).append(suffix).append(value.value_or(""));
+  const std::string_view rest = value.value_or("");
+  Row& row = Reserve(shard, hash, key.size() + suffix.size() + rest.size());
+  char* end = row.bytes();
+  for (const std::string_view part : {key, suffix, rest}) end = std::ranges::copy(part, end).out;
   row.version = version;
-  row.key_size = static_cast<std::uint32_t>(key.size());
+  row.key_size = static_cast<std::uint16_t>(key.size());
+  row.value_size = static_cast<std::uint16_t>(suffix.size() + rest.size());
   row.exists = value.has_value();
-  const std::size_t after = row.bytes.capacity() + kRowOverheadBytes;
-  shard.bytes += after - before;
-  budget_.Resize(before, after);
   Evict(shard);
 }
 
+RowCache::Row& RowCache::Reserve(Shard& shard, KeyHash hash, std::size_t bytes) {
+  Row* const old = shard.index.Find(hash);
+  if (old != nullptr && old->capacity >= bytes) return *old;
+  std::unique_ptr<Row> row(new (Row::ExtraBytes{bytes})
+                               Row{.hash = hash,
+                                   .position = old != nullptr ? old->position : shard.clock.size(),
+                                   .capacity = static_cast<std::uint16_t>(bytes),
+                                   .was_hit = old != nullptr && old->was_hit});
+  const AbortOnException guard("caching a row");
+  Resize(shard, old != nullptr ? old->memory() : 0, row->memory());
+  if (old == nullptr) shard.clock.emplace_back();
+  shard.index.Erase(hash);
+  shard.index.Insert(hash, *row);
+  std::unique_ptr<Row>& slot = shard.clock[row->position];
+  slot = std::move(row);
+  return *slot;
+}
+
+// The last row, which is usually the newest, fills the evicted one's place behind the hand.
 void RowCache::Evict(Shard& shard) {
-  const std::size_t before = shard.bytes;
-  for (int spared = 0; shard.bytes > budget_.limit() / kShards; shard.clock.pop_front()) {
-    const auto oldest = shard.rows.find(shard.clock.front());
-    if (std::exchange(oldest->second.was_hit, false) && ++spared <= kMaxSparedPerEviction) {
-      shard.clock.push_back(oldest->first);
-      continue;
-    }
-    shard.bytes -= oldest->second.bytes.capacity() + kRowOverheadBytes;
-    shard.rows.erase(oldest);
+  const std::size_t limit = budget_.limit() / kShards;
+  for (int spared = 0; shard.bytes > limit; ++shard.hand) {
+    if (shard.hand >= shard.clock.size()) shard.hand = 0;
+    std::unique_ptr<Row>& slot = shard.clock[shard.hand];
+    if (std::exchange(slot->was_hit, false) && ++spared <= kMaxSparedPerEviction) continue;
+    Resize(shard, slot->memory(), 0);
+    shard.index.Erase(slot->hash);
+    slot.swap(shard.clock.back());
+    slot->position = shard.hand;
+    shard.clock.pop_back();
   }
-  budget_.Resize(before, shard.bytes);
+}
+
+void RowCache::Resize(Shard& shard, std::size_t before, std::size_t after) {
+  shard.bytes += after - before;
+  budget_.Resize(before, after);
 }
 
 }  // namespace rutile::engine

@@ -4,13 +4,15 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
+#include <vector>
 
+#include "base/id_index.h"
 #include "base/mutex.h"
+#include "base/strong_id.h"
 #include "engine/cache/cache_budget.h"
 
 namespace rutile::engine {
@@ -45,37 +47,57 @@ class RowCache {
  private:
   static constexpr std::size_t kShards = 16;
 
-  struct Row {
-    std::string_view key() const { return std::string_view(bytes).substr(0, key_size); }
-    std::string_view value() const { return std::string_view(bytes).substr(key_size); }
+  using KeyHash = StrongId<struct KeyHashTag>;
 
-    std::string bytes;  // The key, followed by the value.
+  // A header that is followed by the key and the value in the same allocation. A hit therefore
+  // misses the CPU cache only in the index and in the row.
+  struct Row {
+    enum class ExtraBytes : std::size_t {};
+    static void* operator new(std::size_t size, ExtraBytes extra) {
+      return ::operator new(size + static_cast<std::size_t>(extra));
+    }
+    static void operator delete(void* row) { ::operator delete(row); }
+
+    char* bytes() { return reinterpret_cast<char*>(this + 1); }
+    std::string_view key() { return {bytes(), key_size}; }
+    std::string_view value() { return {bytes() + key_size, value_size}; }
+    std::size_t memory() const;
+
+    KeyHash hash;
     CacheVersion version = kNoCacheVersion;
-    std::uint32_t key_size = 0;
+    std::size_t position = 0;  // Its index in Shard::clock.
+    std::uint16_t capacity = 0;
+    std::uint16_t key_size = 0;
+    std::uint16_t value_size = 0;
     bool exists = false;
     bool was_hit = false;  // Since the clock hand last passed.
   };
 
   struct Shard {
-    CacheVersion& LastWriteOf(std::size_t hash) REQUIRES(mutex) {
-      return last_writes[hash / kShards % last_writes.size()];
+    CacheVersion& LastWriteOf(KeyHash hash) REQUIRES(mutex) {
+      return last_writes[hash.value() / kShards % last_writes.size()];
     }
 
     Mutex mutex;
-    // Looked up only, by the hash of the key.
-    std::unordered_map<std::size_t, Row> rows GUARDED_BY(mutex);
+    IdIndex<KeyHash, Row> index GUARDED_BY(mutex);  // It has exactly the rows of `clock`.
+    std::vector<std::unique_ptr<Row>> clock GUARDED_BY(mutex);
+    std::size_t hand GUARDED_BY(mutex) = 0;
     std::size_t bytes GUARDED_BY(mutex) = 0;
     CacheAdmission admission GUARDED_BY(mutex){(std::size_t{8} << 20) / kShards};
-    std::deque<std::size_t> clock GUARDED_BY(mutex);  // Holds the hash of each row once.
     // The version of the last write to any key with a given hash. An older offer may be outdated.
     std::array<CacheVersion, 64> last_writes GUARDED_BY(mutex) = {};
   };
 
+  static KeyHash HashOf(std::string_view key);
+  Shard& ShardOf(KeyHash hash) { return shards_[hash.value() % kShards]; }
   // Returns the row of `key` if it is up to date.
-  Row* CurrentRow(Shard& shard, std::size_t hash, std::string_view key) const REQUIRES(shard.mutex);
-  void Store(Shard& shard, std::size_t hash, std::string_view key, CacheVersion version,
+  Row* CurrentRow(Shard& shard, KeyHash hash, std::string_view key) const REQUIRES(shard.mutex);
+  void Store(Shard& shard, KeyHash hash, std::string_view key, CacheVersion version,
              std::string_view suffix, std::optional<std::string_view> value) REQUIRES(shard.mutex);
+  // Returns the row with `hash`, after adding it or replacing it with a larger one if necessary.
+  Row& Reserve(Shard& shard, KeyHash hash, std::size_t bytes) REQUIRES(shard.mutex);
   void Evict(Shard& shard) REQUIRES(shard.mutex);
+  void Resize(Shard& shard, std::size_t before, std::size_t after) REQUIRES(shard.mutex);
 
   CacheBudget& budget_;
   std::atomic<CacheVersion> oldest_version_ = 0;
