@@ -19,6 +19,7 @@ rutile_library(mvcc
 
 rutile_test(mvcc
   SOURCES
+    backward_scanner_test.cc
     changed_keys_test.cc
     duplicates_test.cc
     gc_test.cc

@@ -44,9 +44,11 @@ Result<std::optional<Version>> BackwardScanner::FindFromNewest(std::string_view 
     }
     if (!SeekLastChange(writes(), write, view().hint_epoch, /*floor=*/seen)) NextRecord();
   }
-  // The loop returns at the record at `seen`, so it gets here only if reading failed.
+  // The compaction filter may have dropped the records up to `seen` since they were read. The
+  // iterator has then left this key in the wrong direction.
   RUTILE_RETURN_IF_ERROR(writes().status());
-  return Status(Code::kCorruption, "a write record disappeared within one snapshot");
+  writes().SeekBefore(lock_key);
+  return newest_seen;
 }
 
 void BackwardScanner::SkipVersions(std::string_view lock_key) {
