@@ -22,6 +22,7 @@ namespace {
 
 // The simulator delays some completions by this much.
 constexpr Duration kBuggifyDelay = Milliseconds(20);
+constexpr Duration kUnusedSnapshotInterval = Seconds(1);
 // A status shows this many terms, which is enough to see what a change of leader did to the log.
 constexpr std::size_t kShownTerms = 8;
 
@@ -447,14 +448,21 @@ void Replica::Step(StoreId from, raft::Message& message, std::uint64_t promise_e
   const Instant now = deps_.clock.Now();
   Handle(raft_.Step(now, std::move(message)));
 
-  // A snapshot is useless if the log has reached its index without it. The apply queue removes
-  // the file of the one that it has installed.
-  if (snapshot && !installing_ && !teardown_.is_stopped() &&
-      snapshot->index <= raft_.tail().committed() && snapshot->index != installed()) {
-    deps_.background.Post(
-        WhileAlive([this, id = *snapshot] { RemoveUnusedSnapshot(region_id(), id, deps_); }));
-  }
+  if (snapshot) RemoveSnapshotOnceUnused(*snapshot);
   if (is_from_leader && sender == raft_.leader()) hibernation_.OnLeaderContact(now);
+}
+
+// A snapshot is useless once the log has reached its index without it. Until then, another
+// notification of the same file may still be accepted. The apply queue removes the file of the one
+// that it has installed.
+void Replica::RemoveSnapshotOnceUnused(LogId id) {
+  if (teardown_.is_stopped() || installing_ == id || id.index == installed()) return;
+  if (!installing_ && id.index <= raft_.tail().committed()) {
+    return deps_.background.Post(
+        WhileAlive([this, id] { RemoveUnusedSnapshot(region_id(), id, deps_); }));
+  }
+  deps_.executor.PostAfter(kUnusedSnapshotInterval,
+                           WhileAlive([this, id] { RemoveSnapshotOnceUnused(id); }));
 }
 
 void Replica::OnPromiseQuery(const LeasePromiseQuery& query) {

@@ -201,6 +201,7 @@ class Replica final : public Ticker::Client,
   // `installs` is true if the write resets the log to a snapshot.
   void SubmitWrite(raft::LogWrite write, bool installs);
   void StartColdRead(const raft::ColdRead& read);
+  void RemoveSnapshotOnceUnused(LogId id);
 
   // --- replica_tick.cc
 

@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include "store/admin/membership.h"
+#include "store/apply/command.h"
+#include "store/snapshot/snapshot_file.h"
 #include "store/testing/store_components.h"
 
 namespace rutile::store {
@@ -38,6 +41,27 @@ TEST_F(SnapshotManagerTest, AChunkForAnotherPeerIsIgnoredAndAnObsoleteOneIsRejec
   const auto replies = transport_.Sent<SnapshotChunkReply>();
   ASSERT_EQ(replies.size(), 1U);
   EXPECT_TRUE(replies[0].second.refused);
+}
+
+TEST_F(SnapshotManagerTest, TheFileOfAnIgnoredSnapshotIsRemovedWhenTheLogHasPassedIt) {
+  const Region region = MakeRegion(5, "a", "d", /*version=*/1, /*stores=*/1);
+  Start({region});
+  Settle();
+  const std::shared_ptr<Replica> leader = registry_.Find(region.id);
+  ASSERT_TRUE(leader->raft().is_leader());
+  const LogId id{leader->raft().term(), leader->committed().Next()};
+  ASSERT_TRUE(SnapshotFileWriter::Create(files_, engine_, region.id, id).value()->Finish().ok());
+  raft::Message message{
+      .type = raft::MessageType::kSnapshot, .from = PeerId(52), .to = PeerId(51), .term = id.term};
+  message.snapshot = raft::SnapshotMeta{.id = id, .configuration = ConfigurationOf(region)};
+  leader->OnMessage(StoreId(), std::move(message));
+  world_.RunFor(Seconds(3));
+  const SnapshotFile file(files_, region.id, id);
+  EXPECT_TRUE(files_.Exists(file.path()));
+
+  leader->Write({.payload = EncodeCommand({.epoch = region.epoch}), .done = [](const auto&) {}});
+  world_.RunFor(Seconds(3));
+  EXPECT_FALSE(files_.Exists(file.path()));
 }
 
 }  // namespace
