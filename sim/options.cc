@@ -242,7 +242,7 @@ void DrawApply(std::uint64_t seed, Cluster::Options* options) {
   }
   options->has_blocking_executors = random.OneIn(2);
   replica.follower_apply_delay =
-      OneOf(random, {Duration(), Milliseconds(1), kProductionApplyDelay, Milliseconds(200)});
+      OneOf(random, {Duration(), Milliseconds(1), Milliseconds(50), kProductionApplyDelay});
 }
 
 // Draws the optional workloads and faults independently, so that every combination occurs.

@@ -28,7 +28,7 @@ class SimulationObserver;
 struct TraceEvent;
 
 // How long the followers of a real node delay apply; see server::ServerOptions.
-inline constexpr Duration kProductionApplyDelay = Milliseconds(50);
+inline constexpr Duration kProductionApplyDelay = Milliseconds(200);
 
 // Everything that a run depends on besides its seed.
 struct SimulationOptions {

@@ -47,7 +47,7 @@ struct ServerOptions {
   wal::Options log = {};
   std::size_t log_streams = 1;  // Each WAL stream has its own thread and directory.
   std::size_t memory_locks_bytes = txn::MemoryLocks::Options().max_region_bytes;
-  store::ReplicaOptions replica = {.follower_apply_delay = Milliseconds(50)};
+  store::ReplicaOptions replica = {.follower_apply_delay = Milliseconds(200)};
   Duration election_timeout = {};  // The timeouts in `replica` are derived from it.
   Duration gc_interval = {};       // The time between GC rounds. Zero turns GC off.
   // How long overwritten versions are kept.

@@ -25,7 +25,7 @@ void CoarseTimer::Fire() {
     do {
       tasks.push_back(std::move(waiting_.front().task));
       waiting_.pop_front();
-    } while (!waiting_.empty() && waiting_.front().due <= now + delay_ / 4);
+    } while (!waiting_.empty() && waiting_.front().due <= now + slack_);
     if (!waiting_.empty()) next = waiting_.front().due;
   }
   if (next) executor_.PostAfter(*next - now, [this] { Fire(); });

@@ -35,5 +35,22 @@ TEST(CoarseTimer, TasksRunInOrderNearTheirTimeAndShareWakeUps) {
   EXPECT_LE(wake_ups.size(), 10u);
 }
 
+TEST(CoarseTimer, ALongDelayDoesNotMakeTheBurstsLonger) {
+  sim::World world(1);
+  sim::SimClock clock(world);
+  sim::SimExecutor executor(world, clock, "apply");
+  CoarseTimer timer(clock, executor, Milliseconds(200));
+  int ran = 0;
+  for (int i = 0; i < 100; ++i) {
+    timer.Post([&, posted = clock.Now()] {
+      EXPECT_GE(clock.Now() - posted, Milliseconds(188));
+      ++ran;
+    });
+    world.RunFor(Milliseconds(1));
+  }
+  world.RunFor(Seconds(1));
+  EXPECT_EQ(ran, 100);
+}
+
 }  // namespace
 }  // namespace rutile::store
