@@ -16,7 +16,7 @@ import tempfile
 import typing
 import urllib.request
 
-from local_cluster import Json, harness, process_cpu_seconds, started
+from local_cluster import Json, harness, peak_mib, process_cpu_seconds, started
 
 BLOCK_CACHE_MIB = 900
 
@@ -33,6 +33,7 @@ class System:
     cpu_seconds: typing.Callable[[], float | None]  # Returns the total of all servers, including PD, if it is known.
     initial_sql: str = ''  # TiDB must run this when it bootstraps.
     written_bytes: typing.Callable[[], int] = lambda: 0  # Returns all servers' disk writes, or 0 if they are unknown.
+    peak_mib: typing.Callable[[], int | None] = lambda: None  # Returns the highest resident memory of a Rutile node.
 
 
 def executable(path: str) -> str:
@@ -64,7 +65,8 @@ def rutile(binary: str, parent: str, stops_gracefully: bool = False,
         yield System(cluster.endpoints(), pathlib.Path(cluster.directory),
                      lambda: sum(process_cpu_seconds(node.process.pid) for node in cluster.nodes),
                      subprocess.check_output([binary, 'tidb-sql'], text=True),
-                     lambda: sum(_written_bytes(node.process.pid) for node in cluster.nodes))
+                     lambda: sum(_written_bytes(node.process.pid) for node in cluster.nodes),
+                     lambda: max(peak_mib(node) for node in cluster.nodes))
         if stops_gracefully:
             for node in cluster.nodes:
                 if code := node.stop():
