@@ -151,6 +151,7 @@ class RocksEngine final : public BackingEngine {
     RUTILE_CHECK(open_snapshots_ == 0, "a snapshot outlives its engine");
     helpers_.space->DisableWaiting();
     rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/true);
+    iterators_.Clear();
     range_tombstone_remover_.reset();
     blobs_.reset();
     for (rocksdb::ColumnFamilyHandle* handle : families_.handles) {

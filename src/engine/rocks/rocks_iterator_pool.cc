@@ -29,6 +29,7 @@ bool IsReusable(const RocksColumnFamily& family, const Bounds& bounds) {
 // The options that cannot change while an iterator is open. Its bounds can.
 struct RocksIteratorPool::Shape {
   const rocksdb::Snapshot* snapshot = nullptr;
+  std::uint64_t sequence = 0;  // The snapshot's sequence number.
   const rocksdb::ColumnFamilyHandle* family = nullptr;
   std::uint64_t max_skipped = 0;
   bool is_prefix_seek = false;
@@ -66,6 +67,7 @@ RocksIteratorPool::Lease::Lease(const RocksColumnFamily& family, const rocksdb::
                                 Bounds bounds, bool is_prefix_seek)
     : pool_(snapshot != nullptr && IsReusable(family, bounds) ? family.iterators : nullptr) {
   const Shape shape{.snapshot = snapshot,
+                    .sequence = snapshot != nullptr ? snapshot->GetSequenceNumber() : 0,
                     .family = family.handle,
                     .max_skipped = bounds.max_skipped,
                     .is_prefix_seek = is_prefix_seek,
@@ -118,8 +120,7 @@ std::unique_ptr<RocksIteratorPool::Entry> RocksIteratorPool::Take(const Shape& s
 
 void RocksIteratorPool::Give(std::unique_ptr<Entry> entry) {
   MutexLock lock(mutex_);
-  if (idle_.size() < kMaxIdleIterators &&
-      entry->shape.snapshot->GetSequenceNumber() == db_.GetLatestSequenceNumber()) {
+  if (idle_.size() < kMaxIdleIterators && entry->shape.sequence == db_.GetLatestSequenceNumber()) {
     idle_.push_back(std::move(entry));
   }
 }
