@@ -82,7 +82,7 @@ class QueryCache(ClusterTest):
         self.assertGreaterEqual(scan.rocksdb_key_skipped_count, 20)
         self.assertGreater(scan.rocksdb_block_read_count + scan.rocksdb_block_cache_hit_count, 0)
         self.assertGreater(scan.read_pool_schedule_wait_nanos, 0)
-        for call, keys in (('KvGet', {'key': row_key(1)}), ('KvBatchGet', {'keys': [row_key(2)]})):
+        for method, keys in (('KvGet', {'key': row_key(1)}), ('KvBatchGet', {'keys': [row_key(2)]})):
             self.write([30])  # Until the next write, a reused iterator still holds the block.
-            response = self.ask_region(call, version=self.now(), **keys)
+            response = self.ask_region(method, version=self.now(), **keys)
             self.assertGreater(response.exec_details_v2.scan_detail_v2.rocksdb_block_cache_hit_count, 0)
