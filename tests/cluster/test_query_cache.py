@@ -1,8 +1,9 @@
 """What a node with RocksDB tells TiDB about a read: whether a cached result is valid, and the engine's counters."""
+import re
 import struct
 
 from features import without
-from harness import ClusterTest, wait_until
+from harness import ClusterTest, free_port, page, wait_until
 from protos import decode, encode, request_types
 from test_query_memory import COUNT, SELECT, TABLE
 from wire import call, fields, memcomparable, split_at
@@ -18,7 +19,9 @@ def row_key(handle):
 class QueryCache(ClusterTest):
     def setUp(self):
         super().setUp()
-        self.server = self.serving()
+        self.server = self.node('data')
+        self.server.status_port = free_port()
+        self.server.start().await_listening()
         self.version = 0
         self.write(range(20))
 
@@ -71,6 +74,27 @@ class QueryCache(ClusterTest):
         self.assert_misses_and_then_hits(16)
         split_at(self.server.address, [row_key(50)], memcomparable)
         self.assert_misses_and_then_hits(16)
+
+    def test_a_scan_of_several_time_slices_is_cached_to_its_end(self):
+        # This client has no flow control, so its requests and responses must be small.
+        for first in range(100, 5100, 500):
+            self.write(range(first, first + 500))
+            pairs = [{'key': b'r%04d' % i, 'value': b'v'} for i in range(first, first + 500)]
+            self.ask_region('RawBatchPut', pairs=pairs)
+
+        def cached():
+            return float(re.search(rb'name="read_cache_bytes"\S* (\S+)', page(self.server.status_port, '/metrics'))[1])
+
+        for method, step, request in (
+                ('KvScan', 100, {'start_key': row_key(0), 'version': self.now(), 'sample_step': 100}),
+                ('RawScan', 1, {'start_key': b'r', 'key_only': True})):
+            def growth(keys):
+                before = cached()
+                self.ask_region(method, limit=keys // step, **request)
+                return cached() - before
+
+            first_slice = growth(1100)
+            self.assertGreater(growth(5000), 2 * first_slice, method)
 
     def test_reads_report_the_counters_of_rocksdb(self):
         self.write(range(20, 25))

@@ -170,7 +170,8 @@ class RawRangeScanner {
       bounds.lower = last_key_ + '\0';
     }
     bounds.max_skipped = view.time_slice->max_skipped();
-    bounds.is_bulk = !view.time_slice->is_first();
+    // A client's scan has a limit, and is cached like the same keys in several shorter scans.
+    bounds.is_bulk = !view.time_slice->is_first() && limit_ == UINT64_MAX;
     iterator_ = view.snapshot.NewIterator(kFamily, std::move(bounds));
     if (remaining_ > 0) expired_->SeekPast(*iterator_);
   }

@@ -129,6 +129,9 @@ std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& da
   if (error) return *std::move(error);
   SampleTxnKey(data, scan_.start);
   if (scanner_ == nullptr) OpenScanner(data, view);
+  // Items are large, so growing their vector would cost about as much as reading them.
+  constexpr std::size_t kMaxReservedItems = 8192;
+  if (scan_.sink == nullptr) items_.reserve(std::min<std::size_t>(scan_.limit, kMaxReservedItems));
   const Result<bool> is_complete = FillItems(view, locks, *data.time_slice);
   if (!is_complete.ok()) return is_complete.status();
   if (!is_complete.value()) {
@@ -149,6 +152,8 @@ void TxnScanner::OpenScanner(const store::ReadView& data, const mvcc::View& view
                                     .key_only = scan_.key_only,
                                     .sample_step = scan_.sample_step,
                                     .within = store::BoundsOf(data)};
+  // A long scan is cached like the same keys in several shorter scans.
+  options.within.is_bulk = false;
   if (remainder_ != nullptr) {
     options.within.lower = remainder_->within.lower;
     options.within.upper = remainder_->within.upper;
