@@ -17,7 +17,7 @@ namespace rutile::mvcc {
 namespace {
 
 // A snapshot whose iterators read `before` until their first forward seek, and `after` from then
-// on. The compaction filter ignores snapshots, and a seek may open the SSTs anew.
+// on. The compaction filter ignores snapshots, and a seek may reopen the SSTs.
 class CompactedDuringScan final : public engine::Snapshot {
  public:
   CompactedDuringScan(const engine::Snapshot& before, const engine::Snapshot& after)
