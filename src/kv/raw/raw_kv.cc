@@ -58,6 +58,9 @@ struct RawScanMode {
   bool is_encoded = false;        // Stored keys are memcomparable-encoded.
   std::uint64_t now_seconds = 0;  // Zero means that the time is unknown.
   bool includes_expired = false;
+  // The scan covers whole ranges once, so it fills no cache after its first time slice. A client's
+  // scan is cached like the same keys in several shorter scans.
+  bool is_bulk = false;
   RawCf cf = RawCf::kDefault;
 };
 
@@ -125,6 +128,7 @@ class RawRangeScanner {
   // Calls `visit(key, value)` for each pair. Returns nullopt if it needs another time slice.
   template <class Visit>
   std::optional<RawReply<Done>> ScanSome(const store::ReadView& view, Visit visit) {
+    if (ranges_.size() == 1) view.time_slice->ExpectRecords(limit_);
     std::optional<RawReply<Done>> result = ScanRanges(view, visit);
     // Later slices need an iterator with other read options.
     if (view.time_slice->is_first()) iterator_ = nullptr;
@@ -170,8 +174,7 @@ class RawRangeScanner {
       bounds.lower = last_key_ + '\0';
     }
     bounds.max_skipped = view.time_slice->max_skipped();
-    // A client's scan has a limit, and is cached like the same keys in several shorter scans.
-    bounds.is_bulk = !view.time_slice->is_first() && limit_ == UINT64_MAX;
+    bounds.is_bulk = mode_.is_bulk && !view.time_slice->is_first();
     iterator_ = view.snapshot.NewIterator(kFamily, std::move(bounds));
     if (remaining_ > 0) expired_->SeekPast(*iterator_);
   }
@@ -551,8 +554,9 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
   }
 
   void ReadBatch() {
-    RawRangeScanner scanner({{rest_.lower, rest_.upper}}, UINT64_MAX,
-                            {.is_encoded = raw_.IsEncoded(), .includes_expired = true});
+    RawRangeScanner scanner(
+        {{rest_.lower, rest_.upper}}, UINT64_MAX,
+        {.is_encoded = raw_.IsEncoded(), .includes_expired = true, .is_bulk = true});
     raw_.Read<Batch>(
         header_,
         [self = shared_from_this()](RawReply<Batch> reply) { self->OnRead(std::move(reply)); },
@@ -717,7 +721,7 @@ void RawKv::Checksum(const store::RequestHeader& header, std::vector<RawRange> r
                      RawDone<RawChecksum> done) {
   using Reply = RawReply<RawChecksum>;
   DropEmptyRanges(ranges, /*reverse=*/false);
-  const RawScanMode mode{.is_encoded = IsEncoded(), .now_seconds = NowSeconds()};
+  const RawScanMode mode{.is_encoded = IsEncoded(), .now_seconds = NowSeconds(), .is_bulk = true};
   Read<RawChecksum>(
       header, std::move(done),
       [scanner = RawRangeScanner(EncodeForStorage(std::move(ranges)), UINT64_MAX, mode),

@@ -128,6 +128,7 @@ std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& da
       scan_.reverse ? UpperOutside(data.region, scan_.start) : KeyOutside(data.region, scan_.start);
   if (error) return *std::move(error);
   SampleTxnKey(data, scan_.start);
+  data.time_slice->ExpectRecords(scan_.limit);
   if (scanner_ == nullptr) OpenScanner(data, view);
   // Items are large, so growing their vector would cost about as much as reading them.
   constexpr std::size_t kMaxReservedItems = 8192;

@@ -178,7 +178,7 @@ TEST_F(SlicedScans, VisitEachPairOnce) {
   for (std::uint64_t i = 0; i < kKeys; ++i) PutLongValue(batch, Key(i), 10);
   engine.Write(batch);
   for (const bool reverse : {false, true}) {
-    Scan(*engine->GetSnapshot(), {.limit = kKeys, .reverse = reverse}, kKeys - 1);
+    Scan(*engine->GetSnapshot(), {.limit = 3 * kKeys, .reverse = reverse}, kKeys - 1);
     EXPECT_EQ(slices_, 2U);
     EXPECT_EQ(visited_, kKeys);
     EXPECT_EQ(sunk_, kKeys);
@@ -190,7 +190,7 @@ TEST_F(SlicedScans, PairsAndInvisibleKeysShareOneBudget) {
   engine::WriteBatch batch;
   for (std::uint64_t i = 0; i < kKeys; ++i) PutLongValue(batch, Key(i), i < kKeys / 2 ? 10 : 90);
   engine.Write(batch);
-  EXPECT_EQ(Scan(*engine->GetSnapshot(), {.limit = kKeys}, kKeys - 1).size(), kKeys / 2);
+  EXPECT_EQ(Scan(*engine->GetSnapshot(), {.limit = 3 * kKeys}, kKeys - 1).size(), kKeys / 2);
   EXPECT_EQ(slices_, 2U);
 }
 

@@ -59,6 +59,13 @@ TEST_F(LongReadsTest, AShortReadCompletesDuringTheCall) {
   EXPECT_TRUE(pending->reply.has_value());
 }
 
+TEST_F(LongReadsTest, AScanOfLessThanThreeTimeSlicesStaysOnItsThread) {
+  for (const std::uint32_t limit : {10U, 11U, 29U}) {
+    EXPECT_TRUE(Scan({{"", ""}}, {.limit = limit})->reply.has_value()) << limit;
+  }
+  EXPECT_FALSE(Scan({{"", ""}}, {.limit = 30})->reply.has_value());
+}
+
 TEST_F(LongReadsTest, ALongReadContinuesOnTheSameSnapshot) {
   const auto all = Scan({{"", ""}}, {.limit = 1000});
   EXPECT_FALSE(all->reply.has_value());
@@ -81,9 +88,9 @@ TEST_F(LongReadsTest, TheByteLimitAlsoEndsATimeSlice) {
 
 TEST_F(LongReadsTest, LongReadsAreInterleaved) {
   const auto longest = Checksum();
-  const auto shorter = Scan({{"", ""}}, {.limit = 15});
+  const auto shorter = Scan({{"", ""}}, {.limit = 30});
   EXPECT_FALSE(longest->reply.has_value());
-  EXPECT_THAT(std::get<PairList>(Await(shorter)), SizeIs(15));
+  EXPECT_THAT(std::get<PairList>(Await(shorter)), SizeIs(30));
   EXPECT_FALSE(longest->reply.has_value()) << "it started earlier, but has more to read";
   EXPECT_EQ(kKeys, std::get<kv::RawChecksum>(Await(longest)).pairs);
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -31,6 +32,14 @@ class TimeSlice {
   TimeSlice(const Limits& limits, Kind kind) : limits_(limits), is_first_(kind == Kind::kFirst) {}
   TimeSlice(const TimeSlice&) = delete;
   TimeSlice& operator=(const TimeSlice&) = delete;
+
+  // Announces that the read returns at most `records` records. If it is only a few slices long, the
+  // first slice grows to hold all of it. Finishing a response on another CPU makes each record that
+  // was read before the move about half more expensive, which pays only if most are read after it.
+  void ExpectRecords(std::size_t records) {
+    if (!is_first_ || records >= kMaxStretch * limits_.records) return;
+    limits_.records = std::max(limits_.records, records + kRecordsPerLookup + 1);
+  }
 
   // Counts an iterator step to a record of `bytes`. A reader that bounds its own steps may count
   // one that has covered several `keys` as a single record.
@@ -80,11 +89,12 @@ class TimeSlice {
 
  private:
   static constexpr std::size_t kRecordsPerLookup = 8;
+  static constexpr std::size_t kMaxStretch = 3;
   // Skipping this many deletion tombstones takes about half a millisecond. Transactions leave one
   // in the lock CF for each lock that has reached RocksDB.
   static constexpr std::uint64_t kMaxSkipped = 4096;
 
-  const Limits limits_;
+  Limits limits_;
   const bool is_first_;
   std::size_t records_ = 0;
   std::size_t bytes_ = 0;
