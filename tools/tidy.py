@@ -13,7 +13,7 @@ import class_size
 # Room -> the rooms that it may include. Adding an arrow is an architectural decision: do it in its
 # own commit, and say why. The DEPS in src/*/CMakeLists.txt must stay within these.
 BELOW_NODE = {'base', 'codec', 'codec_crc', 'env', 'crypto', 'codec_pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn',
-              'store', 'kv', 'feed', 'placement', 'schedule'}
+              'admission', 'store', 'kv', 'feed', 'placement', 'schedule'}
 SERVICES = BELOW_NODE | {'api', 'node', 'proto', 'rpc_dispatch', 'transport'}
 PORTS = {'access', 'rpc', 'transport_h2', 'transport_http'}
 LAYERS = {
@@ -29,7 +29,8 @@ LAYERS = {
     'mvcc': {'base', 'codec', 'engine'},
     'txn': {'base', 'codec', 'engine', 'mvcc'},
     'cop': {'base', 'codec', 'codec_crc', 'env', 'crypto', 'engine', 'mvcc', 'proto'},
-    'store': {'base', 'codec', 'codec_crc', 'env', 'raft', 'wal', 'engine'},
+    'admission': {'base', 'env'},
+    'store': {'base', 'codec', 'codec_crc', 'env', 'raft', 'wal', 'engine', 'admission'},
     'kv': {'base', 'codec', 'codec_crc', 'env', 'codec_pairs', 'engine', 'mvcc', 'txn', 'store'},
     'feed': {'base', 'codec', 'env', 'engine', 'mvcc', 'txn', 'store', 'kv'},
     'placement': {'base', 'codec', 'env', 'raft', 'engine', 'store'},
@@ -51,7 +52,7 @@ LAYERS = {
     'rpc': {'base', 'codec', 'env', 'crypto', 'access', 'proto', 'rpc_dispatch', 'transport', 'transport_h2',
             'transport_http'},
     'api': {'base', 'codec', 'env', 'engine', 'mvcc', 'txn', 'cop', 'store', 'kv', 'feed', 'placement', 'proto',
-            'rpc_dispatch', 'transport'},
+            'admission', 'rpc_dispatch', 'transport'},
     'api_admin': SERVICES | PORTS | {'client', 'config', 'monitoring'},
     'api_br': SERVICES | {'external_storage'},
     'monitoring_status': SERVICES | PORTS | {'api_admin', 'client'},
