@@ -1,0 +1,13 @@
+rutile_library(admission
+  SOURCES
+    controller.cc
+    group_bucket.cc
+    rate_split.cc
+    tenant.cc
+    tenants.cc
+    write_pacer.cc
+  DEPS base env)
+
+rutile_test(admission
+  SOURCES controller_test.cc sharing_test.cc
+  DEPS admission)
