@@ -60,6 +60,7 @@ rutile_library(engine
     rocks/rocks_range_tombstones.cc
     rocks/rocks_read.cc
     rocks/rocks_read_meter.cc
+    rocks/rocks_reclaimer.cc
     rocks/rocks_settings.cc
     rocks/rocks_space.cc
     rocks/rocks_sst_writer.cc

@@ -28,6 +28,9 @@ class BackingEngine : public KvEngine {
   Status Write(const WriteBatch& batch) final { return WriteChanges(AllChangesOf(batch)); }
   virtual Status WriteChanges(Changes changes) = 0;
 
+  // Blocks while the engine is too far behind to take `batch`. WriteChanges() itself never stalls,
+  // so that a stalled writer holds up no other.
+  virtual void WaitForRoom(const WriteBatch& /*batch*/) {}
   // Returns whether the memtables are full, so that the writer should call StartFlush().
   virtual bool NeedsFlush() = 0;
   // Sets the memory that other caches take from the block cache, and returns the capacity of the

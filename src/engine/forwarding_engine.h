@@ -32,6 +32,7 @@ class ForwardingEngine : public KvEngine {
   std::uint64_t WrittenSequence() const override { return engine_->WrittenSequence(); }
   std::uint64_t DurableSequence() const override { return engine_->DurableSequence(); }
   bool IsCompactionBehind() const override { return engine_->IsCompactionBehind(); }
+  std::optional<std::uint64_t> WriteHeadroom() const override { return engine_->WriteHeadroom(); }
   Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) override {
     return engine_->NewSstWriter(sst);
   }

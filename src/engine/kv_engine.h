@@ -236,6 +236,10 @@ class KvEngine {
   // Returns whether so much waits for compaction that bulk writers should pause, before the engine
   // slows down all writers.
   virtual bool IsCompactionBehind() const { return false; }
+  // Returns how many more bytes can be written before Write() stalls, or nullopt while flushes and
+  // compactions keep up. In that case the call is cheap. A batch that changes only kMeta never
+  // stalls.
+  virtual std::optional<std::uint64_t> WriteHeadroom() const { return std::nullopt; }
 
   // Creates an external SST. This engine can ingest it, and so can one that is opened later in the
   // same directory.

@@ -43,6 +43,7 @@ class CachingEngine final : public ForwardingEngine {
 
   Status Write(const WriteBatch& batch) override {
     if (batch.empty()) return backing_.Write(batch);
+    backing_.WaitForRoom(batch);
     rounds_.Join();
     Status status = Store(bypasses_ > 0 ? AllChangesOf(batch) : resident_.ChangesToStore(batch));
     rounds_.Leave(status.ok() ? &batch : nullptr,

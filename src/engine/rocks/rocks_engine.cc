@@ -35,6 +35,7 @@
 #include "engine/rocks/rocks_range_tombstones.h"
 #include "engine/rocks/rocks_read.h"
 #include "engine/rocks/rocks_read_meter.h"
+#include "engine/rocks/rocks_reclaimer.h"
 #include "engine/rocks/rocks_settings.h"
 #include "engine/rocks/rocks_space.h"
 #include "engine/rocks/rocks_sst_writer.h"
@@ -140,6 +141,7 @@ class RocksEngine final : public BackingEngine {
         blob_catalog_(Of(ColumnFamily::kDefault)),
         scrub_(families_, blob_catalog_, *helpers_.dropper),
         blobs_(std::in_place, Of(ColumnFamily::kDefault), blob_catalog_, options),
+        reclaimer_(std::in_place, families_, blob_catalog_, options),
         range_tombstone_remover_(std::in_place, families_) {
     // There is no WAL to replay, so everything that the database contains is durable.
     helpers_.health->RaiseDurable(db_->GetLatestSequenceNumber());
@@ -153,6 +155,7 @@ class RocksEngine final : public BackingEngine {
     rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/true);
     iterators_.Clear();
     range_tombstone_remover_.reset();
+    reclaimer_.reset();
     blobs_.reset();
     for (rocksdb::ColumnFamilyHandle* handle : families_.handles) {
       // This fails only for a handle of another database.
@@ -194,7 +197,17 @@ class RocksEngine final : public BackingEngine {
     return std::make_unique<RocksSnapshot>(families_, iterators_, open_snapshots_);
   }
 
-  bool NeedsFlush() override { return helpers_.flush_trigger->IsDue(families_); }
+  void WaitForRoom(const WriteBatch& batch) override {
+    const auto is_meta = [](const auto& change) { return change.family == ColumnFamily::kMeta; };
+    if (!helpers_.backlog->is_stalled() || std::ranges::all_of(batch.changes(), is_meta)) return;
+    helpers_.backlog->WaitForRoomToWrite(families_, *helpers_.health);
+  }
+
+  bool NeedsFlush() override {
+    if (!helpers_.flush_trigger->HasGrown()) return false;
+    helpers_.backlog->Measure(families_);
+    return helpers_.flush_trigger->AreMemtablesFull(families_);
+  }
 
   std::size_t ChargeBlockCache(std::size_t bytes) override {
     const std::size_t before = cache_charge_.memory_usage();
@@ -214,7 +227,7 @@ class RocksEngine final : public BackingEngine {
     if (DurableSequence() >= written) return {};
     // Callers take turns, so that one flush serves all that have waited for the previous one.
     MutexLock flushing(flush_mutex_);
-    if (DurableSequence() < written) WaitForRoomToFlush(families_);
+    if (DurableSequence() < written) helpers_.backlog->WaitForRoomToFlush(families_);
     if (DurableSequence() >= written) return {};
     const std::uint64_t flushed_sequence = WrittenSequence();
     rocksdb::FlushOptions options;
@@ -249,7 +262,13 @@ class RocksEngine final : public BackingEngine {
 
   std::uint64_t DurableSequence() const override { return helpers_.health->durable(); }
 
-  bool IsCompactionBehind() const override { return IsRocksCompactionBehind(families_); }
+  bool IsCompactionBehind() const override {
+    return helpers_.backlog->IsCompactionBehind(families_);
+  }
+
+  std::optional<std::uint64_t> WriteHeadroom() const override {
+    return helpers_.backlog->WriteHeadroom(families_);
+  }
 
   Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) override {
     return NewRocksSstWriter(Of(sst.family), base_env_, sst.path);
@@ -378,9 +397,12 @@ class RocksEngine final : public BackingEngine {
     add_db_wide("block_cache_capacity_bytes", P::kBlockCacheCapacity);
     add_db_wide("running_flushes", P::kNumRunningFlushes);
     add_db_wide("running_compactions", P::kNumRunningCompactions);
+    helpers_.backlog->Measure(families_);
     add_db_wide("writes_stopped", P::kIsWriteStopped);
+    if (helpers_.backlog->is_stalled()) statistics.back().second = 1;
     add_db_wide("delayed_write_bytes_per_second", P::kActualDelayedWriteRate);
-    statistics.emplace_back("write_stall_micros", WriteStallMicros());
+    statistics.emplace_back("write_stall_micros",
+                            WriteStallMicros() + helpers_.backlog->stall_micros());
     AppendColumnFamilyStatistics(&statistics);
     return statistics;
   }
@@ -437,8 +459,9 @@ class RocksEngine final : public BackingEngine {
   mutable RocksIteratorPool iterators_{*db_};
   BlobCatalog blob_catalog_;
   RocksScrubber scrub_;
-  // These two are stopped before the members above are destroyed.
+  // These three are stopped before the members above are destroyed.
   std::optional<RocksBlobs> blobs_;
+  std::optional<RocksReclaimer> reclaimer_;
   std::optional<RangeTombstoneRemover> range_tombstone_remover_;
 
   const std::shared_ptr<rocksdb::Cache> block_cache_ =
@@ -473,6 +496,7 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
       .boundaries = std::make_shared<RocksBoundaries>(),
       .meta_copies = std::make_shared<RocksMetaCopies>(options.directory, base_env, options.logger),
       .dropper = std::make_shared<RocksSstDropper>(&settings),
+      .backlog = std::make_shared<RocksBacklog>(&settings),
       .flush_trigger = std::make_shared<RocksFlushTrigger>(&settings)};
   std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(NewSpaceFileSystem(
       NewBlobFileSystem(NewMeteredFileSystem(base_env.GetFileSystem())), helpers.space));

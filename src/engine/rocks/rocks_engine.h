@@ -27,15 +27,15 @@ struct RocksOptions {
   // If set, this cache is used instead, so that the caller can resize it later.
   const BlockCache* block_cache = nullptr;
   // The memtable size of one column family at which all column families are flushed. A flush also
-  // starts when all memtables together reach three times this size. While a flush runs, memory use
-  // can be twice that.
+  // starts when all memtables together reach three times this size. Writes stall when the
+  // unflushed memtables reach eight times this size.
   //
   // Memtable insertion is half the cost of applying a write, and gets slower as the memtable
   // outgrows the CPU caches: a put was measured to be 15% cheaper with 16 MiB than with 64 MiB.
   std::size_t write_buffer_bytes = std::size_t{16} << 20;
   // The size at which a compaction starts a new SST or blob file.
   std::uint64_t sst_bytes = std::uint64_t{16} << 20;
-  // How often the engine checks its blob files for garbage.
+  // How often the engine looks for garbage in its SSTs and blob files.
   std::chrono::milliseconds blob_gc_interval = std::chrono::seconds(1);
   // The number of flush and compaction threads.
   int background_jobs = 3;

@@ -12,10 +12,12 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <chrono>
 #include <csignal>
 #include <cstdlib>
 #include <thread>
 
+#include "base/random.h"
 #include "codec/integers.h"
 #include "engine/read_meter.h"
 #include "engine/rocks/damage/rocks_health.h"
@@ -55,6 +57,31 @@ TEST(RocksStatistics, WritesThatWaitForFlushesCountAsStalled) {
     for (int j = 0; j < 4; ++j) ASSERT_TRUE(engine->Write(batch).ok());
   }
   EXPECT_GT(StatisticOf(*engine, "write_stall_micros"), 0U);
+}
+
+TEST(RocksReclaimer, TombstonesInARangeThatIsNoLongerWrittenAreCompacted) {
+  TemporaryDirectory directory;
+  const auto engine = OpenRocksEngine({.directory = directory.path(),
+                                       .blob_gc_interval = std::chrono::milliseconds(2)})
+                          .value();
+  SeededRandom random(1);
+  WriteBatch puts;
+  WriteBatch deletes;
+  for (int i = 0; i < 4000; ++i) {
+    std::string value;
+    while (value.size() < 1000) codec::PutFixed64(&value, random.Next());
+    puts.Put(ColumnFamily::kDefault, std::to_string(i), value);
+    if (i > 0) deletes.Delete(ColumnFamily::kDefault, std::to_string(i));
+  }
+  ASSERT_TRUE(engine->Write(puts).ok() && engine->Flush().ok());
+  ASSERT_TRUE(engine->Compact(ColumnFamily::kDefault, {}).ok());
+  ASSERT_TRUE(engine->Write(deletes).ok() && engine->Flush().ok());
+  const auto is_small = [&] { return StatisticOf(*engine, "table_file_bytes") < 100'000; };
+  for (int i = 0; i < 3000 && !is_small(); ++i) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  EXPECT_TRUE(is_small());
+  EXPECT_TRUE(engine->Get(ColumnFamily::kDefault, "0").value());
 }
 
 // Until the engine knows that, each iterator walks its records twice.

@@ -31,11 +31,9 @@ void RocksFlushTrigger::OnWritten(const rocksdb::WriteBatch& batch) {
   unchecked_bytes_ += batch.GetDataSize() + batch.Count() * kSkipListNodeBytes;
 }
 
-bool RocksFlushTrigger::IsDue(const RocksColumnFamilies& families) {
+bool RocksFlushTrigger::HasGrown() {
   const std::size_t step = max_bytes_of_each_ / kChecksPerMemtable;
-  // The exchange ensures that only one concurrent writer queries RocksDB.
-  return unchecked_bytes_ > step && unchecked_bytes_.exchange(0) > step &&
-         AreMemtablesFull(families);
+  return unchecked_bytes_ > step && unchecked_bytes_.exchange(0) > step;
 }
 
 bool RocksFlushTrigger::AreMemtablesFull(const RocksColumnFamilies& families) const {

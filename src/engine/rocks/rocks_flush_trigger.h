@@ -21,8 +21,8 @@ class RocksFlushTrigger {
   explicit RocksFlushTrigger(rocksdb::Options* settings);
 
   void OnWritten(const rocksdb::WriteBatch& batch);
-  // Like AreMemtablesFull(), but it asks RocksDB only after they have grown noticeably.
-  bool IsDue(const RocksColumnFamilies& families);
+  // Returns true to one caller each time that the memtables have grown enough to measure them.
+  bool HasGrown();
   bool AreMemtablesFull(const RocksColumnFamilies& families) const;
 
  private:

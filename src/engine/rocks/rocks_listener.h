@@ -10,6 +10,7 @@ class FileSystem;
 
 namespace rutile::engine {
 
+class RocksBacklog;
 class RocksBoundaries;
 class RocksFilterSlot;
 class RocksFlushTrigger;
@@ -28,6 +29,7 @@ struct RocksHelpers {
   std::shared_ptr<RocksBoundaries> boundaries;
   std::shared_ptr<const RocksMetaCopies> meta_copies;
   std::shared_ptr<RocksSstDropper> dropper;
+  std::shared_ptr<RocksBacklog> backlog;
   std::shared_ptr<RocksFlushTrigger> flush_trigger;
 };
 

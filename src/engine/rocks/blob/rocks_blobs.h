@@ -41,17 +41,11 @@ class RocksBlobs {
 
  private:
   void Run();
-  // Compacts the SSTs that may overwrite or delete many blobs. RocksDB counts only the size of
-  // SSTs, so it would leave them in the upper levels. Returns false if a compaction fails.
-  bool ExposeGarbage(const BlobLayout& layout);
   // Returns whether the oldest file has reached the age at which RocksDB rewrites an SST. Rewriting
   // it too takes old data keys out of use.
   bool IsOldestExpired(const BlobLayout& layout) const;
   // Moves the live values out of the blob files up to `cutoff`. Returns whether all have moved.
   bool Relocate(const BlobLayout& layout, std::uint64_t cutoff);
-  // Compacts an SST into `level`, or into the first level in use after level 0 if that is deeper.
-  // Returns true also if the SST is gone.
-  bool CompactInto(const std::string& path, int level);
 
   const RocksColumnFamily family_;
   const BlobCatalog& catalog_;

@@ -1,0 +1,48 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "engine/rocks/blob/blob_catalog.h"
+#include "engine/rocks/rocks_engine.h"
+#include "engine/rocks/rocks_read.h"
+#include "engine/rocks/stoppable_thread.h"
+
+namespace rutile::engine {
+
+// Compacts an SST into `level`, or into the first level in use after level 0 if that is deeper.
+// Returns false if that fails, but true if the SST is gone.
+bool CompactSstInto(const RocksColumnFamily& family, const std::string& path, int level,
+                    std::uint64_t output_file_bytes);
+
+// Compacts the SSTs that hide much data in deeper levels, with tombstones or with newer blobs.
+//
+// RocksDB compacts a level when it grows too large. Tombstones and blob references are small, so in
+// a range that is no longer written they would stay above their garbage for a month.
+//
+// It works on a thread of its own, which the destructor stops, and pauses so that it is busy for at
+// most a fifth of the time.
+class RocksReclaimer {
+ public:
+  // `families` and `blobs` must outlive this object.
+  RocksReclaimer(const RocksColumnFamilies& families, const BlobCatalog& blobs,
+                 const RocksOptions& options);
+
+ private:
+  enum class Outcome : std::uint8_t { kNothingToDo, kCompacted, kFailed };
+
+  void Run();
+  // Moves each such SST down by one level.
+  Outcome Reclaim(ColumnFamily family);
+
+  const RocksColumnFamilies& families_;
+  const BlobCatalog& blobs_;
+  const std::uint64_t file_bytes_;
+  const std::chrono::milliseconds interval_;
+  std::size_t listed_files_ = 0;  // The number of SSTs that the current round has looked at.
+  StoppableThread thread_;
+};
+
+}  // namespace rutile::engine
