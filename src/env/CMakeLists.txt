@@ -3,6 +3,7 @@ rutile_library(env
     env.cc
     handoff_batch.cc
     posix/cgroups.cc
+    posix/allocator.cc
     posix/cpu_limit.cc
     posix/descriptor.cc
     posix/event_loop.cc

@@ -15,6 +15,7 @@
 #include "cmd/backup/backup_text.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
+#include "env/posix/allocator.h"
 #include "external_storage/s3/storage.h"
 #include "job/posix/progress_line.h"
 #include "job/posix/signals.h"
@@ -30,10 +31,6 @@
 #include "transfer/repository/ranges.h"
 #include "transfer/repository/verify.h"
 #include "transfer/restore/restore.h"
-
-// jemalloc's control function. It is null in a binary without jemalloc.
-extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size, void* new_value,
-                       std::size_t new_size) __attribute__((weak));
 
 namespace rutile::cmd {
 namespace {

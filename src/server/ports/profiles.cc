@@ -10,11 +10,8 @@
 #include <thread>
 #include <utility>
 
+#include "env/posix/allocator.h"
 #include "env/posix/read_file.h"
-
-// jemalloc's control function. It is null in a binary without jemalloc.
-extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size, void* new_value,
-                       std::size_t new_size) __attribute__((weak));
 
 namespace rutile::server {
 namespace {
