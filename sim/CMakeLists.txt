@@ -67,6 +67,7 @@ rutile_library(sim
     faults/fault_script.cc
     faults/membership_changer.cc
     faults/nemesis.cc
+    faults/overload.cc
     faults/recovery_operator.cc
     faults/redundancy.cc
     faults/splits.cc
@@ -137,6 +138,7 @@ rutile_test(sim
     system_tests/join_test.cc
     system_tests/learners_test.cc
     system_tests/membership_test.cc
+    system_tests/overload_test.cc
     system_tests/range_deletion_test.cc
     system_tests/reset_timestamp_test.cc
     system_tests/scenario_test.cc

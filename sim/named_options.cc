@@ -249,6 +249,7 @@ std::vector<NamedOption> GeneralOptions() {
                         faults.reconfigurations),
       RUTILE_SIM_NUMBER("disk-faults", "additional transient disk faults", 0, faults.disk_faults),
       RUTILE_SIM_NUMBER("disk-probes", "idle nodes test their disks", 0, cluster.probes_disks),
+      RUTILE_SIM_NUMBER("load-faults", "write stalls and overloads", 0, faults.load_faults),
       RUTILE_SIM_NUMBER("lacks", "additional no-descriptors faults", 0, faults.descriptor_faults),
       RUTILE_SIM_NUMBER("bad-blocks", "additional bad blocks on one node", 0, faults.bad_blocks),
       RUTILE_SIM_TIME("faulty-us", "length of the fault phase", 20'000'000, faulty_time),

@@ -203,7 +203,7 @@ void DrawSplits(std::uint64_t seed, Splits::Options* options) {
 }
 
 // Gives some disks a quota or copy-on-write behavior, which matters when they are full. In some
-// runs, nodes also run out of file descriptors.
+// runs, nodes also run out of file descriptors, and are stalled or overloaded.
 void DrawResourceExhaustion(std::uint64_t seed, SimulationOptions* options) {
   SeededRandom random(seed ^ 0x1ACCu);
   for (Machine::Options& machine : options->cluster.machines) {
@@ -211,6 +211,7 @@ void DrawResourceExhaustion(std::uint64_t seed, SimulationOptions* options) {
     machine.disk.copies_on_write = random.OneIn(3);
   }
   options->faults.descriptor_faults = OneOf<std::size_t>(random, {0, 0, 1, 4});
+  options->faults.load_faults = OneOf<std::size_t>(random, {0, 0, 2, 6});
 }
 
 // Draws options that matter only if the run has change feed consumers.

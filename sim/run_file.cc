@@ -134,6 +134,8 @@ FaultScript ScriptOf(std::uint64_t seed, const SimulationOptions& options) {
   AddDiskFaults(disks, options.faults, nodes, options.faulty_time, &script);
   SeededRandom descriptors(seed ^ 0x1ACC5D12AF7ull);
   AddDescriptorFaults(descriptors, options.faults, nodes, options.faulty_time, &script);
+  SeededRandom load(seed ^ 0x10AD5D12AF7ull);
+  AddLoadFaults(load, options.faults, nodes, options.faulty_time, &script);
   SeededRandom blocks(seed ^ 0xBADB10C4ull);
   AddBadBlocks(blocks, options.faults, nodes, options.faulty_time, &script);
   if (options.dead.empty()) AddSecondBadBlock(blocks, nodes, &script);

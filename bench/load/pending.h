@@ -18,6 +18,7 @@ struct PendingOp {
   std::string key = {};
   std::string value = {};
   std::uint32_t limit = 0;
+  bool is_low_priority = false;
   OpDone done = {};
   Instant deadline = {};      // No retry starts after this time.
   Instant sent = {};          // When the latest attempt was sent.

@@ -12,7 +12,7 @@
 namespace rutile::bench {
 namespace {
 
-void FillContext(const Route& route, kvrpcpb::Context* context) {
+void FillContext(const PendingOp& op, const Route& route, kvrpcpb::Context* context) {
   const Route::Peer& peer = route.peers[route.target];
   context->set_cluster_id(route.cluster);
   context->set_region_id(route.region);
@@ -20,21 +20,22 @@ void FillContext(const Route& route, kvrpcpb::Context* context) {
   context->mutable_region_epoch()->set_version(route.version);
   context->mutable_peer()->set_id(peer.id);
   context->mutable_peer()->set_store_id(peer.store);
+  if (op.is_low_priority) context->set_priority(kvrpcpb::Low);
 }
 
 void Fill(const PendingOp& op, const Route& route, kvrpcpb::RawPutRequest* request) {
-  FillContext(route, request->mutable_context());
+  FillContext(op, route, request->mutable_context());
   request->set_key(op.key);
   request->set_value(op.value);
 }
 
 void Fill(const PendingOp& op, const Route& route, kvrpcpb::RawGetRequest* request) {
-  FillContext(route, request->mutable_context());
+  FillContext(op, route, request->mutable_context());
   request->set_key(op.key);
 }
 
 void Fill(const PendingOp& op, const Route& route, kvrpcpb::RawScanRequest* request) {
-  FillContext(route, request->mutable_context());
+  FillContext(op, route, request->mutable_context());
   request->set_start_key(op.key);
   request->set_limit(op.limit);
 }
@@ -87,7 +88,9 @@ class RawTarget : public Target {
   }
 
   void Start(const Op& op, OpDone done) override {
-    Route(pending_.Acquire(op, std::move(done), client_.Now() + options_.op_timeout));
+    PendingOp* pending = pending_.Acquire(op, std::move(done), client_.Now() + options_.op_timeout);
+    pending->is_low_priority = options_.is_low_priority;
+    Route(pending);
   }
 
   std::uint64_t retries() const override { return retries_; }

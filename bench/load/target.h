@@ -31,6 +31,7 @@ struct TargetOptions {
   std::size_t batch = 64;
   // An operation is retried until this much time has passed since its start.
   Duration op_timeout = Seconds(10);
+  bool is_low_priority = false;  // Only raw targets have priorities.
 };
 
 // The delay before a failed request is retried.

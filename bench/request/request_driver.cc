@@ -23,6 +23,7 @@
 #include <variant>
 #include <vector>
 
+#include "api/common/admission_gate.h"
 #include "api/tikv/batch_service.h"
 #include "base/check.h"
 #include "base/random.h"
@@ -32,6 +33,7 @@
 #include "env/sim/sim_executor.h"
 #include "env/sim/world.h"
 #include "env/testing/temporary_directory.h"
+#include "node/admission_control.h"
 #include "node/node.h"
 #include "proto/tikvpb.pb.h"
 #include "rpc/dispatch/response_errors.h"
@@ -161,7 +163,8 @@ class CommandStream {
   CommandStream(sim::World& world, node::Node& node)
       : world_(world),
         slow_(logger_, node.store().clock()),
-        config_{.cluster = node.identity().cluster},
+        gate_({node.admission().controller(), node.admission().tenants(), node.store().clock()}),
+        config_{.cluster = node.identity().cluster, .gate = &gate_},
         raw_(node.raw(), config_),
         txn_(node.txn(), config_),
         store_(node.store(), node.txn(), config_, {}) {
@@ -221,6 +224,7 @@ class CommandStream {
   Logger logger_{sink_, LogLevel::kError};
   rpc::SlowRequests slow_;
   rpc::CallMetrics calls_;
+  const rpc::AdmissionGate gate_;
   const rpc::ServingConfig config_;
   rpc::RawService raw_;
   rpc::TxnService txn_;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "api/cdc/change_data_service.h"
+#include "api/common/admission_gate.h"
 #include "api/pd/placement_service.h"
 #include "api/tikv/import_service.h"
 #include "api/tikv/raw_service.h"
@@ -13,11 +14,13 @@
 #include "api/txn/txn_service.h"
 #include "base/check.h"
 #include "engine/memory/memory_engine.h"
+#include "node/admission_control.h"
 #include "node/bootstrap/identity.h"
 #include "node/peer_router.h"
 #include "placement/tso/timekeeper.h"
 #include "recovery/service.h"
 #include "rpc/dispatch/methods.h"
+#include "sim/cluster/backlogged_engine.h"
 #include "sim/cluster/observed_engine.h"
 #include "store/store.h"
 
@@ -49,10 +52,12 @@ node::ClusterSpec SpecOf(std::size_t founders, std::size_t replicas, const std::
 // The RPC services that clients call, registered as on a real server.
 struct Cluster::Services {
   explicit Services(node::Node& node)
-      : raw(node.raw(), {.cluster = node.cluster().id}),
-        txn(node.txn(), {.cluster = node.cluster().id}),
+      : gate({node.admission().controller(), node.admission().tenants(), node.store().clock()}),
+        raw(node.raw(), {.cluster = node.cluster().id, .gate = &gate}),
+        txn(node.txn(), {.cluster = node.cluster().id, .gate = &gate}),
         // No simulated client calls SplitRegion.
-        store(node.store(), node.txn(), {.cluster = node.cluster().id}, /*split=*/nullptr) {
+        store(node.store(), node.txn(), {.cluster = node.cluster().id, .gate = &gate},
+              /*split=*/nullptr) {
     raw.Register(&methods);
     txn.Register(&methods);
     store.Register(&methods);
@@ -65,6 +70,7 @@ struct Cluster::Services {
         &methods);
     recovery::RegisterRecoveryCalls(node, &methods);
   }
+  const rpc::AdmissionGate gate;
   rpc::RawService raw;
   rpc::TxnService txn;
   rpc::StoreService store;
@@ -146,8 +152,9 @@ Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenEngine(std::size_t node) 
   if (disk.Exists("kv/damaged") && !disk.Exists("kv/image")) process.damage->clear();
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<engine::KvEngine> damaged,
                           engine::WithDamagedSsts(std::move(engine), process.damage));
+  auto backlogged = std::make_unique<BackloggedEngine>(std::move(damaged), process.write_headroom);
   return std::unique_ptr<engine::KvEngine>(std::make_unique<ObservedEngine>(
-      std::make_unique<GuardedEngine>(std::move(damaged), *process.control),
+      std::make_unique<GuardedEngine>(std::move(backlogged), *process.control),
       [this, node](const engine::WriteBatch& batch) {
         for (const WriteObserver& observer : write_observers_) observer(node, batch);
       }));
@@ -175,6 +182,7 @@ store::Store::Executors Cluster::NewExecutors(std::size_t node) {
         if (reported_violations_.insert(what).second) violations_.push_back(what);
       });
   executors.control = processes_[node].control.get();
+  executors.system_apply = &host.NewExecutor("system-apply");
   return executors;
 }
 
@@ -276,6 +284,16 @@ void Cluster::OnFailure(std::size_t node, const Status& status) {
                });
 }
 
+void Cluster::SetWriteHeadroom(std::size_t node, std::optional<std::uint64_t> bytes) {
+  if (!is_up(node)) return;
+  const bool was_stalled = std::exchange(processes_[node].write_headroom, bytes) == 0U;
+  const bool is_stalled = bytes == 0U;
+  if (was_stalled == is_stalled) return;
+  for (const auto& executor : machine(node).executors()) {
+    if (executor->name() == "apply") is_stalled ? executor->Pause() : executor->Resume();
+  }
+}
+
 void Cluster::ClearProcess(std::size_t node) {
   Process& process = processes_[node];
   process.adopted.clear();
@@ -286,6 +304,7 @@ void Cluster::ClearProcess(std::size_t node) {
   process.lock = nullptr;
   process.requests = nullptr;
   process.may_fail = false;
+  process.write_headroom.reset();
 }
 
 void Cluster::Kill(std::size_t node) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -124,6 +125,9 @@ class Cluster {
   void RestoreSsts(std::size_t node);
   // Returns the number of damaged SSTs and lost ranges that are not repaired yet.
   std::size_t unrepaired_damage(std::size_t node) const;
+  // Sets the headroom that the engine reports, until the process ends. At zero, the apply executors
+  // of user regions stall. Does nothing if the node is down.
+  void SetWriteHeadroom(std::size_t node, std::optional<std::uint64_t> bytes);
   // Cuts the power during the `changes`-th modification of the disk from now.
   void CutPowerAfter(std::size_t node, std::uint64_t changes);
 
@@ -187,6 +191,7 @@ class Cluster {
     std::vector<std::shared_ptr<void>> adopted = {};
     Executor* requests = nullptr;
     bool may_fail = false;  // See ExpectFailure().
+    std::optional<std::uint64_t> write_headroom = {};
     // The following fields survive restarts.
     std::uint64_t times_up = 0;
     bool has_joined = false;

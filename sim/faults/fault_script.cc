@@ -60,6 +60,20 @@ void DrawWrongClock(Random& random, TimedFault* fault) {
   if (random.OneIn(8)) fault->at = {};
 }
 
+void DrawBitRot(Random& random, TimedFault* fault) {
+  fault->first = Draw(random, 0, 99);
+  fault->second = Draw(random, 0, 999'999'999);
+}
+
+// Half of the write stalls are complete.
+void DrawLoad(Random& random, TimedFault* fault) {
+  if (fault->fault == Fault::kOverload) {
+    fault->first = Draw(random, 20, 200);
+  } else {
+    fault->first = random.OneIn(2) ? 0 : Draw(random, 100, 20'000);
+  }
+}
+
 // Draws the parameters that are specific to the fault's kind.
 void DrawParameters(Random& random, const FaultScriptOptions& options, std::size_t nodes,
                     TimedFault* fault) {
@@ -117,12 +131,11 @@ void DrawParameters(Random& random, const FaultScriptOptions& options, std::size
     case Fault::kWrongClock: return DrawWrongClock(random, fault);
     case Fault::kRelabel: fault->first = Draw(random, 1, 4); return;
     case Fault::kWriteError: fault->first = Draw(random, 1, 3); return;
-    case Fault::kBitRot:
-      fault->first = Draw(random, 0, 99);
-      fault->second = Draw(random, 0, 999'999'999);
-      return;
+    case Fault::kBitRot: return DrawBitRot(random, fault);
     case Fault::kRule:
     case Fault::kBadBlock: fault->first = Draw(random, 0, 999); return;
+    case Fault::kWriteStall:
+    case Fault::kOverload: return DrawLoad(random, fault);
     case Fault::kDiskFull: fault->first = Draw(random, 0, 20'000); return;
     case Fault::kDiskSlow:
       fault->first = Draw(random, 10, 1000);
@@ -254,6 +267,17 @@ void AddDescriptorFaults(Random& random, const FaultScriptOptions& options, std:
                          Duration time, FaultScript* script) {
   for (std::size_t i = 0; i < options.descriptor_faults; ++i) {
     TimedFault fault{.at = DrawSpan(random, time), .fault = Fault::kNoDescriptors};
+    DrawDetails(random, options, nodes, &fault);
+    script->push_back(fault);
+  }
+  SortByTime(script);
+}
+
+void AddLoadFaults(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                   Duration time, FaultScript* script) {
+  for (std::size_t i = 0; i < options.load_faults; ++i) {
+    TimedFault fault{.at = DrawSpan(random, time),
+                     .fault = random.OneIn(3) ? Fault::kOverload : Fault::kWriteStall};
     DrawDetails(random, options, nodes, &fault);
     script->push_back(fault);
   }

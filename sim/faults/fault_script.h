@@ -54,6 +54,9 @@ enum class Fault : std::uint8_t {
   kWrongClock,  // The wall clock is off by seconds to years.
   kRelabel,
   kRule,  // A bundle of placement rules is set or deleted.
+  // Load faults. AddLoadFaults() draws them.
+  kWriteStall,  // The engine is behind.
+  kOverload,    // A client sends far more than usual.
   // Disk faults. They must come last: AddDiskFaults() selects them by position.
   kPowerCut,
   kWriteError,
@@ -85,7 +88,7 @@ struct FaultKind {
   bool is_permanent = false;
 };
 
-inline constexpr std::array<FaultKind, 44> kFaultKinds = {{
+inline constexpr std::array<FaultKind, 46> kFaultKinds = {{
     {Fault::kLoss, "loss", "per-million"},
     {Fault::kDelay, "delay", "per-million", "tail-us"},
     {Fault::kDuplicate, "duplicate", "per-million"},
@@ -119,6 +122,8 @@ inline constexpr std::array<FaultKind, 44> kFaultKinds = {{
     {Fault::kWrongClock, "wrong-clock", "ms", "restart"},
     {Fault::kRelabel, "relabel", "zone"},
     {Fault::kRule, "rule", "choice"},
+    {Fault::kWriteStall, "write-stall", "headroom"},
+    {Fault::kOverload, "overload", "requests"},
     {Fault::kPowerCut, "power-cut", "changes"},
     {Fault::kWriteError, "write-error", "count"},
     {Fault::kSyncError, "sync-error"},
@@ -182,6 +187,7 @@ struct FaultScriptOptions {
   std::size_t disk_faults = 0;
   // The number of additional faults in which a node runs out of file descriptors.
   std::size_t descriptor_faults = 0;
+  std::size_t load_faults = 0;  // The number of write stalls and overloads.
   // The number of additional bad blocks. All of them are in the engine of the same node.
   std::size_t bad_blocks = 0;
   // The number of site faults of each kind.
@@ -207,6 +213,9 @@ void AddDiskFaults(Random& random, const FaultScriptOptions& options, std::size_
 // Adds `options.descriptor_faults` faults of kind kNoDescriptors to the script.
 void AddDescriptorFaults(Random& random, const FaultScriptOptions& options, std::size_t nodes,
                          Duration time, FaultScript* script);
+// Adds `options.load_faults` write stalls and overloads to the script.
+void AddLoadFaults(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                   Duration time, FaultScript* script);
 // Adds `options.bad_blocks` faults of kind kBadBlock to the script.
 void AddBadBlocks(Random& random, const FaultScriptOptions& options, std::size_t nodes,
                   Duration time, FaultScript* script);

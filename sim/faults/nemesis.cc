@@ -151,6 +151,8 @@ void Nemesis::Inject(const TimedFault& fault) {
     case Fault::kRelabel:
       return topology_.MoveToZone(fault.node, ZoneName(static_cast<std::uint64_t>(fault.first)));
     case Fault::kRule: return topology_.ChangeRules(static_cast<std::uint64_t>(fault.first));
+    case Fault::kWriteStall:
+    case Fault::kOverload: return InjectLoadFault(fault);
     case Fault::kPowerCut:
     case Fault::kDiskFull:
     case Fault::kDiskSlow:
@@ -448,6 +450,21 @@ void Nemesis::SlowDown(const TimedFault& fault, bool stop) {
            });
 }
 
+void Nemesis::InjectLoadFault(const TimedFault& fault) {
+  const auto amount = static_cast<std::uint64_t>(std::max<std::int64_t>(fault.first, 0));
+  if (fault.fault == Fault::kWriteStall) {
+    cluster_.SetWriteHeadroom(fault.node, amount);
+    return Schedule(fault.span, [this, node = fault.node] { cluster_.SetWriteHeadroom(node, {}); });
+  }
+  if (overload_ == nullptr) overload_ = std::make_unique<Overload>(world_, cluster_);
+  constexpr int kBursts = 4;
+  constexpr std::uint64_t kMaxBurst = 100'000;
+  for (int i = 0; i < kBursts; ++i) {
+    Schedule(fault.span * i / kBursts,
+             [this, requests = std::min(amount, kMaxBurst)] { overload_->Burst(requests); });
+  }
+}
+
 void Nemesis::InjectClockFault(const TimedFault& fault) {
   Machine& machine = cluster_.machine(fault.node);
   SimClock& clock = machine.clock();
@@ -563,6 +580,7 @@ void Nemesis::Stop(const std::vector<std::size_t>& dead) {
   cluster_.network().SetAllLinks(reliable);
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     Machine& machine = cluster_.machine(i);
+    cluster_.SetWriteHeadroom(i, {});
     machine.Resume();
     for (const auto& executor : machine.executors()) executor->SetTaskDelay(Duration(0));
     machine.clock().ResumeWallClock();

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <utility>
@@ -16,6 +17,7 @@
 #include "sim/cluster/cluster.h"
 #include "sim/faults/fault_script.h"
 #include "sim/faults/membership_changer.h"
+#include "sim/faults/overload.h"
 #include "sim/faults/redundancy.h"
 #include "sim/faults/topology.h"
 
@@ -99,6 +101,7 @@ class Nemesis {
   void CutLinkAndRestart(const TimedFault& fault);
   void SlowDown(const TimedFault& fault, bool stop);
   void SlowDisk(const TimedFault& fault);
+  void InjectLoadFault(const TimedFault& fault);
   // Activates a network fault and returns its id for EndEffect().
   std::uint64_t BeginEffect(const TimedFault& fault);
   void EndEffect(std::uint64_t effect);
@@ -131,6 +134,7 @@ class Nemesis {
   Redundancy redundancy_{world_, cluster_};
   MembershipChanger changer_;
   Topology topology_{world_, cluster_};
+  std::unique_ptr<Overload> overload_;  // The first fault that needs it creates it.
   bool stopped_ = false;
 };
 

@@ -105,7 +105,7 @@ RequirementTable BuildRequirementTable() {
            {"Events/List", "Recovery/Survey", "Node/Status", "Node/Cluster", "Node/ListRegions"});
   AddCalls(&table, "/rutile.", {.always_audited = false},
            {"Backup/Export", "Backup/Stage", "Backup/Ingest", "Operator/GetSettings",
-            "Operator/CheckSetting", "Operator/GetAccess"});
+            "Operator/CheckSetting", "Operator/GetAccess", "Operator/GetLimits"});
   // These two stand for the web console's HTTP routes, which show keys of the whole key space.
   AddCalls(&table, "/console/", kReadAll, {"api"});
   AddCalls(&table, "/console/", {.right = Right::kRead}, {"login"});

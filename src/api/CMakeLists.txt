@@ -14,6 +14,7 @@ rutile_library(api
     cdc/feed_stream.cc
     cdc/registration_table.cc
     cdc/request_conversion.cc
+    common/admission_gate.cc
     common/convert.cc
     common/exec_details.cc
     common/request_validation.cc
@@ -27,9 +28,12 @@ rutile_library(api
     pd/keyspace_gc_update.cc
     pd/meta_storage_calls.cc
     pd/placement_service.cc
+    pd/resource_group_store.cc
     pd/resource_groups.cc
     pd/safe_point_calls.cc
+    pd/token_server.cc
     pd/tso_stream.cc
+    tikv/batch_dispatcher.cc
     tikv/batch_responses.cc
     tikv/batch_service.cc
     tikv/coprocessor_calls.cc
@@ -46,13 +50,14 @@ rutile_library(api
     txn/txn_requests.cc
     txn/txn_safe_point.cc
     txn/txn_service.cc
-  DEPS base codec env engine mvcc txn cop store kv feed placement proto rpc_dispatch transport)
+  DEPS base codec env engine mvcc txn cop admission store kv feed placement proto rpc_dispatch transport)
 
 # Rutile's own administrative calls, and PD's HTTP API.
 rutile_library(api_admin
   SOURCES
     admin/access_calls.cc
     admin/backup_calls.cc
+    admin/limit_calls.cc
     admin/membership_calls.cc
     admin/node_changes.cc
     admin/node_service.cc

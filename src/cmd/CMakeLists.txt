@@ -7,6 +7,7 @@ rutile_library(cmd SOURCES
   admin/config_command.cc
   admin/gc.cc
   admin/keyspace.cc
+  admin/limit_command.cc
   backup/backup_command.cc
   backup/backup_events.cc
   backup/backup_text.cc

@@ -39,6 +39,7 @@ void AddPlayground(CLI::App& app, int* exit_code);
 void AddTidbSql(CLI::App& app, int* exit_code);
 void AddKeyCommands(CLI::App& app, int* exit_code);
 void AddKeyspace(CLI::App& app, int* exit_code);
+void AddLimit(CLI::App& app, int* exit_code);
 void AddTxn(CLI::App& app, int* exit_code);
 void AddWatch(CLI::App& app, int* exit_code);
 void AddGc(CLI::App& app, int* exit_code);

@@ -34,6 +34,7 @@ void AddCommands(CLI::App& app, std::string_view first_word, int* exit_code) {
       {AddWatch, {"watch"}},
       {AddRule, {"rule"}},
       {AddKeyspace, {"keyspace"}},
+      {AddLimit, {"limit"}},
       {AddTxn, {"txn"}},
       {AddGc, {"gc"}},
       {AddStatus, {"status"}},

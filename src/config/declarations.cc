@@ -154,13 +154,13 @@ std::vector<Setting> RaftSettings(ServerOptions& o, std::uint64_t memory) {
                "and stalled-disk detection"},
       // Placement's largest command may take half of the log's memory.
       {.name = "log-memory-bytes",
-       .field = Default(&o.replica.log_memory_bytes, std::min(256 * kMiB, memory / 4)),
+       .field = Default(&o.replica.log_memory_bytes, o.memory.log),
        .scope = kNextStart,
        .range = Range{.min = 8 * kMiB, .max = memory / 4 * 3, .tolerated_min = 256,
                       .note = "at least four times max-entry-bytes, "
                               "at most three quarters of the node's memory"},
        .help = "Memory limit for the Raft log entries of all regions (default: 256 MiB or a "
-               "quarter of the memory, whichever is less)"},
+               "twelfth of the memory, whichever is less)"},
       {.name = "log-streams", .field = &o.log_streams,
        .range = Range{.min = 1, .max = 16, .excess = kRejected},
        .tikv_name = "raftstore.store-io-pool-size",
@@ -191,9 +191,10 @@ std::vector<Setting> StorageSettings(ServerOptions& o, std::uint64_t memory) {
                       .note = "1000 milliseconds to 30 days"},
        .help = "GC life time: how long old MVCC versions are kept. Transactions that run longer "
                "must be retried"},
-      {.name = "block-cache-bytes", .field = Default(&o.block_cache_bytes, memory / 4),
+      {.name = "block-cache-bytes", .field = Default(&o.block_cache_bytes, o.memory.block_cache),
        .scope = kLive, .range = MemoryRange(0, memory), .tikv_name = "storage.block-cache.capacity",
-       .help = "Size of the storage engine's block cache (default: a quarter of the memory)"},
+       .help = "Size of the storage engine's block cache (default: up to a quarter of the "
+               "memory)"},
       {.name = "memory-locks-bytes", .field = &o.memory_locks_bytes, .scope = kNextStart,
        .range = Range{.max = 100 * kMiB}, .tikv_name = "pessimistic-txn.in-memory-peer-size-limit",
        .help = "Memory limit per region for in-memory pessimistic locks on the leader. Locks "
@@ -249,13 +250,14 @@ std::vector<Setting> ExperimentalSettings(ServerOptions& o, std::uint64_t memory
        .help = "Send a snapshot instead of the log to a replica that lags by more entries than "
                "this"},
       {.name = "feed-memory-bytes",
-       .field = Default(&o.feed_memory_bytes, std::min(256 * kMiB, memory / 16)),
+       .field = Default(&o.feed_memory_bytes, o.memory.feeds),
        .range = MemoryRange(4 * kMiB, memory),
        .help = "Memory limit for changes that wait for their consumers; above it, the slowest "
-               "consumer is disconnected (default: 256 MiB, at most 1/16 of the memory)"},
-      {.name = "query-memory-bytes", .field = Default(&o.query_memory_bytes, memory / 4),
+               "consumer is disconnected (default: 256 MiB, at most 1/32 of the memory)"},
+      {.name = "query-memory-bytes", .field = Default(&o.query_memory_bytes, o.memory.queries),
        .range = MemoryRange(16 * kMiB, memory),
-       .help = "Memory limit for all coprocessor queries (default: a quarter of the memory)"},
+       .help = "Memory limit for all coprocessor queries (default: up to a quarter of the "
+               "memory)"},
       {.name = "processors", .alias = "cpus", .field = Default(&o.cpus, posix::CpuLimit()),
        .range = Range{.min = 1, .max = 4096},
        .help = "Number of CPUs to size the thread pools for (default: those of the machine or "
@@ -266,12 +268,9 @@ std::vector<Setting> ExperimentalSettings(ServerOptions& o, std::uint64_t memory
 
 }  // namespace
 
-// The memory defaults follow the machine, so that a node also runs with little memory. The block
-// cache and coprocessor queries get a quarter each, the Raft log at most a quarter, and the six
-// memtables together at most a fifth. The rest is for connections and the OS page cache.
 Registry::Registry() {
   const std::uint64_t memory = posix::MemoryLimit();
-  options_.max_write_buffer_bytes = memory / 32;
+  options_.memory = MemoryBudget::For(memory);
   const auto add = [this](std::string_view section, const std::vector<Setting>& settings) {
     for (const Setting& setting : settings) settings_.emplace_back(setting).section = section;
   };

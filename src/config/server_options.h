@@ -8,6 +8,7 @@
 #include "base/time.h"
 #include "client/tls_files.h"
 #include "codec/api_version.h"
+#include "config/memory_budget.h"
 #include "engine/rocks/rocks_engine.h"
 #include "kv/raw/raw_kv.h"
 #include "rpc/server/guard.h"
@@ -42,8 +43,8 @@ struct ServerOptions {
   std::uint64_t block_cache_bytes = 0;
   std::uint64_t query_memory_bytes = 0;
   std::uint64_t feed_memory_bytes = 0;
-  // The largest memtable that the memory allows; see SizeEngine().
-  std::uint64_t max_write_buffer_bytes = UINT64_MAX;
+  // It has the defaults of the three fields above, and the quotas that have no setting.
+  MemoryBudget memory = MemoryBudget::For(std::uint64_t{1} << 40);
   wal::Options log = {};
   std::size_t log_streams = 1;  // Each WAL stream has its own thread and directory.
   std::size_t memory_locks_bytes = txn::MemoryLocks::Options().max_region_bytes;

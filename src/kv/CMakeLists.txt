@@ -24,6 +24,9 @@ rutile_library(kv
     consistency/consistency_checker.cc
     consistency/shared_data.cc
     gc/compaction_filter.cc
+    gc/expiry_index.cc
+    gc/expiry_scan.cc
+    gc/expiry_worker.cc
     gc/gc_worker.cc
     gc/history_gc.cc
     gc/region_gc.cc
@@ -77,6 +80,7 @@ rutile_test(kv
     consistency/consistency_checker_test.cc
     full_disk_test.cc
     gc/compaction_filter_test.cc
+    gc/expiry_index_test.cc
     gc/gc_worker_test.cc
     ingest/formats_test.cc
     key_count_test.cc

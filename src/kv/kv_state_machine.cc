@@ -35,6 +35,15 @@ bool BypassesHints(const store::Command& command, mvcc::Timestamp safe_point) {
   });
 }
 
+Status DeleteIfStillExpired(const store::Mutation& mutation, store::ApplyBatch& batch) {
+  std::string key = codec::DataKey(mutation.key, mutation.raw_cf);
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored, batch.Get(mutation.family, key));
+  if (stored && stored->ends_with(mutation.value)) {
+    batch.changes().Delete(mutation.family, std::move(key));
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view bytes,
@@ -53,6 +62,8 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
   if (has_hints() && BypassesHints(command, metadata_.safe_point)) {
     RUTILE_RETURN_IF_ERROR(AdvanceHintEpoch(batch));
   }
+  // Transactions, whose values may look like raw ones, have no time in their commands.
+  if (expiry_ != nullptr && (command.now_seconds != 0 || command.is_import)) RecordExpiry(command);
   store::CommandResult result;
   for (store::Mutation& mutation : command.mutations) {
     switch (mutation.kind) {
@@ -84,6 +95,9 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
       case store::Mutation::Kind::kEnableHints:
         if (!has_hints()) RUTILE_RETURN_IF_ERROR(AdvanceHintEpoch(batch));
         break;
+      case store::Mutation::Kind::kDeleteExpired:
+        RUTILE_RETURN_IF_ERROR(DeleteIfStillExpired(mutation, batch));
+        break;
       case store::Mutation::Kind::kIngest:
         return ApplyIngest(mutation.value, mvcc::Timestamp(command.timestamp), batch);
       case store::Mutation::Kind::kDeleteRawHistory: {
@@ -94,6 +108,25 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
     }
   }
   return store::WriteOutcome(std::move(result));
+}
+
+void KvStateMachine::RecordExpiry(const store::Command& command) const {
+  ExpiringBytes written;
+  for (const store::Mutation& mutation : command.mutations) {
+    const std::uint64_t expires_at = ExpiryOfStoredValue(mutation.value);
+    if (expires_at == 0 || mutation.family != engine::ColumnFamily::kDefault) continue;
+    // An import has no time of its own. The time of its timestamp is close enough to round by.
+    const std::uint64_t now = command.is_import
+                                  ? mvcc::PhysicalMillis(mvcc::Timestamp(command.timestamp)) / 1000
+                                  : command.now_seconds;
+    written.Add(expires_at, now, mutation.key.size() + mutation.value.size());
+  }
+  if (!written.empty()) expiry_->Add(id_, written);
+}
+
+void KvStateMachine::OnSnapshotInstalled() {
+  tap_.OnSnapshotInstalled();
+  if (expiry_ != nullptr) expiry_->OnBulkChange(id_);
 }
 
 Result<store::CommandResult> KvStateMachine::ApplyCompareAndSwap(const store::Command& command,
@@ -130,8 +163,16 @@ Result<store::WriteOutcome> KvStateMachine::ApplyIngest(std::string_view value,
     metadata = EncodeRegionMetadata(metadata_);
   }
   history_.OnIngest(command, timestamp, region, batch);
+  const bool has_raw_keys =
+      std::ranges::count(command.imports, 0U, &ImportContents::write_records) > 0;
   batch.Defer(IngestStep(std::move(command), /*is_sole_replica=*/region.peers.size() == 1,
                          std::move(metadata)));
+  if (expiry_ != nullptr && has_raw_keys) {
+    batch.Defer([expiry = expiry_](store::StepContext& context) -> Result<store::StepProgress> {
+      expiry->OnBulkChange(context.region);
+      return store::StepProgress::Done();
+    });
+  }
   return store::WriteOutcome(store::CommandResult());
 }
 
@@ -219,6 +260,7 @@ Result<std::optional<store::RegionError>> KvStateMachine::Split(
   RUTILE_ASSIGN_OR_RETURN(const RegionMetadata metadata, LoadMetadata(batch));
   for (const store::Region& child : children) {
     if (child.id == id_) continue;
+    if (expiry_ != nullptr) expiry_->OnSplit(id_, child.id);
     batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(child.id),
                         EncodeRegionMetadata(metadata));
   }
@@ -237,6 +279,7 @@ Status KvStateMachine::CommitMerge(const store::Region& source, store::ApplyBatc
                           KvStateMachine(source).LoadMetadata(batch));
   RUTILE_ASSIGN_OR_RETURN(RegionMetadata metadata, LoadMetadata(batch));
   RUTILE_RETURN_IF_ERROR(history_.CommitMerge(source, batch));
+  if (expiry_ != nullptr) expiry_->OnMerge(id_, source.id);
   RUTILE_RETURN_IF_ERROR(
       RaiseSafePoint({.value = EncodeCommandTimestamp(source_metadata.safe_point)}, batch));
   if (source_metadata.hint_epoch > metadata.hint_epoch) {

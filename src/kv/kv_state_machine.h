@@ -7,6 +7,7 @@
 
 #include "kv/changes/change_tap.h"
 #include "kv/changes/region_history.h"
+#include "kv/gc/expiry_index.h"
 #include "kv/region_metadata.h"
 #include "store/apply/state_machine.h"
 #include "store/region/region.h"
@@ -20,19 +21,21 @@ namespace rutile::kv {
 // Not thread-safe: only the replica's apply executor calls it.
 class KvStateMachine final : public store::StateMachine {
  public:
-  // Change feeds learn of the commands through `taps`, which may be null.
-  explicit KvStateMachine(const store::Region& region, std::shared_ptr<ChangeTaps> taps = nullptr)
+  // Change feeds learn of the commands through `taps`. It and `expiry` may be null.
+  explicit KvStateMachine(const store::Region& region, std::shared_ptr<ChangeTaps> taps = nullptr,
+                          std::shared_ptr<ExpiryIndex> expiry = nullptr)
       : id_(region.id),
         version_(region.epoch.version),
         history_(region.id),
-        tap_(std::move(taps), region.id) {}
+        tap_(std::move(taps), region.id),
+        expiry_(std::move(expiry)) {}
 
   Result<store::WriteOutcome> Apply(LogId id, std::string_view command,
                                     store::ApplyBatch& batch) override;
   std::vector<store::DataRange> Ranges(const store::Region& region) const override;
   std::optional<store::RegionError> CheckMergeAllowed() const override;
   Status CommitMerge(const store::Region& source, store::ApplyBatch& batch) override;
-  void OnSnapshotInstalled() override { tap_.OnSnapshotInstalled(); }
+  void OnSnapshotInstalled() override;
   Status Load(engine::KvEngine& engine) override;
   Result<std::optional<store::RegionError>> Split(const std::vector<store::Region>& children,
                                                   store::ApplyBatch& batch) override;
@@ -43,6 +46,9 @@ class KvStateMachine final : public store::StateMachine {
                                                    store::ApplyBatch& batch) const;
   Result<store::WriteOutcome> ApplyIngest(std::string_view value, mvcc::Timestamp timestamp,
                                           store::ApplyBatch& batch);
+
+  // Reports the raw values with a TTL that `command` writes.
+  void RecordExpiry(const store::Command& command) const;
 
   Result<store::Region> LoadRegion(store::ApplyBatch& batch) const;
   Result<RegionMetadata> LoadMetadata(store::ApplyBatch& batch) const;
@@ -60,6 +66,7 @@ class KvStateMachine final : public store::StateMachine {
   RegionMetadata metadata_;  // As of the last applied entry.
   RegionHistory history_;
   ChangeTap tap_;
+  const std::shared_ptr<ExpiryIndex> expiry_;
 };
 
 }  // namespace rutile::kv

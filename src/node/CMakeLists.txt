@@ -2,6 +2,7 @@ find_package(nlohmann_json REQUIRED)
 
 rutile_library(node
   SOURCES
+    admission_control.cc
     bootstrap/checked_file.cc
     bootstrap/cluster_conflicts.cc
     bootstrap/cluster_spec.cc
@@ -24,7 +25,7 @@ rutile_library(node
     node.cc
     peer_router.cc
     status_json.cc
-  DEPS base codec codec_crc env raft wal engine store kv feed placement schedule
+  DEPS base codec codec_crc env raft wal engine admission store kv feed placement schedule
   LIBS nlohmann_json::nlohmann_json)
 
 rutile_test(node

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kv/kv_state_machine.h"
+#include "node/admission_control.h"
 #include "node/bootstrap/engine_reset.h"
 #include "node/change_capture.h"
 #include "node/cluster_json.h"
@@ -12,6 +13,7 @@
 #include "node/health/health_monitor.h"
 #include "node/status_json.h"
 #include "placement/keyspace/keyspace_gc.h"
+#include "placement/tso/time_leap.h"
 #include "placement/tso/timekeeper.h"
 #include "store/disk/disk_monitor.h"
 #include "store/replica/replica.h"
@@ -66,6 +68,11 @@ auto VersionGate(const std::shared_ptr<placement::StateMachine>& state, std::uin
   return [state, version] { return state->View()->cluster_version >= version; };
 }
 
+bool MayRemoveExpiredKeys(const placement::State& state, const Clock& cluster_clock) {
+  return state.cluster_version >= placement::cluster_version::kExpiredKeyRemoval &&
+         !placement::HasTimeLeaptRecently(state, cluster_clock.WallMillis());
+}
+
 // Returns the executor for tasks that must not block. It is optional; see store::StoreExecutors.
 Executor& ControlExecutor(const Node::Environment& environment) {
   const store::Store::Executors& executors = environment.executors;
@@ -105,7 +112,7 @@ Node::Node(Options options, const Environment& environment)
 }
 
 Node::~Node() {
-  if (gc_filter_ != nullptr) gc_filter_->Close();
+  if (collectors_.gc_filter != nullptr) collectors_.gc_filter->Close();
 }
 
 Result<wal::LogStreams::Opened> Node::OpenLogs(Options* options, const Environment& environment) {
@@ -143,6 +150,8 @@ store::Store::Observer Node::MakeStoreObserver(const Environment& environment) {
   observer.on_datagram = [this](StoreId from, const store::Datagram& datagram) {
     if (datagram.channel == HealthMonitor::kChannel) {
       health_->OnReport(from, datagram.payload);
+    } else if (datagram.channel == AdmissionControl::kChannel) {
+      admission_->OnDatagram(from, datagram.payload);
     } else if (datagram.channel == schedule::Balancer::kChannel) {
       scheduler_->balancer().OnOperatorStep(datagram.payload);
     } else {
@@ -174,8 +183,9 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
   std::unique_ptr<Node> node(new Node(std::move(options), environment));
   const Options& own = node->options_;
   node->engine_ = std::move(engine.engine);
-  node->gc_filter_ = std::make_shared<kv::GcCompactionFilter>(*node->engine_);
-  node->engine_->SetCompactionFilter(node->gc_filter_);
+  node->collectors_.gc_filter = std::make_shared<kv::GcCompactionFilter>(*node->engine_);
+  node->engine_->SetCompactionFilter(node->collectors_.gc_filter);
+  node->OpenAdmission(environment);
 
   const auto has_version = std::bind_front(&VersionGate, node->placement_state_);
   const std::vector<store::Region> initial = own.cluster.InitialRegions();
@@ -184,6 +194,9 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
       store::Store::Open(
           {.id = own.identity.store,
            .replica = own.replica,
+           .long_reads = own.long_reads,
+           .background_percent = std::bind_front(&admission::Tenants::background_percent,
+                                                 &node->admission_->tenants()),
            .make_state_machine =
                std::bind_front(&Node::NewStateMachine, node.get(), std::ref(environment.files)),
            .has_node_leases = has_version(placement::cluster_version::kManyRegions),
@@ -198,7 +211,7 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
            .engine = *node->engine_,
            .executors = environment.executors,
            .logger = environment.logger,
-           .data_watcher = node->gc_filter_.get(),
+           .data_watcher = node->collectors_.gc_filter.get(),
            .probe_files = environment.probe_files},
           std::move(opened), initial, node->MakeStoreObserver(environment)));
 
@@ -236,7 +249,16 @@ std::unique_ptr<store::StateMachine> Node::NewStateMachine(FileSystem& files,
     return std::make_unique<SharedStateMachine>(placement_state_, files, *engine_,
                                                 options_.identity);
   }
-  return std::make_unique<kv::KvStateMachine>(region, changes_->taps);
+  return std::make_unique<kv::KvStateMachine>(region, changes_->taps, collectors_.expiry_index);
+}
+
+void Node::OpenAdmission(const Environment& environment) {
+  admission_ = std::make_unique<AdmissionControl>(
+      admission::Controller::Options{.max_bytes = options_.admission_bytes},
+      AdmissionControl::Deps{.clock = clock_,
+                             .engine = *engine_,
+                             .requests = environment.requests,
+                             .control = ControlExecutor(environment)});
 }
 
 void Node::OpenServices(const Environment& environment) {
@@ -360,7 +382,7 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
                                 .is_restoring = [this](RegionId region) {
                                   return imports_->restoring().Contains(region);
                                 }});
-  gc_ = std::make_unique<kv::GcWorker>(
+  collectors_.gc = std::make_unique<kv::GcWorker>(
       kv::GcWorker::Deps{.store = *store_,
                          .scheduler = txn_->scheduler(),
                          .executor = background_,
@@ -372,6 +394,16 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
                                    placement::EffectiveGcSafePoint(*placement_state_->View()));
                              }},
       options_.gc);
+  collectors_.expiry = std::make_shared<kv::ExpiryWorker>(kv::ExpiryWorker::Deps{
+      .store = *store_,
+      .index = *collectors_.expiry_index,
+      .executor = background_,
+      .cluster_clock = placement_->timekeeper().trusted_clock(),
+      .api = options_.identity.api,
+      .is_supported = [this] {
+        return MayRemoveExpiredKeys(*placement_state_->View(), cluster_clock_);
+      }});
+  store_->Watch(collectors_.expiry);
   consistency_checker_ = std::make_shared<kv::ConsistencyChecker>(
       kv::ConsistencyChecker::Deps{.store = *store_,
                                    .executor = background_,
@@ -397,7 +429,9 @@ void Node::Start() {
   scheduler_->ResumeMerges();
   store_->Start();
   health_->Start();
-  gc_->Start();
+  collectors_.gc->Start();
+  collectors_.expiry->Start();
+  admission_->Start(*store_, *placement_);
   changes_->raw_history_starter->SetEnabled(options_.raw.keeps_history);
   consistency_checker_->Start();
   scheduler_->Start();
@@ -410,7 +444,8 @@ void Node::Reconfigure(const Options& options) {
   changes_->raw_history_starter->SetEnabled(options.raw.keeps_history);
   txn_->SetLimits(options.txn);
   scheduler_->Reconfigure(options.split.region_bytes, options.balance);
-  background_.Post([this, delay = options.gc.safe_point_delay] { gc_->SetSafePointDelay(delay); });
+  background_.Post(
+      [this, delay = options.gc.safe_point_delay] { collectors_.gc->SetSafePointDelay(delay); });
 }
 
 void Node::Drain() {
@@ -433,7 +468,10 @@ void Node::TransferLeadership(RegionId region, PeerId to) {
   scheduler_->TransferLeadership(region, to, store::TransferReason::kRequest);
 }
 
-void Node::Stop() { store_->Stop(); }
+void Node::Stop() {
+  admission_->Stop();
+  store_->Stop();
+}
 
 store::RegionAccess& Node::regions() { return *store_; }
 
@@ -454,8 +492,8 @@ void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScop
                      .idle = idle,
                      .uptime = clock_.Now() - started_,
                      .engine = engine_->Statistics(),
-                     .gc = gc_->totals(),
-                     .filtered = gc_filter_->dropped(),
+                     .gc = collectors_.gc->totals(),
+                     .filtered = collectors_.gc_filter->dropped(),
                      .hot = scheduler_->load().HotRegions(),
                      .scope = scope,
                      .process = process_status_(),

@@ -16,6 +16,7 @@
 #include "kv/bulk/raw_snapshots.h"
 #include "kv/consistency/consistency_checker.h"
 #include "kv/gc/compaction_filter.h"
+#include "kv/gc/expiry_worker.h"
 #include "kv/gc/gc_worker.h"
 #include "kv/raw/raw_kv.h"
 #include "kv/txn/txn_kv.h"
@@ -46,6 +47,7 @@ namespace rutile::node {
 inline constexpr const char* kReportedVersion = "8.5.0";
 
 struct ChangeCapture;
+class AdmissionControl;
 class HealthMonitor;
 
 // One node: a store with its regions and a replica of placement, assembled from options and an
@@ -73,6 +75,9 @@ class Node {
     bool is_encrypted = false;
     wal::Options wal = {};
     std::size_t feed_memory_bytes = std::size_t{256} << 20;  // See feed::Options.
+    store::LongReads::Options long_reads = {};
+    // The limit for the requests that wait for admission; see admission::Controller.
+    std::size_t admission_bytes = std::size_t{64} << 20;
   };
   // The dependencies of a node. Everything that is referenced must outlive the node.
   struct Environment {
@@ -138,14 +143,16 @@ class Node {
   store::Store& store() { return *store_; }
   // Returns the same object as store(), for callers that only serve requests.
   store::RegionAccess& regions();
+  AdmissionControl& admission() { return *admission_; }
   kv::RawKv& raw() { return *raw_; }
   kv::RawSnapshots& raw_snapshots() { return *raw_snapshots_; }
   kv::Imports& imports() { return *imports_; }
   kv::TxnKv& txn() { return *txn_; }
   feed::Feeds& feeds();
   const kv::TimestampedWrites& timestamped_writes() const;
-  const kv::GcWorker& gc() const { return *gc_; }
-  const kv::GcCompactionFilter& gc_filter() const { return *gc_filter_; }
+  const kv::GcWorker& gc() const { return *collectors_.gc; }
+  const kv::ExpiryWorker& expiry() const { return *collectors_.expiry; }
+  const kv::GcCompactionFilter& gc_filter() const { return *collectors_.gc_filter; }
   const kv::ConsistencyChecker& consistency_checker() const { return *consistency_checker_; }
   placement::Placement& placement() { return *placement_; }
   // Returns the cluster-wide clock, which decides when TTLs and leases served by this node expire.
@@ -168,6 +175,14 @@ class Node {
   schedule::KeyCounter& key_counter() { return scheduler_->key_counter(); }
 
  private:
+  // What removes old versions and expired keys.
+  struct Collectors {
+    std::shared_ptr<kv::GcCompactionFilter> gc_filter;
+    std::unique_ptr<kv::GcWorker> gc;
+    std::shared_ptr<kv::ExpiryIndex> expiry_index = std::make_shared<kv::ExpiryIndex>();
+    std::shared_ptr<kv::ExpiryWorker> expiry;
+  };
+
   Node(Options options, const Environment& environment);
 
   // Opens the WAL. If the number of streams changes, this updates and saves `options->identity`.
@@ -176,6 +191,8 @@ class Node {
   // Creates the state machine for `region`. The store calls this when it opens a replica.
   std::unique_ptr<store::StateMachine> NewStateMachine(FileSystem& files,
                                                        const store::Region& region);
+  // Creates the admission control, which needs the engine and which the store needs.
+  void OpenAdmission(const Environment& environment);
   // Creates the request handlers that depend on the store and on placement.
   void OpenServices(const Environment& environment);
   void OpenTimestampedWrites(const Environment& environment);
@@ -184,7 +201,7 @@ class Node {
   kv::TimestampSource Timestamps();
   // `process` is a random number that identifies this process.
   Status OpenImports(const Environment& environment, std::uint64_t process);
-  // Creates the scheduler, the GC worker, the consistency checker and the health monitor.
+  // Creates the scheduler, the GC workers, the consistency checker and the health monitor.
   void OpenBackgroundWorkers(const Environment& environment, std::uint64_t process);
 
   const Options options_;
@@ -196,12 +213,12 @@ class Node {
   ProblemRegistry problems_;
   schedule::PeerDisks peer_disks_;
   std::unique_ptr<engine::KvEngine> engine_;
-  std::shared_ptr<kv::GcCompactionFilter> gc_filter_;
   // Placement's state exists even while this node has no replica of the placement group. A joining
   // node gets that replica later.
   const std::shared_ptr<placement::StateMachine> placement_state_ =
       std::make_shared<placement::StateMachine>();
   const std::unique_ptr<ChangeCapture> changes_;
+  std::unique_ptr<AdmissionControl> admission_;
   std::unique_ptr<store::Store> store_;
   std::unique_ptr<kv::RawKv> raw_;
   std::unique_ptr<kv::RawSnapshots> raw_snapshots_;
@@ -210,7 +227,7 @@ class Node {
   std::unique_ptr<kv::TxnKv> txn_;
   std::unique_ptr<schedule::Scheduler> scheduler_;
   std::unique_ptr<HealthMonitor> health_;
-  std::unique_ptr<kv::GcWorker> gc_;
+  Collectors collectors_;
   std::shared_ptr<kv::ConsistencyChecker> consistency_checker_;
 };
 

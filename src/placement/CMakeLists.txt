@@ -42,6 +42,7 @@ rutile_library(placement
     state_machine.cc
     tso/clock_sync.cc
     tso/cluster_clock.cc
+    tso/time_leap.cc
     tso/timekeeper.cc
     tso/timestamp_lead.cc
     tso/timestamp_oracle.cc

@@ -1,5 +1,6 @@
 #include "server/server.h"
 
+#include <algorithm>
 #include <atomic>
 #include <filesystem>
 #include <optional>
@@ -16,6 +17,8 @@
 #include "config/gc_life.h"
 #include "console/api/api.h"
 #include "engine/rocks/rocks_engine.h"
+#include "env/posix/allocator.h"
+#include "env/posix/memory_limit.h"
 #include "env/posix/posix_clock.h"
 #include "feed/feeds.h"
 #include "monitoring/status/node_metrics.h"
@@ -59,20 +62,31 @@ constexpr char kLargeRowsFile[] = "LARGE_ROWS";
 
 // Leaves the cluster and the identity empty.
 node::Node::Options NodeOptionsOf(const ServerOptions& options) {
-  return {.replica = options.replica,
-          .raw = options.raw,
-          .txn = {.max_key_bytes = options.raw.max_key_bytes,
-                  .max_value_bytes = options.raw.max_value_bytes,
-                  .max_scan_limit = options.raw.max_scan_limit,
-                  .scheduler = {.memory_locks = {.max_region_bytes = options.memory_locks_bytes}}},
-          .gc = {.safe_point_delay = GcSafePointDelay(options.gc_life_time)},
-          .split = {.region_bytes = options.region_bytes},
-          .balance = {.max_down_time = options.replace_after, .merge_after = options.merge_after},
-          .cluster_version = options.cluster_version,
-          .labels = options.labels,
-          .is_encrypted = !options.encryption_key_file.empty(),
-          .wal = options.log,
-          .feed_memory_bytes = options.feed_memory_bytes};
+  const config::MemoryBudget& memory = options.memory;
+  // A node that accepts large rows must be able to return one.
+  const std::size_t long_read_bytes =
+      std::max(memory.long_reads, 2 * options.replica.max_entry_bytes);
+  return {
+      .replica = options.replica,
+      .raw = options.raw,
+      .txn = {.max_key_bytes = options.raw.max_key_bytes,
+              .max_value_bytes = options.raw.max_value_bytes,
+              .max_scan_limit = options.raw.max_scan_limit,
+              .scheduler = {.memory_locks = {.max_region_bytes = options.memory_locks_bytes,
+                                             .max_bytes = memory.memory_locks}}},
+      .imports = {.max_bytes = memory.imports},
+      .gc = {.safe_point_delay = GcSafePointDelay(options.gc_life_time)},
+      .split = {.region_bytes = options.region_bytes},
+      .balance = {.max_down_time = options.replace_after, .merge_after = options.merge_after},
+      .cluster_version = options.cluster_version,
+      .labels = options.labels,
+      .is_encrypted = !options.encryption_key_file.empty(),
+      .wal = options.log,
+      .feed_memory_bytes = options.feed_memory_bytes,
+      .long_reads = {.max_response_bytes =
+                         std::min(store::LongReads::Options().max_response_bytes, long_read_bytes),
+                     .max_bytes = long_read_bytes},
+      .admission_bytes = std::min(node::Node::Options().admission_bytes, memory.queued_requests)};
 }
 
 GcRunner::Schedule GcScheduleOf(const ServerOptions& options) {
@@ -179,6 +193,7 @@ Status Server::Impl::Start(const Process& process) {
   storage_.SetRunning(true);
   identity_guard_->Start(*node_);
   node_->Start();
+  posix::TrimAllocatorNear(posix::MemoryLimit(), threads_.operations());
   telemetry_.events().Start(*node_, directory_.data_files(), ClientConnect(), process.commit);
 
   CreateGcRunner();  // As soon as the port is open, a call can reschedule it.
@@ -268,7 +283,8 @@ void Server::Impl::CreatePeerNetwork() {
                            .election_timeout = options_.election_timeout,
                            .channel = security_->channel_options(),
                            .seed = random_.Next(),
-                           .has_large_rows = has_large_rows},
+                           .has_large_rows = has_large_rows,
+                           .queue_bytes = options_.memory.peer_queue},
       PeerNetwork::Deps{.identity_guard = *identity_guard_,
                         .raft_loop = threads_.peer_loop(),
                         .snapshot_loop = threads_.bulk_loop(),

@@ -10,6 +10,7 @@ namespace rutile::server {
 namespace {
 
 constexpr int kBackgroundNice = 5;
+constexpr int kLowPriorityNice = 10;
 constexpr int kDiagnosticsNice = 2;
 // Client loops may block on engine reads, so no other thread runs their tasks.
 constexpr posix::EventLoop::Options kClientLoop = {.batches_handoffs = true};
@@ -48,11 +49,14 @@ ServerThreads::ServerThreads(const ThreadCounts& counts)
       blocking_(NewPool<posix::ThreadExecutor>("blocking", counts.blocking)),
       background_("background", kBackgroundNice),
       queries_(NewPool<posix::ThreadExecutor>("query", counts.query)),
+      low_priority_(NewPool<posix::ThreadExecutor>("low-reads", counts.query)),
       imports_(NewPool<posix::ThreadExecutor>("import", 1 + counts.blocking)),
       br_(NewPool<posix::ThreadExecutor>("br", counts.blocking, kBackgroundNice)),
       diagnostics_("diagnostics", kDiagnosticsNice) {
   bulk_loop_.Post([] { posix::RunInBackground(kBackgroundNice); });
   for (const auto& thread : imports_) thread->Post([] { posix::RunInBackground(kBackgroundNice); });
+  for (const auto& thread : low_priority_)
+    thread->Post([] { posix::RunInBackground(kLowPriorityNice); });
 }
 
 store::StoreExecutors ServerThreads::StartForStore(std::size_t log_streams) {
@@ -66,7 +70,9 @@ store::StoreExecutors ServerThreads::StartForStore(std::size_t log_streams) {
           .reads = &reads_,
           .queries = PointersTo<Executor>(queries_),
           .control = &control_,
-          .disk = &disk_};
+          .disk = &disk_,
+          .system_apply = &system_apply_,
+          .low_priority = PointersTo<Executor>(low_priority_)};
 }
 
 void ServerThreads::Shutdown() {
@@ -77,6 +83,7 @@ void ServerThreads::Shutdown() {
   for (const auto& executor : imports_) executor->Shutdown();
   for (const auto& executor : log_) executor->Shutdown();
   for (const auto& executor : apply_) executor->Shutdown();
+  system_apply_.Shutdown();
   for (const auto& executor : blocking_) executor->Shutdown();
   background_.Shutdown();
   cold_reads_.Shutdown();
@@ -84,6 +91,7 @@ void ServerThreads::Shutdown() {
   disk_.Shutdown();
   reads_.Shutdown();
   for (const auto& executor : queries_) executor->Shutdown();
+  for (const auto& executor : low_priority_) executor->Shutdown();
   for (const auto& loop : region_loops_) loop->Shutdown();
   if (peer_loop_ != nullptr) peer_loop_->Shutdown();
   bulk_loop_.Shutdown();

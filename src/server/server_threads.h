@@ -58,6 +58,7 @@ class ServerThreads {
   posix::EventLoop bulk_loop_{"bulk"};
   Threads log_;
   const Threads apply_;
+  posix::ThreadExecutor system_apply_{"system-apply"};
   // These threads have normal priority, because all apply threads wait for one that is preempted in
   // RocksDB's write queue.
   const Threads blocking_;
@@ -67,6 +68,7 @@ class ServerThreads {
   posix::ThreadExecutor disk_{"disk"};
   posix::ThreadExecutor reads_{"reads"};
   const Threads queries_;
+  const Threads low_priority_;
   const Threads imports_;
   const Threads br_;
   posix::ThreadExecutor feeds_{"feeds"};

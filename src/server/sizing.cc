@@ -13,8 +13,7 @@ std::size_t WriteBufferBytes(const ServerOptions& options) {
   // A flush writes up to three memtables, and must fit into the disk's reserve.
   const std::uint64_t wanted =
       std::min(4 * kSizingMiB * options.cpus, options.replica.disk_reserve_bytes / 4);
-  return std::min(std::clamp(wanted, 16 * kSizingMiB, 256 * kSizingMiB),
-                  options.max_write_buffer_bytes);
+  return std::min(std::clamp(wanted, 16 * kSizingMiB, 256 * kSizingMiB), options.memory.memtable);
 }
 
 // RocksDB's metadata and the number of open files grow with the number of SSTs. The upper bound is

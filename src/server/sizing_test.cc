@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "config/memory_budget.h"
+
 namespace rutile::server {
 namespace {
 
@@ -40,8 +42,15 @@ TEST(Sizing, MemtablesFollowTheCpusWithinTheDiskReserveAndTheMemory) {
   EXPECT_EQ(SizedEngine(options).write_buffer_bytes >> 20, 256u);
   options.replica.disk_reserve_bytes = 0;
   EXPECT_EQ(SizedEngine(options).write_buffer_bytes >> 20, 16u);
-  options.max_write_buffer_bytes = std::uint64_t{4} << 20;
+  options.memory.memtable = std::uint64_t{4} << 20;
   EXPECT_EQ(SizedEngine(options).write_buffer_bytes >> 20, 4u);
+}
+
+TEST(Sizing, AllMemoryQuotasTogetherFitIntoTheLimit) {
+  for (std::uint64_t memory = std::uint64_t{512} << 20; memory <= std::uint64_t{1} << 40;
+       memory += memory / 2) {
+    EXPECT_LE(config::MemoryBudget::For(memory).Total(), memory - memory / 8) << memory;
+  }
 }
 
 TEST(Sizing, SstsFollowTheDisk) {

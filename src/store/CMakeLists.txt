@@ -44,6 +44,7 @@ rutile_library(store
     read/long_reads.cc
     read/read_admission.cc
     read/read_queue.cc
+    read/read_scheduler.cc
     region/peer_addresses.cc
     region/region.cc
     region/region_boundaries.cc
@@ -74,7 +75,7 @@ rutile_library(store
     snapshot/snapshot_sender.cc
     store.cc
     watcher_list.cc
-  DEPS base codec codec_crc env raft wal engine)
+  DEPS base codec codec_crc env raft wal engine admission)
 
 # These tests link the KV state machine, because a region needs one.
 rutile_test(store

@@ -5,8 +5,8 @@
 
 namespace rutile::store {
 
-// The priority that a client gives a request. It only affects admission under overload; admitted
-// requests are served in order regardless of it.
+// The priority that a client gives a request. It scales the limits of a replica's queues and of
+// the transaction scheduler, which serve in order. See admission::Level for the queues that do not.
 enum class Priority : std::uint8_t {
   kNormal,
   kLow,   // Rejected once half of the limit is in use.

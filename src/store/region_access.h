@@ -95,6 +95,9 @@ class RegionAccess {
   // Returns whether `bytes` that bypass the Raft log fit on the disk without touching its reserve.
   // If so, they count as written.
   virtual bool AdmitBulkWrite(std::uint64_t bytes) = 0;
+  // Returns whether this store and a quorum of the region have the disk space for a write that adds
+  // data. See RequestHeader::uses_reserve.
+  virtual bool HasDiskSpace(RegionId region, bool uses_reserve) const = 0;
   virtual Duration LongestLogWait() const = 0;  // See wal::LogWriter.
 };
 

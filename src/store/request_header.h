@@ -3,6 +3,7 @@
 #include <memory>
 #include <optional>
 
+#include "admission/requester.h"
 #include "base/diagnostics/request_trace.h"
 #include "base/ids.h"
 #include "base/time.h"
@@ -37,6 +38,10 @@ struct RequestHeader {
   // indefinitely. For any read, it also limits how long the read may run once it has begun.
   Duration time_limit = {};
   std::shared_ptr<RequestTrace> trace = {};  // Null if the request is not traced.
+  admission::Requester requester = {};
+  // A long read that would wait longer than this for its next time slice is rejected, so that the
+  // client can try another replica. Zero means no limit.
+  Duration busy_threshold = {};
 };
 
 }  // namespace rutile::store

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "admission/tenant.h"
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
@@ -42,12 +43,16 @@ bool AddsData(const Command& command) {
   });
 }
 
-// Returns whether the leader's disk has space for `command`. A command that only deletes is always
-// allowed, because it may be the only way to free space.
-bool HasDiskSpaceFor(const DiskGuard& disk, const Command& command, const RequestHeader& header) {
+// Returns an error unless this store and a quorum of the region can take a write that adds data.
+std::optional<DiskFull> CheckDiskSpace(const StoreOptions& options, const DiskGuard& disk,
+                                       const Region& region, bool uses_reserve) {
   const DiskGuard::Level level = disk.level();
-  return level == DiskGuard::Level::kNormal || !AddsData(command) ||
-         (level == DiskGuard::Level::kAlmostFull && header.uses_reserve);
+  if (level != DiskGuard::Level::kNormal &&
+      (level != DiskGuard::Level::kAlmostFull || !uses_reserve)) {
+    return DiskFull{.store = options.id, .reason = disk.reason()};
+  }
+  if (!options.check_quorum_space) return std::nullopt;
+  return options.check_quorum_space(region, uses_reserve);
 }
 
 // Returns an error if the request is addressed to another store than `self`.
@@ -253,12 +258,10 @@ void Store::Write(const RequestHeader& header, Command command, WriteDone done, 
       return done(RegionError(KeyNotInRegionError(region, mutation.key)));
     }
   }
-  // Only the leader checks its disk. A follower should reply NotLeader instead.
-  if (state && state->is_leader && !HasDiskSpaceFor(disk_, command, header)) {
-    return done(RegionError(DiskFull{.store = options_.id, .reason = disk_.reason()}));
-  }
-  if (state && state->is_leader && options_.check_quorum_space && AddsData(command)) {
-    std::optional<DiskFull> full = options_.check_quorum_space(*state->region, header.uses_reserve);
+  // Only the leader checks its disk. A follower should reply NotLeader instead. A command that only
+  // deletes is always allowed, because it may be the only way to free space.
+  if (state && state->is_leader && AddsData(command)) {
+    auto full = CheckDiskSpace(options_, disk_, *state->region, header.uses_reserve);
     if (full) return done(RegionError(*std::move(full)));
   }
   std::string payload = EncodeCommand(command);
@@ -266,6 +269,7 @@ void Store::Write(const RequestHeader& header, Command command, WriteDone done, 
     if (samples_.ShouldSample()) samples_.AddWrite(header.region, command);
     const Flow flow{.bytes = payload.size(), .keys = command.mutations.size(), .requests = 1};
     registry_->CountTraffic(*replica, {.written = flow});
+    if (admission::Tenant* tenant = header.requester.tenant) tenant->CountWritten(payload.size());
   }
   if (disk_.RecordWrite(payload.size())) disk_monitor_->MeasureSoon();
   WritePayload(header, std::move(payload), std::move(done), std::move(on_step_down));
@@ -299,6 +303,11 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
                   .done = std::move(done),
                   .on_step_down = std::move(on_step_down),
                   .trace = header.trace});
+}
+
+bool Store::HasDiskSpace(RegionId region, bool uses_reserve) const {
+  const std::optional<LeaseState> state = GetLeaseState(region);
+  return !state || !CheckDiskSpace(options_, disk_, *state->region, uses_reserve);
 }
 
 bool Store::AdmitBulkWrite(std::uint64_t bytes) {

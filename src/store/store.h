@@ -108,6 +108,7 @@ class Store final : public RegionAccess, private ReplicaHost {
   bool IsRebuilding() const override;
   void SendDatagram(StoreId to, const Datagram& datagram) override;
   bool AdmitBulkWrite(std::uint64_t bytes) override;
+  bool HasDiskSpace(RegionId region, bool uses_reserve) const override;
   Duration LongestLogWait() const override { return logs_->LongestWait(); }
 
   // Works like Write(), but proposes bytes that the group's own state machine understands.

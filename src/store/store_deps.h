@@ -41,6 +41,9 @@ struct StoreOptions {
   // region, in a wider encoding.
   LongReads::Options queries = {.max_response_bytes = std::size_t{1} << 30,
                                 .max_bytes = std::size_t{1} << 30};
+  // Returns the percentage of its time for which an executor may run background reads. Called on
+  // any thread.
+  std::function<unsigned()> background_percent = [] { return 100U; };
   wal::LogWriter::Options log_writer = {};
   // Creates the state machine of a Raft group.
   std::function<std::unique_ptr<StateMachine>(const Region&)> make_state_machine = {};
@@ -92,6 +95,12 @@ struct StoreExecutors {
   Executor* control = nullptr;
   // Measures free space and writes the probe file; see DiskMonitor. Defaults to `background`.
   Executor* disk = nullptr;
+  // Applies the entries of placement's group, which must not wait behind a stalled user region. If
+  // it is null, that group uses `apply`.
+  Executor* system_apply = nullptr;
+  // Run the long reads and queries below admission::Level::kMedium, on the CPU time that other
+  // threads leave. If there are none, those run on `reads` and `queries`.
+  std::vector<Executor*> low_priority = {};
 };
 
 // The dependencies of a store. They must all outlive it.

@@ -27,6 +27,7 @@ set(extended_cases
     test_kept.Kept.test_by_a_node_whose_disk_is_filled_while_it_starts
     test_large_rows.Large
     test_large_rows.Mixed
+    test_memory_limit
     test_pods.Pods.test_lost_volumes_cost_no_data
     test_recover.Recover.test_one_of_three_goes_on_and_gets_company
     test_replace.Replace.test_a_dead_node_is_replaced_by_one_with_another_name_and_address
@@ -125,6 +126,10 @@ endforeach()
 
 # These tests run 21 nodes, which need both CPUs of a small machine.
 set_tests_properties(cluster_join_soak features_cluster_join PROPERTIES RUN_SERIAL ON)
+
+# These keep both CPUs busy, which would starve their neighbors.
+set_tests_properties(cluster_memory_limit_extended features_cluster_memory_limit
+                     PROPERTIES RUN_SERIAL ON)
 
 # Rows of 120 MiB take several GiB of memory. These tests also forbid elections, which their neighbors could cause.
 set_tests_properties(cluster_large_rows_extended cluster_large_rows_soak features_cluster_large_rows

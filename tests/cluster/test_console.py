@@ -66,6 +66,7 @@ class Views(ClusterTest):
                 ('slow', 'tbody tr', 'Prewrite', 'replicate'),
                 ('events', 'tbody tr', 'split'),
                 ('feeds', 'tbody tr', '127.0.0.1:'),
+                ('tenants', 'tbody tr', '' if harness.enabled.names else 'default'),
                 ('backups', 'tbody tr', self.path('backups')),
                 ('settings?show=changed', 'tbody tr', 'slow-request-ms', 'flag'),
                 ('operations', '.view', '0 replica moves'),

@@ -13,7 +13,8 @@ import harness
 from harness import ClusterTest, endpoints, run, wait_until
 
 HOT_KEY = 'a-very-hot-key'
-GATHERED = ('overview', 'nodes', 'history', 'heatmap', 'slow-requests', 'lock-waits', 'operations', 'feeds', 'settings')
+GATHERED = ('overview', 'nodes', 'history', 'heatmap', 'slow-requests', 'lock-waits', 'operations', 'feeds', 'settings',
+            'tenants')
 
 
 def get(node, route, /, **query):

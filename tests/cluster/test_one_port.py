@@ -81,16 +81,6 @@ class OnePort(TlsTest):
         for version in ('1.1', '2'):
             wait_until('ada to be known', lambda: ask(version) == f'{{"version":"v8.5.0"}} {version} 200')
 
-    def test_there_is_one_resource_group(self):
-        address = self.serving().address
-
-        def ask(method, *fields):
-            return wire.fields(wire.call(address, f'/resource_manager.ResourceManager/{method}', wire.message(*fields)))
-        self.assertEqual(wire.fields(ask('GetResourceGroup', (1, b'default'))[2][0])[1], [b'default'])
-        self.assertEqual(len(ask('ListResourceGroups')[2]), 1)
-        for refused in (ask('GetResourceGroup', (1, b'other')), ask('AddResourceGroup'), ask('DeleteResourceGroup')):
-            self.assertIn(b"only the resource group 'default'", refused[1][0])
-
     def test_a_store_reports_its_disk_and_its_transport_load(self):
         address = self.serving().address
 

@@ -138,7 +138,7 @@ METHODS = {
     '/rutile.Backup/Ingest': {},
     '/rutile.Backup/Export': {'timestamp': 9, 'page_bytes': 2**62},
     **{'/rutile.Operator/' + name: {}
-       for name in 'GetSettings CheckSetting SetSetting GetAccess Diagnose'.split()},
+       for name in 'GetSettings CheckSetting SetSetting GetAccess GetLimits SetLimit Diagnose'.split()},
     '/rutile.Operator/ChangeAccess': {'kind': 2, 'role': b'r', 'grant': {}},
     **{'/rutile.Node/' + name: {} for name in 'Status Cluster TransferLeadership GoOnAlone SetNode Peer'.split()},
     '/rutile.Node/ListRegions': {},
@@ -184,11 +184,12 @@ def inflations(type_name, depth=2):
 
 @without('keyspaces', 'tiny-regions')  # Requests have keys without a prefix, and name the first region.
 class CappedNodeTest(ClusterTest):
-    def start(self, directory='data', **named):
+    def start(self, directory='data', is_capped=True, **named):
         self.status_port = free_port()
         self.server = self.node(directory, '--status-listen', f'127.0.0.1:{self.status_port}',
                                 '--block-cache-bytes', str(64 * MIB), **named).start()
-        self.cap_memory(MEMORY_CAP)
+        if is_capped:
+            self.cap_memory(MEMORY_CAP)
         self.server.await_listening()
         self.assert_ok(run('put', 'probe', 'v', '--timeout-ms', '100000', at=self.server.address))
 
@@ -352,7 +353,7 @@ class Amplification(CappedNodeTest):
 
 class ExceptionBoundary(CappedNodeTest):
     def test_a_failed_allocation_fails_the_call_and_is_logged_and_counted(self):
-        self.start()
+        self.start(is_capped=False)  # A node that knew of the cap would refuse the request.
         self.call(TIKV + 'RawPut', key=b'raw', value=LARGE_VALUE)
         # There is room for the 240 MiB of values, but not for the response as well.
         self.cap_memory(self.memory('VmData') + 420 * MIB)

@@ -26,7 +26,7 @@ class Unsupported(ClusterTest):
     def test_each_method_is_logged_once_and_counted(self):
         port = free_port()
         node = self.serving('data', '--status-listen', f'127.0.0.1:{port}')
-        methods = ('/debugpb.Debug/Get', '/resource_manager.ResourceManager/AddResourceGroup')
+        methods = ('/debugpb.Debug/Get', '/tikvpb.Tikv/NoSuchCall')
         for method in 3 * methods:
             call(node.address, method, b'')
         metrics = page(port, '/metrics').decode()

@@ -22,8 +22,8 @@ UPSTREAM = pathlib.Path(__file__).with_name("upstream.txt")
 IGNORED = pathlib.Path(__file__).with_name("ignored.txt")
 # The code that answers calls. Metrics and access control also read fields, but do not honor them.
 HANDLERS = ("src/api", "src/cop", "src/server/diagnostics")
-# It reads every key of every request, only to check its prefix.
-NOT_A_HANDLER = "request_validation.h"
+# These read the keys of every request, only to check their prefix or to find their keyspace.
+NOT_HANDLERS = ("request_validation.h", "admission_gate.h")
 # Handlers read these in their own responses, which says nothing about requests.
 READ_BACK = {("read", "kvrpcpb.KvPair.error"), ("read", "pdpb.ResponseHeader.error")}
 OTHER_PROTOCOLS = ("rutile.", "etcdserverpb.", "grpc.")
@@ -126,7 +126,7 @@ def main() -> int:
     sources = {path: path.read_text() for directory in HANDLERS
                for path in sorted((ROOT / directory).rglob("*"))
                if path.suffix in (".h", ".cc") and not path.stem.endswith("_test")
-               and "testing" not in path.relative_to(ROOT).parts and path.name != NOT_A_HANDLER}
+               and "testing" not in path.relative_to(ROOT).parts and path.name not in NOT_HANDLERS}
     roots = roots_of(facts, sources)
     if args.checkouts:
         import_upstream(args.checkouts, roots)

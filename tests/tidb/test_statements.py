@@ -259,12 +259,15 @@ class Statements(StatementTest):
         self.assertEqual(self.sql.value("select count(*) from information_schema.cluster_info where type = 'pd'"), '3')
         self.assertEqual(self.sql('select name from information_schema.resource_groups'), [('default',)])
 
-    def test_what_would_have_no_effect_is_refused(self):
-        self.assert_refused('alter resource group `default` ru_per_sec = 10', "only the resource group 'default'")
-        # TiDB retries a CREATE this many times, once a second, whatever the error.
-        self.sql('set global tidb_ddl_error_count_limit = 2')
-        self.addCleanup(self.sql, 'set global tidb_ddl_error_count_limit = default')
-        self.assert_refused('create resource group few ru_per_sec = 10', "only the resource group 'default'")
+    def test_resource_groups_are_created_altered_and_dropped(self):
+        def rates():
+            return self.sql("select ru_per_sec from information_schema.resource_groups where name = 'few'")
+        self.sql('create resource group few ru_per_sec = 10')
+        self.assertEqual(rates(), [('10',)])
+        self.sql('alter resource group few ru_per_sec = 20 priority = low')
+        self.assertEqual(rates(), [('20',)])
+        self.sql('drop resource group few')
+        self.assertEqual(rates(), [])
 
     def test_the_regions_of_a_table_with_affinity_get_one_leader(self):
         self.sql('create table near (id int primary key)')

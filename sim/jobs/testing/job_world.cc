@@ -31,11 +31,13 @@ void RegisterJobCalls(node::Node& node, rpc::Methods* methods) {
       });
 }
 
-// Clock faults are left out, because they may rightly expire a GC barrier.
+// Clock faults are left out, because they may rightly expire a GC barrier. So is the overload,
+// whose keys no job expects.
 FaultScript DrawSiteFaults(Random& random) {
   FaultScriptOptions options{.mean_interval = Seconds(3)};
   for (const FaultKind& kind : kFaultKinds) {
     const bool is_excluded = kind.is_permanent || IsSiteFault(kind.fault) ||
+                             kind.fault == Fault::kOverload ||
                              (kind.fault >= Fault::kMembers && kind.fault <= Fault::kSuspend);
     if (!is_excluded && random.OneIn(2)) options.faults.push_back({kind.fault});
   }

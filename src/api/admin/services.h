@@ -24,6 +24,9 @@ void RegisterMembershipCalls(node::Node& node, Methods* methods);
 // Registers the calls that read and change the cluster's users and roles.
 void RegisterAccessCalls(node::Node& node, Methods* methods);
 
+// Registers the calls that read and change the limits of users and keyspaces.
+void RegisterLimitCalls(node::Node& node, Methods* methods);
+
 // Registers the calls that `rutile backup` makes to a node (see proto/rutile/backup.proto).
 void RegisterBackupCalls(node::Node& node, Methods* methods);
 

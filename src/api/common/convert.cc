@@ -2,6 +2,7 @@
 
 #include <variant>
 
+#include "api/common/admission_gate.h"
 #include "base/check.h"
 #include "proto/errorpb.pb.h"
 #include "proto/kvrpcpb.pb.h"
@@ -47,6 +48,7 @@ struct ErrorWriter {
     auto* error = out->mutable_server_is_busy();
     error->set_reason(e.reason);
     error->set_backoff_ms(static_cast<std::uint64_t>(ToMilliseconds(e.backoff)));
+    error->set_estimated_wait_ms(static_cast<std::uint32_t>(ToMilliseconds(e.estimated_wait)));
   }
   void operator()(const store::StaleCommand&) const { out->mutable_stale_command(); }
   void operator()(const store::RaftEntryTooLarge& e) const {
@@ -81,12 +83,6 @@ struct ErrorWriter {
     out->mutable_undetermined_result()->set_message(e.reason);
   }
 };
-
-// Treats a limit of more than a day as no limit, so that adding it to the clock cannot overflow.
-Duration ToTimeLimit(std::uint64_t millis) {
-  constexpr std::uint64_t kDay = std::uint64_t{24} * 60 * 60 * 1000;
-  return millis > kDay ? Duration() : Milliseconds(static_cast<std::int64_t>(millis));
-}
 
 store::Priority PriorityOf(kvrpcpb::CommandPri priority) {
   switch (priority) {
@@ -151,6 +147,11 @@ void ToProto(const store::RegionError& error, errorpb::Error* out) {
   std::visit(ErrorWriter{out}, error);
 }
 
+Duration ToTimeLimit(std::uint64_t millis) {
+  constexpr std::uint64_t kDay = std::uint64_t{24} * 60 * 60 * 1000;
+  return millis > kDay ? Duration() : Milliseconds(static_cast<std::int64_t>(millis));
+}
+
 store::RequestHeader ToHeader(const kvrpcpb::Context& context) {
   store::RequestHeader header{.region = RegionId(context.region_id()),
                               .epoch = {},
@@ -165,6 +166,12 @@ store::RequestHeader ToHeader(const kvrpcpb::Context& context) {
                               .priority = PriorityOf(context.priority()),
                               .time_limit = ToTimeLimit(context.max_execution_duration_ms())};
   header.trace = RequestTrace::Current();
+  if (const admission::Requester* requester = RequesterScope::Current()) {
+    header.requester = *requester;
+  } else {
+    header.requester.level = LevelOf(context).value_or(admission::Level::kMedium);
+  }
+  header.busy_threshold = std::chrono::milliseconds(context.busy_threshold_ms());
   if (header.trace) header.trace->SetRegion(header.region);
   if (context.has_region_epoch()) {
     header.epoch = store::RegionEpoch{.conf_version = context.region_epoch().conf_ver(),

@@ -37,7 +37,11 @@ std::vector<std::string> ToVector(const Strings& strings) {
   return {strings.begin(), strings.end()};
 }
 
-// Extracts what the store needs from a request's context, and attaches the current trace.
+// Treats a limit of more than a day as no limit, so that adding it to the clock cannot overflow.
+Duration ToTimeLimit(std::uint64_t millis);
+
+// Extracts what the store needs from a request's context, and attaches the current trace and the
+// current requester.
 store::RequestHeader ToHeader(const kvrpcpb::Context& context);
 
 }  // namespace rutile::rpc

@@ -20,6 +20,7 @@
 #include "api/tikv/import_service.h"
 #include "api/txn/txn_errors.h"
 #include "kv/ingest/import_sst_writer.h"
+#include "node/admission_control.h"
 
 namespace rutile::rpc {
 namespace {
@@ -92,7 +93,7 @@ class MatchedErrorsOfCalls : public ::testing::Test {
   MatchedErrorsOfCalls() {
     Methods methods;
     RegisterPlacementService(rig_.node.placement(), rig_.node.clock(), &methods);
-    RegisterResourceGroups(&methods, nullptr);
+    RegisterResourceGroups(rig_.node.placement(), rig_.node.node().admission().tenants(), &methods);
     RegisterImportService(rig_.node.node().regions(), rig_.node.node().imports(), {}, &methods);
     server_ = StartLocal(std::move(methods));
     channel_ = NewChannel(LocalAddress(*server_));

@@ -12,6 +12,8 @@
 
 namespace rutile::rpc {
 
+class AdmissionGate;
+
 // The cluster settings that each request is validated against.
 struct ServingConfig {
   ClusterId cluster = {};
@@ -23,6 +25,7 @@ struct ServingConfig {
   std::function<bool()> txn_source_enabled = {};
   // Returns whether all nodes know codec::kExtraRawCfs. An empty function means that they do.
   std::function<bool()> extra_raw_cfs_enabled = {};
+  const AdmissionGate* gate = nullptr;  // If it is null, every request starts at once.
 };
 
 // Returns kInvalidArgument if `context` names another cluster.

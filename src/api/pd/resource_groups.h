@@ -1,13 +1,20 @@
 #pragma once
 
+#include "admission/tenants.h"
+#include "env/env.h"
+#include "placement/placement.h"
 #include "rpc/dispatch/methods.h"
-#include "rpc/dispatch/unsupported_calls.h"
 
 namespace rutile::rpc {
 
-// Registers the ResourceManager service, without which TiDB runs no statement. There is only the
-// group `default`, and it has no limits: any node grants every token request in full. Attempts to
-// change groups are rejected and recorded in `unsupported`, which may be null.
-void RegisterResourceGroups(Methods* methods, UnsupportedCalls* unsupported = nullptr);
+// Registers the ResourceManager service, through which TiDB manages its resource groups and gets
+// their tokens. The arguments outlive the server.
+void RegisterResourceGroups(placement::Placement& placement, admission::Tenants& tenants,
+                            Methods* methods);
+
+// Keeps the priorities and background settings in `tenants` up to date from now on. The arguments
+// outlive the tasks of `executor`.
+void FollowResourceGroups(placement::Placement& placement, admission::Tenants& tenants,
+                          Executor& executor);
 
 }  // namespace rutile::rpc

@@ -24,7 +24,8 @@ struct BatchLimits {
   // One response. A larger one is replaced with an error. The store has its own, lower limit.
   std::size_t response = std::size_t{1} << 30;
   // Commands that are already in progress can exceed the limits for responses. From this total on,
-  // a stream that is over its own limit gets ServerIsBusy in place of each large response.
+  // a stream that is over its own limit gets ServerIsBusy in place of each large response. At
+  // twice this total, every stream does.
   std::size_t node_responses_hard = std::size_t{512} << 20;
   // The number of commands in one message. None can be answered before the IDs at the message's end
   // arrive.

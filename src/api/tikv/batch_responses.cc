@@ -53,17 +53,6 @@ std::unique_ptr<BatchResponses::Response> UndeclaredCommandResponse(int command)
   return response;
 }
 
-std::unique_ptr<BatchResponses::Response> RegionErrorResponse(int command,
-                                                              const errorpb::Error& error) {
-  auto response = std::make_unique<BatchResponses::Response>();
-  AnyMessage payload = MutablePayload(command, response.get());
-  if (payload == nullptr) return response;
-  const AnyField field = payload->GetDescriptor()->FindFieldByName("region_error");
-  if (field == nullptr) return response;
-  payload->GetReflection()->MutableMessage(payload, field)->CopyFrom(error);
-  return response;
-}
-
 // Every command with a large response can be retried: it is a read, or it takes pessimistic locks,
 // or it reports conflicts and has written nothing.
 std::unique_ptr<BatchResponses::Response> BusyResponse(int command) {
@@ -160,12 +149,22 @@ BatchResponses::Charge BatchResponses::ReserveLocked(std::size_t command_bytes,
   return charge;
 }
 
-void BatchResponses::Add(const Destination& destination, const ResponseEncoder& response,
-                         const Charge& charge) {
+void BatchResponses::Release(const Charge& charge) {
   MutexLock lock(mutex_);
+  ReleaseLocked(charge);
+  if (!closed_) ResumeIfUnblocked();
+}
+
+void BatchResponses::ReleaseLocked(const Charge& charge) {
   command_bytes_ -= charge.command;
   quotas_->commands.Release(charge.command);
   ReleaseResponses(charge.response);
+}
+
+void BatchResponses::Add(const Destination& destination, const ResponseEncoder& response,
+                         const Charge& charge) {
+  MutexLock lock(mutex_);
+  ReleaseLocked(charge);
   --pending_commands_;
   if (closed_) return;
   EncodeOrFail(&BatchResponses::QueueLocked, destination, response);
@@ -289,8 +288,9 @@ void BatchResponses::PushLocked(const Ready& response) {
 }
 
 bool BatchResponses::IsOverloaded() const {
-  return response_bytes_ >= limits_.stream_responses &&
-         quotas_->responses.used_bytes() >= limits_.node_responses_hard;
+  const bool is_over_own_limit = response_bytes_ >= limits_.stream_responses;
+  return quotas_->responses.used_bytes() >=
+         limits_.node_responses_hard * (is_over_own_limit ? 1 : 2);
 }
 
 bool BatchResponses::CanSend() const { return !sending_ && cork_depth_ == 0 && !ready_.empty(); }
@@ -375,6 +375,17 @@ int CommandNumber(const tikvpb::BatchCommandsRequest::Request& request) {
 
 int CommandNumber(const BatchResponses::Response& response) {
   return NumberOfCommandField(response);
+}
+
+std::unique_ptr<BatchResponses::Response> RegionErrorResponse(int command,
+                                                              const errorpb::Error& error) {
+  auto response = std::make_unique<BatchResponses::Response>();
+  AnyMessage payload = MutablePayload(command, response.get());
+  if (payload == nullptr) return response;
+  const AnyField field = payload->GetDescriptor()->FindFieldByName("region_error");
+  if (field == nullptr) return response;
+  payload->GetReflection()->MutableMessage(payload, field)->CopyFrom(error);
+  return response;
 }
 
 std::unique_ptr<BatchResponses::Response> NonRetryableResponse(int command,

@@ -95,6 +95,8 @@ class BatchResponses final : public HandoffBatch::Consumer,
   Charge Reserve(std::size_t command_bytes, std::size_t min_response_bytes);
   // Combines CanStartReads() and Reserve(). It always succeeds if `min_response_bytes` is zero.
   std::optional<Charge> TryReserve(std::size_t command_bytes, std::size_t min_response_bytes);
+  // Releases the charge of a command that does not start yet.
+  void Release(const Charge& charge);
   // Queues the response of a command and releases its charge.
   void Add(const Destination& destination, const ResponseEncoder& response, const Charge& charge);
   void Add(const Destination& destination, const std::unique_ptr<Response>& response,
@@ -131,6 +133,7 @@ class BatchResponses final : public HandoffBatch::Consumer,
   void Notify() noexcept override;
 
   Charge ReserveLocked(std::size_t command_bytes, std::size_t min_response_bytes) REQUIRES(mutex_);
+  void ReleaseLocked(const Charge& charge) REQUIRES(mutex_);
   // Calls a method. An exception may leave half a response behind, so it ends the stream.
   template <class Method, class... Args>
   void EncodeOrFail(Method encode, Args&... args) REQUIRES(mutex_);
@@ -205,5 +208,7 @@ std::unique_ptr<BatchResponses::Response> ErrorTextResponse(int command, const s
 std::unique_ptr<BatchResponses::Response> UndeterminedResponse(int command, const std::string& why);
 // Rejects an unsupported command, even one that proto/tikvpb.proto does not declare.
 std::unique_ptr<BatchResponses::Response> UnsupportedResponse(int command);
+std::unique_ptr<BatchResponses::Response> RegionErrorResponse(int command,
+                                                              const errorpb::Error& error);
 
 }  // namespace rutile::rpc

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "api/common/convert.h"
+#include "api/common/store_call.h"
 #include "api/tikv/pair_sinks.h"
 #include "rpc/dispatch/fill_response.h"
 
@@ -303,8 +304,7 @@ void RawService::Coprocessor(const kvrpcpb::RawCoprocessorRequest& request,
 
 void RawService::Register(Methods* methods) {
   const auto add = [this, methods](const char* name, auto call) {
-    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call,
-                          ClusterCheck{config_.cluster});
+    HandleStoreCall(methods, name, config_, this, call);
   };
   add("RawGet", &RawService::Get);
   add("RawBatchGet", &RawService::BatchGet);

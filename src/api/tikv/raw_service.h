@@ -26,7 +26,7 @@ class RawService {
 
   // Registers all methods as unary calls. The service outlives the server.
   void Register(Methods* methods);
-  ClusterId cluster() const { return config_.cluster; }
+  const ServingConfig& config() const { return config_; }
 
   void Get(const kvrpcpb::RawGetRequest&, kvrpcpb::RawGetResponse*, Finished done);
   void BatchGet(const kvrpcpb::RawBatchGetRequest&, kvrpcpb::RawBatchGetResponse*, Finished done);

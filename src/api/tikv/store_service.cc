@@ -8,6 +8,7 @@
 
 #include "api/common/convert.h"
 #include "api/common/split_limits.h"
+#include "api/common/store_call.h"
 #include "api/tikv/coprocessor_stream.h"
 #include "codec/memcomparable.h"
 
@@ -145,8 +146,7 @@ void StoreService::Coprocessor(const coprocessor::Request& request, coprocessor:
 
 void StoreService::Register(Methods* methods) {
   const auto add = [this, methods](const char* name, auto call) {
-    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call,
-                          ClusterCheck{config_.cluster});
+    HandleStoreCall(methods, name, config_, this, call);
   };
   add("SplitRegion", &StoreService::SplitRegion);
   add("GetStoreSafeTS", &StoreService::GetStoreSafeTs);

@@ -8,6 +8,7 @@
 
 #include "api/common/convert.h"
 #include "api/common/exec_details.h"
+#include "api/common/store_call.h"
 #include "api/tikv/pair_sinks.h"
 #include "api/txn/read_responses.h"
 #include "api/txn/txn_errors.h"
@@ -572,8 +573,7 @@ void TxnService::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& reques
 
 void TxnService::Register(Methods* methods) {
   const auto add = [this, methods](const char* name, auto call) {
-    methods->HandleMember(std::string("/tikvpb.Tikv/") + name, this, call,
-                          ClusterCheck{config_.cluster});
+    HandleStoreCall(methods, name, config_, this, call);
   };
   add("KvGet", &TxnService::Get);
   add("KvBatchGet", &TxnService::BatchGet);

@@ -67,6 +67,10 @@ constexpr CatalogEntry kExamples[] = {
     {"keyspace create", "orders"},
     {"keyspace list", ""},
     {"keyspace set-state", "orders DISABLED"},
+    {"limit list", ""},
+    {"limit remove", "--user batch"},
+    {"limit set", "--user batch --rate 5000 --priority low"},
+    {"limit set", "--keyspace shop --priority high"},
     {"man", "~/.local/share/man/man1"},
     {"node accept-clock", ""},
     {"node can-stop", "n2 n5"},
@@ -125,7 +129,7 @@ constexpr CatalogEntry kExamples[] = {
 constexpr CatalogEntry kCommandSections[] = {
     {"Server commands", "serve playground"},
     {"Data commands", "put get delete delete-range scan batch-put cas watch txn keyspace"},
-    {"Cluster commands", "status node region rule config access backup copy gc recover"},
+    {"Cluster commands", "status node region rule config access limit backup copy gc recover"},
     {"Diagnostic commands", "doctor events debug-bundle wal bench sim"},
 };
 

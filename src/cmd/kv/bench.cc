@@ -156,6 +156,9 @@ Status RunBench(const BenchFlags& flags, int* exit_code) {
   if (flags.target == "etcd" && flags.api == "batch") {
     return Status(Code::kInvalidArgument, "--api batch is not supported with --target etcd");
   }
+  if (flags.target == "etcd" && flags.load.target.is_low_priority) {
+    return Status(Code::kInvalidArgument, "--low-priority is not supported with --target etcd");
+  }
   bench::LoadOptions load = flags.load;
   FillLoadOptions(flags, &load);
   RUTILE_RETURN_IF_ERROR(CheckEndpointsAgree(flags.client));
@@ -235,6 +238,8 @@ void AddBench(CLI::App& app, int* exit_code) {
                       "Duration of the measurement in seconds");
   command->add_option("--warmup", flags->warmup_seconds,
                       "Warm-up time before the measurement, in seconds");
+  command->add_flag("--low-priority", flags->load.target.is_low_priority,
+                    "Send the requests with a low priority");
   command->add_flag("--json", flags->json, "Print the result as JSON");
   command->add_flag("--progress", flags->progress,
                     "Print progress to stderr every second, even if it is not a terminal");

@@ -179,6 +179,29 @@ Result<Json> LockWaitsView(Gatherer& cluster, const HttpRequest&) {
               {"unreachable", gathered.unreachable}};
 }
 
+Result<Json> TenantsView(Gatherer& cluster, const HttpRequest&) {
+  const Gathered gathered = cluster.Gather(GatherRequest::TENANTS);
+  std::map<std::pair<std::string, std::string>, Json> by_name;
+  for (const auto& [node, part] : gathered.json()) {
+    for (const Json& item : part.at("items")) {
+      const auto [sum, is_first] = by_name.try_emplace(
+          {item.at("kind").get<std::string>(), item.at("name").get<std::string>()}, item);
+      if (is_first) continue;
+      for (const auto& rate : item.at("per_second").items()) {
+        Json& total = sum->second["per_second"];
+        total[rate.key()] = total.value(rate.key(), 0.0) + rate.value().get<double>();
+      }
+    }
+  }
+  Json::array_t tenants;
+  for (auto& [name, tenant] : by_name) tenants.push_back(std::move(tenant));
+  std::ranges::stable_sort(tenants, std::greater(), [](const Json& tenant) {
+    return tenant.at("per_second").at("units").get<double>();
+  });
+  tenants.resize(std::min(tenants.size(), kMaxListedRequests));
+  return Json{{"tenants", std::move(tenants)}, {"unreachable", gathered.unreachable}};
+}
+
 Result<Json> EventsView(Gatherer& cluster, const HttpRequest& request) {
   monitoring::EventFilter filter{.node = request.Param("node").value_or("")};
   RUTILE_ASSIGN_OR_RETURN(filter.since_ms, NumberParam(request, "from", 0));

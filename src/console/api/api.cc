@@ -32,6 +32,7 @@ void AddApiRoutes(const Sources& sources, HttpRouter& router) {
   add("region", RouteCost::kBlocking, RegionView);
   add("slow-requests", RouteCost::kBlocking, SlowRequestsView);
   add("lock-waits", RouteCost::kBlocking, LockWaitsView);
+  add("tenants", RouteCost::kBlocking, TenantsView);
   add("events", RouteCost::kCompute, EventsView);
   add("operations", RouteCost::kBlocking, OperationsView);
   add("settings", RouteCost::kBlocking, SettingsView);

@@ -14,6 +14,7 @@
 #include "env/posix/cpu_limit.h"
 #include "env/posix/memory_limit.h"
 #include "feed/feeds.h"
+#include "node/admission_control.h"
 #include "node/feeds_json.h"
 #include "store/snapshot/snapshot_manager.h"
 #include "store/store.h"
@@ -131,6 +132,35 @@ Json LockWaitsPart(const kv::PessimisticLocks& locks) {
   return {{"items", std::move(list)}, {"total", waits.size()}};
 }
 
+Json TenantsPart(node::Node& node) {
+  std::vector<admission::Tenants::Recent> tenants = node.admission().tenants().ListRecent();
+  std::ranges::stable_sort(tenants, std::greater(),
+                           [](const auto& one) { return one.usage.units(); });
+  tenants.resize(std::min(tenants.size(), kMaxListedRequests));
+  const std::shared_ptr<const placement::State> state = node.placement().View();
+  Json list = Json::array();
+  for (const auto& [tenant, usage, interval] : tenants) {
+    const double seconds = ToSeconds(std::max(interval, Seconds(1)));
+    const auto rate = [seconds](auto total) { return static_cast<double>(total) / seconds; };
+    Json rates = {{"units", rate(usage.units())},
+                  {"requests", rate(usage.requests)},
+                  {"read_bytes", rate(usage.read_bytes)},
+                  {"written_bytes", rate(usage.written_bytes)}};
+    for (const admission::Throttle why : admission::kAllThrottles) {
+      const auto index = static_cast<std::size_t>(why);
+      rates[fmt::format("delayed_by_{}", ToString(why))] = rate(usage.delayed[index]);
+      rates[fmt::format("rejected_by_{}", ToString(why))] = rate(usage.rejected[index]);
+    }
+    const std::optional<admission::Level> level = tenant->level();
+    list.push_back({{"kind", ToString(tenant->name().kind)},
+                    {"name", node::DisplayNameOf(tenant->name(), *state)},
+                    {"rate", tenant->rate() == 0 ? Json() : Json(tenant->rate())},
+                    {"priority", level ? Json(ToString(*level)) : Json()},
+                    {"per_second", std::move(rates)}});
+  }
+  return {{"items", std::move(list)}};
+}
+
 Json OperationsPart(node::Node& node) {
   Json snapshots = Json::array();
   for (const store::SnapshotProgress& snapshot : node.store().snapshots().Sending()) {
@@ -171,6 +201,7 @@ void CollectLocalPart(const Sources& sources, const GatherRequest& request, Part
     case GatherRequest::SLOW_REQUESTS:
       return done(JsonPart(SlowRequestsPart(sources.slow_requests)));
     case GatherRequest::LOCK_WAITS: return done(JsonPart(LockWaitsPart(node.txn().locks())));
+    case GatherRequest::TENANTS: return done(JsonPart(TenantsPart(node)));
     case GatherRequest::OPERATIONS: return done(JsonPart(OperationsPart(node)));
     case GatherRequest::SETTINGS: return done(JsonPart(SettingsPart(sources)));
     case GatherRequest::CHANGE_FEEDS:

@@ -37,6 +37,7 @@ Result<Json> RegionView(Gatherer& cluster, const HttpRequest& request);
 
 Result<Json> SlowRequestsView(Gatherer& cluster, const HttpRequest& request);
 Result<Json> LockWaitsView(Gatherer& cluster, const HttpRequest& request);
+Result<Json> TenantsView(Gatherer& cluster, const HttpRequest& request);
 Result<Json> EventsView(Gatherer& cluster, const HttpRequest& request);
 Result<Json> OperationsView(Gatherer& cluster, const HttpRequest& request);
 Result<Json> FeedsView(Gatherer& cluster, const HttpRequest& request);

@@ -28,9 +28,11 @@ import * as region from "./views/region.js";
 import * as regions from "./views/regions.js";
 import * as settings from "./views/settings.js";
 import * as slow from "./views/slow_requests.js";
+import * as tenants from "./views/tenants.js";
 
 const VIEWS = new Map(Object.entries({
-  overview, nodes, node, charts, regions, region, heatmap, slow, locks, events, operations, feeds, backups, settings,
+  overview, nodes, node, charts, regions, region, heatmap, tenants, slow, locks, events, operations, feeds, backups,
+  settings,
 }));
 const REFRESH_MS = 3000;
 // The pause after a change of parameters, so that typing does not send a request for each letter.

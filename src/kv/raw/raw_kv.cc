@@ -393,9 +393,12 @@ void RawKv::Propose(const store::RequestHeader& header, std::vector<store::Mutat
   hold_.RunOrDefer([this, header, command = std::move(command), reply = std::move(reply),
                     fence = std::move(fence)]() mutable {
     // A range deletion that began without history gets no timestamp, which restarts the history.
+    // Neither does a deletion on a full disk, because its history would need more space.
     const store::Mutation& first = command.mutations.front();
+    const bool deletes = first.kind == store::Mutation::Kind::kDelete || first.swap_deletes;
     if (!keeps_history() || first.kind == store::Mutation::Kind::kDeleteRange ||
-        first.raw_cf != RawCf::kDefault) {
+        first.raw_cf != RawCf::kDefault ||
+        (deletes && !store_.HasDiskSpace(header.region, /*uses_reserve=*/true))) {
       return store_.Write(header, std::move(command), std::move(reply));
     }
     timestamped_writes_->Write(header, std::move(command), std::move(reply));
@@ -514,16 +517,8 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
   }
 
   void Start() {
-    if (raw_.keeps_history()) return ReadBatch();
-    if (raw_.IsEncoded() || raw_.transactions_ == nullptr) return DeleteAtOnce();
-    fence_ = raw_.TryFence({rest_}, &header_);
-    if (!fence_ || !raw_.timestamped_writes_->TryFenceImports(header_.region, fence_)) {
-      return OnChecked(true);
-    }
-    raw_.Read<bool>(
-        header_,
-        [self = shared_from_this()](const RawReply<bool>& reply) { self->OnChecked(reply); },
-        [this](const store::ReadView& view) { return HasTxnRecords(view, fence_->front()); });
+    is_for_history_ = raw_.keeps_history();
+    is_for_history_ ? ReadBatch() : StartWithoutHistory();
   }
 
  private:
@@ -537,20 +532,34 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
     bool is_full = false;  // The range may have more keys.
   };
 
+  void StartWithoutHistory() {
+    if (raw_.IsEncoded() || raw_.transactions_ == nullptr) return DeleteAtOnce();
+    fence_ = raw_.TryFence({rest_}, &header_);
+    if (!fence_ || !raw_.timestamped_writes_->TryFenceImports(header_.region, fence_)) {
+      return OnChecked(true);
+    }
+    raw_.Read<bool>(
+        header_,
+        [self = shared_from_this()](const RawReply<bool>& reply) { self->OnChecked(reply); },
+        [this](const store::ReadView& view) { return HasTxnRecords(view, fence_->front()); });
+  }
+
   void OnChecked(const RawReply<bool>& has_txn_keys) {
-    if (auto error = ErrorOf<Done>(has_txn_keys)) return done_(*std::move(error));
+    if (auto error = ErrorOf<Done>(has_txn_keys)) return Finish(*std::move(error));
     if (!std::get<bool>(has_txn_keys)) return DeleteAtOnce();
     fence_ = nullptr;
     ReadBatch();
   }
 
   void DeleteAtOnce() {
-    raw_.Propose(header_,
-                 {{.kind = store::Mutation::Kind::kDeleteRange,
-                   .family = kFamily,
-                   .key = rest_.lower,
-                   .value = rest_.upper}},
-                 std::move(done_), std::move(fence_));
+    raw_.Propose<Done>(
+        header_,
+        {{.kind = store::Mutation::Kind::kDeleteRange,
+          .family = kFamily,
+          .key = rest_.lower,
+          .value = rest_.upper}},
+        [self = shared_from_this()](RawReply<Done> reply) { self->Finish(std::move(reply)); },
+        std::move(fence_));
   }
 
   void ReadBatch() {
@@ -587,6 +596,12 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
     if (auto* status = std::get_if<Status>(&reply)) return done_(std::move(*status));
     auto& batch = std::get<Batch>(reply);
     if (batch.deletions.empty()) return done_(Done{});
+    // The history would get a copy of each value. Freeing a full disk matters more.
+    if (is_for_history_ && !(raw_.store_.HasDiskSpace(header_.region, /*uses_reserve=*/false) &&
+                             raw_.store_.AdmitBulkWrite(batch.bytes))) {
+      is_for_history_ = false;
+      return StartWithoutHistory();
+    }
     const std::size_t keys = batch.deletions.size();
     std::string next = batch.is_full ? batch.deletions.back().key + '\0' : "";
     raw_.Propose<Done>(
@@ -612,6 +627,11 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
     raw_.timestamped_writes_->executor().Post([self = shared_from_this()] { self->ReadBatch(); });
   }
 
+  void Finish(RawReply<Done> reply) {
+    auto* error = std::get_if<store::RegionError>(&reply);
+    error != nullptr ? Fail(std::move(*error)) : done_(std::move(reply));
+  }
+
   // Any other region error would promise that the request has had no effect.
   void Fail(store::RegionError error) {
     if (!has_deleted_) return done_(std::move(error));
@@ -627,6 +647,7 @@ class RawKv::RangeDeletion : public std::enable_shared_from_this<RangeDeletion> 
   std::shared_ptr<const std::vector<KeyRange>> fence_;  // See TxnScheduler::TryFence().
   std::size_t max_keys_ = kMaxKeys;
   bool has_deleted_ = false;
+  bool is_for_history_ = false;  // Only the history keeps it from deleting the range at once.
 };
 
 void RawKv::DeleteRange(const store::RequestHeader& header, std::string start, std::string end,

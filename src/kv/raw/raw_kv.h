@@ -105,8 +105,7 @@ struct Done {};
 // The raw (non-transactional) API of one store. It validates arguments, encodes values, and turns
 // each call into a command or a read of the region that the header names. Operations are
 // linearizable per key, and the empty key is a valid key. As in TiKV, a TTL counts from the start
-// of the current second. An expired value reads as absent, and is removed when its key is next
-// overwritten or deleted.
+// of the current second. An expired value reads as absent, until ExpiryWorker removes it.
 //
 // In API V2, keys are memcomparable-encoded in the engine and the Raft log, like region boundaries.
 // Callers pass and receive keys as clients send them. In V2 they must have checked that all keys

@@ -38,5 +38,11 @@ inline Result<RawValue> DecodeRawValue(std::string_view bytes) {
   bytes.remove_suffix(1);
   return RawValue{.value = bytes};
 }
+// Returns zero if the value never expires, or is not a raw value.
+inline std::uint64_t ExpiryOfStoredValue(std::string_view bytes) {
+  if (!bytes.ends_with('\1')) return 0;
+  const Result<RawValue> raw = DecodeExpiringRawValue(bytes);
+  return raw.ok() ? raw.value().expires_at : 0;
+}
 
 }  // namespace rutile::kv

@@ -10,25 +10,17 @@
 #include <string>
 #include <string_view>
 
+#include "env/posix/allocator.h"
+#include "env/posix/cpu_limit.h"
 #include "feed/feeds.h"
 #include "monitoring/status/backup_metrics.h"
 #include "monitoring/status/feed_metrics.h"
+#include "node/admission_control.h"
 #include "node/health/health_monitor.h"
 #include "store/store.h"
 
 namespace rutile::rpc {
 namespace {
-
-// Returns the resident memory of this process, or zero if it cannot be read.
-std::uint64_t ResidentBytes() {
-  const auto close = [](std::FILE* file) { std::fclose(file); };
-  const std::unique_ptr<std::FILE, decltype(close)> file(std::fopen("/proc/self/statm", "r"),
-                                                         close);
-  unsigned long long total = 0;
-  unsigned long long resident = 0;
-  if (file == nullptr || std::fscanf(file.get(), "%llu %llu", &total, &resident) != 2) return 0;
-  return resident * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-}
 
 double CpuSeconds() {
   rusage usage = {};
@@ -103,6 +95,35 @@ void AddLongReads(const store::LongReads& reads, MetricSnapshot* metrics) {
                     reads.reads());
   metrics->AddGauge("rutile_long_reads_answer_bytes",
                     "Bytes in the unfinished responses of long reads.", reads.response_bytes());
+}
+
+void AddAdmission(node::AdmissionControl& control, MetricSnapshot* metrics) {
+  const admission::Controller::Statistics waiting = control.controller().statistics();
+  metrics->AddGauge("rutile_admission_waiting_bytes",
+                    "Bytes of the requests that wait for admission.", waiting.waiting_bytes);
+  metrics->AddGauge("rutile_admission_write_bytes_per_second",
+                    "The rate to which writes are paced because the engine is behind, or 0.",
+                    waiting.write_bytes_per_second);
+  const admission::Tenants& tenants = control.tenants();
+  const admission::Usage throttled = tenants.Throttled();
+  for (const admission::Throttle why : admission::kAllThrottles) {
+    const auto index = static_cast<std::size_t>(why);
+    metrics->AddCounter("rutile_admission_delayed_total",
+                        "Requests that had to wait, by the reason.", throttled.delayed[index],
+                        {{"reason", std::string(ToString(why))}});
+    metrics->AddCounter("rutile_admission_rejected_total",
+                        "Requests that got ServerIsBusy instead of waiting longer, by the reason.",
+                        throttled.rejected[index], {{"reason", std::string(ToString(why))}});
+  }
+  // TiDB's CALIBRATE RESOURCE reads these three.
+  static const std::size_t cpus = posix::CpuLimit();
+  metrics->AddGauge("tikv_server_cpu_cores_quota", "CPUs that this node may use.", cpus);
+  metrics->AddCounter("resource_manager_resource_unit_read_request_unit_sum",
+                      "Request units that TiDB has reported to this node for reads.",
+                      tenants.group_read_units());
+  metrics->AddCounter("resource_manager_resource_unit_write_request_unit_sum",
+                      "Request units that TiDB has reported to this node for writes.",
+                      tenants.group_write_units());
 }
 
 void AddMemoryLocks(const kv::TxnScheduler& scheduler, MetricSnapshot* metrics) {
@@ -229,7 +250,7 @@ void LogMetrics::OnBatch(const wal::LogWriter::BatchReport& report) {
 
 void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
   metrics->AddGauge("process_resident_memory_bytes", "Resident memory of this process, in bytes.",
-                    ResidentBytes());
+                    posix::ResidentBytes());
   metrics->AddCounter("process_cpu_seconds_total",
                       "User and system CPU time of this process, in seconds.", CpuSeconds());
 
@@ -282,7 +303,11 @@ void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
       logs.impaired);
   AddDisk(node.store(), metrics);
   AddLongReads(node.store().long_reads(), metrics);
+  AddAdmission(node.admission(), metrics);
   AddGc(node, metrics);
+  metrics->AddCounter("rutile_expired_keys_removed_total",
+                      "Expired raw keys that this node has removed as a leader.",
+                      node.expiry().removed());
   AddImports(node.imports(), metrics);
   AddConsistencyCheck(node.consistency_checker(), metrics);
   AddMemoryLocks(node.txn().scheduler(), metrics);

@@ -41,6 +41,10 @@ inline constexpr std::uint64_t kWaitsPerKey = 7;
 inline constexpr std::uint64_t kLastChangeHints = 7;
 // The same version stores large values in blob files.
 inline constexpr std::uint64_t kBlobFiles = 7;
+// The same version removes expired raw keys.
+inline constexpr std::uint64_t kExpiredKeyRemoval = 7;
+// The same version enforces the limits of users and keyspaces.
+inline constexpr std::uint64_t kTenantLimits = 7;
 inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version

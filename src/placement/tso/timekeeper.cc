@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "placement/command.h"
+#include "placement/tso/time_leap.h"
 #include "placement/tso/timestamp_lead.h"
 
 namespace rutile::placement {
@@ -231,6 +232,10 @@ void Timekeeper::Replicate(const State& state) {
   if (state.cluster_version >= cluster_version::kClockErrors &&
       tenure_.errors != ReadClockErrors(state)) {
     propose(PutValue{.key = codec::ClockErrors::kKey, .value = tenure_.errors.Encode()});
+  }
+  if (const std::optional<PutValue> leap = RecordOfLeap(state, deps_.clock.WallMillis());
+      leap && state.cluster_version >= cluster_version::kExpiredKeyRemoval) {
+    propose(*leap);
   }
   const TimestampLead stored = ReadTimestampLead(*state.settings);
   const TimestampLead lead = stored.Rebased(state.timestamp_bound_ms, deps_.clock.WallMillis());

@@ -33,6 +33,7 @@ class Done {
     virtual ~Call() = default;
     virtual void Complete(Status status) = 0;
     virtual std::shared_ptr<const transport::Caller> caller() const { return nullptr; }
+    virtual std::uintptr_t connection() const { return 0; }
   };
 
   explicit Done(Call* call) : call_(call) {}
@@ -46,6 +47,8 @@ class Done {
   // Returns the client's identity, or null if access control is off. It must be called before the
   // call is completed.
   std::shared_ptr<const transport::Caller> caller() const { return call_->caller(); }
+  // Returns a number that is equal for the calls of one connection. The same restriction applies.
+  std::uintptr_t connection() const { return call_->connection(); }
 
  private:
   Call* call_;
@@ -132,35 +135,6 @@ class Methods {
     Handle<Request, Response>(
         std::move(name), [serve, &context](const Request& request, Response* response, Done done) {
           serve(context, request, response, std::move(done));
-        });
-  }
-
-  // Registers a member function that fills the response and then runs its callback. A call fails
-  // instead if `check(request)` returns an error.
-  template <class Service, class Request, class Response, class Check>
-  void HandleMember(std::string name, Service* service,
-                    void (Service::*call)(const Request&, Response*, UniqueFunction<void()>),
-                    Check check) {
-    Handle<Request, Response>(
-        std::move(name),
-        [service, call, check](const Request& request, Response* response, Done done) {
-          if (Status status = check(request); !status.ok()) return done(std::move(status));
-          (service->*call)(request, response, std::move(done));
-        });
-  }
-
-  // Registers a member function that also needs the client's identity.
-  template <class Service, class Request, class Response, class Check>
-  void HandleMember(std::string name, Service* service,
-                    void (Service::*call)(const Request&, Response*, UniqueFunction<void()>,
-                                          std::shared_ptr<const transport::Caller>),
-                    Check check) {
-    Handle<Request, Response>(
-        std::move(name),
-        [service, call, check](const Request& request, Response* response, Done done) {
-          if (Status status = check(request); !status.ok()) return done(std::move(status));
-          std::shared_ptr<const transport::Caller> caller = done.caller();
-          (service->*call)(request, response, std::move(done), std::move(caller));
         });
   }
 

@@ -174,6 +174,9 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   }
 
   std::shared_ptr<const transport::Caller> caller() const override { return caller_; }
+  std::uintptr_t connection() const override {
+    return reinterpret_cast<std::uintptr_t>(&connection_);
+  }
 
   // Sends the response headers early, because a client limits the transfer time of a small call
   // until they arrive. Call it on the loop.

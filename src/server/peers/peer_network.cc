@@ -46,6 +46,7 @@ PeerNetwork::PeerNetwork(const Options& options, const Deps& deps) {
   peer.self = options.identity.store;
   peer.log = [&logger = deps.logger](std::string_view line) { RUTILE_LOG(logger, kWarn, line); };
   peer.has_large_rows = options.has_large_rows;
+  peer.queue_bytes = options.queue_bytes;
   peer.lane_of = node::PeerRouter::LaneOf;
   peer.election_timeout = options.election_timeout;
   peer.on_election_timeout = [this](StoreId from, Duration timeout) {

@@ -37,6 +37,7 @@ class PeerNetwork {
     transport::ChannelOptions channel = {};
     std::uint64_t seed = 0;  // Seeds the jitter of reconnects, and identifies the process.
     bool has_large_rows = false;
+    std::size_t queue_bytes = rpc::PeerTransportOptions().queue_bytes;
   };
   // All of these outlive the network.
   struct Deps {

@@ -1,5 +1,7 @@
 #include "server/ports/client_port.h"
 
+#include <algorithm>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -14,6 +16,7 @@
 #include "api/tikv/import_service.h"
 #include "client/routing/region_admin_client.h"
 #include "env/posix/posix_clock.h"
+#include "node/admission_control.h"
 #include "placement/tso/timekeeper.h"
 #include "recovery/service.h"
 #include "rpc/server/h2_server.h"
@@ -29,9 +32,52 @@ constexpr Duration kStopGrace = Seconds(5);
 // The time for all split keys of one request together, of which there may be thousands.
 constexpr Duration kSplitTimeout = Seconds(60);
 
+void LowerTo(std::size_t budget, std::size_t* limit) { *limit = std::min(*limit, budget); }
+
+// Each quota has room for at least one row of the largest size.
+rpc::ServerOptions ServerLimitsOf(const ServerOptions& options) {
+  const std::size_t row = options.replica.max_entry_bytes;
+  const std::size_t unsent = std::max(options.memory.unsent_responses, row);
+  rpc::ServerOptions limits;
+  LowerTo(std::max(options.memory.requests, 2 * row), &limits.request_bytes);
+  LowerTo(limits.request_bytes, &limits.connection_request_bytes);
+  LowerTo(unsent, &limits.unsent_bytes);
+  LowerTo(unsent, &limits.drop_unsent_bytes);
+  LowerTo(unsent / 2, &limits.connection_unsent_bytes);
+  LowerTo(options.memory.queued_requests, &limits.deferred_request_bytes);
+  return limits;
+}
+
+rpc::BatchLimits BatchLimitsOf(const ServerOptions& options) {
+  const std::size_t unsent =
+      std::max(options.memory.unsent_responses, options.replica.max_entry_bytes);
+  rpc::BatchLimits limits;
+  LowerTo(options.memory.queued_requests, &limits.node_commands);
+  LowerTo(options.memory.queued_requests, &limits.node_deferred);
+  LowerTo(unsent, &limits.node_responses_hard);
+  LowerTo(unsent / 2, &limits.node_responses);
+  LowerTo(unsent / 4, &limits.stream_responses);
+  return limits;
+}
+
+// Guard gives a name in parentheses to a caller that is not a user.
+std::string UserOfCaller(const rpc::Guard& guard, const transport::Caller& caller) {
+  if (guard.mode() == rpc::AccessControl::kOff) return {};
+  std::string name = rpc::Guard::UserOf(&caller);
+  return name.starts_with('(') ? std::string() : name;
+}
+
 }  // namespace
 
 rpc::Methods ClientPort::CreateServices(const ServerOptions& options) {
+  server_options_ = ServerLimitsOf(options);
+  node::AdmissionControl& control = deps_.node.admission();
+  gate_ = std::make_unique<rpc::AdmissionGate>(rpc::AdmissionGate::Deps{
+      .controller = control.controller(),
+      .tenants = control.tenants(),
+      .clock = clock_,
+      .api = membership_.identity().api,
+      .user_of = std::bind_front(UserOfCaller, std::cref(deps_.security.guard()))});
   rpc::Methods methods;
   CreateTikvServices(options, &methods);
   CreatePdServices(&methods);
@@ -54,7 +100,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
       .api = identity.api,
       .shared_locks_enabled = from_version(placement::cluster_version::kSplits),
       .txn_source_enabled = from_version(placement::cluster_version::kChangeFeeds),
-      .extra_raw_cfs_enabled = from_version(placement::cluster_version::kRawColumnFamilies)};
+      .extra_raw_cfs_enabled = from_version(placement::cluster_version::kRawColumnFamilies),
+      .gate = gate_.get()};
   raw_ = std::make_unique<rpc::RawService>(node.raw(), served);
   raw_->Register(methods);
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
@@ -66,6 +113,7 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   rpc::RegisterBatchService({.raw = *raw_,
                              .txn = *txn_,
                              .store = *store_,
+                             .limits = BatchLimitsOf(options),
                              .slow = &deps_.telemetry.slow_requests(),
                              .unsupported = &deps_.telemetry.unsupported_calls(),
                              .calls = &deps_.telemetry.calls()},
@@ -97,7 +145,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
 
 void ClientPort::CreatePdServices(rpc::Methods* methods) {
   node::Node& node = deps_.node;
-  rpc::RegisterResourceGroups(methods, &deps_.telemetry.unsupported_calls());
+  rpc::RegisterResourceGroups(node.placement(), node.admission().tenants(), methods);
+  rpc::FollowResourceGroups(node.placement(), node.admission().tenants(), threads_.control());
   rpc::RegisterPlacementService(node.placement(), node.placement().timekeeper().trusted_clock(),
                                 methods, deps_.security.has_tls() ? "https" : "http",
                                 &deps_.telemetry.calls().tso_time());
@@ -119,6 +168,7 @@ void ClientPort::CreateAdminServices(rpc::Methods* methods) {
   recovery::RegisterRecoveryCalls(node, methods);
   rpc::RegisterBackupCalls(node, methods);
   rpc::RegisterAccessCalls(node, methods);
+  rpc::RegisterLimitCalls(node, methods);
 }
 
 Status ClientPort::Listen(const std::string& address, std::size_t max_connections,
@@ -135,7 +185,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   MountConsole(deps_, "client", service);
   http_ = std::make_unique<rpc::HttpServer>(std::move(service));
 
-  rpc::ServerOptions options;
+  rpc::ServerOptions& options = server_options_;
   options.listen = address;
   options.cluster_id = ToString(membership_.identity().cluster);
   options.tls = security.server_tls();

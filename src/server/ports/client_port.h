@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "api/common/admission_gate.h"
 #include "api/tikv/raw_service.h"
 #include "api/tikv/store_service.h"
 #include "api/txn/txn_service.h"
@@ -72,6 +73,8 @@ class ClientPort {
   Logger& logger_;
 
   // Each of these may refer to those above it.
+  rpc::ServerOptions server_options_;  // CreateServices() sets its limits, and Listen() the rest.
+  std::unique_ptr<rpc::AdmissionGate> gate_;
   std::unique_ptr<rpc::RawService> raw_;
   std::unique_ptr<rpc::TxnService> txn_;
   std::unique_ptr<rpc::StoreService> store_;

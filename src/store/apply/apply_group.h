@@ -28,7 +28,7 @@ class ApplyGroup {
   // Adds `changes` to the shared batch. It must be the last thing that a task does. `on_written`
   // runs on the executor after the write.
   void AddToBatch(engine::WriteBatch changes, WriteCallback on_written);
-  // Schedules an engine flush. A task calls this when it deletes a range: deletions free disk space
+  // Schedules an engine flush. A task calls this when it deletes data: deletions free disk space
   // only once they are in SSTs, and an idle engine would keep them in its memtables forever.
   void ScheduleFlush();
 

@@ -1,7 +1,5 @@
 #include "store/apply/apply_writer.h"
 
-#include <algorithm>
-
 #include "base/diagnostics/probe.h"
 #include "codec/keys.h"
 #include "engine/delete_range.h"
@@ -105,8 +103,16 @@ Status ApplyWriter::RecordCorruption(Status status) {
 }
 
 void ApplyWriter::CountRecords() {
-  AddRecordsChanged(static_cast<std::uint64_t>(std::ranges::count(
-      changes_.changes(), engine::ColumnFamily::kWrite, &engine::WriteBatch::Change::family)));
+  using engine::ColumnFamily;
+  std::uint64_t versions = 0;
+  bool frees_space = false;
+  for (const engine::WriteBatch::Change& change : changes_.changes()) {
+    if (change.family == ColumnFamily::kWrite) ++versions;
+    if (change.kind != engine::WriteBatch::Kind::kDelete) continue;
+    frees_space |= change.family == ColumnFamily::kDefault || change.family == ColumnFamily::kWrite;
+  }
+  AddRecordsChanged(versions);
+  if (frees_space) deps_.group.ScheduleFlush();
 }
 
 void ApplyWriter::AddRecordsChanged(std::uint64_t count) {

@@ -88,6 +88,7 @@ class ApplyWriter final : public ApplyBatch {
 
  private:
   Status Write();
+  // Counts the changed versions, and schedules a flush if the changes delete data.
   void CountRecords();
   // Removes and returns the changes of the current entry. They exist if an entry reads or defers a
   // step after it has written. A partial entry must not reach the engine, especially not with the

@@ -39,6 +39,9 @@ struct Mutation {
     // Raises the region's hint epoch (see mvcc::HintEpoch) if it is zero. A binary that would not
     // keep hints true stops here. `key` is any key in the region.
     kEnableHints = 10,
+    // Deletes the raw key if its stored value still ends with `value`, the expiry that has passed.
+    // Change feeds and history do not report it.
+    kDeleteExpired = 11,
   };
   Kind kind = Kind::kPut;
   engine::ColumnFamily family = engine::ColumnFamily::kDefault;

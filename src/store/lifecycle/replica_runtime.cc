@@ -24,7 +24,9 @@ ReplicaRuntime::ReplicaRuntime(const Deps& deps) : deps_(deps) {
     tickers_.push_back(std::make_unique<Ticker>(ticks, *executor));
     step_queues_.push_back(std::make_unique<StepQueue>(*executor));
   }
-  for (Executor* executor : deps.store.executors.apply) {
+  apply_executors_ = deps.store.executors.apply;
+  if (Executor* system = deps.store.executors.system_apply) apply_executors_.push_back(system);
+  for (Executor* executor : apply_executors_) {
     apply_groups_.push_back(std::make_unique<ApplyGroup>(deps.store.engine, *executor));
     apply_timers_.push_back(
         std::make_unique<CoarseTimer>(deps.store.clock, *executor, options.follower_apply_delay));
@@ -47,7 +49,9 @@ const ReplicaDeps& ReplicaRuntime::DepsOf(RegionId region) {
   const StoreDeps& store = deps_.store;
   const StoreExecutors& executors = store.executors;
   const std::size_t raft = ExecutorIndexOf(region, executors.regions.size());
-  const std::size_t apply = ExecutorIndexOf(region, executors.apply.size());
+  const std::size_t apply = region < kFirstUserRegion && executors.system_apply != nullptr
+                                ? executors.apply.size()
+                                : ExecutorIndexOf(region, executors.apply.size());
   Executor& blocking = executors.BlockingFor(region);
   wal::LogWriter& log_writer = deps_.logs.WriterOf(region);
   const ReplicaDeps bound{.clock = store.clock,
@@ -62,7 +66,7 @@ const ReplicaDeps& ReplicaRuntime::DepsOf(RegionId region) {
                           .apply = {.clock = store.clock,
                                     .engine = store.engine,
                                     .files = store.files,
-                                    .executor = *executors.apply[apply],
+                                    .executor = *apply_executors_[apply],
                                     .group = *apply_groups_[apply],
                                     .timer = *apply_timers_[apply],
                                     .blocking = blocking,

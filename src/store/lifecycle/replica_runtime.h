@@ -68,6 +68,7 @@ class ReplicaRuntime {
   const Deps deps_;
   std::vector<std::unique_ptr<Ticker>> tickers_;
   std::vector<std::unique_ptr<StepQueue>> step_queues_;
+  std::vector<Executor*> apply_executors_;  // The system executor, if any, is the last.
   std::vector<std::unique_ptr<ApplyGroup>> apply_groups_;
   std::vector<std::unique_ptr<CoarseTimer>> apply_timers_;
   std::map<Binding, ReplicaDeps> replica_deps_;  // Only Create() uses it.

@@ -1,6 +1,5 @@
 #include "store/read/local_reader.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/diagnostics/buggify.h"
@@ -38,11 +37,12 @@ Reader WithSampling(Reader reader, const Clock& clock, Histogram& times, LoadSam
       };
 }
 
-// Adds a time slice to the replica's traffic. A request counts in the first slice that reads data,
-// which leaves out the reads that precede writes, and most of the node's own.
-void CountSlice(ReplicaRegistry& registry, Replica& replica, const TimeSlice& slice,
-                bool* is_counted) {
+// Charges a time slice to the replica and the tenant. A request counts in the first slice that
+// reads data, which leaves out the reads that precede writes, and most of the node's own.
+void CountSlice(ReplicaRegistry& registry, Replica& replica, admission::Tenant* tenant,
+                const TimeSlice& slice, bool* is_counted) {
   if (slice.bytes() == 0) return;
+  if (tenant != nullptr) tenant->CountRead(slice.bytes());
   const Flow flow{.bytes = slice.bytes(),
                   .keys = slice.keys(),
                   .requests = std::exchange(*is_counted, true) ? 0U : 1U};
@@ -50,13 +50,14 @@ void CountSlice(ReplicaRegistry& registry, Replica& replica, const TimeSlice& sl
 }
 
 // Wraps the reader of a long read so that its remaining time slices are counted, too.
-Reader WithTraffic(Reader reader, ReplicaRegistry& registry, Replica& replica, bool is_counted) {
-  return [reader = std::move(reader), &registry, weak = replica.weak_from_this(), is_counted](
-             const ReadView* view, const RegionError* error) mutable {
+Reader WithTraffic(Reader reader, ReplicaRegistry& registry, Replica& replica,
+                   admission::Tenant* tenant, bool is_counted) {
+  return [reader = std::move(reader), &registry, weak = replica.weak_from_this(), tenant,
+          is_counted](const ReadView* view, const RegionError* error) mutable {
     reader(view, error);
     const std::shared_ptr<Replica> alive = weak.lock();
     if (view != nullptr && alive != nullptr) {
-      CountSlice(registry, *alive, *view->time_slice, &is_counted);
+      CountSlice(registry, *alive, tenant, *view->time_slice, &is_counted);
     }
   };
 }
@@ -72,14 +73,7 @@ struct LocalReader::ConfirmedRead {
   std::string admission_response = {};
 };
 
-LocalReader::LocalReader(const Deps& deps)
-    : deps_(deps),
-      long_reads_(deps.store.clock, *deps.store.executors.reads, deps.options.long_reads) {
-  for (Executor* executor : deps.store.executors.queries) {
-    queries_.push_back(
-        std::make_unique<LongReads>(deps.store.clock, *executor, deps.options.queries));
-  }
-}
+LocalReader::LocalReader(const Deps& deps) : deps_(deps), scheduler_(deps.options, deps.store) {}
 
 std::optional<RegionError> LocalReader::CheckHeader(const RequestHeader& header,
                                                     const LeaseState& state) const {
@@ -151,7 +145,8 @@ void LocalReader::Serve(Replica& replica, const RequestHeader& header,
     return read.reader(nullptr, &error);
   }
   const bool is_short = RUTILE_BUGGIFY("buggify store: a reader's turn is short");
-  TimeSlice time_slice(is_short ? kShortSlice : long_reads_.time_slice(), TimeSlice::Kind::kFirst);
+  TimeSlice time_slice(is_short ? kShortSlice : scheduler_.FirstSliceOf(header.requester.level),
+                       TimeSlice::Kind::kFirst);
   ReadView view{.snapshot = *read.snapshot,
                 .region = *read.region,
                 .time_slice = &time_slice,
@@ -162,15 +157,16 @@ void LocalReader::Serve(Replica& replica, const RequestHeader& header,
   }
   read.reader(&view, nullptr);
   bool is_counted = false;
-  CountSlice(deps_.registry, replica, time_slice, &is_counted);
+  admission::Tenant* const tenant = header.requester.tenant;
+  CountSlice(deps_.registry, replica, tenant, time_slice, &is_counted);
   if (!time_slice.has_yielded()) return;
-  read.reader = WithTraffic(std::move(read.reader), deps_.registry, replica, is_counted);
+  read.reader = WithTraffic(std::move(read.reader), deps_.registry, replica, tenant, is_counted);
   RUTILE_SOMETIMES(true, "store: a read takes more than one time slice");
   read.deadline = deps_.store.clock.Now() +
                   (header.time_limit > Duration::zero() ? header.time_limit : kDefaultReadTimeout);
-  if (!header.is_query || queries_.empty()) return long_reads_.Add(std::move(read), time_slice);
-  const auto least_busy = std::ranges::min_element(queries_, {}, &LongReads::reads);
-  (*least_busy)->Add(std::move(read), time_slice);
+  read.requester = header.requester;
+  read.busy_threshold = header.busy_threshold;
+  scheduler_.Add(std::move(read), time_slice, header.is_query);
 }
 
 bool LocalReader::LeaseHolds(const LeaseState& state, Term ready, Instant now) const {

@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "base/diagnostics/metrics.h"
 #include "base/ids.h"
@@ -16,6 +15,7 @@
 #include "store/read/long_reads.h"
 #include "store/read/read_admission.h"
 #include "store/read/read_delegate.h"
+#include "store/read/read_scheduler.h"
 #include "store/read/read_view.h"
 #include "store/region/region_error.h"
 #include "store/request_header.h"
@@ -54,7 +54,7 @@ class LocalReader {
   // if there is no ReadAdmission.
   std::string Admit(RegionId region, std::string_view request);
 
-  const LongReads& long_reads() const { return long_reads_; }
+  const LongReads& long_reads() const { return scheduler_.scans(); }
 
  private:
   struct ConfirmedRead;
@@ -74,8 +74,7 @@ class LocalReader {
              LongReads::Read read);
 
   const Deps deps_;
-  LongReads long_reads_;
-  std::vector<std::unique_ptr<LongReads>> queries_;  // There is one for each query executor.
+  ReadScheduler scheduler_;
   Mutex mutex_;
   std::weak_ptr<ReadAdmission> admission_ GUARDED_BY(mutex_);
 };

@@ -7,8 +7,22 @@
 
 #include "base/exceptions.h"
 #include "store/busy_backoff.h"
+#include "store/priority.h"
 
 namespace rutile::store {
+namespace {
+
+constexpr Duration kMinPause = Microseconds(100);
+
+// Returns the error for a read that the queue has no room for.
+RegionError RejectLongRead(const LongReads::Read& read, std::string reason, Duration wait = {}) {
+  if (admission::Tenant* tenant = read.requester.tenant) {
+    tenant->CountRejected(admission::Throttle::kLongReads);
+  }
+  return ServerIsBusy{.reason = std::move(reason), .backoff = kBusyBackoff, .estimated_wait = wait};
+}
+
+}  // namespace
 
 class LongReads::SliceTask {
  public:
@@ -27,65 +41,113 @@ class LongReads::SliceTask {
 
 void LongReads::Add(Read read, const TimeSlice& first) {
   Waiting waiting{.read = std::move(read)};
-  std::optional<QuotaCharge> slot = QuotaCharge::Try(reads_, 1);
-  std::optional<RegionError> error;
-  if (!slot) {
-    error = ServerIsBusy{.reason = fmt::format("{} long reads are in progress", options_.max_reads),
-                         .backoff = kBusyBackoff};
-  } else {
-    waiting.slot = *std::move(slot);
-    error = Charge(waiting, first);
-  }
+  std::optional<RegionError> error = CheckWait(waiting.read);
+  if (!error) error = TakeSlot(waiting);
+  if (!error) error = Charge(waiting, first);
   if (error) return waiting.read.reader(nullptr, &*error);
   Enqueue(std::move(waiting));
 }
 
+std::optional<RegionError> LongReads::CheckWait(const Read& read) const {
+  if (read.busy_threshold == Duration::zero()) return std::nullopt;
+  const MutexLock lock(mutex_);
+  const auto time_of = [each = slice_time_](std::size_t slices) {
+    return each * static_cast<Duration::rep>(slices);
+  };
+  if (time_of(waiting_.size()) <= read.busy_threshold) return std::nullopt;
+  const Duration wait = time_of(waiting_.CountAhead(read.requester, 1));
+  if (wait <= read.busy_threshold) return std::nullopt;
+  return RejectLongRead(read, "the estimated wait exceeds the request's busy threshold", wait);
+}
+
+std::optional<RegionError> LongReads::TakeSlot(Waiting& waiting) {
+  const bool is_low = waiting.read.requester.level < admission::Level::kMedium;
+  const std::size_t limit =
+      LimitFor(is_low ? Priority::kLow : Priority::kNormal, options_.max_reads);
+  if (std::optional<QuotaCharge> slot = QuotaCharge::Try(quotas_->reads, 1, limit)) {
+    waiting.slot = *std::move(slot);
+    return std::nullopt;
+  }
+  std::optional<Waiting> evicted;
+  {
+    const MutexLock lock(mutex_);
+    evicted = waiting_.EvictFor(waiting.read.requester);
+  }
+  const RegionError error = RejectLongRead(evicted ? evicted->read : waiting.read,
+                                           fmt::format("{} long reads are in progress", limit));
+  if (!evicted) return error;
+  waiting.slot = std::move(evicted->slot);
+  evicted->read.reader(nullptr, &error);
+  return std::nullopt;
+}
+
 void LongReads::Enqueue(Waiting waiting) {
   const AbortOnException guard("queueing a long read");
+  const admission::Requester who = waiting.read.requester;
   {
-    MutexLock lock(mutex_);
-    waiting_.push_back(std::move(waiting));
+    const MutexLock lock(mutex_);
+    if (!waiting_.empty() && who.tenant != nullptr) {
+      who.tenant->CountDelayed(admission::Throttle::kLongReads);
+    }
+    waiting_.Push(who, 1, std::move(waiting));
     if (std::exchange(is_scheduled_, true)) return;
   }
   executor_.Post(SliceTask(*this));
 }
 
 void LongReads::RunNextSlice() {
+  const Instant began = clock_.Now();
   // An exception destroys the reader, which fails its call. The other reads continue.
   static_cast<void>(CatchExceptions("serving a long read", [this] {
     Waiting next;
     {
-      MutexLock lock(mutex_);
-      next = std::move(waiting_.front());
-      waiting_.pop_front();
+      const MutexLock lock(mutex_);
+      if (!finishing_ && waiting_.empty()) return;
+      next = finishing_ ? *std::exchange(finishing_, std::nullopt) : waiting_.Pop();
     }
-    Read& read = next.read;
-    TimeSlice time_slice(options_.time_slice, TimeSlice::Kind::kSubsequent);
-    std::optional<RegionError> error;
-    if (read.deadline && clock_.Now() >= *read.deadline) {
-      error = DeadlineExceededError();
-    } else {
-      const ReadView view{.snapshot = *read.snapshot,
-                          .region = *read.region,
-                          .time_slice = &time_slice,
-                          .admission_response = read.admission_response};
-      read.reader(&view, nullptr);
-      if (time_slice.has_yielded()) error = Charge(next, time_slice);
-    }
-    if (error) {
-      read.reader(nullptr, &*error);
-    } else if (time_slice.has_yielded()) {
-      MutexLock lock(mutex_);
-      waiting_.push_back(std::move(next));
-    }
+    RunSlice(std::move(next));
   }));
+  const Duration spent = clock_.Now() - began;
+  const unsigned percent = busy_percent_ ? busy_percent_() : 100;
+  const Duration pause = spent * (100 - percent) / percent;
   {
-    MutexLock lock(mutex_);
-    is_scheduled_ = !waiting_.empty();
+    const MutexLock lock(mutex_);
+    slice_time_ += (spent + pause - slice_time_) / 8;
+    // The pause also follows the last slice, or reads that come one by one would have no limit.
+    is_scheduled_ = finishing_ || !waiting_.empty() || pause >= kMinPause;
     if (!is_scheduled_) return;
   }
   // Posting each slice separately lets the executor's other tasks run in between.
-  executor_.Post(SliceTask(*this));
+  if (pause < kMinPause) return executor_.Post(SliceTask(*this));
+  executor_.PostAfter(pause, SliceTask(*this));
+}
+
+void LongReads::RunSlice(Waiting next) {
+  Read& read = next.read;
+  TimeSlice time_slice(options_.time_slice, TimeSlice::Kind::kSubsequent);
+  std::optional<RegionError> error;
+  if (read.deadline && clock_.Now() >= *read.deadline) {
+    error = DeadlineExceededError();
+  } else {
+    const ReadView view{.snapshot = *read.snapshot,
+                        .region = *read.region,
+                        .time_slice = &time_slice,
+                        .admission_response = read.admission_response};
+    read.reader(&view, nullptr);
+    if (time_slice.has_yielded()) error = Charge(next, time_slice);
+  }
+  if (error) {
+    next.response.Reset();  // The client's next read must not find the memory still taken.
+    return read.reader(nullptr, &*error);
+  }
+  if (!time_slice.has_yielded()) return;
+  const admission::Requester who = read.requester;
+  const MutexLock lock(mutex_);
+  if (time_slice.response_bytes() > 0 && response_bytes() > options_.max_bytes / 2) {
+    finishing_ = std::move(next);
+  } else {
+    waiting_.Push(who, 1, std::move(next));
+  }
 }
 
 std::optional<RegionError> LongReads::Charge(Waiting& waiting, const TimeSlice& time_slice) {
@@ -94,19 +156,21 @@ std::optional<RegionError> LongReads::Charge(Waiting& waiting, const TimeSlice& 
     return ResponseTooLarge{.region = waiting.read.region->id,
                             .limit_bytes = options_.max_response_bytes};
   }
-  if (!waiting.response.TryGrow(responses_, time_slice.response_bytes())) {
-    return ServerIsBusy{.reason = fmt::format("the responses of long reads use {} of {} bytes",
-                                              responses_.used_bytes(), options_.max_bytes),
-                        .backoff = kBusyBackoff};
+  if (!waiting.response.TryGrow(quotas_->responses, time_slice.response_bytes())) {
+    return RejectLongRead(waiting.read,
+                          fmt::format("the responses of long reads use {} of {} bytes",
+                                      response_bytes(), options_.max_bytes));
   }
   return std::nullopt;
 }
 
 void LongReads::DropAll() {
-  // This is destroyed after the lock is released, because a reader's destructor may need the lock.
-  std::deque<Waiting> dropped;
-  MutexLock lock(mutex_);
-  dropped.swap(waiting_);
+  // These are destroyed after the lock is released, because a reader's destructor may need it.
+  admission::FairQueue<Waiting> dropped;
+  std::optional<Waiting> finishing;
+  const MutexLock lock(mutex_);
+  std::swap(dropped, waiting_);
+  finishing.swap(finishing_);
   is_scheduled_ = false;
 }
 

@@ -1,11 +1,14 @@
 #pragma once
 
 #include <cstddef>
-#include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
+#include "admission/fair_queue.h"
+#include "admission/requester.h"
 #include "base/mutex.h"
 #include "base/quota.h"
 #include "base/time.h"
@@ -18,9 +21,12 @@
 
 namespace rutile::store {
 
-// Continues the reads that did not finish in their first time slice. They run round-robin, one
-// slice at a time, on a separate executor, so that a long read delays neither short reads nor other
-// long ones until it ends.
+// Continues the reads that did not finish in their first time slice. They run one slice at a time
+// on a separate executor, so that a long read delays neither short reads nor other long ones until
+// it ends. A FairQueue divides the slices among the requesters.
+//
+// While unfinished responses use more than half of their memory, a read keeps running until its
+// response is complete. Otherwise all would grow side by side, and fail together.
 //
 // A read fails, and its reader gets the error, if there are too many reads, if its deadline passes,
 // or if its response or all unfinished responses together grow too large.
@@ -37,45 +43,62 @@ class LongReads {
     // The limit for all unfinished responses together.
     std::size_t max_bytes = std::size_t{512} << 20;
   };
+  // Several queues can share their limits.
+  struct Quotas {
+    explicit Quotas(const Options& options)
+        : reads(options.max_reads), responses(options.max_bytes) {}
+    MemoryQuota reads;  // Counts reads, not bytes.
+    MemoryQuota responses;
+  };
   struct Read {
     std::unique_ptr<const engine::Snapshot> snapshot = {};
     std::shared_ptr<const Region> region = {};
     std::string admission_response = {};  // See ReadView.
     std::optional<Instant> deadline = {};
+    admission::Requester requester = {};
+    Duration busy_threshold = {};  // See RequestHeader.
     // This is declared last so that it is destroyed first, because it may refer to the other
     // fields.
     Reader reader = {};
   };
 
-  LongReads(const Clock& clock, Executor& executor, const Options& options)
+  // If `busy_percent` is set, it returns the part of its time for which the executor may run
+  // slices.
+  LongReads(const Clock& clock, Executor& executor, const Options& options,
+            std::shared_ptr<Quotas> quotas, std::function<unsigned()> busy_percent = {})
       : clock_(clock),
         executor_(executor),
         options_(options),
-        reads_(options.max_reads),
-        responses_(options.max_bytes) {}
+        quotas_(std::move(quotas)),
+        busy_percent_(std::move(busy_percent)) {}
   LongReads(const LongReads&) = delete;
   LongReads& operator=(const LongReads&) = delete;
 
-  const TimeSlice::Limits& time_slice() const { return options_.time_slice; }
   // Takes over a read that has yielded in its `first` time slice.
   void Add(Read read, const TimeSlice& first);
 
-  // These return the number of reads in progress and the size of their responses.
-  std::size_t reads() const { return reads_.used_bytes(); }
-  std::size_t response_bytes() const { return responses_.used_bytes(); }
+  // These return the number of reads in progress and the size of their responses, in all queues
+  // that share the quotas.
+  std::size_t reads() const { return quotas_->reads.used_bytes(); }
+  std::size_t response_bytes() const { return quotas_->responses.used_bytes(); }
 
  private:
   struct Waiting {
-    QuotaCharge slot = {};      // One unit of `reads_`.
-    QuotaCharge response = {};  // The response's share of `responses_`.
+    QuotaCharge slot = {};      // One unit of Quotas::reads.
+    QuotaCharge response = {};  // The response's share of Quotas::responses.
     Read read = {};
   };
   // The task that runs the next time slice. If it is destroyed without having run, the executor has
   // shut down, and it drops all reads.
   class SliceTask;
 
+  // Returns an error if the read would wait longer than its client allows.
+  std::optional<RegionError> CheckWait(const Read& read) const;
+  // Gives the read a slot, if necessary that of a requester that has many.
+  std::optional<RegionError> TakeSlot(Waiting& waiting);
   void Enqueue(Waiting waiting);
   void RunNextSlice();
+  void RunSlice(Waiting next);
   // Charges the bytes that a slice has added to the response. Returns an error if that exceeds a
   // limit.
   std::optional<RegionError> Charge(Waiting& waiting, const TimeSlice& time_slice);
@@ -84,12 +107,14 @@ class LongReads {
   const Clock& clock_;
   Executor& executor_;
   const Options options_;
-  MemoryQuota reads_;  // Counts reads, not bytes.
-  MemoryQuota responses_;
+  const std::shared_ptr<Quotas> quotas_;
+  const std::function<unsigned()> busy_percent_;
 
-  Mutex mutex_;
-  std::deque<Waiting> waiting_ GUARDED_BY(mutex_);
-  bool is_scheduled_ GUARDED_BY(mutex_) = false;  // A SliceTask is posted or running.
+  mutable Mutex mutex_;
+  admission::FairQueue<Waiting> waiting_ GUARDED_BY(mutex_);
+  std::optional<Waiting> finishing_ GUARDED_BY(mutex_);  // It runs next, because memory is short.
+  Duration slice_time_ GUARDED_BY(mutex_) = {};          // A moving average.
+  bool is_scheduled_ GUARDED_BY(mutex_) = false;         // A SliceTask is posted or running.
 };
 
 }  // namespace rutile::store

@@ -95,6 +95,16 @@ TEST_F(LongReadsTest, LongReadsAreInterleaved) {
   EXPECT_EQ(kKeys, std::get<kv::RawChecksum>(Await(longest)).pairs);
 }
 
+TEST_F(LongReadsTest, AClientWithManyReadsGetsOneShare) {
+  RequestHeader header = Header();
+  header.requester.connection = 1;
+  std::vector<std::shared_ptr<PendingReply<kv::RawChecksum>>> many(20);
+  for (auto& one : many) one = Checksum(header);
+  header.requester.connection = 2;
+  EXPECT_EQ("none", ErrorOf(Await(Checksum(header))));
+  for (const auto& one : many) EXPECT_FALSE(one->reply.has_value());
+}
+
 TEST_F(LongReadsTest, TheTimeLimitIsCheckedBetweenTimeSlices) {
   RequestHeader header = Header();
   header.time_limit = Duration(1);
@@ -129,6 +139,16 @@ TEST_F(FewLongReads, FurtherReadsAreRejectedUntilOneFinishes) {
   EXPECT_EQ("none", ErrorOf(Await(first)));
   EXPECT_EQ("none", ErrorOf(Await(second)));
   EXPECT_EQ("none", ErrorOf(Await(Checksum())));
+}
+
+TEST_F(FewLongReads, AClientWithManyReadsMakesRoomForAnother) {
+  const auto first = Checksum();
+  const auto second = Checksum();
+  RequestHeader other = Header();
+  other.requester.connection = 2;
+  EXPECT_EQ("none", ErrorOf(Await(Checksum(other))));
+  EXPECT_EQ("none", ErrorOf(Await(first)));
+  EXPECT_EQ("server is busy: 2 long reads are in progress", ErrorOf(Await(second)));
 }
 
 TEST_F(FewLongReads, AnOversizedResponseFailsPermanently) {
@@ -171,13 +191,21 @@ TEST_F(FewLongReads, ThePairsOfTheFirstTimeSliceCountOnce) {
   EXPECT_EQ("none", ErrorOf(Await(Scan({{"", ""}}, {.limit = 10}))));
 }
 
-TEST_F(FewLongReads, ResponsesShareOneMemoryLimit) {
+// Together, their responses exceed the limit.
+TEST_F(FewLongReads, ReadsFinishOneAfterAnotherWhileMemoryIsShort) {
   const auto first = Scan({{"", ""}}, {.limit = 30});
   const auto second = Scan({{"", ""}}, {.limit = 30});
-  std::vector<std::string> errors = {ErrorOf(Await(first)), ErrorOf(Await(second))};
-  std::sort(errors.begin(), errors.end());
-  EXPECT_THAT(errors,
-              ElementsAre("none", HasSubstr("server is busy: the responses of long reads")));
+  EXPECT_THAT(std::get<PairList>(Await(first)), SizeIs(30));
+  EXPECT_THAT(std::get<PairList>(Await(second)), SizeIs(30));
+}
+
+TEST_F(FewLongReads, ResponsesShareOneMemoryLimit) {
+  MustPut(Key(0), std::string(2200, 'v'));
+  const auto first = Scan({{"", ""}}, {.limit = 30});
+  const auto second = Scan({{"", ""}}, {.limit = 30});
+  EXPECT_THAT((std::vector{ErrorOf(Await(first)), ErrorOf(Await(second))}),
+              ::testing::UnorderedElementsAre(
+                  "none", HasSubstr("server is busy: the responses of long reads")));
   EXPECT_THAT(std::get<PairList>(Await(Scan({{"", ""}}, {.limit = 30}))), SizeIs(30));
 }
 

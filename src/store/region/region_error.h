@@ -48,6 +48,7 @@ struct MismatchPeerId {
 struct ServerIsBusy {
   std::string reason = {};
   Duration backoff = {};
+  Duration estimated_wait = {};  // How long the request would have had to wait, if that is known.
 };
 // A leader change discarded the request. The client should retry.
 struct StaleCommand {};

@@ -253,7 +253,8 @@ void Replica::Enqueue(WriteRequest request) {
     case ReplicaInbox::Pushed::kFirst: break;
   }
   Task flush = WhileAlive([this] { FlushWrites(); });
-  if (const Duration delay = deps_.log_memory.WriteDelay(); delay > Duration::zero()) {
+  const Duration delay = deps_.log_memory.WriteDelay();
+  if (delay > Duration::zero() && region_id() >= kFirstUserRegion) {
     RUTILE_SOMETIMES(true, "store: writes are delayed under memory pressure");
     deps_.log_memory.RecordWriteDelay();
     return deps_.executor.PostAfter(delay, std::move(flush));

@@ -1,0 +1,99 @@
+#include "kv/gc/expiry_worker.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <variant>
+
+namespace rutile::kv {
+namespace {
+
+constexpr Duration kExpiryPollInterval = Seconds(1);
+
+// Returns the pause after a batch of a survey, which limits it to 20,000 keys and 20 MB a second.
+Duration SurveyPauseAfter(const ExpiryBatch& batch) {
+  return Microseconds(static_cast<std::int64_t>(std::max(50 * batch.records, batch.bytes / 20)));
+}
+
+}  // namespace
+
+void ExpiryWorker::Start() {
+  deps_.executor.PostAfter(kExpiryPollInterval, [this] { Poll(); });
+}
+
+void ExpiryWorker::OnRegionChanged(RegionId region) {
+  if (region >= store::kFirstUserRegion) deps_.index.Schedule(region);
+}
+
+void ExpiryWorker::Poll() {
+  const std::uint64_t now = deps_.cluster_clock.ExpirySeconds();
+  if (now <= kGraceSeconds || !deps_.is_supported()) return Start();
+  const std::uint64_t cutoff = now - kGraceSeconds;
+  while (const std::optional<ExpiryIndex::Scan> due = deps_.index.TakeDue(cutoff)) {
+    const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(due->region);
+    // OnRegionChanged() brings the region back if this store becomes its leader.
+    if (!state) deps_.index.Remove(due->region);
+    if (!state || !state->is_leader) continue;
+    region_ = *due;
+    next_batch_ = {.api = deps_.api, .skips_txn_values = !due->expects_expiry};
+    findings_ = {.cutoff = cutoff};
+    return ScanBatch();
+  }
+  Start();
+}
+
+void ExpiryWorker::ScanBatch() {
+  next_batch_.max_deletions = max_deletions_;
+  std::optional<Result<ExpiryBatch>> batch;
+  // The reader never yields, so it runs during the call or not at all.
+  store::Reader reader = [&](const store::ReadView* view, const store::RegionError*) {
+    if (view == nullptr) return;
+    batch = FindExpiredKeys(view->snapshot, view->region, next_batch_, &findings_);
+  };
+  deps_.store.ReadApplied({.region = region_.region, .fills_cache = false}, reader);
+  if (!batch || !batch->ok()) return RetryLater();
+  OnScanned(std::move(*batch).value());
+}
+
+void ExpiryWorker::OnScanned(ExpiryBatch batch) {
+  next_batch_.from = std::move(batch.next);
+  const std::size_t count = batch.deletions.size();
+  if (count == 0) return Continue(region_.expects_expiry ? Duration() : SurveyPauseAfter(batch));
+  region_.expects_expiry = true;
+  // A deposed leader may not learn the outcome for a long time, and must not hold up other regions.
+  const auto is_open = std::make_shared<bool>(true);
+  const auto finish = [this, count, is_open](store::WriteOutcome outcome) {
+    deps_.executor.Post([this, count, is_open, outcome = std::move(outcome)] {
+      if (std::exchange(*is_open, false)) OnWritten(outcome, count);
+    });
+  };
+  deps_.store.Write({.region = region_.region}, {.mutations = std::move(batch.deletions)}, finish,
+                    [finish] { finish(store::RegionError(store::StaleCommand())); });
+}
+
+void ExpiryWorker::OnWritten(const store::WriteOutcome& outcome, std::size_t deletions) {
+  if (const auto* error = std::get_if<store::RegionError>(&outcome)) {
+    if (std::holds_alternative<store::RaftEntryTooLarge>(*error) ||
+        std::holds_alternative<store::ServerIsBusy>(*error)) {
+      max_deletions_ = std::max<std::size_t>(deletions / 2, 1);
+    }
+    return RetryLater();
+  }
+  removed_.fetch_add(deletions, std::memory_order_relaxed);
+  Continue(Duration());
+}
+
+void ExpiryWorker::Continue(Duration pause) {
+  if (!next_batch_.from.empty()) return deps_.executor.PostAfter(pause, [this] { ScanBatch(); });
+  deps_.index.OnScanned(region_, findings_);
+  max_deletions_ = std::min(2 * max_deletions_, kMaxDeletions);
+  deps_.executor.PostAfter(pause, [this] { Poll(); });
+}
+
+void ExpiryWorker::RetryLater() {
+  // TakeDue() compares this time with the cutoff, so the retry comes after one more grace period.
+  deps_.index.Schedule(region_.region, deps_.cluster_clock.WallMillis() / 1000);
+  deps_.executor.Post([this] { Poll(); });
+}
+
+}  // namespace rutile::kv

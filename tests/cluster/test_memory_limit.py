@@ -1,0 +1,72 @@
+"""A node stays within its memory limit while clients ask for much more."""
+import base64
+import random
+import resource
+import subprocess
+import time
+
+import harness
+import wire
+from features import without
+from harness import ClusterTest, run
+from streams import Connection, framed
+
+MIB = 1 << 20
+PAIRS = ('--keys', '10000', '--value-bytes', '2000')
+SECONDS = 15
+
+
+# It builds API V1 requests by hand, for one region.
+@without('keyspaces', 'tiny-regions')
+class MemoryLimit(ClusterTest):
+    needs_disk = True
+
+    def start_with_limit(self, limit):
+        """The node reads its limit when it starts. The limit is lifted afterwards, so that a peak can be seen."""
+        with open(harness.binary, 'rb') as program:
+            start = program.read(4 * MIB)
+        if b'__asan_init' in start or b'__tsan_init' in start:
+            self.skipTest('a sanitizer cannot run under a memory limit')
+        node = self.node('data', '--processors', '2', '--region-bytes', str(2**32))
+        node.before_exec = lambda: resource.setrlimit(resource.RLIMIT_DATA, (limit, resource.RLIM_INFINITY))
+        self.at = node.start().await_serving().address
+        resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (resource.RLIM_INFINITY,) * 2)
+        return node
+
+    def spawn(self, *words, stdin=None):
+        process = self.enterContext(subprocess.Popen(harness.command(*words, '--endpoint', self.at), stdin=stdin,
+                                                     stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+        self.addCleanup(process.kill)
+
+    def start_loads(self):
+        bench = ('bench', '--warmup', '0', '--duration', str(SECONDS))
+        for api in ('unary', 'batch'):
+            self.spawn(*bench, *PAIRS, '--api', api, '--workload', 'scan', '--scan-limit', '10000', '--connections', '8')
+        self.spawn(*bench, '--keys', '1000', '--key-bytes', '8', '--value-bytes', str(MIB // 2), '--concurrency', '256')
+        self.spawn('watch', '--txn', 't')
+        value = base64.b64encode(random.Random(1).randbytes(30_000)).decode()
+        for number in range(3):
+            rows = ''.join(f'put t{number}-{row} {value}\n' for row in range(1000))
+            self.spawn('txn', stdin=self.enterContext(open(self.file(f'txn{number}', f'begin\n{rows}commit\n'))))
+        self.spawn('backup', 'restore', self.path('backup'), '--keys', 'raw', '--overwrite')
+
+    def assert_peak_is_below(self, limit):
+        node = self.start_with_limit(limit)
+        self.assert_ok(run('bench', *PAIRS, '--preload', '--warmup', '0', '--duration', '0.1', at=self.at))
+        self.assert_ok(run('backup', 'create', self.path('backup'), '--keys', 'raw', at=self.at))
+        self.start_loads()
+        scan = framed(wire.message((1, wire.message((1, 2))), (2, b'0'), (3, 10_000)))
+        for _ in range(4 * SECONDS):  # These clients never read their responses.
+            self.enterContext(Connection(self.at)).begin('/tikvpb.Tikv/RawScan', scan)
+            time.sleep(0.25)
+        self.assert_ok(run('txn', at=self.at, stdin='begin\nrollback\n'))
+        with open(f'/proc/{node.process.pid}/status', encoding='ascii') as status:
+            peak = int(status.read().split('VmHWM:')[1].split()[0]) * 1024
+        print(f'peak memory: {peak // MIB} of {limit // MIB} MiB')
+        self.assertLess(peak, limit)
+
+    def test_half_a_gibibyte(self):
+        self.assert_peak_is_below(512 * MIB)
+
+    def test_four_gibibytes(self):
+        self.assert_peak_is_below(4096 * MIB)
