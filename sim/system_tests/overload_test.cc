@@ -13,7 +13,7 @@
 namespace rutile::sim {
 namespace {
 
-class OverloadTest : public ::testing::Test {
+class OverloadTest : public ::testing::Test {  // NOLINT(*-virtual-class-destructor): gtest's.
  protected:
   OverloadTest() {
     for (std::size_t i = 0; i < cluster_.size(); ++i) cluster_.Start(i);

@@ -30,8 +30,9 @@ Controller::Account& Controller::AccountOf(Tenant& tenant) {
 bool Controller::HasTokens(Account& account, Instant now) {
   if (!account.share) return true;
   const double units = account.tenant->usage().units();
-  account.bucket.Refill(now, *account.share);
+  // The charge comes first, so that the time since the last request pays for it.
   account.bucket.Take(units - std::exchange(account.charged_units, units));
+  account.bucket.Refill(now, *account.share);
   return account.bucket.has_tokens();
 }
 
@@ -114,9 +115,11 @@ Controller::Rejection Controller::Reject(const Request& request, Throttle why) {
     return {.reason = "writes arrive faster than this node's disk can flush and compact them",
             .estimated_wait = pacer_.TimeFor(account.bytes)};
   }
-  return {.reason = fmt::format("{} {} exceeds its rate of {} request units a second; see `rutile "
-                                "limit list`",
-                                ToString(tenant.name().kind), tenant.name().name, tenant.rate()),
+  const TenantName& name = tenant.name();
+  return {.reason = fmt::format(
+              "{} {}{} exceeds its rate of {} request units a second; see `rutile limit list`",
+              ToString(name.kind), name.kind == TenantName::Kind::kKeyspace ? "with id " : "",
+              name.name, tenant.rate()),
           .estimated_wait = account.bucket.TimeFor(static_cast<double>(account.waiting.size()))};
 }
 

@@ -89,6 +89,20 @@ TEST_F(ControllerTest, WritesProgressInEverySecondAndNeverStallTheEngine) {
   EXPECT_EQ(writer.rejections.size(), 0U);
 }
 
+TEST_F(ControllerTest, IdleTimePaysForALargeRequest) {
+  Client client = NewClient("a", Level::kMedium, 0);
+  Tenant& tenant = *client.request.who.tenant;
+  tenant.SetLimit({.rate = 100});
+  controller_.SetShare(tenant, 100);
+  EXPECT_TRUE(controller_.TryAdmit(client.request));
+  tenant.CountWritten(kMiB);
+  world_.RunFor(Seconds(15));
+  EXPECT_TRUE(controller_.TryAdmit(client.request));
+  tenant.CountWritten(kMiB);
+  world_.RunFor(Seconds(5));
+  EXPECT_FALSE(controller_.TryAdmit(client.request));
+}
+
 TEST_F(ControllerTest, ABacklogIsSharedByLevelAndNotByConcurrency) {
   unflushed_ = 100 * kMiB;
   FlushEvery(Seconds(4));

@@ -41,7 +41,8 @@ class MemoryLimit(ClusterTest):
     def start_loads(self):
         bench = ('bench', '--warmup', '0', '--duration', str(SECONDS))
         for api in ('unary', 'batch'):
-            self.spawn(*bench, *PAIRS, '--api', api, '--workload', 'scan', '--scan-limit', '10000', '--connections', '8')
+            self.spawn(*bench, *PAIRS, '--api', api, '--workload', 'scan', '--scan-limit', '10000',
+                       '--connections', '8')
         self.spawn(*bench, '--keys', '1000', '--key-bytes', '8', '--value-bytes', str(MIB // 2), '--concurrency', '256')
         self.spawn('watch', '--txn', 't')
         value = base64.b64encode(random.Random(1).randbytes(30_000)).decode()

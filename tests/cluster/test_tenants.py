@@ -36,6 +36,7 @@ class Limits(ClusterTest):
         self.assert_limited('--keyspace', 'shop')
         self.administer('limit', 'remove', '--keyspace', 'shop')
         self.assertEqual(self.administer('limit', 'list'), '')
+        self.assert_error(run('limit', 'remove', '--keyspace', 'shop', '--dry-run', at=self.at), 2, 'has no limit')
         self.seconds_for(50 * RATE, '--keyspace', 'shop')  # With the limit, the command would time out.
 
     def test_a_user_is_held_to_its_rate_and_the_metrics_say_so(self):

@@ -44,7 +44,7 @@ Status CheckLimitedUser(const std::string& user, const placement::State& state, 
       access::Policy::Decode(state.settings->Find(access::kPolicySetting).value_or("")));
   if (policy.FindByName(user) != nullptr) return {};
   return Status(Code::kInvalidArgument, "there is no user '" + Printable(user, kShownTenantBytes) +
-                                            "'; `rutile access list` shows the users");
+                                            "'; `rutile access show` shows the users");
 }
 
 Result<TenantName> TenantOfLimit(const TenantLimit& request, const placement::State& state) {
@@ -97,8 +97,8 @@ void SaveTenantLimit(node::Node& node, const TenantLimit& request, const placeme
     if (status.ok()) {
       RUTILE_EVENT(node.regions().logger(), kInfo, kSetting, "limit changed", "requested",
                    {"user", request.user()}, {"keyspace", request.keyspace()},
-                   {"rate", std::to_string(request.rate())}, {"priority", request.priority()},
-                   {"by", by});
+                   {"rate", request.rate() == 0 ? "any" : std::to_string(request.rate())},
+                   {"priority", request.priority()}, {"by", by});
     }
     done(status);
   };

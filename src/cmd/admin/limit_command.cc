@@ -46,13 +46,27 @@ std::string LimitText(const TenantLimit& limit) {
       limit.priority().empty() ? "any priority" : limit.priority() + " priority");
 }
 
-Status ListLimits(const LimitFlags& flags, ClientSession& session) {
+Result<GetLimitsResponse> FetchLimits(ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(
       const std::string bytes,
       session.CallAny("/rutile.Operator/GetLimits", GetLimitsRequest(), kHasNoLimits));
   GetLimitsResponse response;
-  if (!response.ParseFromString(bytes))
-    return Status(Code::kInternal, "the node's response is malformed");
+  if (response.ParseFromString(bytes)) return response;
+  return Status(Code::kInternal, "the node's response is malformed");
+}
+
+Status PreviewRemoval(const TenantLimit& removed, bool as_json, ClientSession& session) {
+  RUTILE_ASSIGN_OR_RETURN(const GetLimitsResponse response, FetchLimits(session));
+  const std::string tenant = TenantText(removed);
+  for (const TenantLimit& limit : response.limits()) {
+    if (TenantText(limit) == tenant) return PrintDryRun("remove the limit of " + tenant, as_json);
+  }
+  return Status(Code::kInvalidArgument,
+                tenant + " has no limit; `rutile limit list` shows the limits");
+}
+
+Status ListLimits(const LimitFlags& flags, ClientSession& session) {
+  RUTILE_ASSIGN_OR_RETURN(const GetLimitsResponse response, FetchLimits(session));
   auto list = nlohmann::ordered_json::array();
   for (const TenantLimit& limit : response.limits()) {
     list.push_back(LimitJson(limit));
@@ -71,8 +85,7 @@ Status ChangeLimit(const LimitFlags& flags, ClientSession& session) {
   flags.user.empty() ? limit.set_keyspace(flags.keyspace) : limit.set_user(flags.user);
   limit.set_rate(flags.rate);
   limit.set_priority(flags.priority);
-  if (flags.is_dry_run)
-    return PrintDryRun("remove the limit of " + TenantText(limit), flags.as_json);
+  if (flags.is_dry_run) return PreviewRemoval(limit, flags.as_json, session);
   RUTILE_RETURN_IF_ERROR(
       session.CallAny("/rutile.Operator/SetLimit", limit, kHasNoLimits).status());
   flags.as_json ? PrintJson(LimitJson(limit)) : PrintLine(LimitText(limit));
@@ -101,8 +114,8 @@ void AddLimit(CLI::App& app, int* exit_code) {
                         AssignLimit, exit_code);
   AddTenantFlags(*set, flags.get());
   set->add_option("--rate", flags->rate,
-                  "Request units per second in the whole cluster. A small request costs one, and a "
-                  "larger one more")
+                  "Request units per second in the whole cluster. A request costs one, and more "
+                  "for the data that it reads and writes")
       ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1'000'000'000'000}).description(""));
   set->add_option("--priority", flags->priority, "Priority under overload")
       ->check(CLI::IsMember({"low", "medium", "high"}));

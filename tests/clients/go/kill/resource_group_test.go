@@ -65,10 +65,11 @@ func TestTwoControllersShareAResourceGroupThroughAFailover(t *testing.T) {
 	time.Sleep(time.Until(from.Add(span / 3)))
 	leader := mustRoute(t).PlacementLeader
 	servers.Kill(leader)
-	spenders.Wait()
+	time.Sleep(span / 3)
 	if err := servers.Restart(leader); err != nil {
 		t.Fatal(err)
 	}
+	spenders.Wait()
 	ratio := (used[0] + used[1]) / (rate * span.Seconds())
 	t.Logf("the controllers used %.0f and %.0f units, %.3f of the rate", used[0], used[1], ratio)
 	if math.Abs(ratio-1) > tolerance || min(used[0], used[1]) < max(used[0], used[1])/3 {
