@@ -7,7 +7,6 @@
 #include "base/diagnostics/request_trace.h"
 #include "base/ids.h"
 #include "base/time.h"
-#include "store/priority.h"
 #include "store/region/region.h"
 
 namespace rutile::store {
@@ -33,7 +32,6 @@ struct RequestHeader {
   // The read is a query, so its time slices after the first run on the query executors.
   bool is_query = false;
   bool fills_cache = true;  // The read adds the blocks that it loads to the block cache.
-  Priority priority = Priority::kNormal;
   // For a transactional request, this is how long it may wait after its arrival; zero means
   // indefinitely. For any read, it also limits how long the read may run once it has begun.
   Duration time_limit = {};

@@ -299,7 +299,7 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
                   .epoch = header.epoch,
                   .peer = header.peer,
                   .term = header.term,
-                  .priority = header.priority,
+                  .priority = header.requester.level,
                   .done = std::move(done),
                   .on_step_down = std::move(on_step_down),
                   .trace = header.trace});

@@ -84,14 +84,6 @@ struct ErrorWriter {
   }
 };
 
-store::Priority PriorityOf(kvrpcpb::CommandPri priority) {
-  switch (priority) {
-    case kvrpcpb::Low: return store::Priority::kLow;
-    case kvrpcpb::High: return store::Priority::kHigh;
-    default: return store::Priority::kNormal;
-  }
-}
-
 metapb::PeerRole RoleOf(store::PeerRole role) {
   switch (role) {
     case store::PeerRole::kVoter: return metapb::Voter;
@@ -163,7 +155,6 @@ store::RequestHeader ToHeader(const kvrpcpb::Context& context) {
                               .is_retry = context.is_retry_request(),
                               .uses_reserve = context.disk_full_opt() != kvrpcpb::NotAllowedOnFull,
                               .fills_cache = !context.not_fill_cache(),
-                              .priority = PriorityOf(context.priority()),
                               .time_limit = ToTimeLimit(context.max_execution_duration_ms())};
   header.trace = RequestTrace::Current();
   if (const admission::Requester* requester = RequesterScope::Current()) {

@@ -347,7 +347,6 @@ std::optional<CoprocessorTask::Lookup> CoprocessorTask::PlanLookup(cop::Query& q
                    .epoch = region.epoch,
                    .is_query = true,
                    .fills_cache = header_.fills_cache,
-                   .priority = header_.priority,
                    .requester = header_.requester},
         .span = {.lower = std::string(keys[begin]), .upper = std::string(keys[end - 1]) + '\0'},
         .keys = end - begin};

@@ -145,11 +145,11 @@ TEST_F(TxnContextTest, AnExceededTimeLimitIsServerIsBusy) {
 
 TEST(Context, HasAPriority) {
   kvrpcpb::Context context;
-  EXPECT_EQ(ToHeader(context).priority, store::Priority::kNormal);
+  EXPECT_EQ(ToHeader(context).requester.level, admission::Level::kMedium);
   context.set_priority(kvrpcpb::Low);
-  EXPECT_EQ(ToHeader(context).priority, store::Priority::kLow);
+  EXPECT_EQ(ToHeader(context).requester.level, admission::Level::kLow);
   context.set_priority(kvrpcpb::High);
-  EXPECT_EQ(ToHeader(context).priority, store::Priority::kHigh);
+  EXPECT_EQ(ToHeader(context).requester.level, admission::Level::kHigh);
 }
 
 TEST(Context, DiskFullOptAllowsUsingTheReserve) {

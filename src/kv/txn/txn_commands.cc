@@ -76,10 +76,13 @@ void TxnCommands::Schedule(const store::RequestHeader& header, Request request, 
   };
   const auto execution = std::make_shared<Execution>();
   // Every command except a prewrite helps to finish a transaction, so it may use the
-  // reserved disk space.
-  // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the next line changes it.
+  // reserves of the disk and of the queues.
+  // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the next lines change it.
   store::RequestHeader with_reserve = header;
-  if constexpr (!std::is_same_v<Request, txn::PrewriteRequest>) with_reserve.uses_reserve = true;
+  if constexpr (!std::is_same_v<Request, txn::PrewriteRequest>) {
+    with_reserve.uses_reserve = true;
+    with_reserve.requester.level = admission::Level::kHigh;
+  }
   scheduler_.Run(
       with_reserve, std::move(keys),
       [this, execution, act = std::move(act),

@@ -324,9 +324,9 @@ TEST_F(TxnKvTest, TheCommandLimitDependsOnPriority) {
   limits_.scheduler.max_commands = 8;
   Serve(leader_);
   // All commands use the same key, so that they wait for each other.
-  const auto count_admitted = [&](store::Priority priority, const std::string& key) {
+  const auto count_admitted = [&](admission::Level priority, const std::string& key) {
     store::RequestHeader header = Header();
-    header.priority = priority;
+    header.requester.level = priority;
     int served = 0, answered = 0;
     for (int i = 0; i < 12; ++i) {
       kv().Prewrite(header, Puts({Key(key)}, "x", Now()),
@@ -338,9 +338,9 @@ TEST_F(TxnKvTest, TheCommandLimitDependsOnPriority) {
     EXPECT_TRUE(world_.RunUntil([&] { return answered == 12; }, Seconds(10)));
     return served;
   };
-  EXPECT_EQ(count_admitted(store::Priority::kLow, "a"), 4);
-  EXPECT_EQ(count_admitted(store::Priority::kNormal, "b"), 8);
-  EXPECT_EQ(count_admitted(store::Priority::kHigh, "c"), 9);
+  EXPECT_EQ(count_admitted(admission::Level::kLow, "a"), 4);
+  EXPECT_EQ(count_admitted(admission::Level::kMedium, "b"), 8);
+  EXPECT_EQ(count_admitted(admission::Level::kHigh, "c"), 9);
 }
 
 // A snapshot from an earlier term is invalid even on the same store, because another store has led

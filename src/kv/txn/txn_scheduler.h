@@ -48,7 +48,7 @@ class TxnScheduler {
  public:
   struct Options {
     // The limit on running and waiting commands, beyond which requests get ServerIsBusy. It is
-    // scaled by the request's priority (see store::LimitFor()).
+    // scaled by the request's priority (see admission::LimitFor()).
     std::size_t max_commands = 10'000;
     txn::MemoryLocks::Options memory_locks = {};
     // Returns whether all nodes can decode last-change hints. Without it, none are added.
@@ -124,7 +124,7 @@ class TxnScheduler {
   };
   // Returns the limit on commands for a request of this header's priority.
   std::size_t CommandLimitFor(const store::RequestHeader& header) const {
-    return store::LimitFor(header.priority, options_.max_commands);
+    return admission::LimitFor(header.requester.level, options_.max_commands);
   }
   // Registers the command and requests its latches. Fails if the limit is reached or a key is
   // fenced.

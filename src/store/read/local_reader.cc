@@ -181,7 +181,7 @@ void LocalReader::RequestReadIndex(Replica& replica, const RequestHeader& header
   ReadRequest request{.epoch = header.epoch,
                       .peer = header.peer,
                       .from_follower = header.from_follower,
-                      .priority = header.priority,
+                      .priority = header.requester.level,
                       .admission_request = admission_request};
   // The replica holds the request, so the request must not hold the replica.
   request.done = [this, weak = replica.weak_from_this(), header, reader = std::move(reader),

@@ -7,7 +7,6 @@
 
 #include "base/exceptions.h"
 #include "store/busy_backoff.h"
-#include "store/priority.h"
 
 namespace rutile::store {
 namespace {
@@ -61,9 +60,7 @@ std::optional<RegionError> LongReads::CheckWait(const Read& read) const {
 }
 
 std::optional<RegionError> LongReads::TakeSlot(Waiting& waiting) {
-  const bool is_low = waiting.read.requester.level < admission::Level::kMedium;
-  const std::size_t limit =
-      LimitFor(is_low ? Priority::kLow : Priority::kNormal, options_.max_reads);
+  const std::size_t limit = LimitFor(waiting.read.requester.level, options_.max_reads);
   if (std::optional<QuotaCharge> slot = QuotaCharge::Try(quotas_->reads, 1, limit)) {
     waiting.slot = *std::move(slot);
     return std::nullopt;

@@ -11,13 +11,14 @@ std::string LimitSuffix(std::size_t limit) { return fmt::format(" (the limit is 
 
 // Charges `amount` to `quota` if the limit for `priority` allows it. Otherwise it sets `reason`
 // from `message`.
-std::optional<QuotaCharge> TryCharge(MemoryQuota& quota, std::size_t amount, Priority priority,
-                                     const char* message, std::string* reason) {
+std::optional<QuotaCharge> TryCharge(MemoryQuota& quota, std::size_t amount,
+                                     admission::Level priority, const char* message,
+                                     std::string* reason) {
   const std::size_t limit = LimitFor(priority, quota.limit_bytes());
   std::optional<QuotaCharge> charge = QuotaCharge::Try(quota, amount, limit);
   if (!charge) {
     *reason = message;
-    if (priority == Priority::kLow) *reason += " for a low-priority request";
+    if (priority < admission::Level::kMedium) *reason += " for a low-priority request";
     *reason += LimitSuffix(limit);
   }
   return charge;
@@ -25,7 +26,7 @@ std::optional<QuotaCharge> TryCharge(MemoryQuota& quota, std::size_t amount, Pri
 
 }  // namespace
 
-std::optional<AdmissionPermit> Admission::AdmitWrite(std::size_t bytes, Priority priority,
+std::optional<AdmissionPermit> Admission::AdmitWrite(std::size_t bytes, admission::Level priority,
                                                      std::string* reason) {
   std::optional<QuotaCharge> count =
       TryCharge(writes_, 1, priority, "too many writes wait in the region", reason);
@@ -47,7 +48,8 @@ std::optional<AdmissionPermit> Admission::AdmitWrite(std::size_t bytes, Priority
   return admitted;
 }
 
-std::optional<AdmissionPermit> Admission::AdmitRead(Priority priority, std::string* reason) {
+std::optional<AdmissionPermit> Admission::AdmitRead(admission::Level priority,
+                                                    std::string* reason) {
   std::optional<QuotaCharge> count =
       TryCharge(reads_, 1, priority, "too many reads wait in the region", reason);
   if (!count) return std::nullopt;

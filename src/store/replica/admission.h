@@ -4,9 +4,9 @@
 #include <optional>
 #include <string>
 
+#include "admission/requester.h"
 #include "base/quota.h"
 #include "store/log/log_memory.h"
-#include "store/priority.h"
 
 namespace rutile::store {
 
@@ -41,9 +41,9 @@ class Admission {
   // Both return nullopt if a limit for `priority` is reached, and set `reason` to a message that
   // names the limit. If no write is outstanding, one of any size is admitted. The log memory limit
   // is the same for all priorities, because most of that memory is normally in use.
-  std::optional<AdmissionPermit> AdmitWrite(std::size_t bytes, Priority priority,
+  std::optional<AdmissionPermit> AdmitWrite(std::size_t bytes, admission::Level priority,
                                             std::string* reason);
-  std::optional<AdmissionPermit> AdmitRead(Priority priority, std::string* reason);
+  std::optional<AdmissionPermit> AdmitRead(admission::Level priority, std::string* reason);
 
   std::size_t writes() const { return writes_.used_bytes(); }
   std::size_t write_bytes() const { return write_bytes_.used_bytes(); }

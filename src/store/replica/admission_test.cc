@@ -23,7 +23,7 @@ TEST(Admission, EachLimitRejectsWithItsOwnReasonAndPermitsAreReturned) {
     std::vector<AdmissionPermit> held;
     const auto admit = [&](Admission& admission, std::size_t bytes) {
       std::optional<AdmissionPermit> admitted =
-          admission.AdmitWrite(bytes, Priority::kNormal, &reason);
+          admission.AdmitWrite(bytes, admission::Level::kMedium, &reason);
       if (admitted) held.push_back(std::move(*admitted));
       return admitted.has_value();
     };
@@ -42,13 +42,13 @@ TEST(Admission, EachLimitRejectsWithItsOwnReasonAndPermitsAreReturned) {
     EXPECT_EQ(two.writes(), 1u);
     EXPECT_EQ(node.used_bytes(), 101u + 4 * kOverhead);
 
-    std::optional<AdmissionPermit> first = one.AdmitRead(Priority::kNormal, &reason);
-    std::optional<AdmissionPermit> second = one.AdmitRead(Priority::kNormal, &reason);
+    std::optional<AdmissionPermit> first = one.AdmitRead(admission::Level::kMedium, &reason);
+    std::optional<AdmissionPermit> second = one.AdmitRead(admission::Level::kMedium, &reason);
     EXPECT_TRUE(first && second);
-    EXPECT_FALSE(one.AdmitRead(Priority::kNormal, &reason).has_value());
+    EXPECT_FALSE(one.AdmitRead(admission::Level::kMedium, &reason).has_value());
     EXPECT_THAT(reason, HasSubstr("too many reads"));
     first.reset();
-    EXPECT_TRUE(one.AdmitRead(Priority::kNormal, &reason).has_value());
+    EXPECT_TRUE(one.AdmitRead(admission::Level::kMedium, &reason).has_value());
   }
   EXPECT_EQ(one.writes() + one.write_bytes() + one.reads() + two.writes(), 0u);
   EXPECT_EQ(node.used_bytes(), 0u);
@@ -59,51 +59,51 @@ TEST(Admission, LowPriorityIsRejectedFirstAndHighPriorityLast) {
   Admission admission({.writes = 8, .write_bytes = 1000, .reads = 8}, &node);
   std::string reason;
   std::vector<AdmissionPermit> held;
-  const auto admit = [&](Priority priority, std::size_t bytes) {
+  const auto admit = [&](admission::Level priority, std::size_t bytes) {
     std::optional<AdmissionPermit> admitted = admission.AdmitWrite(bytes, priority, &reason);
     if (admitted) held.push_back(std::move(*admitted));
     return admitted.has_value();
   };
-  const auto admit_read = [&](Priority priority) {
+  const auto admit_read = [&](admission::Level priority) {
     std::optional<AdmissionPermit> admitted = admission.AdmitRead(priority, &reason);
     if (admitted) held.push_back(std::move(*admitted));
     return admitted.has_value();
   };
   for (int i = 0; i < 4; ++i) {
-    EXPECT_TRUE(admit(Priority::kLow, 1));
-    EXPECT_TRUE(admit_read(Priority::kLow));
+    EXPECT_TRUE(admit(admission::Level::kLow, 1));
+    EXPECT_TRUE(admit_read(admission::Level::kLow));
   }
-  EXPECT_FALSE(admit(Priority::kLow, 1));
+  EXPECT_FALSE(admit(admission::Level::kLow, 1));
   EXPECT_EQ(reason,
             "too many writes wait in the region for a low-priority request (the limit is 4)");
-  EXPECT_FALSE(admit_read(Priority::kLow));
+  EXPECT_FALSE(admit_read(admission::Level::kLow));
   for (int i = 0; i < 4; ++i) {
-    EXPECT_TRUE(admit(Priority::kNormal, 1));
-    EXPECT_TRUE(admit_read(Priority::kNormal));
+    EXPECT_TRUE(admit(admission::Level::kMedium, 1));
+    EXPECT_TRUE(admit_read(admission::Level::kMedium));
   }
-  EXPECT_FALSE(admit(Priority::kNormal, 1));
+  EXPECT_FALSE(admit(admission::Level::kMedium, 1));
   EXPECT_EQ(reason, "too many writes wait in the region (the limit is 8)");
-  EXPECT_FALSE(admit_read(Priority::kNormal));
-  EXPECT_TRUE(admit(Priority::kHigh, 1));
-  EXPECT_FALSE(admit(Priority::kHigh, 1));
-  EXPECT_TRUE(admit_read(Priority::kHigh));
-  EXPECT_FALSE(admit_read(Priority::kHigh));
+  EXPECT_FALSE(admit_read(admission::Level::kMedium));
+  EXPECT_TRUE(admit(admission::Level::kHigh, 1));
+  EXPECT_FALSE(admit(admission::Level::kHigh, 1));
+  EXPECT_TRUE(admit_read(admission::Level::kHigh));
+  EXPECT_FALSE(admit_read(admission::Level::kHigh));
 
   held.clear();
-  EXPECT_TRUE(admit(Priority::kLow, 500));
-  EXPECT_FALSE(admit(Priority::kLow, 1));
+  EXPECT_TRUE(admit(admission::Level::kLow, 500));
+  EXPECT_FALSE(admit(admission::Level::kLow, 1));
   EXPECT_THAT(reason, HasSubstr("bytes wait in the region for a low-priority request"));
-  EXPECT_TRUE(admit(Priority::kNormal, 500));
-  EXPECT_FALSE(admit(Priority::kNormal, 1));
-  EXPECT_TRUE(admit(Priority::kHigh, 125));
-  EXPECT_FALSE(admit(Priority::kHigh, 1));
+  EXPECT_TRUE(admit(admission::Level::kMedium, 500));
+  EXPECT_FALSE(admit(admission::Level::kMedium, 1));
+  EXPECT_TRUE(admit(admission::Level::kHigh, 125));
+  EXPECT_FALSE(admit(admission::Level::kHigh, 1));
 }
 
 TEST(Admission, AWriteOfAnySizeIsAdmittedIfNoneIsOutstanding) {
   LogMemory node(10);
   Admission admission({.writes = 1, .write_bytes = 10, .reads = 1}, &node);
   std::string reason;
-  EXPECT_TRUE(admission.AdmitWrite(1000, Priority::kNormal, &reason).has_value());
+  EXPECT_TRUE(admission.AdmitWrite(1000, admission::Level::kMedium, &reason).has_value());
 }
 
 }  // namespace

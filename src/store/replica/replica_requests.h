@@ -7,13 +7,13 @@
 #include <string>
 #include <vector>
 
+#include "admission/requester.h"
 #include "base/diagnostics/request_trace.h"
 #include "base/ids.h"
 #include "base/task.h"
 #include "store/admin/member_change.h"
 #include "store/admin/split.h"
 #include "store/apply/state_machine.h"
-#include "store/priority.h"
 #include "store/region/region.h"
 #include "store/region/region_error.h"
 #include "store/replica/admission.h"
@@ -27,7 +27,7 @@ struct WriteRequest {
   std::optional<RegionEpoch> epoch = {};
   PeerId peer = {};
   Term term = {};
-  Priority priority = Priority::kNormal;
+  admission::Level priority = admission::Level::kMedium;
   WriteDone done = {};
   // Runs at most once, before `done`, if the leader steps down with the write undecided. See
   // Store::Write().
@@ -52,7 +52,7 @@ struct ReadRequest {
   std::optional<RegionEpoch> epoch = {};
   PeerId peer = {};
   bool from_follower = false;  // If set, a follower may serve the read.
-  Priority priority = Priority::kNormal;
+  admission::Level priority = admission::Level::kMedium;
   std::string admission_request = {};  // For the leader's ReadAdmission. It may be empty.
   Done done = {};
   std::string admission_response = {};  // Set by the replica.
