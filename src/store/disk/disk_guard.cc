@@ -8,9 +8,11 @@
 namespace rutile::store {
 namespace {
 
+std::uint64_t BytesToResume(std::uint64_t reserve) { return reserve + reserve / 4; }
+
 // Compares with hysteresis: if the free space was already too low, the threshold is 25% higher.
 bool IsBelow(std::uint64_t free, std::uint64_t reserve, bool was_below) {
-  return free < (was_below ? reserve + reserve / 4 : reserve);
+  return free < (was_below ? BytesToResume(reserve) : reserve);
 }
 
 std::string DescribeFreeSpace(std::uint64_t bytes) {
@@ -41,9 +43,13 @@ bool DiskGuard::Observe(const Result<std::uint64_t>& free_bytes, const Status& l
           DescribeFreeSpace(free), reserve_bytes_);
     }
   }
-  if (now == Level::kNormal && !log_space.ok()) {
-    now = Level::kAlmostFull;
-    reason = "Raft log: " + std::string(log_space.message());
+  if (now != Level::kNormal) {
+    reason +=
+        fmt::format("; delete data or add space until {} are free", BytesToResume(reserve_bytes_));
+  }
+  if (!log_space.ok()) {
+    now = std::max(now, Level::kAlmostFull);
+    reason += fmt::format("{}Raft log: {}", reason.empty() ? "" : "; ", log_space.message());
   }
   {
     MutexLock lock(mutex_);

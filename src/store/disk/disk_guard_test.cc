@@ -94,5 +94,13 @@ TEST(DiskGuard, UnknownFreeSpaceDoesNotCountAsFull) {
   EXPECT_FALSE(guard.rejects_growth());
 }
 
+TEST(DiskGuard, TheReasonNamesEverythingThatWritesWaitFor) {
+  DiskGuard guard(1000);
+  guard.Observe(std::uint64_t{900}, Status());
+  guard.Observe(std::uint64_t{1100}, Status(Code::kResourceExhausted, "no segment"));
+  EXPECT_TRUE(guard.reason().ends_with("until 1250 are free; Raft log: no segment"))
+      << guard.reason();
+}
+
 }  // namespace
 }  // namespace rutile::store
