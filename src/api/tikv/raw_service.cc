@@ -70,7 +70,7 @@ bool RejectIfInvalidRaw(const Request& request, const ServingConfig& config, Res
 // `fill`.
 template <class T = kv::Done, class Response, class Fill = IgnoreValue>
 kv::RawDone<T> RawCallback(Response* response, RawService::Finished done, Fill fill = {}) {
-  return [response, done = std::move(done), fill = std::move(fill)](RawReply<T> reply) mutable {
+  return [response, done = std::move(done), fill = std::move(fill)](RawReply<T>&& reply) mutable {
     if (auto* error = std::get_if<store::RegionError>(&reply)) {
       ToProto(*error, response->mutable_region_error());
     } else if (const auto* status = std::get_if<Status>(&reply)) {
@@ -126,16 +126,17 @@ std::uint64_t CommonTtl(const kvrpcpb::RawBatchPutRequest& request) { return req
 void RawService::Get(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetResponse* response,
                      Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  raw_.Get(ToHeader(request.context()), request.key(),
-           RawCallback<std::optional<std::string>>(response, std::move(done),
-                                                   [](std::optional<std::string> value, auto* out) {
-                                                     if (value) {
-                                                       out->set_value(std::move(*value));
-                                                     } else {
-                                                       out->set_not_found(true);
-                                                     }
-                                                   }),
-           RawCfOf(request.cf()));
+  raw_.Get(
+      ToHeader(request.context()), request.key(),
+      RawCallback<std::optional<std::string>>(response, std::move(done),
+                                              [](std::optional<std::string>&& value, auto* out) {
+                                                if (value) {
+                                                  out->set_value(std::move(*value));
+                                                } else {
+                                                  out->set_not_found(true);
+                                                }
+                                              }),
+      RawCfOf(request.cf()));
 }
 
 void RawService::BatchGet(const kvrpcpb::RawBatchGetRequest& request,

@@ -252,11 +252,11 @@ constexpr std::size_t kPairBytes = sizeof(KeyValue);
 // Returns the key's value unless it is absent or expired. The result points into `*stored`.
 Result<std::optional<RawValue>> Find(const store::ReadView& view, RawCf cf, std::string_view key,
                                      std::uint64_t now_seconds, std::string* stored) {
-  RUTILE_ASSIGN_OR_RETURN(std::optional<std::string> found,
-                          view.snapshot.Get(kFamily, codec::DataKey(key, cf)));
+  Result<std::optional<std::string>> found = view.snapshot.Get(kFamily, codec::DataKey(key, cf));
+  if (!found.ok()) return found.status();
   view.time_slice->RecordKey(key);
-  if (!found) return std::optional<RawValue>();
-  *stored = std::move(*found);
+  if (!found.value()) return std::optional<RawValue>();
+  *stored = std::move(*found.value());
   RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(*stored));
   if (raw.expires_at != 0 && now_seconds == 0) return UnknownTimeError();
   if (!raw.IsLive(now_seconds)) return std::optional<RawValue>();
@@ -306,8 +306,9 @@ void RawKv::Read(const store::RequestHeader& header, RawDone<T> done, F read) {
     if (view == nullptr) return done(*error);
     std::optional<RawReply<T>> reply = read(*view);
     if (!reply) return view->time_slice->Yield();
-    if (const auto* status = std::get_if<Status>(&*reply);
-        status != nullptr && status->code() == Code::kUnavailable) {
+    const auto* status = std::get_if<Status>(&*reply);
+    if (status == nullptr) return done(*std::move(reply));
+    if (status->code() == Code::kUnavailable) {
       return done(store::RegionError(store::ServerIsBusy{.reason = std::string(status->message()),
                                                          .backoff = store::kBusyBackoff}));
     }
@@ -328,22 +329,21 @@ std::uint64_t RawKv::ExpiryOf(std::uint64_t ttl_seconds) const {
 
 void RawKv::Get(const store::RequestHeader& header, std::string key,
                 RawDone<std::optional<std::string>> done, RawCf cf) {
-  using Reply = RawReply<std::optional<std::string>>;
-  Read<std::optional<std::string>>(header, std::move(done),
-                                   [cf, key = EncodeForStorage(std::move(key)),
-                                    now = NowSeconds()](const store::ReadView& view) -> Reply {
-                                     if (auto error = NotInRegion(view.region, key))
-                                       return std::move(*error);
-                                     std::string stored;
-                                     Result<std::optional<RawValue>> found =
-                                         Find(view, cf, key, now, &stored);
-                                     if (!found.ok()) return found.status();
-                                     if (!found.value()) return std::optional<std::string>();
-                                     view.time_slice->CountRecord(stored.size());
-                                     // The user's value is a prefix of the stored one.
-                                     stored.resize(found.value()->value.size());
-                                     return std::optional(std::move(stored));
-                                   });
+  using Reply = std::optional<RawReply<std::optional<std::string>>>;
+  Read<std::optional<std::string>>(
+      header, std::move(done),
+      [cf, key = EncodeForStorage(std::move(key)),
+       now = NowSeconds()](const store::ReadView& view) -> Reply {
+        if (auto error = NotInRegion(view.region, key)) return std::move(*error);
+        std::string stored;
+        Result<std::optional<RawValue>> found = Find(view, cf, key, now, &stored);
+        if (!found.ok()) return found.status();
+        if (!found.value()) return Reply(std::in_place, std::optional<std::string>());
+        view.time_slice->CountRecord(stored.size());
+        // The user's value is a prefix of the stored one.
+        stored.resize(found.value()->value.size());
+        return Reply(std::in_place, std::in_place_index<0>, std::move(stored));
+      });
 }
 
 void RawKv::BatchGet(const store::RequestHeader& header, std::vector<std::string> keys,
