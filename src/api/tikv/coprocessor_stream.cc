@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "api/common/admission_gate.h"
 #include "api/tikv/coprocessor_task.h"
 #include "base/mutex.h"
 #include "base/random.h"
@@ -35,21 +36,34 @@ class PagePump : public std::enable_shared_from_this<PagePump> {
            std::shared_ptr<transport::StreamSender> sender)
       : deps_(std::move(deps)),
         seeds_(~deps_.seed),
-        context_(request.context()),
+        request_bytes_(request.ByteSizeLong()),
         view_(std::move(view)),
         sender_(std::move(sender)),
         query_(QueryOf(request)),
         ranges_(request.ranges()) {
+    *head_.mutable_context() = request.context();
+    if (!ranges_.empty()) *head_.add_ranges() = *ranges_.begin();
     query_.dag = {.is_streamed = true};
     if (query_.page_rows == 0) query_.page_rows = kStreamPageRows;
   }
 
-  void ComputePage() {
-    deps_.seed = seeds_.Next();
-    const std::shared_ptr<CoprocessorTask> task = CoprocessorTask::Main(deps_);
-    if (!task->Reserve(query_.data->size())) return SendPage(task);
-    task->Start(context_, ranges_, query_, view_,
-                [self = shared_from_this(), task] { self->SendPage(task); });
+  // Each page passes through admission like a request of its own.
+  void RequestPage() {
+    const AdmissionGate* const gate = deps_.config.gate;
+    if (gate == nullptr) return ComputePage();
+    AdmissionGate::Ticket ticket = gate->Check(head_, {caller_.get()});
+    if (ticket.is_admitted) {
+      const RequesterScope scope(ticket.request.who);
+      return ComputePage();
+    }
+    ticket.request.bytes = request_bytes_;
+    gate->Wait(ticket, /*trace=*/nullptr, [self = shared_from_this()](const errorpb::Error* error) {
+      if (error == nullptr) return self->ComputePage();
+      coprocessor::Response response;
+      *response.mutable_region_error() = *error;
+      self->sender_->Send(response);
+      self->sender_->Finish(Status());
+    });
   }
 
   void OnDrained() {
@@ -59,10 +73,18 @@ class PagePump : public std::enable_shared_from_this<PagePump> {
       unsent_ = nullptr;
       has_more = std::exchange(awaits_drain_, false);
     }
-    if (has_more) ComputePage();
+    if (has_more) RequestPage();
   }
 
  private:
+  void ComputePage() {
+    deps_.seed = seeds_.Next();
+    const std::shared_ptr<CoprocessorTask> task = CoprocessorTask::Main(deps_);
+    if (!task->Reserve(query_.data->size())) return SendPage(task);
+    task->Start(head_.context(), ranges_, query_, view_,
+                [self = shared_from_this(), task] { self->SendPage(task); });
+  }
+
   void SendPage(const std::shared_ptr<CoprocessorTask>& task) {
     coprocessor::Response response;
     task->Fill(&response);
@@ -98,9 +120,11 @@ class PagePump : public std::enable_shared_from_this<PagePump> {
   // Only one page is in progress at a time, so the fields above `mutex_` need no lock.
   CoprocessorDeps deps_;
   SeededRandom seeds_;
-  const kvrpcpb::Context context_;
+  coprocessor::Request head_;  // The request's context and first range, which identify its tenant.
+  const std::size_t request_bytes_;
   const mvcc::View view_;
   const std::shared_ptr<transport::StreamSender> sender_;
+  const std::shared_ptr<const transport::Caller> caller_ = sender_->caller();
   cop::Request query_;
   CoprocessorTask::ProtoRanges ranges_;  // The keys that no page has covered yet.
 
@@ -127,7 +151,7 @@ class CoprocessorStream final : public SingleRequestStream<coprocessor::Request>
       return Reject("CoprocessorStream takes only a DAG request without batched tasks");
     }
     pump_ = std::make_shared<PagePump>(deps_, request, std::move(view).value(), sender_);
-    pump_->ComputePage();
+    pump_->RequestPage();
   }
 
   // Nothing is sent before `pump_` has its final value, so this cannot race with OnRequest().
