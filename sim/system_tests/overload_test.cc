@@ -102,6 +102,54 @@ TEST_F(OverloadTest, WritesArePacedByTheHeadroomAndNoneFails) {
   EXPECT_EQ(written, kWrites);
 }
 
+TEST_F(OverloadTest, FollowersTooPaceTheirBackgroundWorkWhileThereAreClients) {
+  const auto pacing_nodes = [this] {
+    int count = 0;
+    for (std::size_t i = 0; i < cluster_.size(); ++i) {
+      admission::BackgroundPacer& pacer = cluster_.node(i)->regions().pacer();
+      const Instant began = pacer.Now() - Milliseconds(1);
+      if (pacer.Charge(admission::Work::kImport, began) > Duration::zero()) ++count;
+    }
+    return count;
+  };
+  EXPECT_EQ(pacing_nodes(), 0);
+  for (int i = 0; i < 400; ++i) {
+    client_.Get("first", [](const auto&) {});
+    world_.RunFor(Milliseconds(5));
+  }
+  EXPECT_EQ(pacing_nodes(), 3);
+  world_.RunFor(Seconds(4));
+  EXPECT_EQ(pacing_nodes(), 0);
+}
+
+TEST_F(OverloadTest, AKeyThatIsRewrittenAfterTheScanIsNotRemoved) {
+  EXPECT_TRUE(Put("key", 3600).ok());
+  const auto stored = [this] {
+    return cluster_.node(0)
+        ->engine()
+        .Get(engine::ColumnFamily::kDefault, codec::DataKey("key"))
+        .value()
+        .value();
+  };
+  const auto remove = [this](const std::string& seen) {
+    for (std::size_t i = 0; i < cluster_.size(); ++i) {
+      store::Command command;
+      command.mutations.push_back(
+          {.kind = store::Mutation::Kind::kDeleteExpired, .key = "key", .value = seen.substr(1)});
+      cluster_.node(i)->regions().Write({.region = store::kFirstUserRegion}, std::move(command),
+                                        [](const store::WriteOutcome&) {});
+    }
+    world_.RunFor(Seconds(2));
+  };
+  world_.RunFor(Seconds(1));
+  const std::string scanned = stored();
+  EXPECT_TRUE(Put("key", 7200).ok());
+  remove(scanned);
+  ASSERT_EQ(CopiesOf("key"), 3);
+  remove(stored());
+  EXPECT_EQ(CopiesOf("key"), 0);
+}
+
 TEST_F(OverloadTest, ExpiredKeysLeaveEveryReplica) {
   EXPECT_TRUE(Put("expired", 2).ok());
   EXPECT_TRUE(Put("rewritten", 2).ok());

@@ -1,5 +1,6 @@
 rutile_library(admission
   SOURCES
+    background_pacer.cc
     controller.cc
     group_bucket.cc
     rate_split.cc
@@ -9,5 +10,5 @@ rutile_library(admission
   DEPS base env)
 
 rutile_test(admission
-  SOURCES controller_test.cc sharing_test.cc
+  SOURCES background_pacer_test.cc controller_test.cc sharing_test.cc
   DEPS admission)

@@ -55,7 +55,7 @@ bool Controller::TryAdmit(const Request& request) {
     if (!writes_.empty() || !pacer_.MayWrite()) return false;
     pacer_.Take(request.bytes);
   }
-  tenant.CountRequest();
+  Count(request.who);
   return true;
 }
 
@@ -94,7 +94,7 @@ bool Controller::TryQueue(Waiting& waiting) {
     account.is_saturated = true;
     account.waiting.push_back(std::move(waiting));
   } else {
-    account.tenant->CountRequest();
+    Count(request.who);
     QueueWrite(std::move(waiting));
   }
   ScheduleTick();
@@ -160,7 +160,7 @@ void Controller::ServeRates(Instant now, Decided* decided) {
       if (has_expired) {
         next.rejection = Reject(next.request, Throttle::kRate);
       } else {
-        account.tenant->CountRequest();
+        Count(next.request.who);
       }
       if (!has_expired && next.request.is_write && pacer_.is_pacing()) {
         QueueWrite(std::move(next));

@@ -32,6 +32,9 @@ namespace rutile::admission {
 // Thread-safe. Call Stop() before the executor is shut down, and destroy the object after that.
 class Controller {
  public:
+  // Fewer requests may be merely the housekeeping of idle clients.
+  static constexpr unsigned kBusyRequests = 50;
+
   struct Options {
     std::size_t max_bytes = std::size_t{64} << 20;  // The limit for all waiting requests.
     // TiKV's clients back off for seconds after a rejection, so a shorter wait is better for them.
@@ -69,7 +72,7 @@ class Controller {
     if (is_write && (is_pacing_.load(std::memory_order_relaxed) || deps_.write_headroom())) {
       return false;
     }
-    who.tenant->CountRequest();
+    Count(who);
     return true;
   }
   bool TryAdmit(const Request& request);
@@ -82,6 +85,9 @@ class Controller {
   void ClearShare(Tenant& tenant);
   // Returns whether requests of the tenant have waited for its rate since the last call.
   bool TakeSaturated(Tenant& tenant);
+
+  // Returns whether kBusyRequests of at least Level::kMedium were admitted since the last call.
+  bool TakeHasClients() { return important_requests_.exchange(0) >= kBusyRequests; }
 
   // Destroys the waiting requests, and all later ones, without a decision.
   void Stop();
@@ -108,6 +114,13 @@ class Controller {
   };
   using Decided = std::vector<Waiting>;
 
+  void Count(const Requester& who) {
+    who.tenant->CountRequest();
+    if (important_requests_.load(std::memory_order_relaxed) < kBusyRequests &&
+        who.level >= Level::kMedium) {
+      important_requests_.fetch_add(1, std::memory_order_relaxed);
+    }
+  }
   Account& AccountOf(Tenant& tenant) REQUIRES(mutex_);
   // Charges the tenant's latest usage, and returns whether another request may start.
   static bool HasTokens(Account& account, Instant now);
@@ -125,6 +138,8 @@ class Controller {
   const Options options_;
   const Deps deps_;
   std::atomic<bool> is_pacing_ = false;  // While it is set, ticks follow the engine's headroom.
+  // It stops near kBusyRequests, so that the threads of a busy node only read it.
+  std::atomic<unsigned> important_requests_ = 0;
 
   mutable Mutex mutex_;
   std::map<std::uint64_t, Account> accounts_ GUARDED_BY(mutex_);  // The key is the tenant's id.

@@ -120,6 +120,17 @@ TEST_F(ControllerTest, ABacklogIsSharedByLevelAndNotByConcurrency) {
   EXPECT_NEAR(share(low), 0.125, 0.03);
 }
 
+TEST_F(ControllerTest, OnlyManyImportantRequestsCountAsClients) {
+  Client low = NewClient("a", Level::kLow, 0);
+  Client medium = NewClient("a", Level::kMedium, 0);
+  for (unsigned i = 0; i < Controller::kBusyRequests; ++i) Send(low, false);
+  Send(medium, false);
+  EXPECT_FALSE(controller_.TakeHasClients());
+  for (unsigned i = 0; i < Controller::kBusyRequests; ++i) Send(medium, false);
+  EXPECT_TRUE(controller_.TakeHasClients());
+  EXPECT_FALSE(controller_.TakeHasClients());
+}
+
 TEST_F(ControllerTest, ReadsDoNotWaitForABacklog) {
   unflushed_ = 128 * kMiB;
   Client writer = NewClient("a", Level::kMedium, 100);

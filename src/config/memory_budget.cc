@@ -16,8 +16,10 @@ MemoryBudget MemoryBudget::For(std::uint64_t memory) {
                       .requests = share(32, 17, 512),
                       .queued_requests = share(64, 4, 256),
                       .long_reads = share(16, 16, 512),
-                      .unsent_responses = share(32, 8, 512),
+                      .unsent_responses = share(40, 8, 512),
                       .imports = share(32, 8, 1024),
+                      .br_files = share(32, 16, 4096),
+                      .tool_calls = share(256, 4, 128),
                       .memory_locks = share(64, 4, 100),
                       .peer_queue = share(64, 17, 64)};
   // An eighth and 32 MiB remain for the binary, the threads, compactions and the allocator. The
@@ -33,8 +35,8 @@ MemoryBudget MemoryBudget::For(std::uint64_t memory) {
 std::uint64_t MemoryBudget::Total() const {
   // A finished long read is copied once more. A region's messages go to two followers.
   return block_cache + queries + 8 * memtable + log + feeds * 9 / 4 + 2 * requests +
-         3 * queued_requests + long_reads * 3 / 2 + 4 * unsent_responses + imports + memory_locks +
-         2 * peer_queue;
+         3 * queued_requests + long_reads * 3 / 2 + 4 * unsent_responses + imports + br_files +
+         4 * tool_calls + memory_locks + 2 * peer_queue;
 }
 
 }  // namespace rutile::config

@@ -25,6 +25,9 @@ struct MemoryBudget {
   std::uint64_t long_reads = 0;
   std::uint64_t unsent_responses = 0;  // It applies to unary calls and to BatchCommands.
   std::uint64_t imports = 0;
+  std::uint64_t br_files = 0;  // The files that BR's backups write and its restores read.
+  // The unread responses of each HTTP port and of DuplicateDetect, and BR's backup requests.
+  std::uint64_t tool_calls = 0;
   std::uint64_t memory_locks = 0;
   std::uint64_t peer_queue = 0;  // The messages to one other node.
 };

@@ -53,7 +53,8 @@ Registration* Consumer::NextScan() {
   return nullptr;
 }
 
-bool Consumer::Run() {
+void Consumer::RunScanStep() {
+  const Instant began = context_.Now();
   IncrementalScan::Budget budget{.records = kScanStepRecords, .bytes = context_.step_bytes()};
   while (!budget.is_spent() && outbox_.has_room()) {
     Registration* scan = NextScan();
@@ -61,8 +62,15 @@ bool Consumer::Run() {
     scan->ContinueScan(budget);
     budget.Spend(kScanPageRecords, 0);
   }
+  scans_resume_at_ =
+      context_.Now() + context_.deps.store.pacer().Charge(admission::Work::kFeedScan, began);
+}
+
+std::optional<Instant> Consumer::Run() {
+  const auto can_scan = [this] { return outbox_.has_room() && NextScan() != nullptr; };
+  if (can_scan() && context_.Now() >= scans_resume_at_) RunScanStep();
   outbox_.Deliver();
-  return outbox_.has_room() && NextScan() != nullptr;
+  return can_scan() ? std::optional(scans_resume_at_) : std::nullopt;
 }
 
 bool Consumer::EndBusiestRegistrations() {

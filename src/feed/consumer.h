@@ -3,6 +3,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,7 +15,7 @@
 namespace rutile::feed {
 
 // One stream of events and its registrations. Its scans run one at a time, and only as fast as the
-// sink takes their rows.
+// sink takes their rows and the pacer allows.
 class Consumer {
  public:
   Consumer(Context& context, ConsumerId id, std::string name, std::shared_ptr<Sink> sink)
@@ -32,8 +33,9 @@ class Consumer {
   // Appends the regions of the registrations that have timestamps.
   void ListRegions(std::vector<RegionId>* regions) const;
 
-  // Scans a little and sends what is queued. Returns whether it could go on without waiting.
-  bool Run();
+  // Scans a little and sends what is queued. Returns when to call it again, or nullopt if it has
+  // nothing to scan or must wait for the sink.
+  std::optional<Instant> Run();
   // Ends the registrations that have more than an even share of the queue with Congested, and drops
   // their events. Returns false if there is none, as with a single registration.
   bool EndBusiestRegistrations();
@@ -45,6 +47,7 @@ class Consumer {
  private:
   // Returns the first registration that is scanning, or null.
   Registration* NextScan();
+  void RunScanStep();
 
   Context& context_;
   const ConsumerId id_;
@@ -52,6 +55,7 @@ class Consumer {
   Outbox outbox_;
   std::map<RegistrationId, std::shared_ptr<Registration>> registrations_;
   std::deque<std::shared_ptr<Registration>> uninitialized_;  // They are in order of arrival.
+  Instant scans_resume_at_ = {};  // The end of the pause after the last step.
 };
 
 }  // namespace rutile::feed

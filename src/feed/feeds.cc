@@ -200,15 +200,20 @@ void Feeds::Impl::OnConfirmed(const std::vector<Confirmation>& confirmations) {
 
 void Feeds::Impl::RunConsumers() {
   std::set<ConsumerId> unfinished;
+  std::optional<Instant> next_run;
   for (const ConsumerId id : std::exchange(context_.runnable, {})) {
     Consumer* consumer = Find(id);
-    if (consumer != nullptr && consumer->Run()) unfinished.insert(id);
+    if (const auto resume_at = consumer != nullptr ? consumer->Run() : std::nullopt) {
+      unfinished.insert(id);
+      next_run = std::min(*resume_at, next_run.value_or(*resume_at));
+    }
     EnforceMemoryLimit();
   }
   // A consumer only makes itself runnable when it runs, and it has then sent what it could.
   context_.runnable = std::move(unfinished);
-  if (context_.runnable.empty() || std::exchange(is_run_posted_, true)) return;
-  Post([](Impl& impl) { impl.is_run_posted_ = false; });
+  if (!next_run || std::exchange(is_run_posted_, true)) return;
+  context_.deps.executor.PostAfter(std::max(Duration(), *next_run - context_.Now()),
+                                   AsTask([](Impl& impl) { impl.is_run_posted_ = false; }));
 }
 
 void Feeds::Impl::ScheduleTick() {

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <cmath>
+#include <memory>
 #include <utility>
 
+#include "admission/background_pacer.h"
 #include "base/text.h"
 #include "codec/fields.h"
 
@@ -18,6 +20,8 @@ constexpr std::uint8_t kDemandsFormat = 1;
 // The request units per second that a node could use for each tenant, by the name of its setting.
 using TenantDemands = std::map<std::string, std::uint64_t>;
 constexpr std::uint64_t kSaturatedDemand = UINT64_MAX;
+// A node lists this name among the tenants while it has clients.
+constexpr char kHasClientsName[] = "clients";
 
 double DemandAsRate(std::uint64_t demand) {
   return demand == kSaturatedDemand ? admission::RateSplit::kSaturated
@@ -58,7 +62,8 @@ void AdmissionControl::RunRound(store::RegionAccess& store, placement::Placement
   control_.PostAfter(kShareInterval, [this, &store, &placement] { RunRound(store, placement); });
   const Instant now = clock_.Now();
   if (rounds_++ % kRoundsPerUsageSample == 0) tenants_.Sample(now);
-  LoadLimits(*placement.View()->settings);
+  const std::shared_ptr<const placement::State> state = placement.View();
+  LoadLimits(*state->settings);
 
   const std::uint64_t self = store.id().value();
   TenantDemands demands;
@@ -77,7 +82,14 @@ void AdmissionControl::RunRound(store::RegionAccess& store, placement::Placement
     }
     controller_.SetShare(tenant, limited.split.ShareOf(self, static_cast<double>(tenant.rate())));
   }
-  if (demands.empty()) return;
+  if (controller_.TakeHasClients()) {
+    clients_seen_at_ = now;
+    demands[kHasClientsName] = 1;
+  }
+  store.pacer().Update(
+      {.has_clients = clients_seen_at_ && now < *clients_seen_at_ + kDemandLifetime,
+       .read_percent = tenants_.background_percent()});
+  if (demands.empty() || state->cluster_version < placement::cluster_version::kTenantLimits) return;
   const store::Datagram datagram{kChannel, codec::EncodeTagged(kDemandsFormat, demands)};
   for (const placement::Member& node : placement.nodes()) {
     if (node.store != store.id()) store.SendDatagram(node.store, datagram);
@@ -103,6 +115,7 @@ void AdmissionControl::OnDatagram(StoreId from, std::string_view payload) {
   TenantDemands demands;
   if (!codec::DecodeTagged(payload, kDemandsFormat, demands)) return;
   control_.Post([this, from, demands = std::move(demands)] {
+    if (demands.contains(kHasClientsName)) clients_seen_at_ = clock_.Now();
     for (const auto& [name, demand] : demands) {
       const auto found = limited_.find(name);
       if (found == limited_.end()) continue;

@@ -29,6 +29,9 @@ std::string DisplayNameOf(const admission::TenantName& tenant, const placement::
 // tells the others how much it could use, and takes its part by admission::RateSplit. So limits
 // need no leader, and hold within each side of a partition.
 //
+// A node also tells the others while it has clients. All then pace their background work, because
+// a write waits for followers too.
+//
 // Thread-safe. Call Stop() before the executors are shut down, and destroy the object after that.
 class AdmissionControl {
  public:
@@ -71,6 +74,7 @@ class AdmissionControl {
   std::map<std::string, Limited> limited_;  // The key is the name of the tenant's setting.
   std::uint64_t settings_revision_ = 0;
   std::uint64_t rounds_ = 0;
+  std::optional<Instant> clients_seen_at_;  // When any node last had clients.
 };
 
 }  // namespace rutile::node

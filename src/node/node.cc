@@ -195,8 +195,6 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
           {.id = own.identity.store,
            .replica = own.replica,
            .long_reads = own.long_reads,
-           .background_percent = std::bind_front(&admission::Tenants::background_percent,
-                                                 &node->admission_->tenants()),
            .make_state_machine =
                std::bind_front(&Node::NewStateMachine, node.get(), std::ref(environment.files)),
            .has_node_leases = has_version(placement::cluster_version::kManyRegions),
@@ -275,6 +273,7 @@ void Node::OpenServices(const Environment& environment) {
       std::make_unique<kv::RawKv>(*store_, placement_->timekeeper().trusted_clock(), options_.raw,
                                   options_.identity.api, writes, &txn_->scheduler());
   Executor* const reads = environment.executors.reads;
+  const std::vector<Executor*>& low_priority = environment.executors.low_priority;
   raw_snapshots_ = std::make_unique<kv::RawSnapshots>(
       kv::RawSnapshots::Options{.is_encoded = options_.identity.api == codec::ApiVersion::kV2},
       kv::RawSnapshots::Deps{.store = *store_,
@@ -282,7 +281,8 @@ void Node::OpenServices(const Environment& environment) {
                              .writes = raw_->hold(),
                              .executor = reads != nullptr ? *reads : background_,
                              .clock = placement_->timekeeper().trusted_clock(),
-                             .timestamped_writes = writes});
+                             .timestamped_writes = writes,
+                             .exports = low_priority.empty() ? nullptr : low_priority.back()});
   OpenFeeds(environment);
 }
 
@@ -400,7 +400,7 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
       .executor = background_,
       .cluster_clock = placement_->timekeeper().trusted_clock(),
       .api = options_.identity.api,
-      .is_supported = [this] {
+      .may_remove = [this] {
         return MayRemoveExpiredKeys(*placement_state_->View(), cluster_clock_);
       }});
   store_->Watch(collectors_.expiry);

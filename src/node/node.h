@@ -191,7 +191,7 @@ class Node {
   // Creates the state machine for `region`. The store calls this when it opens a replica.
   std::unique_ptr<store::StateMachine> NewStateMachine(FileSystem& files,
                                                        const store::Region& region);
-  // Creates the admission control, which needs the engine and which the store needs.
+  // Creates the admission control, which needs the engine.
   void OpenAdmission(const Environment& environment);
   // Creates the request handlers that depend on the store and on placement.
   void OpenServices(const Environment& environment);

@@ -353,6 +353,7 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
                       .connect = ClientConnect(),
                       .is_serving = is_serving_,
                       .settings = [this] { return PublicSettings(); },
+                      .http_limits = {.max_unsent_bytes = options_.memory.tool_calls},
                       .add_console_api =
                           [this](rpc::HttpRouter& router) {
                             rpc::console::AddApiRoutes(console_->sources(), router);

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "admission/background_pacer.h"
 #include "base/diagnostics/log.h"
 #include "env/env.h"
 #include "store/apply/command.h"
@@ -34,6 +35,8 @@ class RegionAccess {
   virtual StoreId id() const = 0;
   virtual const Clock& clock() const = 0;
   virtual Logger& logger() const = 0;
+  // Returns the pacer of all background work on this store.
+  virtual admission::BackgroundPacer& pacer() = 0;
 
   // Registers `watcher`, which is notified until it is destroyed.
   virtual void Watch(std::weak_ptr<StoreWatcher> watcher) = 0;

@@ -137,9 +137,9 @@ void Store::CreateComponents(std::shared_ptr<RegionBoundaries> boundaries) {
   registry_ =
       std::make_unique<ReplicaRegistry>(options_, deps_.clock, *runtime_, std::move(boundaries));
   reader_ = std::make_unique<LocalReader>(
-      LocalReader::Deps{options_, deps_, *registry_, samples_, log_metrics_.read_time});
+      LocalReader::Deps{options_, deps_, *registry_, samples_, log_metrics_.read_time, pacer_});
   snapshots_ = std::make_unique<SnapshotManager>(
-      SnapshotManager::Deps{options_.replica, deps_, *registry_, disk_, *disk_monitor_},
+      SnapshotManager::Deps{options_.replica, deps_, *registry_, disk_, *disk_monitor_, pacer_},
       deps_.random.Next() >> 1);
   repair_ = std::make_unique<DamageRepair>(
       DamageRepair::Deps{.engine = deps_.engine,

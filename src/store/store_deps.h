@@ -41,9 +41,6 @@ struct StoreOptions {
   // region, in a wider encoding.
   LongReads::Options queries = {.max_response_bytes = std::size_t{1} << 30,
                                 .max_bytes = std::size_t{1} << 30};
-  // Returns the percentage of its time for which an executor may run background reads. Called on
-  // any thread.
-  std::function<unsigned()> background_percent = [] { return 100U; };
   wal::LogWriter::Options log_writer = {};
   // Creates the state machine of a Raft group.
   std::function<std::unique_ptr<StateMachine>(const Region&)> make_state_machine = {};

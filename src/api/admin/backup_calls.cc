@@ -131,8 +131,9 @@ void HandleExport(node::Node& node, const ExportRequest& request, ExportResponse
   Result<mvcc::View> view =
       ToView(request.context(), request.timestamp(), /*needs_commit_ts=*/true);
   if (!view.ok()) return respond(view.status());
-  const store::RequestHeader header = ToHeader(request.context());
+  store::RequestHeader header = ToHeader(request.context());
   if (request.since() == 0) {
+    header.requester.level = admission::Level::kBackground;
     if (auto error =
             kv::ErrorForEarlierWrites(node.timestamped_writes(), header.region, view.value().at)) {
       return respond(*std::move(error));

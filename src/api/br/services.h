@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <cstddef>
 #include <vector>
 
 #include "api/br/storage_policy.h"
@@ -26,6 +27,8 @@ struct Deps {
   const std::atomic<bool>& is_serving;
   const Clock& clock;
   Logger& logger;
+  std::size_t file_bytes;     // The memory for the files that the workers hold.
+  std::size_t request_bytes;  // The memory for the requests of running backups.
 };
 
 // Registers Backup/backup, and adds its metrics to `metrics`, which outlives the server.

@@ -10,13 +10,15 @@
 
 namespace rutile::rpc {
 
+inline constexpr std::size_t kDefaultUnsentDuplicateBytes = std::size_t{128} << 20;
+
 // The dependencies that all DuplicateDetect streams of a node share.
 struct DuplicateStreamDeps {
   store::RegionAccess& store;  // It outlives the streams.
   ServingConfig config = {};
   // Counts the pages that clients have not read yet. A page that does not fit ends its stream with
   // ServerIsBusy.
-  std::shared_ptr<MemoryQuota> unsent = std::make_shared<MemoryQuota>(std::size_t{128} << 20);
+  std::shared_ptr<MemoryQuota> unsent = std::make_shared<MemoryQuota>(kDefaultUnsentDuplicateBytes);
   kv::DuplicateScan::Limits limits = {};
 };
 

@@ -211,10 +211,12 @@ Status ToWriteStreamStatus(Status status) {
 }
 
 void RegisterImportService(store::RegionAccess& store, kv::Imports& imports,
-                           const ServingConfig& config, Methods* methods) {
+                           const ServingConfig& config, Methods* methods,
+                           std::size_t unsent_bytes) {
   const std::string service = "/import_sstpb.ImportSST/";
   const codec::ApiVersion api = config.api;
-  const DuplicateStreamDeps duplicates{.store = store, .config = config};
+  const DuplicateStreamDeps duplicates{
+      .store = store, .config = config, .unsent = std::make_shared<MemoryQuota>(unsent_bytes)};
   HandleCompactionHints(service, methods);
   HandleImportWrites<import_sstpb::WriteRequest, import_sstpb::WriteResponse>(
       kImportWriteCall, imports, config, methods);

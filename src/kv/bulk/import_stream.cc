@@ -30,7 +30,8 @@ ImportStream::ImportStream(Options options)
       quota_(std::move(options.quota)),
       batch_bytes_(options.batch_bytes),
       keeps_batches_(options.keeps_batches),
-      executor_(options.executor) {
+      executor_(options.executor),
+      pacer_(options.pacer) {
   if (options.writer == nullptr) return;
   output_ = std::make_shared<Output>();
   output_->writer = std::move(options.writer);
@@ -90,18 +91,30 @@ bool ImportStream::is_backlogged() const {
 void ImportStream::WriteBatch() {
   has_ssts_ = true;
   ++output_->queued_batches;
-  executor_->Post([output = output_, batch = std::move(batches_.front())] {
+  executor_->Post([output = output_, executor = executor_, pacer = pacer_,
+                   batch = std::move(batches_.front())] {
+    const Instant began = pacer->Now();
     output->writer->Append(batch.list);
-    --output->queued_batches;
-    if (output->on_progress) output->on_progress();
+    // The batch counts as queued during the pause, which holds the client back.
+    pacer->Continue(admission::Work::kImport, began, *executor, [weak = std::weak_ptr(output)] {
+      const std::shared_ptr<Output> open = weak.lock();
+      if (open == nullptr) return;
+      --open->queued_batches;
+      if (open->on_progress) open->on_progress();
+    });
   });
   batches_.clear();
 }
 
 void ImportStream::FinishSsts(UniqueFunction<void(Result<StagedSsts>)> done) {
   WriteBatch();
-  executor_->Post([output = std::move(output_), done = std::move(done)]() mutable {
-    done(output->writer->Finish());
+  executor_->Post([output = std::move(output_), executor = executor_, pacer = pacer_,
+                   done = std::move(done)]() mutable {
+    const Instant began = pacer->Now();
+    pacer->Continue(admission::Work::kImport, began, *executor,
+                    [ssts = output->writer->Finish(), done = std::move(done)]() mutable {
+                      done(std::move(ssts));
+                    });
   });
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "admission/background_pacer.h"
 #include "base/quota.h"
 #include "base/status.h"
 #include "base/task.h"
@@ -44,7 +45,8 @@ class ImportStream {
     // False if batches in memory are of no use, because this store does not lead the region.
     bool keeps_batches = true;
     std::unique_ptr<ImportSstWriter> writer = {};
-    Executor* executor = nullptr;  // Runs the calls of `writer`.
+    Executor* executor = nullptr;                 // Runs the calls of `writer`.
+    admission::BackgroundPacer* pacer = nullptr;  // It paces those calls.
     // Runs on that executor when is_backlogged() may have become false. It may be null.
     std::function<void()> on_progress = {};
   };
@@ -92,6 +94,7 @@ class ImportStream {
   const std::size_t batch_bytes_;
   const bool keeps_batches_;
   Executor* const executor_;
+  admission::BackgroundPacer* const pacer_;
   std::shared_ptr<Output> output_;  // Null without a writer, and after FinishSsts().
   std::deque<ImportBatch> batches_;
   bool has_ssts_ = false;

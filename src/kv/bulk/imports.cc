@@ -2,9 +2,11 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
+#include "base/exceptions.h"
 #include "codec/keys.h"
 #include "kv/changes/timestamped_writes.h"
 
@@ -44,7 +46,33 @@ bool EndsImport(const TxnReply<Ingested>& reply) {
   return true;
 }
 
+// Divides a list of pairs into lists that each take about a millisecond to write. A malformed list
+// stays whole, so that its writer reports it.
+std::deque<std::string_view> DivideList(std::string_view list) {
+  constexpr std::size_t kPartBytes = std::size_t{128} << 10;
+  const Result<std::vector<pairs::Pair>> decoded = pairs::DecodeList(list);
+  if (!decoded.ok()) return {list};
+  std::deque<std::string_view> parts;
+  std::size_t bytes = 0;
+  for (const pairs::Pair& pair : decoded.value()) {
+    bytes += pair.record.size();
+    if (bytes < std::min(kPartBytes, list.size())) continue;
+    parts.push_back(list.substr(0, bytes));
+    list.remove_prefix(std::exchange(bytes, 0));
+  }
+  return parts;
+}
+
 }  // namespace
+
+// The state of one StageList() call.
+struct Imports::ListStaging {
+  std::string id = {};
+  std::deque<std::string_view> parts = {};  // These have yet to be written.
+  std::unique_ptr<ImportSstWriter> writer = {};
+  Executor* executor = nullptr;
+  StatusDone done = {};
+};
 
 // The state of one Ingest() call.
 struct Imports::Ingestion {
@@ -103,6 +131,7 @@ std::unique_ptr<ImportStream> Imports::Begin(RegionId region, std::function<void
       .quota = quota_,
       .batch_bytes = options_.batch_bytes,
       .keeps_batches = keeps_batches,
+      .pacer = &deps_.store.pacer(),
       .on_progress = std::move(on_progress)};
   if (can_ingest_ssts()) {
     options.writer = NewSstWriter(kind, /*check=*/nullptr, &options.executor);
@@ -124,13 +153,29 @@ void Imports::Stage(const std::string& id, std::unique_ptr<ImportStream> stream,
 void Imports::StageList(const std::string& id, ImportKind kind, std::string_view list,
                         ImportSstWriter::PairCheck check, StatusDone done) {
   if (!can_ingest_ssts()) return done(NoIngestionError());
-  Executor* executor = nullptr;
-  std::unique_ptr<ImportSstWriter> writer = NewSstWriter(kind, std::move(check), &executor);
-  executor->Post([self = shared_from_this(), id, list, writer = std::move(writer),
-                  done = std::move(done)]() mutable {
-    writer->Append(list);
-    self->RetainSsts(id, writer->Finish(), std::move(done));
+  auto staging = std::make_unique<ListStaging>(ListStaging{.id = id, .done = std::move(done)});
+  staging->writer = NewSstWriter(kind, std::move(check), &staging->executor);
+  Executor& worker = *staging->executor;
+  worker.Post([self = shared_from_this(), list, staging = std::move(staging)]() mutable {
+    Status status =
+        CatchExceptions("staging an import", [&] { staging->parts = DivideList(list); });
+    if (!status.ok()) return staging->done(std::move(status));
+    self->StageNextPart(std::move(staging));
   });
+}
+
+void Imports::StageNextPart(std::unique_ptr<ListStaging> staging) {
+  if (staging->parts.empty()) {
+    return RetainSsts(staging->id, staging->writer->Finish(), std::move(staging->done));
+  }
+  const Instant began = deps_.store.clock().Now();
+  staging->writer->Append(staging->parts.front());
+  staging->parts.pop_front();
+  Executor& worker = *staging->executor;
+  deps_.store.pacer().Continue(admission::Work::kImport, began, worker,
+                               [self = shared_from_this(), staging = std::move(staging)]() mutable {
+                                 self->StageNextPart(std::move(staging));
+                               });
 }
 
 Result<std::unique_ptr<ImportSstWriter>> Imports::BeginDownload() {

@@ -121,6 +121,7 @@ class Imports : public std::enable_shared_from_this<Imports> {
 
  private:
   struct Ingestion;
+  struct ListStaging;
   struct MemoryImport {
     std::deque<ImportBatch> batches = {};
     std::uint64_t timer = 0;  // Identifies the only timer that may expire this import.
@@ -130,6 +131,8 @@ class Imports : public std::enable_shared_from_this<Imports> {
   // Returns a new writer, and sets `*executor` to the executor that it should run on.
   std::unique_ptr<ImportSstWriter> NewSstWriter(ImportKind kind, ImportSstWriter::PairCheck check,
                                                 Executor** executor);
+  // Writes the next part of a list, or finishes its SSTs.
+  void StageNextPart(std::unique_ptr<ListStaging> staging);
   void RetainSsts(const std::string& id, Result<StagedSsts> ssts, StatusDone done);
   void RetainBatches(const std::string& id, std::deque<ImportBatch> batches);
   // Removes the import from memory and returns its batches, if it is there.

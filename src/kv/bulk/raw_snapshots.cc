@@ -176,22 +176,34 @@ void RawSnapshots::Export(std::uint64_t id, ExportRequest request, PageDone done
       if (page.status().code() == Code::kOutOfRange) Drop(id);
       done(std::move(page));
     };
-    ExportTimeSlice(std::unique_ptr<Exporting>(
-        new Exporting{found.value(),
-                      RawExport(*entry.snapshot, *std::prev(after_key)->region, std::move(request),
-                                options_.is_encoded, deps_.clock.ExpirySeconds()),
-                      std::move(finish)}));
+    exports().Post([this, pinned = found.value(), region = std::prev(after_key)->region,
+                    request = std::move(request), finish = std::move(finish)]() mutable {
+      ExportTimeSlice(std::unique_ptr<Exporting>(
+          new Exporting{pinned,
+                        RawExport(*pinned->snapshot, *region, std::move(request),
+                                  options_.is_encoded, deps_.clock.ExpirySeconds()),
+                        std::move(finish)}));
+    });
   });
 }
 
 void RawSnapshots::ExportTimeSlice(std::unique_ptr<Exporting> exporting) {
+  admission::BackgroundPacer& pacer = deps_.store.pacer();
+  const Instant began = pacer.Now();
   store::TimeSlice time_slice({}, store::TimeSlice::Kind::kSubsequent);
   const Result<bool> is_complete = exporting->exporter.FillPage(time_slice);
-  if (!is_complete.ok()) return exporting->done(is_complete.status());
-  if (is_complete.value()) return exporting->done(std::move(exporting->exporter.page()));
-  deps_.executor.Post([this, exporting = std::move(exporting)]() mutable {
-    ExportTimeSlice(std::move(exporting));
-  });
+  if (is_complete.ok() && !is_complete.value()) {
+    return pacer.Continue(admission::Work::kBackup, began, exports(),
+                          [this, exporting = std::move(exporting)]() mutable {
+                            ExportTimeSlice(std::move(exporting));
+                          });
+  }
+  Result<ExportPage> page = std::move(exporting->exporter.page());
+  if (!is_complete.ok()) page = is_complete.status();
+  pacer.Continue(admission::Work::kBackup, began, deps_.executor,
+                 [done = std::move(exporting->done), page = std::move(page)]() mutable {
+                   done(std::move(page));
+                 });
 }
 
 }  // namespace rutile::kv

@@ -27,7 +27,7 @@ void ExpiryWorker::OnRegionChanged(RegionId region) {
 
 void ExpiryWorker::Poll() {
   const std::uint64_t now = deps_.cluster_clock.ExpirySeconds();
-  if (now <= kGraceSeconds || !deps_.is_supported()) return Start();
+  if (now <= kGraceSeconds || !deps_.may_remove()) return Start();
   const std::uint64_t cutoff = now - kGraceSeconds;
   while (const std::optional<ExpiryIndex::Scan> due = deps_.index.TakeDue(cutoff)) {
     const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(due->region);
@@ -43,6 +43,7 @@ void ExpiryWorker::Poll() {
 }
 
 void ExpiryWorker::ScanBatch() {
+  const Instant began = deps_.store.clock().Now();
   next_batch_.max_deletions = max_deletions_;
   std::optional<Result<ExpiryBatch>> batch;
   // The reader never yields, so it runs during the call or not at all.
@@ -52,13 +53,17 @@ void ExpiryWorker::ScanBatch() {
   };
   deps_.store.ReadApplied({.region = region_.region, .fills_cache = false}, reader);
   if (!batch || !batch->ok()) return RetryLater();
+  pause_ = deps_.store.pacer().Charge(admission::Work::kGc, began);
   OnScanned(std::move(*batch).value());
 }
 
 void ExpiryWorker::OnScanned(ExpiryBatch batch) {
   next_batch_.from = std::move(batch.next);
   const std::size_t count = batch.deletions.size();
-  if (count == 0) return Continue(region_.expects_expiry ? Duration() : SurveyPauseAfter(batch));
+  if (count == 0) {
+    if (!region_.expects_expiry) pause_ = std::max(pause_, SurveyPauseAfter(batch));
+    return Continue();
+  }
   region_.expects_expiry = true;
   // A deposed leader may not learn the outcome for a long time, and must not hold up other regions.
   const auto is_open = std::make_shared<bool>(true);
@@ -80,14 +85,14 @@ void ExpiryWorker::OnWritten(const store::WriteOutcome& outcome, std::size_t del
     return RetryLater();
   }
   removed_.fetch_add(deletions, std::memory_order_relaxed);
-  Continue(Duration());
+  Continue();
 }
 
-void ExpiryWorker::Continue(Duration pause) {
-  if (!next_batch_.from.empty()) return deps_.executor.PostAfter(pause, [this] { ScanBatch(); });
+void ExpiryWorker::Continue() {
+  if (!next_batch_.from.empty()) return deps_.executor.PostAfter(pause_, [this] { ScanBatch(); });
   deps_.index.OnScanned(region_, findings_);
   max_deletions_ = std::min(2 * max_deletions_, kMaxDeletions);
-  deps_.executor.PostAfter(pause, [this] { Poll(); });
+  deps_.executor.PostAfter(pause_, [this] { Poll(); });
 }
 
 void ExpiryWorker::RetryLater() {

@@ -37,7 +37,8 @@ class ExpiryWorker final : public store::StoreWatcher {
     Executor& executor;
     const Clock& cluster_clock;
     codec::ApiVersion api;
-    std::function<bool()> is_supported;  // Says whether all nodes can apply the removals.
+    // Says whether all nodes can apply removals, and the time can be trusted for them.
+    std::function<bool()> may_remove;
   };
 
   explicit ExpiryWorker(Deps deps) : deps_(std::move(deps)) {}
@@ -56,7 +57,7 @@ class ExpiryWorker final : public store::StoreWatcher {
   void ScanBatch();
   void OnScanned(ExpiryBatch batch);
   void OnWritten(const store::WriteOutcome& outcome, std::size_t deletions);
-  void Continue(Duration pause);
+  void Continue();
   void RetryLater();
 
   const Deps deps_;
@@ -66,6 +67,7 @@ class ExpiryWorker final : public store::StoreWatcher {
   ExpiryIndex::Scan region_;
   ExpiryScan next_batch_;
   ExpiryIndex::Findings findings_;
+  Duration pause_ = {};                        // It follows the current batch.
   std::size_t max_deletions_ = kMaxDeletions;  // It shrinks while commands are too large.
 };
 

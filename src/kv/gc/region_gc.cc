@@ -46,6 +46,7 @@ void RegionGc::ScanHistory() {
   store_.Read(header_, [self = shared_from_this()](const store::ReadView* view,
                                                    const store::RegionError* error) {
     if (view == nullptr) return self->Finish(*error);
+    const Instant began = self->store_.clock().Now();
     engine::Bounds within = RawHistoryBounds({view->region.start_key, view->region.end_key});
     within.lower = std::max(within.lower, self->next_);
     within.is_bulk = true;
@@ -59,9 +60,10 @@ void RegionGc::ScanHistory() {
       return self->Finish(*store::RetryableErrorForDamage(view->region, batch.status()));
     }
     if (!batch.ok()) return self->Finish(batch.status());
-    self->executor_.Post([self, batch = std::move(batch).value()]() mutable {
-      self->RemoveHistory(std::move(batch));
-    });
+    self->store_.pacer().Continue(admission::Work::kGc, began, self->executor_,
+                                  [self, batch = std::move(batch).value()]() mutable {
+                                    self->RemoveHistory(std::move(batch));
+                                  });
   });
 }
 
@@ -97,6 +99,7 @@ void RegionGc::ScanNextBatch() {
   store_.Read(header_, [self = shared_from_this()](const store::ReadView* view,
                                                    const store::RegionError* error) {
     if (view == nullptr) return self->Finish(*error);
+    const Instant began = self->store_.clock().Now();
     Result<mvcc::GcScanResult> found =
         mvcc::FindGarbage(view->snapshot,
                           {.lower = self->next_,
@@ -108,7 +111,8 @@ void RegionGc::ScanNextBatch() {
       return self->Finish(*store::RetryableErrorForDamage(view->region, found.status()));
     }
     if (!found.ok()) return self->Finish(found.status());
-    self->executor_.Post(
+    self->store_.pacer().Continue(
+        admission::Work::kGc, began, self->executor_,
         [self, found = std::move(found).value()]() mutable { self->OnFound(std::move(found)); });
   });
 }

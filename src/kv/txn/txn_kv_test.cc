@@ -320,6 +320,18 @@ TEST_F(TxnKvTest, AStoreWithTooManyCommandsIsBusy) {
   EXPECT_THAT(served, ElementsAre(false, true, true));
 }
 
+TEST_F(TxnKvTest, ACommitFindsRoomWhenPrewritesFillTheScheduler) {
+  limits_.scheduler.max_commands = 8;
+  Serve(leader_);
+  const mvcc::Timestamp start = Now();
+  Must(Await(&TxnKv::Prewrite, Puts({Key("a")}, "x", start)));
+  for (int i = 0; i < 12; ++i) {
+    kv().Prewrite(Header(), Puts({Key("b")}, "x", Now()), [](const auto&) {});
+  }
+  const txn::CommitRequest commit{.keys = {Key("a")}, .start_ts = start, .commit_ts = Now()};
+  EXPECT_FALSE(std::holds_alternative<store::RegionError>(Await(&TxnKv::Commit, commit)));
+}
+
 TEST_F(TxnKvTest, TheCommandLimitDependsOnPriority) {
   limits_.scheduler.max_commands = 8;
   Serve(leader_);

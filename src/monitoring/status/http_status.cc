@@ -81,7 +81,7 @@ Result<std::unique_ptr<HttpStatusServer>> HttpStatusServer::Start(
   HttpService service = NewPdService(node, extras.pd);
   AddStatusRoutes(service.router, node, std::move(serving), std::move(more_metrics), extras);
   if (extras.mount_console) extras.mount_console(service);
-  std::unique_ptr<HttpStatusServer> status(new HttpStatusServer(std::move(service)));
+  std::unique_ptr<HttpStatusServer> status(new HttpStatusServer(std::move(service), extras.limits));
   HttpServer& http = status->server_;
   const auto adopt = [&http, tls = extras.tls](int fd, std::string peer) {
     http.Adopt({.fd = fd, .peer = std::move(peer), .optional_tls = tls});

@@ -25,6 +25,7 @@ struct HttpExtras {
   std::map<std::string, Profile> profiles = {};  // By the NAME in /debug/pprof/NAME.
   // If set, the port serves TLS as well as plaintext.
   std::shared_ptr<const transport::TlsContext> tls = {};
+  HttpLimits limits = {};
   // Adds the web console to the port's service. It may be null.
   std::function<void(HttpService&)> mount_console = {};
 };
@@ -60,7 +61,8 @@ class HttpStatusServer {
   std::uint16_t port() const { return listener_->port(); }
 
  private:
-  explicit HttpStatusServer(HttpService service) : server_(std::move(service)) {}
+  HttpStatusServer(HttpService service, const HttpLimits& limits)
+      : server_(std::move(service), limits) {}
 
   HttpServer server_;
   std::unique_ptr<Listener> listener_;  // It may be destroyed only after its loop has stopped.

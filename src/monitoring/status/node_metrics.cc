@@ -97,6 +97,14 @@ void AddLongReads(const store::LongReads& reads, MetricSnapshot* metrics) {
                     "Bytes in the unfinished responses of long reads.", reads.response_bytes());
 }
 
+void AddBackgroundPauses(const admission::BackgroundPacer& pacer, MetricSnapshot* metrics) {
+  for (const admission::Work work : admission::kAllWork) {
+    metrics->AddCounter("rutile_admission_background_pause_seconds_total",
+                        "Time for which background work has given way to clients, by its kind.",
+                        ToSeconds(pacer.TotalPause(work)), {{"work", std::string(ToString(work))}});
+  }
+}
+
 void AddAdmission(node::AdmissionControl& control, MetricSnapshot* metrics) {
   const admission::Controller::Statistics waiting = control.controller().statistics();
   metrics->AddGauge("rutile_admission_waiting_bytes",
@@ -304,6 +312,7 @@ void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
   AddDisk(node.store(), metrics);
   AddLongReads(node.store().long_reads(), metrics);
   AddAdmission(node.admission(), metrics);
+  AddBackgroundPauses(node.regions().pacer(), metrics);
   AddGc(node, metrics);
   metrics->AddCounter("rutile_expired_keys_removed_total",
                       "Expired raw keys that this node has removed as a leader.",

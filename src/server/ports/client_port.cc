@@ -118,7 +118,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
                              .unsupported = &deps_.telemetry.unsupported_calls(),
                              .calls = &deps_.telemetry.calls()},
                             methods);
-  rpc::RegisterImportService(node.regions(), node.imports(), served, methods);
+  rpc::RegisterImportService(node.regions(), node.imports(), served, methods,
+                             options.memory.tool_calls);
   const auto placement_value = [&node](std::string_view key) {
     const placement::EtcdKeyValuePtr found = node.placement().View()->etcd.Find(key);
     return found != nullptr ? found->value : std::string();
@@ -138,7 +139,9 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
                          .workers = threads_.br(),
                          .is_serving = deps_.is_serving,
                          .clock = clock_,
-                         .logger = logger_};
+                         .logger = logger_,
+                         .file_bytes = options.memory.br_files,
+                         .request_bytes = options.memory.tool_calls};
   br::RegisterBackupCall(br_deps, deps_.telemetry.br(), methods);
   br::RegisterRestoreCalls(br_deps, methods);
 }
@@ -183,7 +186,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   pd.events = &deps_.telemetry.events().journal();
   rpc::HttpService service = rpc::NewPdService(deps_.node, pd);
   MountConsole(deps_, "client", service);
-  http_ = std::make_unique<rpc::HttpServer>(std::move(service));
+  http_ = std::make_unique<rpc::HttpServer>(std::move(service), deps_.http_limits);
 
   rpc::ServerOptions& options = server_options_;
   options.listen = address;

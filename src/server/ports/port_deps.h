@@ -8,6 +8,7 @@
 #include "node/node.h"
 #include "server/security/security.h"
 #include "server/telemetry.h"
+#include "transport/http/limits.h"
 
 namespace rutile::server {
 
@@ -21,6 +22,7 @@ struct PortDeps {
   // Health checks report this. It is true from the end of the start to the beginning of the stop.
   const std::atomic<bool>& is_serving;
   std::function<rpc::SettingValues()> settings;  // See rpc::PdApiOptions.
+  rpc::HttpLimits http_limits = {};
   // Adds the console's data routes, which are all under /console/api/, to a port's router.
   std::function<void(rpc::HttpRouter&)> add_console_api = {};
 };

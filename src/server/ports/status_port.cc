@@ -22,6 +22,7 @@ Result<std::unique_ptr<rpc::HttpStatusServer>> OpenStatusPort(const std::string&
       .profiles = {{"profile", std::bind_front(TakeProfile, Profile::Kind::kCpu, is_serving)},
                    {"heap", std::bind_front(TakeProfile, Profile::Kind::kHeap, is_serving)}},
       .tls = security.server_tls(),
+      .limits = deps.http_limits,
       .mount_console = [&deps](rpc::HttpService& service) {
         MountConsole(deps, "status", service);
       }};

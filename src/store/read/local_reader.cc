@@ -73,7 +73,8 @@ struct LocalReader::ConfirmedRead {
   std::string admission_response = {};
 };
 
-LocalReader::LocalReader(const Deps& deps) : deps_(deps), scheduler_(deps.options, deps.store) {}
+LocalReader::LocalReader(const Deps& deps)
+    : deps_(deps), scheduler_(deps.options, deps.store, deps.pacer) {}
 
 std::optional<RegionError> LocalReader::CheckHeader(const RequestHeader& header,
                                                     const LeaseState& state) const {

@@ -40,6 +40,7 @@ class LocalReader {
     ReplicaRegistry& registry;
     LoadSamples& samples;
     Histogram& read_time;
+    admission::BackgroundPacer& pacer;
   };
 
   explicit LocalReader(const Deps& deps);

@@ -23,7 +23,7 @@ class LocalReaderTest : public testing::StoreComponents {
   }
 
   LoadSamples samples_;
-  LocalReader reader_{{options_, deps_, registry_, samples_, log_metrics_.read_time}};
+  LocalReader reader_{{options_, deps_, registry_, samples_, log_metrics_.read_time, pacer_}};
   bool served_ = false;
   std::optional<RegionError> error_;
 };

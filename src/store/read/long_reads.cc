@@ -94,19 +94,21 @@ void LongReads::Enqueue(Waiting waiting) {
 
 void LongReads::RunNextSlice() {
   const Instant began = clock_.Now();
+  bool has_run = false;
   // An exception destroys the reader, which fails its call. The other reads continue.
-  static_cast<void>(CatchExceptions("serving a long read", [this] {
+  static_cast<void>(CatchExceptions("serving a long read", [this, &has_run] {
     Waiting next;
     {
       const MutexLock lock(mutex_);
       if (!finishing_ && waiting_.empty()) return;
       next = finishing_ ? *std::exchange(finishing_, std::nullopt) : waiting_.Pop();
     }
+    has_run = true;
     RunSlice(std::move(next));
   }));
   const Duration spent = clock_.Now() - began;
-  const unsigned percent = busy_percent_ ? busy_percent_() : 100;
-  const Duration pause = spent * (100 - percent) / percent;
+  const Duration pause =
+      pacer_ != nullptr && has_run ? pacer_->Charge(admission::Work::kLongRead, began) : Duration();
   {
     const MutexLock lock(mutex_);
     slice_time_ += (spent + pause - slice_time_) / 8;

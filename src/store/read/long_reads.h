@@ -1,12 +1,12 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 
+#include "admission/background_pacer.h"
 #include "admission/fair_queue.h"
 #include "admission/requester.h"
 #include "base/mutex.h"
@@ -62,15 +62,14 @@ class LongReads {
     Reader reader = {};
   };
 
-  // If `busy_percent` is set, it returns the part of its time for which the executor may run
-  // slices.
+  // With a `pacer`, the slices are background work.
   LongReads(const Clock& clock, Executor& executor, const Options& options,
-            std::shared_ptr<Quotas> quotas, std::function<unsigned()> busy_percent = {})
+            std::shared_ptr<Quotas> quotas, admission::BackgroundPacer* pacer)
       : clock_(clock),
         executor_(executor),
         options_(options),
         quotas_(std::move(quotas)),
-        busy_percent_(std::move(busy_percent)) {}
+        pacer_(pacer) {}
   LongReads(const LongReads&) = delete;
   LongReads& operator=(const LongReads&) = delete;
 
@@ -108,7 +107,7 @@ class LongReads {
   Executor& executor_;
   const Options options_;
   const std::shared_ptr<Quotas> quotas_;
-  const std::function<unsigned()> busy_percent_;
+  admission::BackgroundPacer* const pacer_;
 
   mutable Mutex mutex_;
   admission::FairQueue<Waiting> waiting_ GUARDED_BY(mutex_);

@@ -1,7 +1,6 @@
 #include "store/read/read_scheduler.h"
 
 #include <algorithm>
-#include <functional>
 #include <utility>
 
 namespace rutile::store {
@@ -12,24 +11,28 @@ constexpr TimeSlice::Limits kLowPrioritySlice = {.records = 64, .bytes = std::si
 
 }  // namespace
 
-ReadScheduler::ReadScheduler(const StoreOptions& options, const StoreDeps& deps)
+ReadScheduler::ReadScheduler(const StoreOptions& options, const StoreDeps& deps,
+                             admission::BackgroundPacer& pacer)
     : slice_(options.long_reads.time_slice),
       short_slice_{.records = std::min(slice_.records, kLowPrioritySlice.records),
                    .bytes = std::min(slice_.bytes, kLowPrioritySlice.bytes)} {
   const StoreExecutors& executors = deps.executors;
   const auto scan_quotas = std::make_shared<LongReads::Quotas>(options.long_reads);
+  // The levels that run on the same executors share their quotas.
+  std::vector<std::shared_ptr<LongReads::Quotas>> low_quotas(executors.low_priority.size());
+  std::vector<std::shared_ptr<LongReads::Quotas>> query_quotas(executors.queries.size());
   for (std::size_t i = 0; i < pools_.size(); ++i) {
     const auto level = static_cast<admission::Level>(i);
     const bool is_apart = level < admission::Level::kMedium && !executors.low_priority.empty();
-    std::function<unsigned()> percent;
-    if (level == admission::Level::kBackground) percent = options.background_percent;
+    auto* const paced_by = level == admission::Level::kBackground ? &pacer : nullptr;
     pools_[i].scans = std::make_unique<LongReads>(
         deps.clock, is_apart ? *executors.low_priority.front() : *executors.reads,
-        options.long_reads, scan_quotas, percent);
+        options.long_reads, scan_quotas, paced_by);
     for (Executor* executor : is_apart ? executors.low_priority : executors.queries) {
-      pools_[i].queries.push_back(std::make_unique<LongReads>(
-          deps.clock, *executor, options.queries,
-          std::make_shared<LongReads::Quotas>(options.queries), percent));
+      auto& quotas = (is_apart ? low_quotas : query_quotas)[pools_[i].queries.size()];
+      if (quotas == nullptr) quotas = std::make_shared<LongReads::Quotas>(options.queries);
+      pools_[i].queries.push_back(
+          std::make_unique<LongReads>(deps.clock, *executor, options.queries, quotas, paced_by));
     }
   }
 }

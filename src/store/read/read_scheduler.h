@@ -17,7 +17,8 @@ namespace rutile::store {
 // Thread-safe. The arguments of the constructor must outlive it.
 class ReadScheduler {
  public:
-  ReadScheduler(const StoreOptions& options, const StoreDeps& deps);
+  ReadScheduler(const StoreOptions& options, const StoreDeps& deps,
+                admission::BackgroundPacer& pacer);
 
   const TimeSlice::Limits& FirstSliceOf(admission::Level level) const {
     return level < admission::Level::kMedium ? short_slice_ : slice_;

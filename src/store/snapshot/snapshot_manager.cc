@@ -11,7 +11,8 @@ namespace rutile::store {
 SnapshotManager::SnapshotManager(const Deps& deps, std::uint64_t first_transfer_number)
     : deps_(deps),
       sender_(
-          deps.options, deps.store.engine, deps.store.clock, background(), first_transfer_number,
+          deps.options, deps.store.engine, deps.store.clock, background(), deps.pacer,
+          first_transfer_number,
           [this](StoreId to, std::string message) {
             deps_.store.transport.SendBulk(to, std::move(message));
           },

@@ -36,6 +36,7 @@ class SnapshotManager {
     ReplicaRegistry& registry;
     DiskGuard& disk;
     DiskMonitor& disk_monitor;
+    admission::BackgroundPacer& pacer;
   };
 
   // SnapshotSender describes `first_transfer_number`.

@@ -29,12 +29,14 @@ std::size_t BytesOfChunks(const std::map<std::uint64_t, SnapshotChunk>& chunks) 
 }  // namespace
 
 SnapshotSender::SnapshotSender(const ReplicaOptions& options, engine::KvEngine& engine,
-                               const Clock& clock, Executor& background, std::uint64_t first_number,
+                               const Clock& clock, Executor& background,
+                               admission::BackgroundPacer& pacer, std::uint64_t first_number,
                                Send send, TransferTime transfer_time, OnEnd on_end)
     : options_(options),
       engine_(engine),
       clock_(clock),
       background_(background),
+      pacer_(pacer),
       send_(std::move(send)),
       transfer_time_(std::move(transfer_time)),
       on_end_(std::move(on_end)),
@@ -169,8 +171,24 @@ void SnapshotSender::OnReply(const SnapshotChunkReply& reply) {
   transfer.sent.erase(transfer.sent.begin(), acknowledged);
   transfer.last_progress = clock_.Now();
   transfer.accepted = true;
+  if (transfer.complete && transfer.sent.empty()) return End(key, true);
+  if (!transfer.is_paused) Advance(key, transfer);
+}
+
+void SnapshotSender::Advance(const Key& key, Transfer& transfer) {
+  const Instant began = clock_.Now();
+  const std::uint64_t first_chunk = transfer.next_chunk;
   if (Status status = FillWindow(transfer); !status.ok()) return End(key, false);
-  if (transfer.complete && transfer.sent.empty()) End(key, true);
+  if (transfer.next_chunk == first_chunk) return;
+  const Duration pause = pacer_.Charge(admission::Work::kSnapshot, began);
+  if (pause == Duration::zero()) return;
+  transfer.is_paused = true;
+  background_.PostAfter(pause, [this, key, number = transfer.number] {
+    const auto found = transfers_.find(key);
+    if (found == transfers_.end() || found->second.number != number) return;
+    found->second.is_paused = false;
+    if (!found->second.refused) Advance(key, found->second);
+  });
 }
 
 void SnapshotSender::Cancel(RegionId region, PeerId to) {

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "admission/background_pacer.h"
 #include "base/ids.h"
 #include "base/mutex.h"
 #include "base/task.h"
@@ -48,8 +49,8 @@ class SnapshotSender {
   // Transfers are numbered from `first_number`. It should differ between starts of the process,
   // because receivers remember the numbers.
   SnapshotSender(const ReplicaOptions& options, engine::KvEngine& engine, const Clock& clock,
-                 Executor& background, std::uint64_t first_number, Send send,
-                 TransferTime transfer_time, OnEnd on_end);
+                 Executor& background, admission::BackgroundPacer& pacer,
+                 std::uint64_t first_number, Send send, TransferTime transfer_time, OnEnd on_end);
 
   struct Request {
     RegionId region = {};
@@ -83,9 +84,10 @@ class SnapshotSender {
     std::size_t range = 0;                             // The index in `ranges` of `iterator`.
     std::map<std::uint64_t, SnapshotChunk> sent = {};  // Unacknowledged chunks by number.
     std::uint64_t next_chunk = 0;
-    bool complete = false;  // The last chunk has been built.
-    bool accepted = false;  // The receiver has acknowledged the first chunk.
-    bool refused = false;   // The receiver rejected it; CheckTransfers() will end it.
+    bool complete = false;   // The last chunk has been built.
+    bool accepted = false;   // The receiver has acknowledged the first chunk.
+    bool refused = false;    // The receiver rejected it; CheckTransfers() will end it.
+    bool is_paused = false;  // A timer will call Advance().
     Instant last_progress = {};
     Instant last_sent = {};
     Duration link_time = {};       // The link's transfer time at the last check.
@@ -93,6 +95,8 @@ class SnapshotSender {
   };
 
   Status Open(Transfer& transfer);
+  // Fills the window of an accepted transfer, and then pauses it for as long as the pacer demands.
+  void Advance(const Key& key, Transfer& transfer);
   // Builds and sends chunks until the window is full.
   Status FillWindow(Transfer& transfer);
   void SendChunk(const Transfer& transfer, SnapshotChunk* chunk);
@@ -106,6 +110,7 @@ class SnapshotSender {
   engine::KvEngine& engine_;
   const Clock& clock_;
   Executor& background_;
+  admission::BackgroundPacer& pacer_;
   Send send_;
   TransferTime transfer_time_;
   OnEnd on_end_;

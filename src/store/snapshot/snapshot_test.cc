@@ -51,7 +51,7 @@ class SnapshotTest : public ::testing::Test {
   void BootSender(std::uint64_t first_number = 1) {
     sender_executor_ = std::make_unique<sim::SimExecutor>(world_, clock_, "sender");
     sender_ = std::make_unique<SnapshotSender>(
-        options_, *engine_, clock_, *sender_executor_, first_number,
+        options_, *engine_, clock_, *sender_executor_, pacer_, first_number,
         [this](StoreId to, std::string message) {
           ++chunks_sent_;
           from_sender_->SendBulk(to, std::move(message));
@@ -176,6 +176,7 @@ class SnapshotTest : public ::testing::Test {
   std::unique_ptr<engine::KvEngine> engine_ = engine::OpenMemoryEngine(sender_files_, "kv").value();
   ReplicaOptions options_;
   bool claim_succeeds_ = true;
+  admission::BackgroundPacer pacer_{clock_, /*cpus=*/1};
   std::unique_ptr<SnapshotSender> sender_;
   DiskGuard disk_{1000};  // This and the logger belong to the receiver.
   sim::SimLogSink sink_{world_, kReceiver, nullptr};
@@ -211,6 +212,19 @@ TEST_F(SnapshotTest, TransfersAllRangesInChunks) {
 }
 
 // The Raft core would ignore a snapshot whose last entry has a higher term than its message.
+TEST_F(SnapshotTest, APausedTransferResumes) {
+  Connect();
+  Fill(300);
+  pacer_.Update({.has_clients = true});
+  const Duration pause = pacer_.Charge(admission::Work::kSnapshot, clock_.Now() - Seconds(1));
+  Start();
+  world_.RunFor(pause / 2);
+  EXPECT_THAT(complete_, SizeIs(0));
+  Run();
+  EXPECT_THAT(ends_, ElementsAre("sent 40@3 to 12"));
+  EXPECT_EQ(Received(), data_);
+}
+
 TEST_F(SnapshotTest, CarriesAtLeastTheTermOfItsLastEntry) {
   Connect();
   Fill(3);

@@ -178,7 +178,8 @@ class StoreComponents : public ::testing::Test {  // NOLINT(*-virtual-class-dest
   ReplicaRuntime runtime_{{options_, deps_, observer_, *logs_, liveness_, log_memory_, log_metrics_,
                            disk_, disk_monitor_, host_}};
   ReplicaRegistry registry_{options_, clock_, runtime_, nullptr};
-  SnapshotManager snapshots_{{options_.replica, deps_, registry_, disk_, disk_monitor_}, 1};
+  admission::BackgroundPacer pacer_{deps_.clock, /*cpus=*/1};
+  SnapshotManager snapshots_{{options_.replica, deps_, registry_, disk_, disk_monitor_, pacer_}, 1};
   DamageRepair repair_{{.engine = engine_,
                         .executor = executor_,
                         .clock = clock_,

@@ -118,6 +118,7 @@ Result<Response> ClusterSide::SendToFirstRegion(const char* method, const KeyRan
                                                 SetBounds set_bounds) {
   // A copy reads each pair once, so it should not evict what the cluster's users need.
   request.mutable_context()->set_not_fill_cache(true);
+  request.mutable_context()->set_priority(kvrpcpb::Low);
   return cluster_->SendToRegion<Response>({.method = method, .key = RegionKeyOf(range.lower)},
                                           std::move(request),
                                           [&](const client::Route& route, Request* attempt) {

@@ -214,6 +214,7 @@ Result<ClusterSide::Values> RawSide::Get(std::vector<std::string> keys) {
   Values values;
   for (auto first = keys.begin(), end = first; first != keys.end(); first = end) {
     const auto fill = [&](const client::Route& route, kvrpcpb::RawBatchGetRequest* request) {
+      request->mutable_context()->set_priority(kvrpcpb::Low);
       request->clear_keys();
       for (end = first; end != keys.end() && route.Contains(RegionKeyOf(*end)); ++end) {
         request->add_keys(*end);

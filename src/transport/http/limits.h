@@ -6,7 +6,7 @@
 
 namespace rutile::rpc {
 
-// The limits of an HTTP port. Both ports of a node use these defaults.
+// The limits of an HTTP port. A node uses these defaults, except for `max_unsent_bytes`.
 struct HttpLimits {
   // The size of the request line and all headers together. It also limits a chunk's header and the
   // trailers.

@@ -1,5 +1,6 @@
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -26,7 +27,7 @@ using ::backup::BackupRequest;
 constexpr char kBackupMethod[] = "/backup.Backup/backup";
 
 // Estimates the memory that a job holds outside the workers' tasks. The constant part stands for
-// its iterators and unsent responses, and limits a node to fewer than 64 jobs.
+// its iterators and unsent responses, and limits the number of jobs.
 std::size_t JobBytes(const BackupRequest& request) {
   constexpr std::size_t kBaseBytes = std::size_t{2} << 20;
   constexpr std::size_t kBytesPerItem = 128;
@@ -73,6 +74,9 @@ class BackupHandler final : public rpc::SingleRequestStream<BackupRequest> {
     BackupJob::Request job{.charge = *std::move(charge)};
     RUTILE_ASSIGN_OR_RETURN(job.storage, deps.storage.Open(request.storage_backend()));
     RUTILE_ASSIGN_OR_RETURN(job.spec, ParseBackupRequest(request, deps.config.api));
+    // Each worker holds one piece, in a buffer that may have grown to twice its size.
+    job.spec.piece_bytes =
+        std::min(job.spec.piece_bytes, deps.file_bytes / deps.workers.size() / 2);
     job.ranges = RequestedRanges(request);
     service_->reporter.ReportStart(job.spec, job.storage->location());
     BackupJob::Start(service_, std::move(job), stream_);

@@ -147,6 +147,9 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
         scanner_->Fill(piece, [this] { return job_->IsCanceled(); });
     if (job_->IsCanceled()) return;
     if (!next.ok()) return GiveUp(next.status());
+    // The upload is not charged, because it mostly waits for the network.
+    const Instant paced_until =
+        Now() + node_.regions().pacer().Charge(admission::Work::kBackup, begin);
     const KeyRange keys{.lower = range_.keys.lower,
                         .upper = next.value().value_or(range_.keys.upper)};
     range_.keys.lower = keys.upper;
@@ -160,7 +163,7 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
       bytes += file.size();
       job_->service_->reporter.CountFile(file);
     }
-    respond_at_ = job_->ChargeRateLimit(bytes, begin);
+    respond_at_ = std::max(paced_until, job_->ChargeRateLimit(bytes, begin));
     Respond();
   }
 
@@ -215,7 +218,7 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
   std::vector<mvcc::KeyIsLocked> locks_;  // The locks that block the range.
   std::unique_ptr<const engine::Snapshot> snapshot_;
   std::unique_ptr<RangeScanner> scanner_;  // It is null after the last piece of the range.
-  ::backup::BackupResponse response_;      // It waits for the rate limit until `respond_at_`.
+  ::backup::BackupResponse response_;      // It waits for the pacing until `respond_at_`.
   Instant respond_at_ = {};
 };
 

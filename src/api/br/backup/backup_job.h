@@ -25,14 +25,12 @@ namespace rutile::br {
 
 // What the backup calls of one node share. Thread-safe.
 struct BackupService {
-  static constexpr std::size_t kMaxRequestBytes = std::size_t{128} << 20;
-
   BackupService(Deps node_deps, MetricRegistry& metrics)
       : deps(std::move(node_deps)), reporter(deps.logger, metrics) {}
 
   const Deps deps;
   BackupReporter reporter;
-  MemoryQuota requests{kMaxRequestBytes};     // The requests of the running jobs.
+  MemoryQuota requests{deps.request_bytes};   // The requests of the running jobs.
   std::atomic<std::size_t> next_worker = 0;   // It spreads the lanes of all jobs over the workers.
   std::atomic<std::uint64_t> file_stamp = 0;  // The milliseconds in the latest file name.
 };

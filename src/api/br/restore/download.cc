@@ -122,8 +122,11 @@ Status Download::ConvertAll() {
   RUTILE_ASSIGN_OR_RETURN(
       const std::vector<FileContent> contents,
       PossibleContents(request_, deps_->config.api, file, *storage_, &fetched_bytes_));
+  admission::BackgroundPacer& pacer = deps_->node.regions().pacer();
   for (const FileContent content : contents) {
+    const Instant began = pacer.Now();
     Status status = Convert(file, content, keys);
+    pacer.Charge(admission::Work::kDownload, began);  // The DownloadQueue observes the pause.
     // The first conversion has found the same pairs intact, so they merely lack this format.
     if (status.code() == Code::kCorruption && content != contents.front()) continue;
     RUTILE_RETURN_IF_ERROR(std::move(status));

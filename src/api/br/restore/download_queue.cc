@@ -18,9 +18,12 @@ constexpr Duration kLimitPollInterval = Milliseconds(100);
 class DownloadQueue::Turn {
  public:
   // `worker` is null for a timer.
-  Turn(std::shared_ptr<DownloadQueue> queue, Executor* worker)
-      : queue_(std::move(queue)), worker_(worker) {}
-  ~Turn() { queue_->EndTurn(worker_, unexpected_bytes_); }
+  Turn(std::shared_ptr<DownloadQueue> queue, Executor* worker, QuotaCharge file = {})
+      : queue_(std::move(queue)), worker_(worker), file_(std::move(file)) {}
+  ~Turn() {
+    file_.Reset();
+    queue_->EndTurn(worker_, unexpected_bytes_);
+  }
   Turn(const Turn&) = delete;
   Turn& operator=(const Turn&) = delete;
 
@@ -34,12 +37,14 @@ class DownloadQueue::Turn {
  private:
   const std::shared_ptr<DownloadQueue> queue_;
   Executor* const worker_;
+  QuotaCharge file_;
   std::uint64_t unexpected_bytes_ = 0;
 };
 
-DownloadQueue::DownloadQueue(std::vector<Executor*> workers, const Clock& clock,
+DownloadQueue::DownloadQueue(std::vector<Executor*> workers,
+                             const admission::BackgroundPacer& pacer, std::size_t memory_bytes,
                              const std::atomic<bool>& is_serving)
-    : clock_(clock), is_serving_(is_serving), idle_(std::move(workers)) {}
+    : pacer_(pacer), files_(memory_bytes), is_serving_(is_serving), idle_(std::move(workers)) {}
 
 bool DownloadQueue::TryAdd(Job& job) {
   {
@@ -54,7 +59,7 @@ bool DownloadQueue::TryAdd(Job& job) {
 Status DownloadQueue::SetLimit(const std::string& task, std::uint64_t bytes_per_second,
                                std::uint64_t ttl_seconds) {
   MutexLock lock(mutex_);
-  return limiter_.SetLimit(task, bytes_per_second, ttl_seconds, clock_.Now());
+  return limiter_.SetLimit(task, bytes_per_second, ttl_seconds, pacer_.Now());
 }
 
 void DownloadQueue::StartJobs() {
@@ -71,17 +76,19 @@ bool DownloadQueue::StartNext() {
   Executor* worker = nullptr;
   Duration delay = {};
   Job job;
+  QuotaCharge file;
   {
     MutexLock lock(mutex_);
     if (waiting_.empty() || idle_.empty() || has_timer_) return false;
-    const Instant now = clock_.Now();
+    const Instant now = pacer_.Now();
     if (!std::exchange(is_first_charged_, true)) {
       limiter_.Charge(waiting_.front().expected_bytes, now);
     }
-    delay = limiter_.Delay(now);
+    delay = std::max(limiter_.Delay(now), pacer_.RemainingPause(admission::Work::kDownload));
     worker = idle_.back();
     has_timer_ = delay > Duration();
     if (!has_timer_) {
+      if (!file.TryGrow(files_, waiting_.front().expected_bytes)) return false;
       idle_.pop_back();
       job = std::move(waiting_.front());
       waiting_.pop_front();
@@ -94,11 +101,11 @@ bool DownloadQueue::StartNext() {
         [turn = std::make_unique<Turn>(shared_from_this(), nullptr)]() mutable { turn = nullptr; });
     return false;
   }
-  worker->Post(
-      [turn = std::make_unique<Turn>(shared_from_this(), worker), job = std::move(job)]() mutable {
-        turn->Run(std::move(job));
-        turn = nullptr;
-      });
+  worker->Post([turn = std::make_unique<Turn>(shared_from_this(), worker, std::move(file)),
+                job = std::move(job)]() mutable {
+    turn->Run(std::move(job));
+    turn = nullptr;
+  });
   return true;
 }
 
@@ -109,7 +116,7 @@ void DownloadQueue::EndTurn(Executor* worker, std::uint64_t unexpected_bytes) {
       has_timer_ = false;
     } else {
       idle_.push_back(worker);
-      limiter_.Charge(unexpected_bytes, clock_.Now());
+      limiter_.Charge(unexpected_bytes, pacer_.Now());
     }
   }
   StartJobs();

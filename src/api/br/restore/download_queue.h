@@ -8,16 +8,18 @@
 #include <string>
 #include <vector>
 
+#include "admission/background_pacer.h"
 #include "api/br/restore/download_limiter.h"
 #include "base/mutex.h"
+#include "base/quota.h"
 #include "base/status.h"
 #include "base/task.h"
 #include "env/env.h"
 
 namespace rutile::br {
 
-// Starts downloads in the order of their arrival, each when a worker is idle and the speed limit
-// allows it. A worker runs one at a time, which bounds their memory, and never waits for the limit.
+// Starts downloads in the order of their arrival, each when a worker is idle, its file fits into
+// memory, and the speed limit and the pacer allow it. A worker never waits for any of these.
 //
 // Thread-safe. Create it with std::make_shared.
 class DownloadQueue : public std::enable_shared_from_this<DownloadQueue> {
@@ -32,8 +34,8 @@ class DownloadQueue : public std::enable_shared_from_this<DownloadQueue> {
   };
 
   // The arguments outlive the object's tasks. `is_serving` must be false before the workers stop.
-  DownloadQueue(std::vector<Executor*> workers, const Clock& clock,
-                const std::atomic<bool>& is_serving);
+  DownloadQueue(std::vector<Executor*> workers, const admission::BackgroundPacer& pacer,
+                std::size_t memory_bytes, const std::atomic<bool>& is_serving);
 
   // Takes the job, or leaves it alone and returns false if the queue is full.
   bool TryAdd(Job& job);
@@ -50,7 +52,8 @@ class DownloadQueue : public std::enable_shared_from_this<DownloadQueue> {
   bool StartNext();
   void EndTurn(Executor* worker, std::uint64_t unexpected_bytes);
 
-  const Clock& clock_;
+  const admission::BackgroundPacer& pacer_;
+  MemoryQuota files_;  // A file that exceeds it is downloaded alone.
   const std::atomic<bool>& is_serving_;
   Mutex mutex_;
   std::vector<Executor*> idle_ GUARDED_BY(mutex_);

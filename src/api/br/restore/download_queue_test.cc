@@ -78,8 +78,9 @@ class DownloadQueueTest : public ::testing::Test {
 
   std::atomic<bool> is_serving_ = true;
   SteppedWorker worker_;
-  std::shared_ptr<DownloadQueue> queue_ =
-      std::make_shared<DownloadQueue>(std::vector<Executor*>{&worker_}, worker_, is_serving_);
+  admission::BackgroundPacer pacer_{worker_, /*cpus=*/1};
+  std::shared_ptr<DownloadQueue> queue_ = std::make_shared<DownloadQueue>(
+      std::vector<Executor*>{&worker_}, pacer_, SIZE_MAX, is_serving_);
   std::shared_ptr<int> token_ = std::make_shared<int>();  // Each job holds a copy.
   std::vector<std::int64_t> starts_;
 };
@@ -97,6 +98,25 @@ TEST_F(DownloadQueueTest, AJobWaitsForItsOwnBytesAndForThoseThatOthersDidNotAnno
   ASSERT_TRUE(Add(1000, 1000) && Add(0, 3000) && Add(500, 500));
   worker_.RunAll();
   EXPECT_THAT(starts_, ::testing::ElementsAre(1000, 1000, 4500));
+}
+
+TEST_F(DownloadQueueTest, JobsRunTogetherOnlyIfTheirFilesFitIntoMemory) {
+  queue_ = std::make_shared<DownloadQueue>(std::vector<Executor*>(4, &worker_), pacer_, 100,
+                                           is_serving_);
+  ASSERT_TRUE(Add(50, 50) && Add(50, 50) && Add(500, 500) && Add(1, 1));
+  EXPECT_EQ(worker_.size(), 2U);
+  worker_.RunAll();
+  EXPECT_EQ(starts_.size(), 4U);
+}
+
+TEST_F(DownloadQueueTest, AJobWaitsForThePauseAfterEarlierOnes) {
+  pacer_.Update({.has_clients = true});
+  worker_.PostAfter(Milliseconds(100), [] {});
+  worker_.RunAll();
+  pacer_.Charge(admission::Work::kDownload, Instant());
+  ASSERT_TRUE(Add(1, 1));
+  worker_.RunAll();
+  EXPECT_THAT(starts_, ::testing::ElementsAre(800));
 }
 
 TEST_F(DownloadQueueTest, AWaitingJobStartsWhenTheLimitExpires) {

@@ -16,7 +16,8 @@ void RegisterRestoreCalls(const Deps& deps, rpc::Methods* methods) {
   using import_sstpb::DownloadResponse;
   using import_sstpb::SetDownloadSpeedLimitRequest;
   using import_sstpb::SetDownloadSpeedLimitResponse;
-  const auto queue = std::make_shared<DownloadQueue>(deps.workers, deps.clock, deps.is_serving);
+  const auto queue = std::make_shared<DownloadQueue>(deps.workers, deps.node.regions().pacer(),
+                                                     deps.file_bytes, deps.is_serving);
   methods->Handle<DownloadRequest, DownloadResponse>(
       "/import_sstpb.ImportSST/Download",
       [queue, shared = std::make_shared<const Deps>(deps)](
