@@ -8,28 +8,38 @@ import time
 import harness
 import wire
 from features import without
-from harness import ClusterTest, run
+from harness import ClusterTest, await_ingestion, run, wait_until
 from streams import Connection, framed
+from test_query_memory import ALL_ROWS, SELECT, TableQueries, projection
 
 MIB = 1 << 20
 PAIRS = ('--keys', '10000', '--value-bytes', '2000')
 SECONDS = 15
 
 
+def peak_bytes(node):
+    with open(f'/proc/{node.process.pid}/status', encoding='ascii') as status:
+        return int(status.read().split('VmHWM:')[1].split()[0]) * 1024
+
+
+def has_keys(node):
+    return any(one['kind'] == 'keys' and one['applied'] for one in (node.status() or {}).get('replicas', ()))
+
+
 # It builds API V1 requests by hand, for one region.
 @without('keyspaces', 'tiny-regions')
-class MemoryLimit(ClusterTest):
+class MemoryLimit(TableQueries, ClusterTest):
     needs_disk = True
 
-    def start_with_limit(self, limit):
+    def start_with_limit(self, limit, name, *flags):
         """The node reads its limit when it starts. The limit is lifted afterwards, so that a peak can be seen."""
         with open(harness.binary, 'rb') as program:
             start = program.read(4 * MIB)
         if b'__asan_init' in start or b'__tsan_init' in start:
             self.skipTest('a sanitizer cannot run under a memory limit')
-        node = self.node('data', '--processors', '2', '--region-bytes', str(2**32))
+        node = self.node(name, '--processors', '2', '--region-bytes', str(2**32), *flags, name=name)
         node.before_exec = lambda: resource.setrlimit(resource.RLIMIT_DATA, (limit, resource.RLIM_INFINITY))
-        self.at = node.start().await_serving().address
+        node.start().await_listening()
         resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (resource.RLIM_INFINITY,) * 2)
         return node
 
@@ -52,17 +62,24 @@ class MemoryLimit(ClusterTest):
         self.spawn('backup', 'restore', self.path('backup'), '--keys', 'raw', '--overwrite')
 
     def assert_peak_is_below(self, limit):
-        node = self.start_with_limit(limit)
+        nodes = [self.start_with_limit(limit, 'n1').await_serving()]
+        await_ingestion(nodes)
+        self.create_table(nodes[0].address)
         self.assert_ok(run('bench', *PAIRS, '--preload', '--warmup', '0', '--duration', '0.1', at=self.at))
         self.assert_ok(run('backup', 'create', self.path('backup'), '--keys', 'raw', at=self.at))
+        queries = [framed(wire.message((1, wire.message((1, 2))), (2, SELECT), (3, projection(copies)),
+                                       (7, self.now()), ALL_ROWS)) for copies in (1, 2, 20)]
         self.start_loads()
+        # The new nodes get their replicas by snapshots.
+        nodes += [self.start_with_limit(limit, name, '--join', self.at) for name in ('n2', 'n3')]
         scan = framed(wire.message((1, wire.message((1, 2))), (2, b'0'), (3, 10_000)))
-        for _ in range(4 * SECONDS):  # These clients never read their responses.
+        for number in range(4 * SECONDS):  # These clients never read their responses.
             self.enterContext(Connection(self.at)).begin('/tikvpb.Tikv/RawScan', scan)
+            self.enterContext(Connection(self.at)).begin('/tikvpb.Tikv/Coprocessor', queries[number % len(queries)])
             time.sleep(0.25)
+        wait_until('the snapshots', lambda: all(map(has_keys, nodes)))
         self.assert_ok(run('txn', at=self.at, stdin='begin\nrollback\n'))
-        with open(f'/proc/{node.process.pid}/status', encoding='ascii') as status:
-            peak = int(status.read().split('VmHWM:')[1].split()[0]) * 1024
+        peak = max(map(peak_bytes, nodes))
         print(f'peak memory: {peak // MIB} of {limit // MIB} MiB')
         self.assertLess(peak, limit)
 

@@ -60,18 +60,11 @@ class CappedNode(Node):
             return int(status.read().split('VmHWM:')[1].split()[0]) * 1024
 
 
-# The coprocessor does not serve keyspaces, and the rows must stay in one region.
-@without('keyspaces', 'tiny-regions')
-class QueryMemory(ClusterTest):
-    def setUp(self):
-        super().setUp()
-        with open(harness.binary, 'rb') as program:
-            start = program.read(4 * MIB)
-        if b'__asan_init' in start or b'__tsan_init' in start:
-            self.skipTest('a sanitizer cannot run under a memory limit')
-        self.capped = CappedNode(self.path('data'), '--processors', '2', '--query-memory-bytes', str(QUERY_BYTES))
-        self.addCleanup(lambda: self.capped.running() and self.capped.kill())
-        self.capped.start().await_listening()
+class TableQueries:
+    """Gives a test a table of large rows to query."""
+
+    def create_table(self, address):
+        self.at = address
         found = self.await_field(3, '/pdpb.PD/GetRegion')
         region = fields(found[2][0])
         self.region = ((1, region[1][0]), (2, region[4][0]), (3, found[3][0]))
@@ -80,7 +73,7 @@ class QueryMemory(ClusterTest):
             wait_until('a write', lambda: self.write(TABLE + (handle | 1 << 63).to_bytes(8, 'big'), row))
 
     def ask(self, method, *parts):
-        with Connection(self.capped.address) as connection:
+        with Connection(self.at) as connection:
             return fields(connection.reply(connection.accept_responses().begin(method, framed(message(*parts)))).head)
 
     def await_field(self, number, method, *parts):
@@ -103,6 +96,21 @@ class QueryMemory(ClusterTest):
     def query(self, kind, request, *parts):
         return self.ask('/tikvpb.Tikv/Coprocessor', (1, message(*self.region)), (2, kind), (3, request),
                         (7, self.now()), *parts)
+
+
+# The coprocessor does not serve keyspaces, and the rows must stay in one region.
+@without('keyspaces', 'tiny-regions')
+class QueryMemory(TableQueries, ClusterTest):
+    def setUp(self):
+        super().setUp()
+        with open(harness.binary, 'rb') as program:
+            start = program.read(4 * MIB)
+        if b'__asan_init' in start or b'__tsan_init' in start:
+            self.skipTest('a sanitizer cannot run under a memory limit')
+        self.capped = CappedNode(self.path('data'), '--processors', '2', '--query-memory-bytes', str(QUERY_BYTES))
+        self.addCleanup(lambda: self.capped.running() and self.capped.kill())
+        self.capped.start().await_listening()
+        self.create_table(self.capped.address)
 
     def assert_busy(self, answer):
         self.assertIn(6, fields(answer[2][0]))

@@ -10,7 +10,7 @@ from harness import ClusterTest, endpoints, free_port, page, run, wait_until
 RATE = 40
 
 
-@without('access', 'keyspaces', 'tls')  # The tests turn on what they need.
+@without('access', 'keyspaces')  # The tests turn on what they need.
 class Limits(ClusterTest):
     root = ()
 
