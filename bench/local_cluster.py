@@ -14,7 +14,7 @@ import typing
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'tests' / 'cluster'))
 import harness as harness  # type: ignore[import]  # noqa: E402
-import streams as streams  # type: ignore[import]  # noqa: E402
+import streams as streams  # type: ignore[import]  # noqa: E402, F401
 import wire as wire  # type: ignore[import]  # noqa: E402
 
 Json = dict[str, typing.Any]
