@@ -105,10 +105,11 @@ class FakeRaftGroup final : public RaftGroup {
   void Apply(const Command& command) { ApplyEncoded(EncodeCommand(command)); }
   // Commits the proposals, including those that their callbacks make.
   void CommitAll() {
-    while (!proposals_.empty()) {
-      for (Proposal& proposal : std::exchange(proposals_, {})) {
-        proposal.done(ApplyEncoded(proposal.command));
-      }
+    while (!proposals_.empty()) CommitPending();
+  }
+  void CommitPending() {
+    for (Proposal& proposal : std::exchange(proposals_, {})) {
+      proposal.done(ApplyEncoded(proposal.command));
     }
   }
   void FailAll(const store::RegionError& error) {

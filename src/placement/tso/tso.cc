@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -62,10 +63,11 @@ void Tso::Grant(const Leadership::Confirmation& leader, std::uint32_t count, Tim
     is_stale = oracle_.term() > leader.term;
     if (oracle_.term() < leader.term) {
       oracle_.BeginTerm(leader.term, is_first ? clock_.WallMillis() : state->timestamp_bound_ms);
+      late_.reset();
     }
     const std::uint64_t now_ms = PhysicalNow(*state);
     if (!is_stale) bound = oracle_.RequestBound(now_ms);
-    granted = oracle_.Grant(leader.term, count, now_ms);
+    granted = oracle_.Grant(leader.term, count, PhysicalToGrant(now_ms));
     if (!granted && !is_stale) waiting_.push_back({count, std::move(done)});
   }
   const bool waits = !granted && !is_stale;
@@ -90,6 +92,21 @@ std::uint64_t Tso::PhysicalNow(const State& state) const {
   return ReadTimestampLead(*state.settings)
       .Rebased(state.timestamp_bound_ms, now_ms)
       .ToPhysical(now_ms);
+}
+
+std::uint64_t Tso::PhysicalToGrant(std::uint64_t now_ms) const {
+  constexpr std::uint64_t kSpareMs = 100;  // They hold 26 million timestamps.
+  if (!late_ || !late_->is_repeated || clock_.Now() >= late_->expires) return now_ms;
+  return std::min(now_ms, late_->bound_ms - kSpareMs);
+}
+
+void Tso::RecordCommitTime(std::uint64_t bound_ms, Instant proposed) {
+  const Instant now = clock_.Now();
+  const Duration elapsed = now - proposed;
+  MutexLock lock(mutex_);
+  if (elapsed < Milliseconds(TimestampOracle::kWindowMs)) return late_.reset();
+  const bool is_repeated = late_.has_value();
+  late_ = LateBound{.bound_ms = bound_ms, .expires = now + 2 * elapsed, .is_repeated = is_repeated};
 }
 
 void Tso::Checkpoint(Term term) {
@@ -119,9 +136,12 @@ void Tso::RaiseBound(Term term, std::uint64_t bound_ms) {
   const auto has_stepped_down = std::make_shared<bool>(false);
   group_.Propose(
       term, EncodeCommand(RaiseTimestampBound{bound_ms}),
-      [this, term, bound_ms, has_stepped_down](const store::WriteOutcome& outcome) {
+      [this, term, bound_ms, has_stepped_down,
+       proposed = clock_.Now()](const store::WriteOutcome& outcome) {
         if (*has_stepped_down) return;
-        OnBoundRaised(term, bound_ms, std::holds_alternative<store::CommandResult>(outcome));
+        const bool ok = std::holds_alternative<store::CommandResult>(outcome);
+        if (ok) RecordCommitTime(bound_ms, proposed);
+        OnBoundRaised(term, bound_ms, ok);
       },
       [this, term, bound_ms, has_stepped_down] {
         *has_stepped_down = true;

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 
 #include "base/ids.h"
 #include "base/mutex.h"
@@ -22,6 +23,9 @@ using TimestampDone = UniqueFunction<void(Result<Timestamp>)>;
 // It confirms the leadership for each request, takes the timestamps from a TimestampOracle, and
 // replicates the oracle's upper bound ahead of time. A request that reaches the bound, as the first
 // of each term does, waits until a higher one is committed.
+//
+// If commits keep taking longer than the oracle's window, each bound has passed when it arrives.
+// Timestamps then stay below the last bound and lag the clock, or none would ever be granted.
 //
 // Thread-safe. Callbacks run without a lock held, on the caller's thread or a store executor.
 class Tso {
@@ -49,8 +53,18 @@ class Tso {
     TimestampDone done = {};
   };
 
+  // The latest bound, if its commit has taken longer than the window.
+  struct LateBound {
+    std::uint64_t bound_ms = 0;
+    Instant expires = {};      // By then, the next one should have arrived.
+    bool is_repeated = false;  // The one before it was late too.
+  };
+
   void Grant(const Leadership::Confirmation& leader, std::uint32_t count, TimestampDone done);
   std::uint64_t PhysicalNow(const State& state) const;
+  // Returns the physical part for a timestamp at `now_ms`.
+  std::uint64_t PhysicalToGrant(std::uint64_t now_ms) const REQUIRES(mutex_);
+  void RecordCommitTime(std::uint64_t bound_ms, Instant proposed);
   void RecordHistoryStart(Term term, std::uint64_t physical_ms);
   void RaiseBound(Term term, std::uint64_t bound_ms);
   void OnBoundRaised(Term term, std::uint64_t bound_ms, bool ok);
@@ -63,6 +77,7 @@ class Tso {
 
   Mutex mutex_;
   TimestampOracle oracle_ GUARDED_BY(mutex_);
+  std::optional<LateBound> late_ GUARDED_BY(mutex_);
   // The requests that wait for a higher bound. While there are any, a proposal is in flight.
   std::deque<Request> waiting_ GUARDED_BY(mutex_);
 };

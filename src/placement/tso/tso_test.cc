@@ -58,6 +58,31 @@ TEST_F(TsoTest, WaitingRequestFailsAsSoonAsTheLeaderStepsDown) {
   EXPECT_EQ(results_[0].status().code(), Code::kUnavailable);
 }
 
+TEST_F(TsoTest, TimestampsLagTheClockWhileCommitsTakeLongerThanTheWindow) {
+  const auto commit_slowly = [this] {
+    machine_clock_.Advance(Seconds(4));
+    group_.CommitPending();
+  };
+  Request();
+  commit_slowly();
+  EXPECT_TRUE(results_.empty()) << "a single stall causes no old timestamp";
+  commit_slowly();
+  ASSERT_EQ(results_.size(), 1U);
+  machine_clock_.Advance(Seconds(1));
+  Request();
+  ASSERT_EQ(results_.size(), 2U);
+  EXPECT_GT(results_[1].value(), results_[0].value());
+  EXPECT_LT(results_[1].value().physical_ms, group_.View()->timestamp_bound_ms);
+
+  commit_slowly();
+  machine_clock_.Advance(Seconds(60));
+  Request();
+  EXPECT_EQ(results_.size(), 2U) << "the last bound is too old";
+  group_.CommitAll();
+  ASSERT_EQ(results_.size(), 3U);
+  EXPECT_EQ(results_[2].value().physical_ms, clock_.WallMillis());
+}
+
 TEST_F(TsoTest, RejectsCountsOutOfRange) {
   Request(0);
   Request(Timestamp::kMaxLogical + 1);
