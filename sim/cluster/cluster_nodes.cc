@@ -1,5 +1,6 @@
 // The methods of Cluster that add nodes, remove them and change their state.
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -37,7 +38,12 @@ void Cluster::ExecuteWithRetry(placement::Command command, std::function<void()>
           });
         });
   }
-  world_.After(kJoinRetryInterval,
+  // A retry does not wait for the last attempt, so those of many nodes would saturate a slow
+  // placement for good.
+  constexpr std::int64_t kJoinsPerInterval = 4;
+  const std::int64_t joining =
+      std::ranges::count_if(processes_, [](const auto& process) { return !process.has_joined; });
+  world_.After(kJoinRetryInterval * std::max<std::int64_t>(1, joining / kJoinsPerInterval),
                [this, command = std::move(command), then = std::move(then), is_done] {
                  if (!*is_done) ExecuteWithRetry(command, then);
                });
