@@ -21,6 +21,13 @@ constexpr std::uint64_t kMinDeletedBytes = std::uint64_t{1} << 20;
 constexpr int kMaxReclaimPause = 60;
 // RocksDB holds its mutex while it lists the files, so a large database is listed less often.
 constexpr std::size_t kListedFilesPerInterval = 500;
+constexpr int kIntervalsPerOrphanScan = 60;
+
+// A failed compaction deletes its outputs only if no older job is running. RocksDB would find them
+// six hours later, but it also scans the directory whenever deletions are enabled.
+void DeleteOrphanedFiles(rocksdb::DB& db) {
+  if (db.DisableFileDeletions().ok()) db.EnableFileDeletions().PermitUncheckedError();
+}
 
 // Describes the SSTs that overlap one, without that one.
 struct SstOverlap {
@@ -113,8 +120,13 @@ void RocksReclaimer::Run() {
   Backoff backoff(interval_, kMaxReclaimPause * interval_);
   // The super version of each column family at which there was last nothing to do.
   std::map<ColumnFamily, std::uint64_t> clean_versions;
+  auto last_orphan_scan = std::chrono::steady_clock::now();
   for (std::chrono::nanoseconds pause = interval_; thread_.WaitUnlessStopped(pause);) {
     const auto began = std::chrono::steady_clock::now();
+    if (began - last_orphan_scan >= kIntervalsPerOrphanScan * interval_) {
+      DeleteOrphanedFiles(families_.db);
+      last_orphan_scan = began;
+    }
     bool has_failed = false;
     listed_files_ = 0;
     for (const ColumnFamily family : {ColumnFamily::kDefault, ColumnFamily::kWrite}) {

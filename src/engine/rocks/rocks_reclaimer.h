@@ -20,7 +20,8 @@ bool CompactSstInto(const RocksColumnFamily& family, const std::string& path, in
 // Compacts the SSTs that hide much data in deeper levels, with tombstones or with newer blobs.
 //
 // RocksDB compacts a level when it grows too large. Tombstones and blob references are small, so in
-// a range that is no longer written they would stay above their garbage for a month.
+// a range that is no longer written they would stay above their garbage for a month. It also
+// deletes the files that failed compactions have left.
 //
 // It works on a thread of its own, which the destructor stops, and pauses so that it is busy for at
 // most a fifth of the time.

@@ -306,6 +306,18 @@ TEST_F(BlobsOnAFullDisk, DeletingAllValuesFreesTheirFilesWithoutSpaceForACompact
   EXPECT_EQ(Statistic("failed"), 0u);
 }
 
+TEST_F(FullDisk, FilesThatFailedCompactionsLeaveAreDeleted) {
+  for (const char* name : {"/000001.sst", "/000002.blob"}) {
+    const std::string orphan = directory_.path() + name;
+    std::ofstream(orphan) << "torn";
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+    while (std::filesystem::exists(orphan) && std::chrono::steady_clock::now() < deadline) {
+      std::this_thread::yield();
+    }
+    EXPECT_FALSE(std::filesystem::exists(orphan)) << name;
+  }
+}
+
 TEST(RocksSpace, ReservedBlocksDoNotCountAsFreeSpace) {
   TemporaryDirectory directory;
   const auto base = std::make_shared<LimitedSpace>();
