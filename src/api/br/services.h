@@ -27,7 +27,7 @@ struct Deps {
   const std::atomic<bool>& is_serving;
   const Clock& clock;
   Logger& logger;
-  std::size_t file_bytes;     // The memory for the files that the workers hold.
+  std::size_t file_bytes;     // The memory for backups' files. Restores get as much again.
   std::size_t request_bytes;  // The memory for the requests of running backups.
 };
 

@@ -140,7 +140,7 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
                          .is_serving = deps_.is_serving,
                          .clock = clock_,
                          .logger = logger_,
-                         .file_bytes = options.memory.br_files,
+                         .file_bytes = options.memory.br_files / 2,
                          .request_bytes = options.memory.tool_calls};
   br::RegisterBackupCall(br_deps, deps_.telemetry.br(), methods);
   br::RegisterRestoreCalls(br_deps, methods);

@@ -10,6 +10,8 @@ namespace {
 
 // A waiting download notices within this time that the limit has changed or expired.
 constexpr Duration kLimitPollInterval = Milliseconds(100);
+// A file of unknown length is charged as one of TiKV's regions, compressed.
+constexpr std::uint64_t kUsualFileBytes = std::uint64_t{64} << 20;
 
 }  // namespace
 
@@ -88,7 +90,8 @@ bool DownloadQueue::StartNext() {
     worker = idle_.back();
     has_timer_ = delay > Duration();
     if (!has_timer_) {
-      if (!file.TryGrow(files_, waiting_.front().expected_bytes)) return false;
+      const std::uint64_t bytes = waiting_.front().expected_bytes;
+      if (!file.TryGrow(files_, bytes != 0 ? bytes : kUsualFileBytes)) return false;
       idle_.pop_back();
       job = std::move(waiting_.front());
       waiting_.pop_front();

@@ -109,6 +109,15 @@ TEST_F(DownloadQueueTest, JobsRunTogetherOnlyIfTheirFilesFitIntoMemory) {
   EXPECT_EQ(starts_.size(), 4U);
 }
 
+TEST_F(DownloadQueueTest, AFileOfUnknownLengthTakesMemoryToo) {
+  queue_ = std::make_shared<DownloadQueue>(std::vector<Executor*>(4, &worker_), pacer_, 100,
+                                           is_serving_);
+  ASSERT_TRUE(Add(0, 90) && Add(0, 90));
+  EXPECT_EQ(worker_.size(), 1U);
+  worker_.RunAll();
+  EXPECT_EQ(starts_.size(), 2U);
+}
+
 TEST_F(DownloadQueueTest, AJobWaitsForThePauseAfterEarlierOnes) {
   pacer_.Update({.has_clients = true});
   worker_.PostAfter(Milliseconds(100), [] {});
