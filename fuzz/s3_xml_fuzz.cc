@@ -2,16 +2,17 @@
 
 #include <string_view>
 
-#include "external_storage/s3/xml.h"
+#include "external_storage/cloud/xml.h"
 #include "fuzz/input.h"
 
 namespace rutile::fuzz {
 namespace {
 
 void Check(std::string_view xml) {
-  external::s3::ParseListingPage(xml);
-  external::s3::ParseErrorDocument(xml);
-  external::s3::ParseStsCredentials(xml, "AssumeRole");
+  external::ParseListingPage(xml);
+  external::ParseBlobListing(xml);
+  external::ParseErrorDocument(xml);
+  external::ParseStsCredentials(xml, "AssumeRole");
 }
 
 }  // namespace

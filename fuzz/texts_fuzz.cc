@@ -3,16 +3,16 @@
 
 #include <string>
 
-#include "api/br/allowed_storage.h"
+#include "api/br/storage/allowed_storage.h"
 #include "api/pd_http/pd_requests.h"
 #include "base/host_port.h"
 #include "base/units.h"
 #include "codec/api_version.h"
 #include "console/api/keys.h"
 #include "crypto/keyring.h"
-#include "external_storage/s3/http.h"
+#include "external_storage/cloud/http.h"
+#include "external_storage/cloud/testing/fake_system.h"
 #include "external_storage/s3/profiles.h"
-#include "external_storage/s3/testing/fake_system.h"
 #include "fuzz/input.h"
 #include "node/bootstrap/cluster_spec.h"
 #include "transfer/repository/repository.h"
@@ -22,7 +22,7 @@ namespace rutile::fuzz {
 namespace {
 
 void CheckAwsProfiles(const std::string& text) {
-  external::s3::FakeSystem system;
+  external::FakeSystem system;
   system.variables = {{"AWS_CONFIG_FILE", "aws"}, {"AWS_SHARED_CREDENTIALS_FILE", "aws"}};
   system.files["aws"] = text;
   const auto profiles = external::s3::Profiles::Load(system);
@@ -37,7 +37,7 @@ void Check(const std::string& text) {
   static_cast<void>(br::AllowedStorage::Parse(text));
   static_cast<void>(codec::ParseApiVersion(text));
   static_cast<void>(crypto::ParseMasterKeys(text));
-  static_cast<void>(external::s3::Url::Parse(text));
+  static_cast<void>(external::Url::Parse(text));
   static_cast<void>(node::ClusterSpec::Parse(text, "token"));
   static_cast<void>(rpc::ParseTtlMillis(text));
   static_cast<void>(rpc::UnescapePath(text));

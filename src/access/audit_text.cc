@@ -11,12 +11,20 @@
 namespace rutile::access {
 namespace {
 
-void RemoveS3Secrets(::backup::S3* s3) {
-  s3->clear_access_key();
-  s3->clear_secret_access_key();
-  s3->clear_session_token();
+// Keeps only the location, so that a field which is added later cannot reveal a secret.
+template <class Bucket>
+void KeepLocation(Bucket* bucket) {
+  Bucket location;
   // A URL can have credentials before its host or in its query.
-  if (s3->endpoint().find_first_of("@?") != std::string::npos) s3->set_endpoint("(hidden)");
+  const bool is_safe = bucket->endpoint().find_first_of("@?") == std::string::npos;
+  location.set_endpoint(is_safe ? bucket->endpoint() : "(hidden)");
+  location.set_bucket(bucket->bucket());
+  location.set_prefix(bucket->prefix());
+  if constexpr (requires { bucket->role_arn(); }) location.set_role_arn(bucket->role_arn());
+  if constexpr (requires { bucket->account_name(); }) {
+    location.set_account_name(bucket->account_name());
+  }
+  bucket->Swap(&location);
 }
 
 }  // namespace
@@ -43,7 +51,11 @@ std::string AuditText(const google::protobuf::Message& request) {
     if (!is_storage) {
       static_cast<::backup::CipherInfo*>(value)->clear_cipher_key();
     } else if (auto* storage = static_cast<::backup::StorageBackend*>(value); storage->has_s3()) {
-      RemoveS3Secrets(storage->mutable_s3());
+      KeepLocation(storage->mutable_s3());
+    } else if (storage->has_gcs()) {
+      KeepLocation(storage->mutable_gcs());
+    } else if (storage->has_azure_blob_storage()) {
+      KeepLocation(storage->mutable_azure_blob_storage());
     }
   }
   return transport::MessageLine(copy == nullptr ? request : *copy);

@@ -98,7 +98,7 @@ rutile_library(api_admin
 
 rutile_library(api_br
   SOURCES
-    br/allowed_storage.cc
+    br/storage/allowed_storage.cc
     br/backup/backup_call.cc
     br/backup/backup_job.cc
     br/backup/backup_reporter.cc
@@ -121,7 +121,8 @@ rutile_library(api_br
     br/restore/file_converter.cc
     br/restore/key_rewriter.cc
     br/restore/restore_calls.cc
-    br/storage_policy.cc
+    br/storage/bucket_credentials.cc
+    br/storage/storage_policy.cc
   DEPS api codec_pairs crypto external_storage node proto
   LIBS ${RUTILE_ROCKSDB} OpenSSL::Crypto ${LZ4} ${SNAPPY} ${ZSTD})
 
@@ -172,7 +173,7 @@ rutile_test(br
     br/format/sst_test.cc
     br/restore/download_queue_test.cc
     br/restore/file_converter_test.cc
-    br/storage_policy_test.cc
+    br/storage/storage_policy_test.cc
   DEPS api_br engine_testing proto
   LIBS ${RUTILE_ROCKSDB})
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/json.h"
-#include "external_storage/s3/http.h"
+#include "external_storage/cloud/http.h"
 #include "proto/pdpb.pb.h"
 #include "proto/rutile/node.pb.h"
 
@@ -39,18 +39,18 @@ Result<nlohmann::json> CallPdHttp(ClientSession& session, const std::string& met
           .status());
   const ClientFlags& flags = session.flags();
   const std::string& address = session.last_address();
-  external::s3::HttpRequest request{.method = method,
-                                    .body = body,
-                                    .ca_file = flags.tls.ca,
-                                    .max_response_bytes = std::size_t{256} << 20,
-                                    .direct_timeout_ms = flags.timeout_ms,
-                                    .cert_file = flags.tls.cert,
-                                    .key_file = flags.tls.key};
+  external::HttpRequest request{.method = method,
+                                .body = body,
+                                .ca_file = flags.tls.ca,
+                                .max_response_bytes = std::size_t{256} << 20,
+                                .direct_timeout_ms = flags.timeout_ms,
+                                .cert_file = flags.tls.cert,
+                                .key_file = flags.tls.key};
   const std::string url = fmt::format("{}://{}{}{}", flags.tls.empty() ? "http" : "https", address,
                                       target.starts_with('/') ? "" : "/pd/api/v1/", target);
-  RUTILE_ASSIGN_OR_RETURN(request.url, external::s3::Url::Parse(url));
+  RUTILE_ASSIGN_OR_RETURN(request.url, external::Url::Parse(url));
   if (!flags.token.empty()) request.headers["authorization"] = "Bearer " + flags.token;
-  const Result<external::s3::HttpResponse> response = SendHttp(request);
+  const Result<external::HttpResponse> response = SendHttp(request);
   if (!response.ok()) return response.status().WithContext(method + " " + url);
   const long status = response.value().status;
   auto json = ParseJson<nlohmann::json>(response.value().body);

@@ -120,8 +120,11 @@ std::vector<Setting> SecuritySettings(ServerOptions& o) {
                "node's first start. Add a new key as the first line to rotate"},
       {.name = "external-storage", .field = &o.external_storage, .placeholder = "LOCATION,...",
        .help = "Comma-separated locations that BR may back up to and restore from: absolute "
-               "directories, s3://BUCKET[/PREFIX], and S3 endpoints as "
-               "http[s]://HOST[:PORT][/BUCKET[/PREFIX]] (default: none)"},
+               "directories, s3://BUCKET[/PREFIX], gcs://BUCKET[/PREFIX], and endpoints as "
+               "[gcs+|azure+]http[s]://HOST[:PORT][/BUCKET[/PREFIX]] (default: none)"},
+      {.name = "external-storage-role", .field = &o.external_storage_role, .placeholder = "KIND",
+       .help = "Kind of IAM role that the node uses if BR sends no credentials: web-identity, "
+               "container or instance (default: none)"},
   };
 }
 

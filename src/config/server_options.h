@@ -72,6 +72,7 @@ struct ServerOptions {
   bool allow_unencrypted = false;
   // The directories and S3 endpoints that BR's requests may name; see br::StoragePolicy.
   std::string external_storage = {};
+  std::string external_storage_role = {};
 };
 
 }  // namespace rutile::config

@@ -61,6 +61,13 @@ std::string SecureRandomBytes(std::size_t count) {
   return bytes;
 }
 
+std::string ToBase64(std::string_view bytes) {
+  std::string digits(4 * (bytes.size() / 3 + 1) + 1, '\0');
+  digits.resize(static_cast<std::size_t>(::EVP_EncodeBlock(
+      AsMutableUnsigned(digits.data()), AsUnsigned(bytes), static_cast<int>(bytes.size()))));
+  return digits;
+}
+
 std::optional<std::string> FromBase64(std::string_view digits) {
   constexpr std::string_view kDigits =
       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";

@@ -21,6 +21,7 @@ std::string HmacSha256(std::string_view key, std::string_view message);
 // Returns `count` cryptographically secure random bytes.
 std::string SecureRandomBytes(std::size_t count);
 
+std::string ToBase64(std::string_view bytes);
 // Returns nullopt unless `digits` is standard base64 with padding.
 std::optional<std::string> FromBase64(std::string_view digits);
 

@@ -9,7 +9,7 @@
 
 namespace rutile::external {
 
-// The external storage that holds backups: a local directory or an S3 bucket. The CLI uses it for
+// The external storage that holds backups: a local directory or a bucket. The CLI uses it for
 // `rutile backup`, and a node for the requests of BR. File names are relative paths.
 // Implementations are blocking and thread-safe.
 class Storage {

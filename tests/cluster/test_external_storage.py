@@ -83,7 +83,7 @@ class ExternalStorage(ClusterTest):
         for storage in (local(self.listed), s3(self.aws.url), s3('')):
             self.assertIn('PermissionDenied', self.assert_backup_fails(storage, '--external-storage'))
             self.assert_download_fails(storage, 'a.sst', '--external-storage')
-        self.assert_backup_fails({'gcs': {}}, 'is not supported')
+        self.assert_backup_fails({'hdfs': {}}, 'is not supported')
         self.assertEqual(self.backup({'noop': {}}), [])
         self.assertEqual((os.listdir(self.listed), self.aws.requests), ([], []))
         self.assert_error(run('config', 'set', 'external-storage', str(self.listed), at=self.server.address),
@@ -176,7 +176,7 @@ class ExternalStorage(ClusterTest):
         seen = self.assert_backup_fails(s3(self.aws.url), 'InvalidToken')
         self.assert_download_fails(s3(self.aws.url), 'a.sst', 'InvalidToken')
         seen += self.assert_backup_fails(s3(self.aws.url.replace('//', f'//user:{TOKEN}@')), 'without a user')
-        self.assert_backup_fails({'gcs': b'\x32' + bytes([len(SECRET)]) + SECRET.encode()}, 'is not supported')
+        self.assert_backup_fails({'hdfs': b'\x32' + bytes([len(SECRET)]) + SECRET.encode()}, 'is not supported')
         self.assert_ok(run('debug-bundle', '--out', self.path('bundle.tar.gz'), '--profile-seconds', '0', at=at))
         self.server.stop()
         with tarfile.open(self.path('bundle.tar.gz')) as bundle:

@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "api/br/storage_policy.h"
+#include "api/br/storage/storage_policy.h"
 #include "api/common/request_validation.h"
 #include "base/diagnostics/log.h"
 #include "base/diagnostics/metrics.h"

@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include <CLI/CLI.hpp>
+#include <atomic>
 #include <filesystem>
 #include <map>
 #include <memory>
@@ -16,7 +17,7 @@
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "env/posix/allocator.h"
-#include "external_storage/s3/storage.h"
+#include "external_storage/open_bucket.h"
 #include "job/posix/progress_line.h"
 #include "job/posix/signals.h"
 #include "placement/keyspace/keyspace.h"
@@ -49,7 +50,7 @@ void KeepFreedMemory() {
 struct BackupFlags {
   ClientFlags client = {.timeout_ms = 60'000};
   std::string location = {};
-  external::s3::Options s3 = {};
+  external::Options bucket = {};
   std::size_t jobs = 0;
   double mib_per_second = 0;
   std::string keys = "all";
@@ -101,12 +102,12 @@ struct BackupJob {
   }
 };
 
-Result<std::unique_ptr<external::Storage>> OpenStorage(const BackupFlags& flags) {
-  if (flags.location.starts_with("s3://"))
-    return external::s3::OpenBucket(flags.location, flags.s3);
+Result<std::unique_ptr<external::Storage>> OpenStorage(const BackupFlags& flags,
+                                                       external::Patience patience) {
   if (flags.location.find("://") != std::string::npos) {
-    return Status(Code::kInvalidArgument,
-                  flags.location + ": expected a directory or s3://BUCKET/PREFIX");
+    external::Options options = flags.bucket;
+    options.patience = std::move(patience);
+    return external::OpenBucket(flags.location, options);
   }
   // The cluster identifies a log backup by its location, so the path must not depend on the working
   // directory.
@@ -275,8 +276,28 @@ Status PruneBackups(BackupJob& job) {
 
 Status ListBackups(BackupJob& job) { return PrintBackups(job.repository, job.flags.as_json); }
 
+// Waits for a bucket until the job is interrupted, and says why twice a minute.
+external::Patience PatienceOfJob(job::ProgressLine& progress) {
+  const auto next_note = std::make_shared<std::atomic<Instant>>();
+  return {.keeps_waiting = [&progress, next_note](const Status& error) {
+    const job::Process& process = job::ThisProcess();
+    Instant due = *next_note;
+    if (process.Now() >= due &&
+        next_note->compare_exchange_strong(due, process.Now() + Seconds(30))) {
+      progress.PrintNote(
+          fmt::format("warning: {}; retrying for up to five minutes", error.message()));
+    }
+    return process.CheckStop().ok();
+  }};
+}
+
 Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) {
-  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<external::Storage> storage, OpenStorage(flags));
+  job::ProgressLine progress;
+  // A log backup has its own retries, and a prune must not delete long after it checked its lock.
+  const bool is_patient = action != RunLogBackup && action != PruneBackups;
+  RUTILE_ASSIGN_OR_RETURN(
+      std::unique_ptr<external::Storage> storage,
+      OpenStorage(flags, is_patient ? PatienceOfJob(progress) : external::Patience()));
   std::optional<backup::Cipher> cipher;
   if (!flags.encryption_key_file.empty()) {
     RUTILE_ASSIGN_OR_RETURN(crypto::MasterKeys keys,
@@ -284,7 +305,6 @@ Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) 
     cipher.emplace(std::move(keys));
   }
   backup::Repository repository(std::move(storage), std::move(cipher));
-  job::ProgressLine progress;
   BackupJob job{.flags = flags, .repository = repository, .progress = progress};
   if (flags.jobs > 0) job.work.threads = flags.jobs;
   job.work.bytes_per_second = static_cast<std::uint64_t>(flags.mib_per_second * (1 << 20));
@@ -295,14 +315,11 @@ Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) 
   return status;
 }
 
-void AddS3Options(CLI::App& command, external::s3::Options& options) {
-  using external::s3::Role;
-  static const std::map<std::string, Role> roles = {{"web-identity", Role::kWebIdentity},
-                                                    {"container", Role::kContainer},
-                                                    {"instance", Role::kInstance}};
-  command.add_option("--s3-endpoint", options.endpoint,
-                     "URL of the S3 server (default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, the "
-                     "profile's endpoint, or Amazon S3)");
+void AddBucketOptions(CLI::App& command, external::Options& options) {
+  command.add_option(
+      "--s3-endpoint,--storage-endpoint", options.endpoint,
+      "URL of the bucket's server (default: the cloud's own; for S3, AWS_ENDPOINT_URL_S3, "
+      "AWS_ENDPOINT_URL or the profile's endpoint comes first)");
   command.add_option("--s3-region", options.region,
                      "AWS region of the bucket (default: AWS_REGION, AWS_DEFAULT_REGION, the "
                      "profile's region, or us-east-1)");
@@ -310,9 +327,10 @@ void AddS3Options(CLI::App& command, external::s3::Options& options) {
                      "Profile in the AWS config and credentials files (default: AWS_PROFILE)");
   command
       .add_option_function<std::string>(
-          "--s3-role", [&options](const std::string& name) { options.role = roles.at(name); },
+          "--s3-role,--storage-role",
+          [&options](const std::string& name) { options.role = external::RolesByName().at(name); },
           "Use temporary credentials from this kind of IAM role (default: none)")
-      ->check(CLI::IsMember(roles));
+      ->check(CLI::IsMember(external::RolesByName()));
 }
 
 void AddThrottleOptions(CLI::App& command, BackupFlags& flags) {
@@ -419,17 +437,18 @@ void AddRestoreOptions(CLI::App& command, BackupFlags& flags) {
 
 void AddBackup(CLI::App& app, int* exit_code) {
   CLI::App* parent =
-      app.add_subcommand("backup", "Back up to and restore from a directory or an S3 bucket");
+      app.add_subcommand("backup", "Back up to and restore from a directory or a bucket");
   parent->require_subcommand(1);
   const auto flags = std::make_shared<BackupFlags>();
   const auto add = [&](const char* name, const char* what, Status (*action)(BackupJob&)) {
     CLI::App* command = parent->add_subcommand(name, what);
     command
         ->add_option("LOCATION", flags->location,
-                     "Backup location: a local directory or s3://BUCKET/PREFIX")
+                     "Backup location: a local directory, s3://BUCKET/PREFIX, gcs://BUCKET/PREFIX "
+                     "or azure://CONTAINER/PREFIX")
         ->required();
     command->add_flag("--json", flags->as_json, "Print JSON");
-    AddS3Options(*command, flags->s3);
+    AddBucketOptions(*command, flags->bucket);
     command
         ->add_option("--encryption-key-file", flags->encryption_key_file,
                      "File with the keys of an encrypted location, one per line; new files are "

@@ -23,7 +23,7 @@
 #include "cmd/pd_http.h"
 #include "codec/api_version.h"
 #include "codec/memcomparable.h"
-#include "external_storage/s3/http.h"
+#include "external_storage/cloud/http.h"
 #include "placement/cluster/move.h"
 
 namespace rutile::cmd {
@@ -54,8 +54,7 @@ struct RuleFlags {
 };
 
 std::string BundleRoute(const std::string& name) {
-  return "config/placement-rule/" +
-         CLI::detail::find_and_replace(external::s3::EncodePath(name), "/", "%2F");
+  return "config/placement-rule/" + external::EncodeSegment(name);
 }
 
 // Parses KEY=VALUE, KEY!=VALUE, KEY and !KEY, and adds them to `constraints`. Several values of one

@@ -11,7 +11,7 @@
 #include <string>
 #include <utility>
 
-#include "api/br/storage_policy.h"
+#include "api/br/storage/storage_policy.h"
 #include "base/host_port.h"
 #include "base/printable.h"
 #include "base/version.h"
@@ -137,7 +137,8 @@ server::Server::Process MakeProcessHooks(StderrLog& log) {
 }
 
 Status CheckExternalStorage(const server::ServerOptions& options) {
-  const Result<br::StoragePolicy> policy = br::StoragePolicy::Parse(options.external_storage);
+  const Result<br::StoragePolicy> policy =
+      br::StoragePolicy::Parse(options.external_storage, options.external_storage_role);
   return (policy.ok() ? policy.value().CheckOnNode(options.data) : policy.status())
       .WithContext("--external-storage");
 }

@@ -13,8 +13,6 @@
 namespace rutile::external::s3 {
 namespace {
 
-constexpr int kDefaultAttempts = 6;
-
 std::string FirstNonEmpty(std::initializer_list<std::string> values) {
   for (const std::string& value : values) {
     if (!value.empty()) return value;
@@ -109,7 +107,7 @@ std::string Config::CaFile() const {
 
 Result<int> Config::MaxAttempts() const {
   const std::string text = Setting("AWS_MAX_ATTEMPTS", "max_attempts");
-  if (text.empty()) return kDefaultAttempts;
+  if (text.empty()) return 0;
   if (const int attempts = ParseInteger<int>(text).value_or(0); attempts > 0) return attempts;
   return Status(Code::kInvalidArgument,
                 "AWS_MAX_ATTEMPTS or max_attempts is " + Printable(text) + "; give 1 or more");

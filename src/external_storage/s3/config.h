@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "base/status.h"
-#include "external_storage/s3/http.h"
-#include "external_storage/s3/options.h"
+#include "external_storage/cloud/http.h"
+#include "external_storage/cloud/options.h"
+#include "external_storage/cloud/system.h"
 #include "external_storage/s3/profiles.h"
-#include "external_storage/s3/system.h"
 
 namespace rutile::external::s3 {
 
@@ -29,6 +29,7 @@ class Config {
   std::string Region() const;
   // Returns an empty string for the system's certificate authorities.
   std::string CaFile() const;
+  // Returns zero unless it is set.
   Result<int> MaxAttempts() const;
   // Returns the URL to which object keys are appended.
   Result<Url> BucketUrl(const std::string& bucket) const;

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "external_storage/s3/testing/fake_system.h"
+#include "external_storage/cloud/testing/fake_system.h"
 
 namespace rutile::external::s3 {
 namespace {

@@ -1,9 +1,9 @@
 #pragma once
 
 #include "base/status.h"
-#include "external_storage/s3/credentials.h"
-#include "external_storage/s3/options.h"
-#include "external_storage/s3/system.h"
+#include "external_storage/cloud/credentials.h"
+#include "external_storage/cloud/options.h"
+#include "external_storage/cloud/system.h"
 
 namespace rutile::external::s3 {
 

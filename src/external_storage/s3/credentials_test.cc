@@ -1,10 +1,10 @@
-#include "external_storage/s3/credentials.h"
+#include "external_storage/cloud/credentials.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "external_storage/cloud/testing/fake_system.h"
 #include "external_storage/s3/credential_chain.h"
-#include "external_storage/s3/testing/fake_system.h"
 
 namespace rutile::external::s3 {
 namespace {

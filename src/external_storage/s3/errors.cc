@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "base/printable.h"
-#include "external_storage/s3/xml.h"
+#include "external_storage/cloud/xml.h"
 
 namespace rutile::external::s3 {
 namespace {
@@ -71,17 +71,9 @@ std::string AdviceFor(const HttpRequest& request, const HttpResponse& response,
 
 }  // namespace
 
-std::string DescribeResponse(const HttpResponse& response) {
-  const ErrorDocument error = ErrorIn(response);
-  std::string text = fmt::format("HTTP {}", response.status);
-  if (!error.code.empty()) text += ": " + Printable(error.code);
-  if (!error.message.empty()) text += ": " + Printable(error.message, 500);
-  return text;
-}
-
 bool IsRetryable(const HttpResponse& response) {
   if (IsStorageFull(response) || response.status == 501) return false;
-  if (response.status >= 500 || response.status == 408 || response.status == 429) return true;
+  if (response.is_transient()) return true;
   return IsAnyOf(ErrorIn(response).code,
                  {// The request was interrupted or damaged in transit.
                   "RequestTimeout", "RequestTimeoutException", "IncompleteBody", "BadDigest",

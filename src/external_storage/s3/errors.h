@@ -4,13 +4,10 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "external_storage/s3/credentials.h"
-#include "external_storage/s3/http.h"
+#include "external_storage/cloud/credentials.h"
+#include "external_storage/cloud/http.h"
 
 namespace rutile::external::s3 {
-
-// Returns "HTTP 403: AccessDenied: Access Denied" or as much of that as the response has.
-std::string DescribeResponse(const HttpResponse& response);
 
 // Returns whether the same request to S3 or STS may succeed if it is simply repeated.
 bool IsRetryable(const HttpResponse& response);
@@ -28,11 +25,7 @@ struct AdviceTerms {
       "environment";
 };
 
-// Converts an error response of S3 to a status with advice for the operator:
-//   kUnavailable         IsRetryable().
-//   kNotFound            The bucket exists, but the object does not.
-//   kResourceExhausted   The storage or a quota is full.
-//   kFailedPrecondition  Anything else.
+// See Protocol::ErrorOf().
 Status ToStatus(const HttpRequest& request, const HttpResponse& response,
                 const Credentials& credentials, const AdviceTerms& terms);
 

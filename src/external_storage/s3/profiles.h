@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "external_storage/s3/system.h"
+#include "external_storage/cloud/system.h"
 
 namespace rutile::external::s3 {
 

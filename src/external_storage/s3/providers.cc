@@ -4,14 +4,13 @@
 #include <strings.h>
 
 #include <ctime>
-#include <nlohmann/json.hpp>
 #include <utility>
 
-#include "base/json.h"
 #include "base/trim.h"
+#include "external_storage/cloud/oauth.h"
+#include "external_storage/cloud/xml.h"
 #include "external_storage/s3/errors.h"
 #include "external_storage/s3/signing.h"
-#include "external_storage/s3/xml.h"
 
 namespace rutile::external::s3 {
 namespace {
@@ -50,14 +49,7 @@ Result<Credentials> ToCredentials(Fields fields, const std::string& source) {
 }
 
 Result<Credentials> JsonToCredentials(const std::string& text, const std::string& source) {
-  const auto json = ParseJson<nlohmann::json>(text);
-  Fields fields;
-  if (json.is_object()) {
-    for (const auto& [name, value] : json.items()) {
-      if (value.is_string()) fields[name] = value.get<std::string>();
-    }
-  }
-  return ToCredentials(std::move(fields), source);
+  return ToCredentials(ParseJsonFields(text), source);
 }
 
 // Returns the body of a successful response.
@@ -88,8 +80,7 @@ Result<std::string> ReadTokenFile(const Config& config, const std::string& path)
 Result<Credentials> CallSts(const Config& config, Fields parameters, const Credentials* signer) {
   parameters["Version"] = "2011-06-15";
   if (parameters["RoleSessionName"].empty()) parameters["RoleSessionName"] = kDefaultSessionName;
-  std::erase_if(parameters, [](const auto& parameter) { return parameter.second.empty(); });
-  const std::string form = EncodeQuery(parameters);
+  const std::string form = EncodeQuery(WithoutEmptyValues(parameters));
   HttpRequest request{.method = "POST",
                       .headers = {{"content-type", "application/x-www-form-urlencoded"}},
                       .body = form};

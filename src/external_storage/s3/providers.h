@@ -1,8 +1,8 @@
 #pragma once
 
 #include "base/status.h"
+#include "external_storage/cloud/credentials.h"
 #include "external_storage/s3/config.h"
-#include "external_storage/s3/credentials.h"
 
 // The sources of temporary credentials. Each call fetches new ones, with one attempt. The error is
 // kInvalidArgument for missing or invalid settings, and kUnavailable if a retry may succeed.

@@ -1,7 +1,5 @@
 #include "external_storage/s3/signing.h"
 
-#include <openssl/evp.h>
-
 #include <array>
 #include <ctime>
 
@@ -10,15 +8,6 @@
 
 namespace rutile::external::s3 {
 namespace {
-
-std::string HexToBase64(const std::string& digits) {
-  const std::string bytes = FromHex(digits).value_or("");
-  std::string encoded(4 * (bytes.size() / 3 + 1) + 1, '\0');
-  const int size = ::EVP_EncodeBlock(crypto::AsMutableUnsigned(encoded.data()),
-                                     crypto::AsUnsigned(bytes), static_cast<int>(bytes.size()));
-  encoded.resize(static_cast<std::size_t>(size));
-  return encoded;
-}
 
 // Returns a time such as "20130524T000000Z".
 std::string AmzDate(std::int64_t unix_seconds) {
@@ -66,11 +55,11 @@ void Sign(const Credentials& credentials, const SigningScope& scope, HttpRequest
 }
 
 void AddChecksum(HttpRequest* request) {
-  crypto::Hasher hasher;
-  if (const auto md5 = hasher.Digest(crypto::HashAlgorithm::kMd5, request->body); md5.ok()) {
-    request->headers["content-md5"] = HexToBase64(ToHex(md5.value()));
+  if (std::string md5 = Md5InBase64(request->body); !md5.empty()) {
+    request->headers["content-md5"] = std::move(md5);
   } else {
-    request->headers["x-amz-checksum-sha256"] = HexToBase64(crypto::Sha256(request->body));
+    request->headers["x-amz-checksum-sha256"] =
+        crypto::ToBase64(FromHex(crypto::Sha256(request->body)).value_or(""));
   }
 }
 

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <string>
 
-#include "external_storage/s3/credentials.h"
-#include "external_storage/s3/http.h"
+#include "external_storage/cloud/credentials.h"
+#include "external_storage/cloud/http.h"
 
 namespace rutile::external::s3 {
 

@@ -1,9 +1,10 @@
-#include "external_storage/s3/storage.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "external_storage/s3/testing/fake_system.h"
+#include <numeric>
+
+#include "external_storage/cloud/testing/fake_system.h"
+#include "external_storage/open_bucket.h"
 
 namespace rutile::external::s3 {
 namespace {
@@ -97,6 +98,23 @@ TEST_F(S3Storage, RetriesAreLimitedAndRespectRetryAfter) {
   ASSERT_EQ(system_.sleeps.size(), 2u);
   EXPECT_GE(system_.sleeps[0], Seconds(7));
   EXPECT_LT(system_.sleeps[1], Seconds(1));
+}
+
+TEST_F(S3Storage, AnOutageIsOutlastedForMinutesButAMistypedEndpointIsNot) {
+  system_.variables.erase("AWS_MAX_ATTEMPTS");
+  bool is_stopping = false;
+  const Patience patience{.keeps_waiting = [&](const Status&) { return !is_stopping; }};
+  storage_ = OpenBucket("s3://b", {.endpoint = "http://s3", .patience = patience}, system_).value();
+  const auto time_to_fail = [&] {
+    system_.sleeps.clear();
+    EXPECT_EQ(storage_->Put("d/a", "x").code(), Code::kUnavailable);
+    return std::accumulate(system_.sleeps.begin(), system_.sleeps.end(), Duration());
+  };
+  EXPECT_LT(time_to_fail(), Seconds(10));
+  system_.QueueResponse(503);
+  EXPECT_GT(time_to_fail(), Seconds(240));
+  is_stopping = true;
+  EXPECT_LT(time_to_fail(), Seconds(10));
 }
 
 TEST_F(S3Storage, OnlyAMissingKeyIsNotFound) {

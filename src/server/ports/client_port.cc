@@ -132,7 +132,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
                                       .executor = &threads_.feeds(),
                                       .placement_value = placement_value},
                                      methods);
-  const br::StoragePolicy storage = br::StoragePolicy::Parse(options.external_storage).value();
+  const br::StoragePolicy storage =
+      br::StoragePolicy::Parse(options.external_storage, options.external_storage_role).value();
   const br::Deps br_deps{.node = node,
                          .config = served,
                          .storage = storage.CancelingUnless(deps_.is_serving),

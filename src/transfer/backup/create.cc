@@ -376,6 +376,8 @@ Status Publish(Repository& repository, LocationLock& lock, const CreateOptions& 
   RUTILE_RETURN_IF_ERROR(std::move(present).WithContext("the backup was not finished"));
   RUTILE_RETURN_IF_ERROR(lock.Check());
   RUTILE_RETURN_IF_ERROR(repository.Save(manifest));
+  // That upload may have been retried for longer than the lock lasts.
+  RUTILE_RETURN_IF_ERROR(lock.Check().WithContext("check the new backup with `backup verify`"));
   return repository.RemoveUnfinished();
 }
 

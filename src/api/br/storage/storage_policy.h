@@ -9,9 +9,9 @@
 #include "external_storage/storage.h"
 #include "proto/brpb.pb.h"
 
-namespace rutile::external::s3 {
+namespace rutile::external {
 class System;
-}  // namespace rutile::external::s3
+}  // namespace rutile::external
 
 namespace rutile::br {
 
@@ -20,18 +20,20 @@ namespace rutile::br {
 // It is immutable, cheap to copy and thread-safe.
 class StoragePolicy {
  public:
-  // Parses the setting, a comma-separated list. An empty one allows nothing.
-  static Result<StoragePolicy> Parse(std::string_view setting);
+  // Parses the setting, a comma-separated list. An empty one allows nothing. `role` is the setting
+  // `external-storage-role`.
+  static Result<StoragePolicy> Parse(std::string_view setting, const std::string& role = {});
   // The same, with another environment and network. `system` must outlive the policy and every
   // storage that it opens.
-  static Result<StoragePolicy> Parse(std::string_view setting, const external::s3::System& system);
+  static Result<StoragePolicy> Parse(std::string_view setting, const external::System& system,
+                                     const std::string& role = {});
 
   // Checks what Parse() cannot: that no directory overlaps the node's data directory, and that the
   // node's AWS configuration is valid if the setting lists S3.
   Status CheckOnNode(const std::string& data_directory) const;
 
-  // Returns a policy whose storages stop waiting for S3 once `is_wanted` is false. The flag must
-  // outlive them.
+  // Returns a policy whose storages stop waiting for a bucket once `is_wanted` is false. The flag
+  // must outlive them.
   StoragePolicy CancelingUnless(const std::atomic<bool>& is_wanted) const;
 
   // Opens the storage without blocking. Its Put() and Get() take a file name as BR spells it, with

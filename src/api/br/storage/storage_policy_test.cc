@@ -1,4 +1,4 @@
-#include "api/br/storage_policy.h"
+#include "api/br/storage/storage_policy.h"
 
 #include <fmt/core.h>
 #include <gmock/gmock.h>
@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "external_storage/s3/testing/fake_system.h"
+#include "external_storage/cloud/testing/fake_system.h"
 
 namespace rutile::br {
 namespace {
@@ -71,7 +71,7 @@ class StoragePolicyTest : public ::testing::Test {
 
   std::string top_ = ::testing::TempDir() + "storage-policy-XXXXXX";
   std::string listed_;
-  external::s3::FakeSystem system_;
+  external::FakeSystem system_;
 };
 
 TEST_F(StoragePolicyTest, TheDefaultAllowsOnlyNoopAndNamesTheSetting) {
@@ -89,7 +89,7 @@ TEST_F(StoragePolicyTest, TheDefaultAllowsOnlyNoopAndNamesTheSetting) {
 }
 
 TEST_F(StoragePolicyTest, OtherBackendsAreUnsupported) {
-  for (const char* text : {"gcs {}", "hdfs {}", "azure_blob_storage {}", "cloud_dynamic {}", ""}) {
+  for (const char* text : {"hdfs {}", "cloud_dynamic {}", ""}) {
     EXPECT_THAT(Policy(listed_).Open(Backend(text)).status().ToString(),
                 HasSubstr("is not supported; use "));
   }
@@ -97,9 +97,9 @@ TEST_F(StoragePolicyTest, OtherBackendsAreUnsupported) {
 
 TEST_F(StoragePolicyTest, InvalidSettingsAreRejectedWithoutQuotingCredentials) {
   for (const char* setting :
-       {"relative", "/a/../b", "/a, ,/b", "gcs://b", "local:///a", "s3://", "s3://b/../c",
-        "http://", "http://h:99999", "http://h//p", "http://u:SECRET@h", "s3://u:SECRET@b",
-        "ftp://u:SECRET@h", "s3://b/p?secret-access-key=SECRET"}) {
+       {"relative", "/a/../b", "/a, ,/b", "azure://b", "gcs+ftp://h", "local:///a", "s3://",
+        "s3://b/../c", "http://", "http://h:99999", "http://h//p", "http://u:SECRET@h",
+        "s3://u:SECRET@b", "ftp://u:SECRET@h", "s3://b/p?secret-access-key=SECRET"}) {
     const Status status = StoragePolicy::Parse(setting, system_).status();
     EXPECT_EQ(status.code(), Code::kInvalidArgument) << setting;
     EXPECT_THAT(status.ToString(), Not(HasSubstr("SECRET")));
@@ -200,7 +200,7 @@ TEST_F(StoragePolicyTest, EndpointsAreComparedAfterNormalization) {
   }
   for (const char* invalid : {"s3.test", "https://s3.test:SECRET@other.test", "https://s3.test/b",
                               "https://s3.test?SECRET", "https://s3.test#", "ftp://s3.test"}) {
-    EXPECT_THAT(upload(invalid), AllOf(HasSubstr("an S3 endpoint must"), Not(HasSubstr("SECRET"))));
+    EXPECT_THAT(upload(invalid), AllOf(HasSubstr("an endpoint must"), Not(HasSubstr("SECRET"))));
   }
 }
 
@@ -247,7 +247,7 @@ TEST_F(StoragePolicyTest, AnUploadCarriesTheRequestsOptions) {
   Upload("s3://b",
          "bucket: 'b' region: 'eu-west-1' session_token: 'T' storage_class: 'C' "
          "sse: 'aws:kms' sse_kms_key_id: 'K' acl: 'A'");
-  const external::s3::Fields headers = system_.sent.at(0).headers;
+  const external::Fields headers = system_.sent.at(0).headers;
   EXPECT_THAT(headers.at("authorization"), HasSubstr("=ACCESSKEY/20260101/eu-west-1/s3/"));
   EXPECT_EQ(headers.at("x-amz-security-token"), "T");
   EXPECT_EQ(headers.at("x-amz-storage-class"), "C");
@@ -255,7 +255,6 @@ TEST_F(StoragePolicyTest, AnUploadCarriesTheRequestsOptions) {
   EXPECT_EQ(headers.at("x-amz-server-side-encryption-aws-kms-key-id"), "K");
   EXPECT_EQ(headers.at("x-amz-acl"), "A");
   EXPECT_THAT(Upload("s3://b", R"(bucket: 'b' acl: 'a\r\nhost: b')"), HasSubstr("control"));
-  EXPECT_THAT(Upload("s3://b", "bucket: 'b' role_arn: 'r'"), HasSubstr("not supported"));
   EXPECT_THAT(Upload("s3://b", "bucket: 'b' profile: 'p'"), HasSubstr("not supported"));
 }
 
@@ -268,6 +267,54 @@ TEST_F(StoragePolicyTest, WithoutKeysTheNodesAreUsedButNoMetadataService) {
   system_.QueueResponse(200);
   EXPECT_TRUE(storage->Put("f", "").ok());
   EXPECT_THAT(system_.sent.at(0).headers.at("authorization"), HasSubstr("=NODE/"));
+}
+
+TEST_F(StoragePolicyTest, TheNodesRoleAssumesThatOfTheRequestOnce) {
+  system_.variables["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"] = "/keys";
+  const StoragePolicy policy = StoragePolicy::Parse("s3://b", system_, "container").value();
+  system_.QueueResponse(200, R"({"AccessKeyId": "NODE", "SecretAccessKey": "s"})");
+  system_.QueueResponse(
+      200,
+      "<R><AssumeRoleResult><Credentials><AccessKeyId>ROLE</AccessKeyId>"
+      "<SecretAccessKey>s</SecretAccessKey></Credentials></AssumeRoleResult></R>");
+  for (int i = 0; i < 2; ++i) {
+    system_.QueueResponse(200);
+    const auto storage = policy.Open(Backend("s3 {bucket: 'b' role_arn: 'r' external_id: 'x'}"));
+    ASSERT_TRUE(storage.value()->Put("f", "").ok());
+  }
+  ASSERT_EQ(system_.sent.size(), 4U);
+  EXPECT_THAT(system_.sent[1].headers["authorization"], HasSubstr("=NODE/"));
+  EXPECT_THAT(system_.sent[1].body, HasSubstr("ExternalId=x&RoleArn=r"));
+  EXPECT_THAT(system_.sent[3].headers["authorization"], HasSubstr("=ROLE/"));
+  EXPECT_FALSE(StoragePolicy::Parse("", system_, "admin").ok());
+}
+
+TEST_F(StoragePolicyTest, AnEntryAllowsOneServiceAccountAndPrefix) {
+  const StoragePolicy policy = Policy(
+      "http://s3.test, gs://b/p, gcs+http://g.test, azure+http://z.test/a/c/p,"
+      "azure+https://a.blob.core.windows.net/c");
+  const auto gcs = [&](const std::string& fields) {
+    return policy.Open(Backend("gcs {bucket: 'b' " + fields + "}")).status().ToString();
+  };
+  const auto azure = [&](const std::string& fields) {
+    return policy.Open(Backend("azure_blob_storage {bucket: 'c' " + fields + "}"))
+        .status()
+        .ToString();
+  };
+  EXPECT_THAT((std::vector{gcs("prefix: 'p/q'"), gcs("endpoint: 'http://g.test/storage/v1/'"),
+                           azure("account_name: 'a'"),
+                           azure("account_name: 'a' endpoint: 'http://z.test/a/' prefix: 'p'")}),
+              ::testing::Each(Status().ToString()));
+  EXPECT_THAT((std::vector{gcs("prefix: 'q'"), gcs("endpoint: 'http://s3.test'"),
+                           azure("account_name: 'other'"),
+                           azure("account_name: 'a' endpoint: 'http://s3.test'"),
+                           azure("account_name: 'a' endpoint: 'http://z.test/a'")}),
+              ::testing::Each(HasSubstr("does not allow")));
+  EXPECT_THAT(azure("account_name: 'other.test/'"), HasSubstr("letters and digits"));
+  EXPECT_THAT(gcs(R"(prefix: 'p' credentials_blob: '{"type": "service_account", )"
+                  R"("client_email": "e", "token_uri": "http://other.test/token"}')"),
+              HasSubstr("token_uri"));
+  EXPECT_THAT(system_.sent, IsEmpty());
 }
 
 TEST_F(StoragePolicyTest, ErrorsOfS3NameBrsFlagsAndNoCredentials) {

@@ -8,10 +8,15 @@
 
 #include "base/status.h"
 
-namespace rutile::external::s3 {
+namespace rutile::external {
 
 // Headers with lowercase names, or query parameters.
 using Fields = std::map<std::string, std::string>;
+
+inline Fields WithoutEmptyValues(Fields fields) {
+  std::erase_if(fields, [](const auto& field) { return field.second.empty(); });
+  return fields;
+}
 
 // An http or https URL.
 struct Url {
@@ -35,6 +40,12 @@ std::string EncodeQuery(const Fields& parameters);
 
 // Percent-encodes an object key as Signature Version 4 requires, which keeps its slashes.
 std::string EncodePath(std::string_view key);
+// The same, but it also encodes slashes.
+std::string EncodeSegment(std::string_view text);
+std::string DecodeSegment(std::string_view text);
+
+// Returns the value of a Content-MD5 header, or an empty string where OpenSSL has no MD5.
+std::string Md5InBase64(std::string_view body);
 
 struct HttpRequest {
   std::string method = "GET";
@@ -62,6 +73,10 @@ struct HttpResponse {
 
   // Returns an empty string if there is no such header.
   std::string Header(const std::string& name) const;
+  // Returns whether the status alone says that the same request may succeed later.
+  bool is_transient() const {
+    return status == 408 || status == 429 || (status >= 500 && status != 501 && status != 507);
+  }
 };
 
 // Sends one request with libcurl and blocks until the response is complete. It does not follow
@@ -69,4 +84,4 @@ struct HttpResponse {
 // connections.
 Result<HttpResponse> SendHttp(const HttpRequest& request);
 
-}  // namespace rutile::external::s3
+}  // namespace rutile::external

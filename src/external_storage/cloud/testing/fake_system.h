@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "external_storage/s3/system.h"
+#include "external_storage/cloud/system.h"
 
-namespace rutile::external::s3 {
+namespace rutile::external {
 
 // A System without any I/O. It records requests and returns responses from a queue. Not
 // thread-safe.
@@ -63,4 +63,4 @@ class FakeSystem final : public System {
   mutable std::vector<Duration> sleeps;
 };
 
-}  // namespace rutile::external::s3
+}  // namespace rutile::external

@@ -1,10 +1,11 @@
-#include "external_storage/s3/xml.h"
+#include "external_storage/cloud/xml.h"
 
 #include <pugixml.hpp>
 
+#include "base/printable.h"
 #include "base/trim.h"
 
-namespace rutile::external::s3 {
+namespace rutile::external {
 namespace {
 
 // Returns the root element, or a null node if the text is not well-formed.
@@ -33,6 +34,19 @@ std::optional<ListingPage> ParseListingPage(std::string_view xml) {
   return page;
 }
 
+std::optional<ListingPage> ParseBlobListing(std::string_view xml) {
+  pugi::xml_document document;
+  const pugi::xml_node root = LoadXml(xml, &document);
+  const pugi::xml_node blobs = root.child("Blobs");
+  if (std::string_view(root.name()) != "EnumerationResults" || blobs.empty()) return std::nullopt;
+  ListingPage page{.next_token = ChildText(root, "NextMarker")};
+  page.is_truncated = !page.next_token.empty();
+  for (const pugi::xml_node blob : blobs.children("Blob")) {
+    if (page.keys.emplace_back(blob.child_value("Name")).empty()) return std::nullopt;
+  }
+  return page;
+}
+
 std::optional<ErrorDocument> ParseErrorDocument(std::string_view xml) {
   pugi::xml_document document;
   pugi::xml_node error = LoadXml(xml, &document);
@@ -41,6 +55,14 @@ std::optional<ErrorDocument> ParseErrorDocument(std::string_view xml) {
   return ErrorDocument{.code = ChildText(error, "Code"),
                        .message = ChildText(error, "Message"),
                        .region = ChildText(error, "Region")};
+}
+
+std::string DescribeResponse(const HttpResponse& response) {
+  const ErrorDocument error = ParseErrorDocument(response.body).value_or(ErrorDocument());
+  std::string text = "HTTP " + std::to_string(response.status);
+  if (!error.code.empty()) text += ": " + Printable(error.code);
+  if (!error.message.empty()) text += ": " + Printable(error.message, 500);
+  return text;
 }
 
 std::optional<Fields> ParseStsCredentials(std::string_view xml, const std::string& action) {
@@ -55,4 +77,4 @@ std::optional<Fields> ParseStsCredentials(std::string_view xml, const std::strin
   return fields;
 }
 
-}  // namespace rutile::external::s3
+}  // namespace rutile::external

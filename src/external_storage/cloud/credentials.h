@@ -8,14 +8,15 @@
 #include <utility>
 
 #include "base/status.h"
-#include "external_storage/s3/system.h"
+#include "external_storage/cloud/system.h"
 
-namespace rutile::external::s3 {
+namespace rutile::external {
 
 struct Credentials {
   std::string access_key = {};
-  std::string secret_key = {};
-  std::string session_token = {};
+  std::string secret_key = {};               // In Azure, this is the account's shared key.
+  std::string session_token = {};            // In GCS and Azure, this is an OAuth access token.
+  std::string shared_access_signature = {};  // Only Azure has one. It is a query string.
   // In seconds since the Unix epoch, if the source says when they expire.
   std::optional<std::int64_t> expires_at = {};
   // Names the source in error messages, such as "the profile backup".
@@ -23,6 +24,9 @@ struct Credentials {
 
   friend bool operator==(const Credentials&, const Credentials&) = default;
 };
+
+// Masks the credentials in `text`, because some servers quote them in an error.
+void RemoveCredentials(const Credentials& credentials, std::string* text);
 
 // Keeps credentials between requests, and loads new ones before they expire.
 //
@@ -52,4 +56,4 @@ class CredentialCache {
   std::int64_t renew_at_ = 0;  // When to renew `current_`, in seconds since the Unix epoch.
 };
 
-}  // namespace rutile::external::s3
+}  // namespace rutile::external

@@ -1,4 +1,4 @@
-#include "external_storage/s3/http.h"
+#include "external_storage/cloud/http.h"
 
 #include <curl/curl.h>
 #include <fmt/core.h>
@@ -15,8 +15,9 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "base/trim.h"
+#include "crypto/digest.h"
 
-namespace rutile::external::s3 {
+namespace rutile::external {
 namespace {
 
 constexpr long kConnectSeconds = 10;
@@ -89,10 +90,11 @@ Status TransportError(CURLcode code, const std::string& detail, std::size_t max_
   switch (code) {
     case CURLE_PEER_FAILED_VERIFICATION:
     case CURLE_SSL_CACERT_BADFILE:
-      return Status(Code::kFailedPrecondition,
-                    detail +
-                        "; check the endpoint's host name, and set AWS_CA_BUNDLE to a PEM file "
-                        "with the authority that signed the server's certificate");
+      return Status(
+          Code::kFailedPrecondition,
+          detail +
+              "; check the endpoint's host name, and set SSL_CERT_FILE, or for S3 AWS_CA_BUNDLE, "
+              "to a PEM file with the authority that signed the server's certificate");
     case CURLE_FILESIZE_EXCEEDED:
     case CURLE_WRITE_ERROR:
       return Status(
@@ -116,8 +118,10 @@ Result<Url> Url::Parse(const std::string& text) {
   const bool is_https = text.starts_with("https://");
   if ((!is_https && !text.starts_with("http://")) ||
       ::curl_url_set(parsed.get(), CURLUPART_URL, text.c_str(), 0) != CURLUE_OK) {
-    return Status(Code::kInvalidArgument,
-                  Printable(text) + " is not a URL that begins with https:// or http://");
+    // It may be a connection string, or have credentials in another form.
+    const bool is_safe = text.find_first_of("@?=") == std::string::npos;
+    return Status(Code::kInvalidArgument, (is_safe ? Printable(text) : "the address") +
+                                              " is not a URL that begins with https:// or http://");
   }
   if (!part(CURLUPART_USER).empty() || !part(CURLUPART_PASSWORD).empty()) {
     return Status(Code::kInvalidArgument, "the URL must not contain a user or password");
@@ -153,6 +157,24 @@ std::string EncodeQuery(const Fields& parameters) {
 }
 
 std::string EncodePath(std::string_view key) { return PercentEncode(key, "-_.~/"); }
+
+std::string EncodeSegment(std::string_view text) { return PercentEncode(text); }
+
+std::string DecodeSegment(std::string_view text) {
+  std::string decoded(TakeField(&text, '%'));
+  while (!text.empty()) {
+    const std::string_view part = TakeField(&text, '%');
+    const std::string_view digits = part.substr(0, 2);
+    decoded.append(FromHex(digits).value_or("")).append(part.substr(digits.size()));
+  }
+  return decoded;
+}
+
+std::string Md5InBase64(std::string_view body) {
+  crypto::Hasher hasher;
+  const Result<std::string_view> md5 = hasher.Digest(crypto::HashAlgorithm::kMd5, body);
+  return md5.ok() ? crypto::ToBase64(md5.value()) : "";
+}
 
 std::string HttpResponse::Header(const std::string& name) const {
   const auto found = headers.find(name);
@@ -220,4 +242,4 @@ Result<HttpResponse> SendHttp(const HttpRequest& request) {
                         request.max_response_bytes);
 }
 
-}  // namespace rutile::external::s3
+}  // namespace rutile::external

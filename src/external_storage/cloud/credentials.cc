@@ -1,15 +1,35 @@
-#include "external_storage/s3/credentials.h"
+#include "external_storage/cloud/credentials.h"
 
 #include <algorithm>
 #include <limits>
 
-namespace rutile::external::s3 {
+#include "base/text.h"
+
+namespace rutile::external {
 namespace {
 
 constexpr std::int64_t kRenewAheadSeconds = 300;
 constexpr std::int64_t kRenewRetrySeconds = 30;
 
 }  // namespace
+
+void RemoveCredentials(const Credentials& credentials, std::string* text) {
+  constexpr std::size_t kMinSecretBytes = 8;  // Masking shorter ones would garble the text.
+  std::string_view signature;
+  for (std::string_view query = credentials.shared_access_signature; !query.empty();) {
+    const std::string_view field = TakeField(&query, '&');
+    if (field.starts_with("sig=")) signature = field.substr(4);
+  }
+  const std::string decoded = DecodeSegment(signature);
+  for (const std::string_view secret :
+       std::initializer_list<std::string_view>{credentials.session_token, credentials.secret_key,
+                                               credentials.access_key, signature, decoded}) {
+    if (secret.size() < kMinSecretBytes) continue;
+    for (auto at = text->find(secret); at != std::string::npos; at = text->find(secret, at + 1)) {
+      text->replace(at, secret.size(), secret.size(), '*');
+    }
+  }
+}
 
 Result<Credentials> CredentialCache::Get() {
   const std::lock_guard lock(mutex_);
@@ -37,4 +57,4 @@ Status CredentialCache::Load() {
   return {};
 }
 
-}  // namespace rutile::external::s3
+}  // namespace rutile::external

@@ -1,4 +1,4 @@
-#include "api/br/allowed_storage.h"
+#include "api/br/storage/allowed_storage.h"
 
 #include <fmt/core.h>
 
@@ -12,8 +12,8 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "base/trim.h"
+#include "external_storage/cloud/http.h"
 #include "external_storage/paths.h"
-#include "external_storage/s3/http.h"
 
 namespace rutile::br {
 namespace {
@@ -37,23 +37,29 @@ Result<std::string> NormalizeEndpoint(std::string_view endpoint) {
   const std::size_t scheme_end = text.find("://");
   if (scheme_end != std::string::npos && text.size() <= 2 * kMaxAddressBytes &&
       IsAlphanumericOr("-_.:[]", text.substr(scheme_end + 3))) {
-    if (const auto url = external::s3::Url::Parse(text); url.ok()) {
+    if (const auto url = external::Url::Parse(text); url.ok()) {
       return text.substr(0, scheme_end + 3) + url.value().Authority();
     }
   }
   return Status(Code::kInvalidArgument,
-                "an S3 endpoint must be http://HOST[:PORT] or https://HOST[:PORT], without a user, "
+                "an endpoint must be http://HOST[:PORT] or https://HOST[:PORT], without a user, "
                 "password, path or query");
 }
 
-Result<S3Location> ParseS3Entry(std::string_view entry) {
+Result<BucketLocation> ParseBucketEntry(std::string_view entry) {
   const std::size_t scheme_end = entry.find("://");
-  const std::string scheme = AsciiLower(entry.substr(0, scheme_end));
+  std::string scheme = AsciiLower(entry.substr(0, scheme_end));
+  if (scheme == "http" || scheme == "https") scheme.insert(0, "s3+");
+  if (scheme == "gs") scheme = "gcs";
+  std::string_view transport = scheme;
+  const std::string_view service = TakeField(&transport, '+');
+  // A container's name means nothing without its account.
   if (scheme_end == std::string_view::npos ||
-      (scheme != "s3" && scheme != "http" && scheme != "https")) {
+      (service != "s3" && service != "gcs" && (service != "azure" || transport.empty()))) {
     return Status(Code::kInvalidArgument,
-                  "give an absolute directory, s3://BUCKET[/PREFIX] or "
-                  "http[s]://HOST[:PORT][/BUCKET[/PREFIX]]");
+                  "give an absolute directory, s3://BUCKET[/PREFIX], gcs://BUCKET[/PREFIX], "
+                  "azure+https://ACCOUNT.blob.core.windows.net[/CONTAINER[/PREFIX]] or "
+                  "[gcs+|azure+]http[s]://HOST[:PORT][/BUCKET[/PREFIX]]");
   }
   if (entry.find('?') != std::string_view::npos) {
     return Status(Code::kInvalidArgument,
@@ -61,12 +67,12 @@ Result<S3Location> ParseS3Entry(std::string_view entry) {
   }
   std::string_view rest = entry.substr(scheme_end + 3);
   std::string endpoint;
-  if (scheme != "s3") endpoint = scheme + "://" + std::string(TakeField(&rest, '/'));
+  if (!transport.empty()) endpoint = fmt::format("{}://{}", transport, TakeField(&rest, '/'));
   const std::string_view bucket = TakeField(&rest, '/');
   if (bucket.empty() && (endpoint.empty() || !rest.empty())) {
     return Status(Code::kInvalidArgument, "the name of the bucket is missing");
   }
-  return S3Location::Normalize(endpoint, bucket, rest);
+  return BucketLocation::Normalize(service, endpoint, bucket, rest);
 }
 
 Status AddStorageEntry(std::string_view entry, AllowedStorage* allowed) {
@@ -74,8 +80,8 @@ Status AddStorageEntry(std::string_view entry, AllowedStorage* allowed) {
     RUTILE_ASSIGN_OR_RETURN(std::string directory, NormalizeDirectory(entry));
     allowed->directories.push_back(std::move(directory));
   } else {
-    RUTILE_ASSIGN_OR_RETURN(S3Location location, ParseS3Entry(entry));
-    allowed->s3.push_back(std::move(location));
+    RUTILE_ASSIGN_OR_RETURN(BucketLocation location, ParseBucketEntry(entry));
+    allowed->buckets.push_back(std::move(location));
   }
   return {};
 }
@@ -93,8 +99,9 @@ std::string ResolvedDirectory(const std::filesystem::path& path) {
 
 }  // namespace
 
-Result<S3Location> S3Location::Normalize(std::string_view endpoint, std::string_view bucket,
-                                         std::string_view prefix) {
+Result<BucketLocation> BucketLocation::Normalize(std::string_view service,
+                                                 std::string_view endpoint, std::string_view bucket,
+                                                 std::string_view prefix) {
   RUTILE_ASSIGN_OR_RETURN(std::string normalized, NormalizeEndpoint(endpoint));
   if (bucket.size() > kMaxLabelBytes || bucket.starts_with('.') ||
       !IsAlphanumericOr("-_.", bucket)) {
@@ -103,13 +110,15 @@ Result<S3Location> S3Location::Normalize(std::string_view endpoint, std::string_
                   "must not begin with '.'");
   }
   RUTILE_RETURN_IF_ERROR(external::CheckPath(prefix));
-  return S3Location{.endpoint = std::move(normalized),
-                    .bucket = std::string(bucket),
-                    .prefix = std::string(WithoutOuterSlashes(prefix))};
+  return BucketLocation{.service = std::string(service),
+                        .endpoint = std::move(normalized),
+                        .bucket = std::string(bucket),
+                        .prefix = std::string(WithoutOuterSlashes(prefix))};
 }
 
-std::string S3Location::ToString() const {
-  std::string text = endpoint.empty() ? "s3:/" : endpoint;
+std::string BucketLocation::ToString() const {
+  std::string text = endpoint.empty() ? service + ":/" : endpoint;
+  if (!endpoint.empty() && service != "s3") text.insert(0, service + "+");
   if (!bucket.empty()) text += "/" + bucket;
   if (!prefix.empty()) text += "/" + Printable(prefix);
   return text;
@@ -136,8 +145,9 @@ Result<AllowedStorage> AllowedStorage::Parse(std::string_view setting) {
       // An invalid entry may be a URL with credentials.
       const bool is_safe = entry.find_first_of("@?") == std::string_view::npos;
       return std::move(status).WithContext(
-          is_safe ? "'" + Printable(entry) + "'"
-                  : fmt::format("entry {}", allowed.directories.size() + allowed.s3.size() + 1));
+          is_safe
+              ? "'" + Printable(entry) + "'"
+              : fmt::format("entry {}", allowed.directories.size() + allowed.buckets.size() + 1));
     }
   }
   return allowed;
@@ -152,16 +162,20 @@ const std::string* AllowedStorage::FindDirectory(std::string_view path) const {
   return found;
 }
 
-const S3Location* AllowedStorage::FindS3(const S3Location& location) const {
-  const S3Location* found = nullptr;
-  for (const S3Location& entry : s3) {
-    if (entry.endpoint != location.endpoint) continue;
+const BucketLocation* AllowedStorage::FindBucket(const BucketLocation& location) const {
+  const BucketLocation* found = nullptr;
+  for (const BucketLocation& entry : buckets) {
+    if (entry.service != location.service || entry.endpoint != location.endpoint) continue;
     if (entry.bucket == location.bucket && external::PathBelow(entry.prefix, location.prefix)) {
       return &entry;
     }
     if (entry.bucket.empty()) found = &entry;
   }
   return found;
+}
+
+bool AllowedStorage::HasS3() const {
+  return std::ranges::count(buckets, "s3", &BucketLocation::service) > 0;
 }
 
 Status AllowedStorage::CheckOutsideOf(const std::string& data) const {

@@ -1,4 +1,4 @@
-#include "external_storage/s3/system.h"
+#include "external_storage/cloud/system.h"
 
 #include <fmt/core.h>
 #include <sys/wait.h>
@@ -13,7 +13,7 @@
 #include "base/trim.h"
 #include "env/posix/posix_clock.h"
 
-namespace rutile::external::s3 {
+namespace rutile::external {
 namespace {
 
 constexpr std::size_t kMaxStreamBytes = std::size_t{16} << 20;
@@ -78,4 +78,4 @@ const System& RealSystem() {
   return system;
 }
 
-}  // namespace rutile::external::s3
+}  // namespace rutile::external

@@ -5,19 +5,21 @@
 #include <string_view>
 #include <vector>
 
-#include "external_storage/s3/http.h"
+#include "external_storage/cloud/http.h"
 
-// Parsers for the XML documents of S3 and STS. Each returns nothing unless the text is a complete
-// document of its kind.
-namespace rutile::external::s3 {
+// Parsers for the XML documents of S3, STS and Azure. Each returns nothing unless the text is a
+// complete document of its kind.
+namespace rutile::external {
 
-// One response of ListObjectsV2. A truncated page may have no keys.
+// One page of a listing. A truncated page may have no keys.
 struct ListingPage {
   std::vector<std::string> keys = {};
   bool is_truncated = false;
   std::string next_token = {};
 };
+// These parse the responses of S3's ListObjectsV2 and of Azure's List Blobs.
 std::optional<ListingPage> ParseListingPage(std::string_view xml);
+std::optional<ListingPage> ParseBlobListing(std::string_view xml);
 
 struct ErrorDocument {
   std::string code = {};
@@ -25,8 +27,10 @@ struct ErrorDocument {
   std::string region = {};  // The bucket's region, if the request named another.
 };
 std::optional<ErrorDocument> ParseErrorDocument(std::string_view xml);
+// Returns "HTTP 403: AccessDenied: Access Denied" or as much of that as the response has.
+std::string DescribeResponse(const HttpResponse& response);
 
 // Returns the children of the element Credentials in STS's response to `action`.
 std::optional<Fields> ParseStsCredentials(std::string_view xml, const std::string& action);
 
-}  // namespace rutile::external::s3
+}  // namespace rutile::external
