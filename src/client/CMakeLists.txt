@@ -4,6 +4,7 @@ rutile_library(client
     gc/gc_coordinator.cc
     gc/gc_rounds.cc
     raw/raw_batch.cc
+    raw/raw_format.cc
     raw/raw_scan.cc
     raw_client.cc
     routing/key_codec.cc
@@ -50,6 +51,7 @@ rutile_install(client_grpc IN client NAME client)
 rutile_test(client
   SOURCES
     gc/gc_rounds_test.cc
+    raw/raw_format_test.cc
     raw/raw_pages_test.cc
     raw_client_test.cc
     routing/key_codec_test.cc

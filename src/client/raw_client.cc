@@ -6,6 +6,7 @@
 
 #include "client/raw/raw_batch.h"
 #include "client/raw/raw_core.h"
+#include "client/raw/raw_format.h"
 #include "client/routing/region_cursor.h"
 #include "proto/kvrpcpb.pb.h"
 
@@ -30,7 +31,29 @@ void SendForKey(RawCore& core, const char* method, RequestSpec::Effect effect, s
                      });
 }
 
+// TiKV panics on RawGetKeyTTL unless it stores TTLs, so any other store gets a plain read.
+void ReadTtl(RawCore& core, std::string key, RawClient::Done<std::optional<std::uint64_t>> done) {
+  const RawCore::TtlSupport support = core.ttl_support();
+  if (support == RawCore::TtlSupport::kYes) {
+    return SendForKey<kvrpcpb::RawGetKeyTTLResponse>(
+        core, "/tikvpb.Tikv/RawGetKeyTTL", RequestSpec::Effect::kNone, std::move(key),
+        kvrpcpb::RawGetKeyTTLRequest(), std::move(done),
+        [](auto& reply) { return reply.not_found() ? std::nullopt : std::optional(reply.ttl()); });
+  }
+  SendForKey<kvrpcpb::RawGetResponse>(
+      core, "/tikvpb.Tikv/RawGet", RequestSpec::Effect::kNone, std::move(key),
+      kvrpcpb::RawGetRequest(), std::move(done),
+      [support](auto& reply) -> Result<std::optional<std::uint64_t>> {
+        if (reply.not_found()) return std::optional<std::uint64_t>();
+        if (support == RawCore::TtlSupport::kNo) return std::optional<std::uint64_t>(0);
+        return Status(Code::kFailedPrecondition,
+                      "the cluster does not reveal whether it stores TTLs, and asking for one can "
+                      "crash a TiKV that does not; upgrade it, or read the keys without TTLs");
+      });
+}
+
 }  // namespace
+
 RawCore::RawCore(const RawClientOptions& options, Connect connect, const Clock& clock,
                  Executor& executor)
     : RegionRequestSender(options, std::move(connect), clock, executor),
@@ -56,10 +79,24 @@ void RawClient::Get(std::string key, Done<std::optional<std::string>> done) {
 }
 
 void RawClient::GetTimeToLive(std::string key, Done<std::optional<std::uint64_t>> done) {
-  SendForKey<kvrpcpb::RawGetKeyTTLResponse>(
-      *core_, "/tikvpb.Tikv/RawGetKeyTTL", RequestSpec::Effect::kNone, std::move(key),
-      kvrpcpb::RawGetKeyTTLRequest(), std::move(done),
-      [](auto& reply) { return reply.not_found() ? std::nullopt : std::optional(reply.ttl()); });
+  if (core_->ttl_support() != RawCore::TtlSupport::kUnknown) {
+    return ReadTtl(*core_, std::move(key), std::move(done));
+  }
+  // The store's rejection of API V2 says whether it has TTLs.
+  kvrpcpb::RawGetRequest probe;
+  probe.set_key(key);
+  core_->Run<kvrpcpb::RawGetResponse>(
+      {.method = "/tikvpb.Tikv/RawGet", .key = key}, std::move(probe),
+      [](const Route&, auto* request) { request->mutable_context()->set_api_version(kvrpcpb::V2); },
+      [core = core_, key, done = std::move(done)](const Result<kvrpcpb::RawGetResponse>& reply,
+                                                  const Route&) {
+        if (!reply.ok()) return done(reply.status());
+        if (const std::optional<RawFormat> format = RawFormatFromRejection(reply.value().error())) {
+          core->set_ttl_support(format->has_ttls ? RawCore::TtlSupport::kYes
+                                                 : RawCore::TtlSupport::kNo);
+        }
+        ReadTtl(*core, key, done);
+      });
 }
 
 void RawClient::Put(std::string key, std::string value, std::uint64_t ttl_seconds,

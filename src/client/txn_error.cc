@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "client/routing/tikv_errors.h"
 #include "proto/kvrpcpb.pb.h"
 #include "transport/message_text.h"
 
@@ -96,7 +97,8 @@ TxnError ErrorOf(const kvrpcpb::KeyError& error) {
       error.abort().find("PessimisticLockRolledBack") != std::string::npos) {
     return {.code = TxnCode::kRolledBack, .message = error.abort()};
   }
-  if (!error.abort().empty()) return {.code = TxnCode::kRefused, .message = error.abort()};
+  if (!error.abort().empty())
+    return {.code = TxnCode::kRefused, .message = WithTikvAdvice(error.abort())};
   return {.code = TxnCode::kInternal, .message = transport::MessageLine(error)};
 }
 

@@ -9,8 +9,28 @@
 #include "job/retry.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
+#include "proto/rutile/node.pb.h"
 
 namespace rutile::job {
+namespace {
+
+constexpr char kNeedsRutile[] =
+    " is TiKV's PD, but this command needs Rutile; give the address of a Rutile node, or use "
+    "pd-ctl, "
+    "tikv-ctl or BR for that cluster";
+
+// Go's gRPC server has this wording, which no release of Rutile uses.
+Status RecognizePd(Status status, const std::string& endpoint) {
+  if (status.code() == Code::kUnimplemented &&
+      status.message().find("unknown service rutile.") != std::string_view::npos) {
+    return Status(Code::kFailedPrecondition, endpoint + kNeedsRutile);
+  }
+  return status;
+}
+
+}  // namespace
+
+bool NeedsRutile(const Status& status) { return status.message().ends_with(kNeedsRutile); }
 
 Cluster::Cluster(Process& process, std::shared_ptr<client::WatchEnvironment> environment,
                  client::RawClientOptions raw)
@@ -57,6 +77,14 @@ Status Cluster::Identify(Duration limit) {
   return {};
 }
 
+Result<bool> Cluster::IsTikv() {
+  StatusRequest request;
+  request.set_brief(true);
+  Status status = CallPlacementLeader<StatusResponse>("/rutile.Node/Status", request).status();
+  if (IsTransient(status)) return status;
+  return NeedsRutile(status);
+}
+
 Status Cluster::UseKeyspace(const std::string& name) {
   RUTILE_ASSIGN_OR_RETURN(raw_options_.keyspace, name.empty() ? 0U : FindKeyspace(name));
   raw_options_.endpoints = env_->cluster.endpoints;
@@ -69,8 +97,10 @@ Status Cluster::UseKeyspace(const std::string& name) {
 
 Result<std::string> Cluster::CallEncoded(client::PlacementCall call) {
   call.timeout = std::min(call.timeout, timeout());
-  return process_.Await<Result<std::string>>(
+  auto response = process_.Await<Result<std::string>>(
       [&](const auto& done) { core_->CallEncoded(std::move(call), done); });
+  if (!response.ok()) return RecognizePd(response.status(), "the endpoint");
+  return response;
 }
 
 std::vector<Result<std::string>> Cluster::CallAll(const std::vector<std::string>& addresses,
@@ -85,7 +115,8 @@ std::vector<Result<std::string>> Cluster::CallAll(const std::vector<std::string>
       const auto on_response = [&, i, done](Status status, std::string bytes) {
         // An unreachable node must not be mistaken for a failure of a disk.
         if (status.code() == Code::kIoError) status = Status(Code::kUnavailable, status.message());
-        responses[i] = status.ok() ? Result(std::move(bytes)) : std::move(status);
+        responses[i] =
+            status.ok() ? Result(std::move(bytes)) : RecognizePd(std::move(status), addresses[i]);
         if (--pending == 0) done(true);
       };
       const bool is_last = i + 1 == addresses.size();

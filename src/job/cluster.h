@@ -22,6 +22,9 @@ namespace rutile::job {
 // The timeout of background calls, which must not delay the end of a job.
 inline constexpr Duration kBriefTimeout = Seconds(3);
 
+// Returns whether one of Rutile's own calls has failed because the endpoint is TiKV's PD.
+bool NeedsRutile(const Status& status);
+
 // A job's connection to a cluster, which may be TiKV with PD. It wraps the asynchronous client in
 // blocking calls. All of them name the cluster that Open() found, and fail if another has replaced
 // it; see client::IsOtherCluster().
@@ -49,6 +52,8 @@ class Cluster : public Clock {
 
   // Asks placement for the cluster's id. That also keeps the list of its members current.
   Status Identify(Duration limit = Duration::max());
+  // Asks placement whether it is PD.
+  Result<bool> IsTikv();
   // Returns whether `id` is this cluster's. If none is known yet, all later calls name `id`.
   bool Accept(std::uint64_t id) { return env_->cluster.known->Accept(id); }
   const client::WatchEnvironment& environment() const { return *env_; }

@@ -35,7 +35,6 @@ rutile_library(transfer
     copy/follow/follow_status.cc
     copy/follow/replicator.cc
     copy/passes.cc
-    copy/raw_format.cc
     copy/raw_side.cc
     copy/segments.cc
     copy/session.cc
@@ -74,7 +73,6 @@ rutile_test(transfer
     copy/expiry_test.cc
     copy/follow/follow_status_test.cc
     copy/follow/replicator_test.cc
-    copy/raw_format_test.cc
     copy/segments_test.cc
     copy/state_test.cc
     log_backup/feed_copier_test.cc

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <atomic>
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -7,6 +9,7 @@
 #include "client/raw_client.h"
 #include "client/routing/key_codec.h"
 #include "client/routing/region_request_sender.h"
+#include "client/routing/tikv_errors.h"
 
 namespace rutile::client {
 
@@ -19,8 +22,14 @@ class RawCore : public RegionRequestSender {
   const KeyCodec& key_codec() const { return key_codec_; }
   using RegionRequestSender::options;
 
+  enum class TtlSupport : std::uint8_t { kUnknown, kNo, kYes };
+  TtlSupport ttl_support() const { return ttl_support_; }
+  void set_ttl_support(TtlSupport support) { ttl_support_ = support; }
+
  private:
   const KeyCodec key_codec_;
+  std::atomic<TtlSupport> ttl_support_ =
+      key_codec_.is_identity() ? TtlSupport::kUnknown : TtlSupport::kYes;
 };
 
 // Converts the error string of a raw response. It means an invalid argument, unless its prefix
@@ -30,7 +39,7 @@ inline Status StoreError(const std::string& error) {
     const std::string begin = std::string(ToString(code)) + ": ";
     if (error.starts_with(begin)) return Status(code, error.substr(begin.size()));
   }
-  return Status(Code::kInvalidArgument, error);
+  return Status(Code::kInvalidArgument, WithTikvAdvice(error));
 }
 
 }  // namespace rutile::client

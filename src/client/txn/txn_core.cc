@@ -80,7 +80,7 @@ void TxnCore::RetryAfterBackoff(Backoff* backoff, Instant deadline,
 
 RequestSpec TxnCore::MakeSpec(const Call& call, const std::string& key) const {
   return {.method = "/tikvpb.Tikv/" + call.method,
-          .key = codec::EncodeMemcomparable(key),
+          .key = call.region_key ? *call.region_key : codec::EncodeMemcomparable(key),
           .is_end_key = call.is_end_key,
           .effect = call.effect,
           .deadline = call.deadline,

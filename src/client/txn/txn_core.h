@@ -81,6 +81,7 @@ class TxnCore : public RegionRequestSender {
     Instant deadline = {};
     // See RequestSpec. Only Send() uses it.
     bool is_end_key = false;
+    std::optional<std::string> region_key = {};  // It routes the call in place of the encoded key.
     std::shared_ptr<std::atomic<bool>> has_unanswered_attempt = {};  // See RequestSpec.
     // Returns how many bytes a key adds to a request or its response. It is optional, and only
     // SendBatches() uses it.

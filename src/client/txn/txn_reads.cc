@@ -4,6 +4,7 @@
 #include <set>
 
 #include "client/routing/region_cursor.h"
+#include "client/routing/tikv_errors.h"
 #include "client/txn/lock_resolver.h"
 #include "proto/kvrpcpb.pb.h"
 #include "transport/message_text.h"
@@ -170,12 +171,14 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
     scan.set_limit(static_cast<std::uint32_t>(limit_));
     TxnCore::Call call = CallOf("KvScan");
     call.is_end_key = is_reverse_;
+    call.region_key = raw_start_;
     core_->Send<kvrpcpb::ScanResponse>(
         call, first, std::move(scan),
         [self = shared_from_this()](const Route& route, kvrpcpb::ScanRequest* request) {
           self->SetReadContext(request);
           const KeyRange part = self->cursor_.Clip(route);
           request->set_end_key(self->is_reverse_ ? part.lower : part.upper);
+          if (self->raw_end_ == route.end_key) request->clear_end_key();
         },
         [self = shared_from_this()](Result<kvrpcpb::ScanResponse> reply, const Route& route) {
           if (reply.ok()) return self->OnResponse(std::move(reply).value(), route);
@@ -197,10 +200,20 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
       if (pair.has_error()) RecordError(pair.error());
       page.pairs.emplace_back(std::move(*pair.mutable_key()), std::move(*pair.mutable_value()));
     }
+    if (error_ && ExceedsRegion(error_->message) && !is_reverse_ &&
+        std::exchange(raw_end_, route.end_key) != route.end_key) {
+      return Run();
+    }
     if (error_ && error_->code == TxnCode::kRefused && size_->Limit()) return Run();
     if (error_) return done_(*std::move(error_));
     if (!locks_.empty())
       return ResolveAndRetry([self = shared_from_this()] { self->Run(); }, done_);
+    // The first key after a raw boundary encodes to more than that boundary, so a reverse scan from
+    // it would be routed to the same region forever.
+    if (is_reverse_ && !route.start_key.empty() && cursor_.Clip(route).empty()) {
+      raw_start_ = route.start_key;
+      return Run();
+    }
     page.pairs.size() >= limit_ ? cursor_.SkipKey(page.pairs.back().first)
                                 : cursor_.SkipRegion(route);
     page.next = cursor_.next();
@@ -211,6 +224,9 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
   const std::size_t max_pairs_;
   const std::shared_ptr<PageSize> size_;
   std::size_t limit_ = 0;  // The limit of the current request.
+  // These are boundaries of the last region that have proved to be raw keys.
+  std::optional<std::string> raw_start_;
+  std::optional<std::string> raw_end_;
   const TxnDone<Page> done_;
 };
 

@@ -44,7 +44,8 @@ Status ToStatus(const cdcpb::Error& error) {
   if (error.has_compatibility()) {
     if (!error.has_extension()) {
       return Status(Code::kFailedPrecondition,
-                    "the store does not support this watch (TiKV needs API V2 for raw keys): " +
+                    "this TiKV cannot serve the watch: raw keys need storage.api-version = 2 and a "
+                    "keyspace, and the version must be at least " +
                         error.compatibility().required_version());
     }
     Code code = Code::kFailedPrecondition;

@@ -198,6 +198,10 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
     if (!is_established_ || reader_ != nullptr) return std::nullopt;
     if (!has_announced_start_) {
       if (!feed_->IsConfirmed()) return std::nullopt;
+      // TiKV stamps raw writes from a cache of older timestamps, so until it has resolved the
+      // start, a new write can still fall before it.
+      if (options_.is_raw && feed_->is_from_tikv() && feed_->frontier() <= since_)
+        return std::nullopt;
       has_announced_start_ = true;
       return WatchBatch{.resolved_ts = since_};
     }

@@ -434,6 +434,7 @@ void RangeFeed::OnCommitted(Registration& registration, cdcpb::Event::Row row) {
 void RangeFeed::OnInitialized(Registration& registration) {
   Span& span = registration.span;
   registration.is_initialized = span.is_confirmed = true;
+  is_from_tikv_ |= !registration.stream.is_rutile;
   if (registration.reads_initial) {
     if (!registration.stream.is_rutile) {
       return Fail(Status(Code::kUnimplemented,

@@ -70,6 +70,8 @@ class RangeFeed : public std::enable_shared_from_this<RangeFeed> {
   std::uint64_t frontier() const { return spans_.frontier(); }
   // Returns whether the stores have accepted all spans; see Span::is_confirmed.
   bool IsConfirmed() const;
+  // Returns whether a store that is not Rutile has accepted a span.
+  bool is_from_tikv() const { return is_from_tikv_; }
   const std::optional<Failure>& failure() const { return failure_; }
 
  private:
@@ -145,6 +147,7 @@ class RangeFeed : public std::enable_shared_from_this<RangeFeed> {
   bool is_locating_ = false;
   bool is_paused_ = false;
   bool is_established_ = false;  // All spans have been confirmed at some time.
+  bool is_from_tikv_ = false;
   bool uses_legacy_call_ = false;
   std::optional<Failure> failure_;
 };

@@ -647,6 +647,18 @@ TEST_F(WatchTest, RawWatchFromNowStartsWhereTheHistoryBegins) {
   EXPECT_EQ(Next(), "resolved " + std::to_string(earliest));
 }
 
+TEST_F(WatchTest, RawWatchOfTikvAnnouncesItsStartOnlyOnceThatIsResolved) {
+  UseRawV1();
+  feeds_.is_tikv = true;
+  Start({.is_raw = true});
+  const std::uint64_t start = Feed(1).request.checkpoint_ts();
+  for (const std::uint64_t region : {1u, 2u}) Feed(region).Initialize();
+  ResolveAll(start - 1);
+  EXPECT_EQ(Next(), "nothing");
+  ResolveAll(start + 1);
+  EXPECT_EQ(Next(), "resolved " + std::to_string(start));
+}
+
 TEST_F(WatchTest, LiveWatchReportsAGapOnceItHasTheRangeAgain) {
   StartLive(/*initial=*/false);
   Feed(1).Initialize();

@@ -45,6 +45,12 @@ Result<std::int64_t> FetchGcLife(const ClientFlags& flags) {
                   "TiDB controls GC in this cluster, so gc-life-ms does not apply; leave GC to "
                   "TiDB, or pass a --life-ms of at least its tidb_gc_life_time");
   }
+  RUTILE_ASSIGN_OR_RETURN(const bool is_tikv, session->IsTikv());
+  if (is_tikv) {
+    return Status(Code::kFailedPrecondition,
+                  "the endpoint is TiKV's PD, which has no setting gc-life-ms; pass --life-ms to "
+                  "discard that cluster's old versions");
+  }
   RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(*session));
   std::int64_t longest = 0;
   for (const auto& [name, response] : nodes) {

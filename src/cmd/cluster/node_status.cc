@@ -122,7 +122,7 @@ Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session, 
     }
     return responses;
   }
-  if (client::IsDenial(last) || endpoints.empty()) return last;
+  if (client::IsDenial(last) || job::NeedsRutile(last) || endpoints.empty()) return last;
   return std::move(last).WithContext("cannot connect to " + session.flags().endpoints +
                                      ": no node answered");
 }

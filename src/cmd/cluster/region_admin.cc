@@ -128,7 +128,9 @@ Result<PeerId> RegionAdmin::AllocatePeerId() {
 }
 
 Status RegionAdmin::BackOff(const Status& why) const {
-  if (session_.Now() > deadline_ || is_region_missing_ || job::EndsJob(why)) return why;
+  if (session_.Now() > deadline_ || is_region_missing_ || job::EndsJob(why) ||
+      job::NeedsRutile(why))
+    return why;
   std::this_thread::sleep_for(kRetryInterval);
   return {};
 }

@@ -169,7 +169,9 @@ Result<Findings> ExamineCluster(ClientFlags flags) {
   Result<ClusterHealth> cluster = FetchHealth(*session, {.is_brief = true});
   if (!cluster.ok()) {
     const Status& error = cluster.status();
-    if (client::IsDenial(error) || error.code() == Code::kInvalidArgument) return error;
+    if (client::IsDenial(error) || job::NeedsRutile(error) ||
+        error.code() == Code::kInvalidArgument)
+      return error;
     return Findings{{.check = kConnectionCheck,
                      .level = Level::kFailure,
                      .measured = std::string(error.message()),

@@ -135,7 +135,8 @@ Status ExplainWatchError(const Status& error, const WatchFlags& flags) {
   if (error.code() == Code::kResourceExhausted) {
     return with("Resume with --since and a larger --buffer-bytes.");
   }
-  if (error.code() == Code::kFailedPrecondition && !flags.is_txn && !client::IsDenial(error)) {
+  if (error.code() == Code::kFailedPrecondition && !flags.is_txn && !client::IsDenial(error) &&
+      error.message().find("this TiKV") == std::string::npos) {
     return with(
         "Raw keys have timestamps only from the time of `rutile config set raw-history true`. "
         "Start over without --since and --until, with --initial to get the current keys, or pass "

@@ -25,7 +25,9 @@ std::optional<store::RegionError> UpperOutside(const store::Region& region,
                                                const std::string& upper) {
   if (upper.empty()) return std::nullopt;
   const std::string boundary = codec::EncodeMemcomparable(upper);
-  if (boundary > region.start_key && (region.end_key.empty() || boundary <= region.end_key)) {
+  // If the region ends at a raw key, the first key after it stands for that end.
+  if (boundary > region.start_key && (region.end_key.empty() || boundary <= region.end_key ||
+                                      upper == codec::MemcomparableLowerBound(region.end_key))) {
     return std::nullopt;
   }
   return store::KeyNotInRegionError(region, upper);

@@ -41,7 +41,8 @@ Result<RawFormat> DetectRawFormat(job::Cluster& cluster, const SideOptions& opti
                                   bool reads_ttls) {
   if (!options.keyspace.empty()) return RawFormat{.has_ttls = true};
   RUTILE_ASSIGN_OR_RETURN(const std::string rejection, ErrorOfRawGet(cluster, kvrpcpb::V2));
-  if (const std::optional<RawFormat> format = RawFormatFromRejection(rejection)) return *format;
+  if (const std::optional<RawFormat> format = client::RawFormatFromRejection(rejection))
+    return *format;
   RUTILE_ASSIGN_OR_RETURN(const std::string error, ErrorOfRawGet(cluster, kvrpcpb::V1));
   if (!error.empty()) {
     return Status(Code::kInvalidArgument,
@@ -112,7 +113,7 @@ Result<ClusterSide::KvPairs> RawSide::ScanRegion(const KeyRange& range, std::uin
 
 Result<bool> RawSide::IsOwnKey(const std::string& key) {
   const std::optional<std::string> versioned =
-      format_.may_have_transactions ? VersionedKeyOf(key) : std::nullopt;
+      format_.may_have_transactions ? client::VersionedKeyOf(key) : std::nullopt;
   if (!versioned) return true;
   // A raw key can have this form too, but it has no write record or lock.
   kvrpcpb::MvccGetByKeyRequest request;
@@ -122,8 +123,35 @@ Result<bool> RawSide::IsOwnKey(const std::string& key) {
                               {.method = "/tikvpb.Tikv/MvccGetByKey",
                                .key = cluster().ToRegionKey(/*is_raw=*/false, *versioned)},
                               request));
-  if (!response.error().empty()) return client::StoreError(response.error());
+  // TiKV fails if the next stored key is too short to have a timestamp.
+  if (response.error().find("bad format key") != std::string::npos) {
+    RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, HasTxnRecords(*versioned));
+    return !is_transactional;
+  }
+  if (!response.error().empty()) {
+    return client::StoreError(response.error()).WithContext("the key " + client::DisplayKey(key));
+  }
   return response.info().writes().empty() && !response.info().has_lock();
+}
+
+// A commit replaces the lock by a write record, so the lock is read first.
+Result<bool> RawSide::HasTxnRecords(const std::string& key) {
+  const KeyRange records = KeyRange::WithPrefix(cluster().ToRegionKey(/*is_raw=*/false, key));
+  kvrpcpb::RawScanRequest request;
+  request.set_limit(1);
+  request.set_key_only(true);
+  request.set_start_key(records.lower);
+  request.set_end_key(records.upper);
+  for (const char* family : {"lock", "write"}) {
+    request.set_cf(family);
+    RUTILE_ASSIGN_OR_RETURN(const auto response,
+                            cluster().SendToRegion<kvrpcpb::RawScanResponse>(
+                                {.method = "/tikvpb.Tikv/RawScan", .key = records.lower}, request));
+    if (response.kvs().empty()) continue;
+    if (response.kvs(0).has_error()) return client::StoreError(response.kvs(0).error().abort());
+    return true;
+  }
+  return false;
 }
 
 Result<Page> RawSide::Read(const KeyRange& range, client::PageSize* size) {

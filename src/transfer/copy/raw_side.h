@@ -6,10 +6,12 @@
 #include <span>
 #include <string>
 
+#include "client/raw/raw_format.h"
 #include "transfer/copy/cluster_side.h"
-#include "transfer/copy/raw_format.h"
 
 namespace rutile::copy {
+
+using client::RawFormat;
 
 // The raw keys of a cluster. They have no snapshot, so each page shows the time at which it is
 // read. Thread-safe.
@@ -25,12 +27,15 @@ class RawSide final : public ClusterSide {
   Result<Values> Get(std::vector<std::string> keys) override;
   Status Apply(const Changes& changes) override;
   std::string ChecksumPrefix() const override { return key_codec().EncodeKey(""); }
+  bool has_ttls() const { return format_.has_ttls; }
 
  private:
   Result<KvPairs> ScanRegion(const KeyRange& range, std::uint32_t limit, bool keys_only,
                              RegionPart* part) override;
   Result<Checksum> ChecksumRegion(const KeyRange& range, RegionPart* part) override;
   Result<bool> IsOwnKey(const std::string& key) override;
+  // Returns whether TiKV has a lock or a write record for a transactional key.
+  Result<bool> HasTxnRecords(const std::string& key);
   // Reads the TTLs of `pairs` concurrently. Sets `is_gone` for those that no longer exist.
   Status ReadTtls(std::span<Pair> pairs, std::span<char> is_gone);
   // Sends `items`, which are pairs or keys, in as few requests as regions and size limits allow.

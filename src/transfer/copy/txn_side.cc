@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "client/routing/tikv_errors.h"
 #include "client/txn/txn_commit.h"
 #include "client/txn/txn_reads.h"
 #include "job/retry.h"
@@ -41,9 +42,10 @@ Status TxnSide::ReadPastLocks(const ReadAttempt& attempt) {
 
 Result<ClusterSide::KvPairs> TxnSide::ScanRegion(const KeyRange& range, std::uint32_t limit,
                                                  bool keys_only, RegionPart* part) {
-  const auto set_bounds = [](const KeyRange& bounds, kvrpcpb::ScanRequest* attempt) {
+  std::optional<std::string> rejected_end;
+  const auto set_bounds = [&](const KeyRange& bounds, kvrpcpb::ScanRequest* attempt) {
     attempt->set_start_key(bounds.lower);
-    attempt->set_end_key(bounds.upper);
+    attempt->set_end_key(bounds.upper == rejected_end ? "" : bounds.upper);
   };
   KvPairs pairs;
   const auto scan = [&](std::uint64_t timestamp, const kvrpcpb::Context& context) -> Result<Locks> {
@@ -63,14 +65,19 @@ Result<ClusterSide::KvPairs> TxnSide::ScanRegion(const KeyRange& range, std::uin
       if (!error.has_locked()) {
         return error.abort().empty()
                    ? Status(Code::kFailedPrecondition, transport::MessageLine(error))
-                   : Status(Code::kInvalidArgument, error.abort());
+                   : Status(Code::kInvalidArgument, client::WithTikvAdvice(error.abort()));
       }
       locks.push_back(error.locked());
     }
     pairs = std::move(*response.mutable_pairs());
     return locks;
   };
-  RUTILE_RETURN_IF_ERROR(ReadPastLocks(scan));
+  Status status = ReadPastLocks(scan);
+  if (client::ExceedsRegion(status.message())) {
+    rejected_end = part->encoded.upper;
+    status = ReadPastLocks(scan);
+  }
+  RUTILE_RETURN_IF_ERROR(status);
   return pairs;
 }
 
@@ -95,7 +102,9 @@ Result<Checksum> TxnSide::ChecksumRegion(const KeyRange& range, RegionPart* part
                                 "/tikvpb.Tikv/Coprocessor", range, request, part, set_bounds));
     if (response.has_locked()) return Locks{response.locked()};
     if (!response.other_error().empty()) {
-      return Status(Code::kFailedPrecondition, response.other_error());
+      return Status(client::ExceedsRegion(response.other_error()) ? Code::kUnimplemented
+                                                                  : Code::kFailedPrecondition,
+                    response.other_error());
     }
     if (sums.ParseFromString(response.data())) return Locks();
     return Status(Code::kInternal, "cannot parse the coprocessor's response");

@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-// What a copy must know about the way in which a cluster stores raw keys.
-namespace rutile::copy {
+// What a client must know about the way in which a cluster stores raw keys.
+namespace rutile::client {
 
 struct RawFormat {
   // TiKV without `storage.enable-ttl` panics on RawGetKeyTTL, so that call needs this to be true.
@@ -23,4 +23,4 @@ std::optional<RawFormat> RawFormatFromRejection(std::string_view error);
 // If `raw_key` has the form of a version of a transactional key, returns that key.
 std::optional<std::string> VersionedKeyOf(std::string_view raw_key);
 
-}  // namespace rutile::copy
+}  // namespace rutile::client

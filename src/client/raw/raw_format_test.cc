@@ -1,4 +1,4 @@
-#include "transfer/copy/raw_format.h"
+#include "client/raw/raw_format.h"
 
 #include <gtest/gtest.h>
 
@@ -7,7 +7,7 @@
 
 #include "codec/memcomparable.h"
 
-namespace rutile::copy {
+namespace rutile::client {
 namespace {
 
 TEST(RawFormat, TtlsAreAssumedOnlyWithEvidence) {
@@ -29,4 +29,4 @@ TEST(RawFormat, OnlyAnEncodedKeyWithATimestampIsVersioned) {
 }
 
 }  // namespace
-}  // namespace rutile::copy
+}  // namespace rutile::client

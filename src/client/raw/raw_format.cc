@@ -1,10 +1,10 @@
-#include "transfer/copy/raw_format.h"
+#include "client/raw/raw_format.h"
 
 #include <cstddef>
 
 #include "codec/memcomparable.h"
 
-namespace rutile::copy {
+namespace rutile::client {
 
 std::optional<RawFormat> RawFormatFromRejection(std::string_view error) {
   const auto says = [error](std::string_view words) {
@@ -13,7 +13,7 @@ std::optional<RawFormat> RawFormatFromRejection(std::string_view error) {
   if (says("storage: V1,")) return RawFormat{.has_ttls = false, .may_have_transactions = true};
   if (says("storage: V1ttl,")) return RawFormat{.has_ttls = true, .may_have_transactions = false};
   // These two come from Rutile, which always stores TTLs.
-  if (says("which uses API V1") || says("access denied")) {
+  if (says("started with --api-version v2") || says("access denied")) {
     return RawFormat{.has_ttls = true, .may_have_transactions = true};
   }
   return std::nullopt;
@@ -27,4 +27,4 @@ std::optional<std::string> VersionedKeyOf(std::string_view raw_key) {
   return raw_key.size() == kTimestampBytes ? key : std::nullopt;
 }
 
-}  // namespace rutile::copy
+}  // namespace rutile::client
