@@ -10,6 +10,7 @@
 #include "transfer/backup/create.h"
 #include "transfer/copy/follow/follow.h"
 #include "transfer/log_backup/log_backup_loop.h"
+#include "transfer/migration/migration.h"
 #include "transfer/repository/prune.h"
 #include "transfer/repository/ranges.h"
 #include "transfer/restore/restore.h"
@@ -153,12 +154,44 @@ class Jobs : public ::testing::TestWithParam<std::uint64_t> {
       copy::Options options = CopyOptionsIn(jobs_, process, is_raw);
       options.overwrites = point.from != Duration();  // A cutover has timed out.
       RUTILE_ASSIGN_OR_RETURN(const auto report, copy::Follow(options, {.on_status = cut_over}));
-      EXPECT_EQ(report.differing_key, std::nullopt);
+      EXPECT_EQ(report.verdict.differing_key, std::nullopt);
       point.timestamp = report.status.timestamp;
       return report.caught_up;
     });
     point.to = jobs_.world().Now();
     jobs_.StopWriters();
+    Check(is_raw, point);
+  }
+
+  // A cutover that fails while clients write must leave the migration able to go on.
+  void Migrate(bool is_raw, bool has_feed) {
+    const auto options = [&](SimProcess& process) {
+      return migration::Options{.copy = CopyOptionsIn(jobs_, process, is_raw),
+                                .has_feed = has_feed};
+    };
+    for (int run = 0; run < kDisturbances / 2; ++run) {
+      jobs_.RunDisturbed(
+          [&](SimProcess& process) { return migration::KeepCurrent(options(process)); });
+    }
+    jobs_.Heal();
+    jobs_.RunToEnd([&](SimProcess& process) {
+      // Only the raw clients are certain to write within the time that a cutover watches.
+      const auto fail_to_stop = [&] {
+        return is_raw && has_feed ? Status() : Status(Code::kFailedPrecondition, "writers remain");
+      };
+      const Status status = migration::CutOver(options(process), fail_to_stop).status();
+      EXPECT_FALSE(status.ok());
+      return status.message().find("writers") != std::string::npos ? Status() : status;
+    });
+    jobs_.StopWriters();
+    Point point{.from = jobs_.world().Now()};
+    jobs_.RunToEnd([&](SimProcess& process) {
+      RUTILE_ASSIGN_OR_RETURN(const auto done,
+                              migration::CutOver(options(process), [] { return Status(); }));
+      point.timestamp = done.timestamp;
+      return Status();
+    });
+    point.to = jobs_.world().Now();
     Check(is_raw, point);
   }
 
@@ -210,6 +243,10 @@ TEST_P(Jobs, ACopyOfRawKeysEqualsTheSourceOnceItsWritersHaveStopped) {
 TEST_P(Jobs, AFollowerOfTransactionalKeysAlwaysHasAStateOfTheSource) { FollowAndCutOver(false); }
 
 TEST_P(Jobs, AFollowerOfRawKeysCutsOverWhileClientsWrite) { FollowAndCutOver(true); }
+
+TEST_P(Jobs, AMigrationSwitchesToAnEqualDestination) {
+  Migrate(/*is_raw=*/GetParam() % 3 != 0, /*has_feed=*/GetParam() % 3 != 1);
+}
 
 INSTANTIATE_TEST_SUITE_P(Seeds, Jobs,
                          ::testing::Range(NumberFromEnvironment("RUTILE_TEST_SEED"),

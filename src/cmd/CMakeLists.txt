@@ -12,7 +12,10 @@ rutile_library(cmd SOURCES
   backup/backup_events.cc
   backup/backup_text.cc
   backup/copy_command.cc
+  backup/copy_flags.cc
   backup/copy_follow.cc
+  backup/migrate_command.cc
+  backup/migration_plan.cc
   client_session.cc
   cluster/cluster_health.cc
   cluster/debug_bundle.cc

@@ -40,6 +40,7 @@ void AddTidbSql(CLI::App& app, int* exit_code);
 void AddKeyCommands(CLI::App& app, int* exit_code);
 void AddKeyspace(CLI::App& app, int* exit_code);
 void AddLimit(CLI::App& app, int* exit_code);
+void AddMigrate(CLI::App& app, int* exit_code);
 void AddTxn(CLI::App& app, int* exit_code);
 void AddWatch(CLI::App& app, int* exit_code);
 void AddGc(CLI::App& app, int* exit_code);

@@ -43,6 +43,7 @@ void AddCommands(CLI::App& app, std::string_view first_word, int* exit_code) {
       {AddRegion, {"region"}},
       {AddBackup, {"backup"}},
       {AddCopy, {"copy"}},
+      {AddMigrate, {"migrate"}},
       {AddAccess, {"access"}},
       {AddConfig, {"config"}},
       {AddEvents, {"events"}},

@@ -31,9 +31,11 @@ rutile_library(transfer
     copy/comparison.cc
     copy/copy.cc
     copy/expiry.cc
+    copy/follow/cutover.cc
     copy/follow/follow.cc
     copy/follow/follow_status.cc
     copy/follow/replicator.cc
+    copy/ingester.cc
     copy/passes.cc
     copy/raw_side.cc
     copy/segments.cc
@@ -46,6 +48,8 @@ rutile_library(transfer
     log_backup/log_backup.cc
     log_backup/log_backup_loop.cc
     log_backup/segment_writer.cc
+    migration/migration.cc
+    migration/survey.cc
     repository/bulk_changes.cc
     repository/catalog.cc
     repository/cipher.cc

@@ -28,6 +28,7 @@ set(extended_cases
     test_large_rows.Large
     test_large_rows.Mixed
     test_memory_limit
+    test_migrate.FromTikv
     test_pods.Pods.test_lost_volumes_cost_no_data
     test_recover.Recover.test_one_of_three_goes_on_and_gets_company
     test_replace.Replace.test_a_dead_node_is_replaced_by_one_with_another_name_and_address
@@ -39,6 +40,8 @@ set(extended_cases
     test_watch.Transactions.test_sums_hold_through_splits_merges_leader_transfers_and_kills
     test_zones.Layouts.test_a_cluster_that_grows_zone_by_zone)
 set(soak_cases
+    test_buckets.Azure
+    test_buckets.Gcs
     test_job_contract.Replacement
     test_join.Together.test_eighteen_named_nodes_join_one
     test_join.Together.test_eighteen_nodes_join_three
@@ -58,8 +61,9 @@ set(soak_cases
 set(default_with_features drill)
 set(extended_with_features combined)
 # Features change nothing for these. Manifests configure the pods, the load of the incidents supports
-# no feature, the scenarios start no node, and signals do not depend on features.
-set(never_with_features incidents pods scenarios signals)
+# no feature, nor does TiKV's facade,
+# the scenarios start no node, and signals do not depend on features.
+set(never_with_features from_tikv incidents pods scenarios signals)
 
 # These classes are tests of their own, because their files would take too long. None of their cases
 # may be listed above.

@@ -94,7 +94,7 @@ def command(*arguments):
 def run(*arguments, at=None, stdin='', timeout=None):
     """One command; `at` is the endpoints it talks to."""
     # Backups and copies lower their own priority, so a busy machine gives them a tenth of the usual CPU time.
-    timeout = timeout or PATIENCE_SECONDS * (4 if arguments[:1] in (('backup',), ('copy',)) else 1)
+    timeout = timeout or PATIENCE_SECONDS * (4 if arguments[:1] in (('backup',), ('copy',), ('migrate',)) else 1)
     environment = dict(os.environ)
     environment.pop('RUTILE_ENDPOINTS', None)
     if at is not None:

@@ -307,7 +307,7 @@ class Clusters(CopyTest):
             return [re.findall(r'^grpc_server_handled_total.*grpc_service="rutile\..*', page, re.M) for page in pages]
         before = own_calls()
         for self.keys, pairs in (('txn', transactional), ('raw', raw)):
-            report = self.copied()
+            report = self.copied('--no-ingest')
             self.assertEqual((report['written_pairs'], report['deleted_keys']), (len(pairs), 0))
         self.assertEqual(own_calls(), before)
         self.assertEqual(self.read(self.destination, keys='txn'), transactional)
@@ -330,3 +330,26 @@ class Clusters(CopyTest):
             self.copied('--from-keyspace', 'shop', '--to-keyspace', 'DEFAULT')
             self.assertEqual(self.read(v2, '--keyspace', 'DEFAULT'), self.read(v1))
             self.assert_error(self.copy('--from-keyspace', 'shop', '--to-keyspace', 'absent'), 1, 'not exist: absent')
+
+
+class Ingestion(CopyTest):
+    def test_an_empty_range_gets_ssts_and_ttls_are_kept(self):
+        port = free_port()
+        nodes = [self.serving('source'), self.serving('destination', '--status-listen', f'127.0.0.1:{port}')]
+        self.source, self.destination = (node.address for node in nodes)
+        harness.await_ingestion(nodes)
+
+        def staged():
+            return re.findall(rb'^grpc_server_handled_total.*"Stage".*', harness.page(port, '/metrics'), re.M)
+
+        for self.keys, prefix, flags in (('txn', 'a', ()), ('raw', 'b', ()), ('raw', 'c', ('--ttl', '1000'))):
+            with self.subTest(keys=self.keys, flags=flags):
+                # Each value is large enough for an SST, however the copy divides the range.
+                self.write(self.source, {f'{prefix}{i}'.encode(): bytes([i]) * 600_000 for i in (1, 2)})
+                if flags:
+                    self.assert_ok(run('put', 'c3', 'v', *flags, at=self.source))
+                before = staged()
+                self.assert_ok(run(*self.arguments('--prefix', prefix, state=self.path(prefix))))
+                self.assertTrue(flags or staged() != before)
+                self.assertEqual(self.read(self.destination), self.read(self.source))
+        self.assertRegex(run('scan', '--ttl', '--prefix', 'c3', at=self.destination).stdout, r'\t(\d{3}|100\d)\b')

@@ -74,12 +74,10 @@ void PrintFollowReport(const copy::FollowReport& report, const copy::Options& op
 
 }  // namespace
 
-Status RunCopyFollow(const copy::Options& options, std::size_t buffer_bytes, bool as_json,
-                     job::ProgressLine& progress) {
-  ::signal(SIGPIPE, SIG_IGN);  // The copy must outlast the reader of its status.
-  job::CatchSignals(job::Stop::kCutOver);
+std::function<void(const copy::FollowStatus&)> FollowStatusPrinter(bool as_json,
+                                                                   job::ProgressLine& progress) {
   const Clock& clock = job::ThisProcess();
-  const auto show = [&, began = clock.Now()](const copy::FollowStatus& status) {
+  return [&clock, &progress, as_json, began = clock.Now()](const copy::FollowStatus& status) {
     if (as_json) {
       progress.Clear();
       PrintLine(DumpJson(FollowStatusToJson(status)));
@@ -89,24 +87,31 @@ Status RunCopyFollow(const copy::Options& options, std::size_t buffer_bytes, boo
       progress.Show({.elapsed = clock.Now() - began, .lag = FormatFollowLag(status)});
     }
   };
-  const copy::FollowOptions follow{.buffer_bytes = buffer_bytes, .on_status = show};
+}
+
+Status RunCopyFollow(const copy::Options& options, std::size_t buffer_bytes, bool as_json,
+                     job::ProgressLine& progress) {
+  ::signal(SIGPIPE, SIG_IGN);  // The copy must outlast the reader of its status.
+  job::CatchSignals(job::Stop::kCutOver);
+  const copy::FollowOptions follow{.buffer_bytes = buffer_bytes,
+                                   .on_status = FollowStatusPrinter(as_json, progress)};
   RUTILE_ASSIGN_OR_RETURN(const copy::FollowReport report, copy::Follow(options, follow));
   progress.Clear();
   if (as_json) {
     nlohmann::ordered_json json = FollowStatusToJson(report.status);
     json["caught_up"] = report.caught_up.ok();
-    json["equal"] = report.caught_up.ok() && !report.differing_key;
+    json["equal"] = report.caught_up.ok() && !report.verdict.differing_key;
     json["state"] = report.state_path;
     PrintLine(DumpJson(json));
-  } else if (!report.differing_key) {
+  } else if (!report.verdict.differing_key) {
     PrintFollowReport(report, options);
   }
   RUTILE_RETURN_IF_ERROR(FlushOutput());
-  if (report.differing_key) {
+  if (report.verdict.differing_key) {
     return Status(
         Code::kFailedPrecondition,
         "the destination differs from the source, starting with the key " +
-            client::DisplayKey(*report.differing_key) +
+            client::DisplayKey(*report.verdict.differing_key) +
             (options.preserves_ttls ? "" : ", which --no-ttl may have kept from expiring") +
             "; stop all other writers of both sides, and run the command again with --overwrite");
   }

@@ -53,6 +53,9 @@ constexpr CatalogEntry kExamples[] = {
     {"copy",
      "--from a1:20160,a2:20160 --to b1:20160,b2:20160 --keys txn --follow --state shop.state"},
     {"copy", "--status shop.state"},
+    {"migrate start", "--from pd1:2379,pd2:2379 --to n1:20160,n2:20160 --keys txn"},
+    {"migrate cutover", "--stop-writers 'systemctl stop shop'"},
+    {"migrate back", "--dir rutile-migration"},
     {"debug-bundle", "--out incident.tar.gz --profile 10s"},
     {"delete", "user:1"},
     {"delete-range", "user:1000 user:2000"},
@@ -129,7 +132,8 @@ constexpr CatalogEntry kExamples[] = {
 constexpr CatalogEntry kCommandSections[] = {
     {"Server commands", "serve playground"},
     {"Data commands", "put get delete delete-range scan batch-put cas watch txn keyspace"},
-    {"Cluster commands", "status node region rule config access limit backup copy gc recover"},
+    {"Cluster commands",
+     "status node region rule config access limit backup copy migrate gc recover"},
     {"Diagnostic commands", "doctor events debug-bundle wal bench sim"},
 };
 
@@ -146,7 +150,7 @@ constexpr CatalogEntry kCopyFlagSections[] = {
 
 constexpr CatalogEntry kClientFlagSections[] = {
     {"Workload flags", "workload read-ratio key-bytes value-bytes scan-limit distribution preload"},
-    {"S3 flags", "s3-endpoint s3-region s3-profile s3-role"},
+    {"Bucket flags", "s3-endpoint s3-region s3-profile s3-role"},
     {"Connection flags", "endpoint timeout-ms tls-ca tls-cert tls-key token-file"},
 };
 
@@ -200,7 +204,7 @@ HelpSection SectionOfCommand(std::string_view path) {
 HelpSection SectionOfFlag(std::string_view path, std::string_view name, std::string_view group) {
   const std::string_view command = WithoutProgram(path);
   std::span<const CatalogEntry> table = kClientFlagSections;
-  if (command == "copy") table = kCopyFlagSections;
+  if (command == "copy" || command == "migrate start") table = kCopyFlagSections;
   if (command == "sim") table = kSimFlagSections;
   if (group != "Options") return {.title = std::string(group), .rank = table.size() + 1};
   const CatalogEntry* entry = FindListing(table, name);

@@ -15,6 +15,7 @@ constexpr unsigned kStopGraceSeconds = 8;  // Docker kills a container after ten
 // NOLINTBEGIN(cppcoreguidelines-avoid-non-const-global-variables): signal handlers need them.
 std::atomic<int> first_signal = 0;
 std::atomic<Stop> termination_request = Stop::kInterrupt;
+std::atomic<bool> is_suspended = false;
 // NOLINTEND(cppcoreguidelines-avoid-non-const-global-variables)
 
 void HandleSignal(int signal, void (*handler)(int)) {
@@ -63,11 +64,13 @@ void CatchSignals(Stop request) {
 Stop RequestedStop() {
   const int signal = first_signal;
   if (signal == SIGINT || signal == SIGTERM) return termination_request;
-  return signal == 0 ? Stop::kNone : Stop::kInterrupt;
+  return signal == 0 && !is_suspended ? Stop::kNone : Stop::kInterrupt;
 }
 
+void SetSuspended(bool suspends) { is_suspended = suspends; }
+
 void ExitIfInterrupted() {
-  if (RequestedStop() == Stop::kInterrupt) ExitBySignal(first_signal);
+  if (first_signal != 0 && RequestedStop() == Stop::kInterrupt) ExitBySignal(first_signal);
 }
 
 }  // namespace rutile::job

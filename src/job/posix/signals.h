@@ -13,6 +13,8 @@ void ExitOnSignals();
 // more than eight seconds, which is safe because every job can resume after a kill.
 void CatchSignals(Stop request = Stop::kInterrupt);
 Stop RequestedStop();
+// While this is set, RequestedStop() is kInterrupt without a signal. The job can then be run again.
+void SetSuspended(bool suspends);
 
 // If a signal has interrupted the job, ends the process as that signal would have. Shells and
 // supervisors tell an interruption from a failure that way.

@@ -47,6 +47,7 @@ class ClusterSide : public Side {
   virtual Result<Values> Get(std::vector<std::string> keys) = 0;
   // Makes `guard` decide before each request whether it may still write. Not thread-safe.
   void GuardWrites(std::function<Status()> guard) { write_guard_ = std::move(guard); }
+  Status CheckMayWrite() const { return write_guard_ ? write_guard_() : Status(); }
 
   // Has the stores compute the checksum of `range`. Returns nullopt if they do not offer that call,
   // or not to this user.
@@ -63,6 +64,7 @@ class ClusterSide : public Side {
   job::Cluster& cluster() const { return *cluster_; }
   bool is_raw() const { return is_raw_; }
   std::uint32_t keyspace() const { return keyspace_; }
+  const client::KeyCodec& key_codec() const { return key_codec_; }
   // Returns `range` as requests carry it.
   KeyRange Encode(const KeyRange& range) const {
     return {key_codec_.EncodeKey(range.lower), key_codec_.EncodeEndKey(range.upper)};
@@ -96,8 +98,6 @@ class ClusterSide : public Side {
                                      RegionPart* part, SetBounds set_bounds);
   // Encodes a user key in the format of region boundaries.
   std::string RegionKeyOf(const std::string& key) const;
-  const client::KeyCodec& key_codec() const { return key_codec_; }
-  Status CheckMayWrite() const { return write_guard_ ? write_guard_() : Status(); }
 
  private:
   Result<Page> Scan(const KeyRange& range, std::uint32_t limit, bool keys_only);

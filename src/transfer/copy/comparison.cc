@@ -1,6 +1,7 @@
 #include "transfer/copy/comparison.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "transfer/copy/expiry.h"
@@ -29,6 +30,16 @@ class ChangedRanges {
 };
 
 }  // namespace
+
+void Step::Append(Step next) {
+  std::ranges::move(next.changes.puts, std::back_inserter(changes.puts));
+  std::ranges::move(next.changes.deletes, std::back_inserter(changes.deletes));
+  std::ranges::move(next.changed_ranges, std::back_inserter(changed_ranges));
+  if (!first_overwritten) first_overwritten = std::move(next.first_overwritten);
+  source_pairs += next.source_pairs;
+  source_bytes += next.source_bytes;
+  min_ttl_seconds = std::min(min_ttl_seconds, next.min_ttl_seconds);
+}
 
 Comparison::Comparison(Side& source, Side& destination, const KeyRange& range, Expiring expiring,
                        const Clock& clock)

@@ -27,6 +27,8 @@ struct Step {
   std::uint64_t source_pairs = 0;
   std::uint64_t source_bytes = 0;
   std::uint64_t min_ttl_seconds = kNoTtl;  // The shortest TTL among the source's keys.
+
+  void Append(Step next);
 };
 
 // Compares a range on both sides exactly, by merging two scans. Checksums cannot replace this: the

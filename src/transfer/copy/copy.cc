@@ -176,7 +176,8 @@ class Run {
     if (!options_.is_raw) state_.destination = Checksum();
     const Result<std::optional<std::string>> key = destination_->FirstKey(options_.range);
     RUTILE_RETURN_IF_ERROR(key.status().WithContext("reading the destination"));
-    if (!key.value()) return {};
+    was_empty_ = !key.value();
+    if (was_empty_) return {};
     return Status(
         Code::kFailedPrecondition,
         fmt::format("the destination already has keys in the range, such as {}, and there is no "
@@ -230,6 +231,10 @@ class Run {
           ToMilliseconds(options_.safe_point_ttl) / 1000));
     }
     if (state_.OnlyAdds(options_.is_raw)) passes.AllowOnlyNewKeys();
+    if (options_.ingests && (was_empty_ || state_.OnlyAdds(options_.is_raw))) {
+      RUTILE_ASSIGN_OR_RETURN(const bool is_tikv, destination_->cluster().IsTikv());
+      if (!is_tikv) passes.AllowIngestion();
+    }
     const auto save = [&] {
       state_.segments = passes.segments();
       return Save();
@@ -258,6 +263,7 @@ class Run {
   job::StateFile* const file_;                // It is null if the run writes nothing.
   const InitialCopy* plan_ = nullptr;         // It is null in a plain copy.
   std::optional<job::GcBarrier> safe_point_;  // Only a plain copy of transactional keys has one.
+  bool was_empty_ = false;  // This run has found no key in the destination's range.
   State state_;
   Report report_;
 };

@@ -24,6 +24,7 @@ struct Options {
   bool is_raw = true;
   KeyRange range = {};
   bool preserves_ttls = true;
+  bool ingests = true;  // Allows filling an empty range with SSTs, whose rows no change feed has.
   // Allows deleting and replacing keys in the destination that this copy did not write.
   bool overwrites = false;
   bool allows_empty = false;       // Allows a source without keys to empty the destination.

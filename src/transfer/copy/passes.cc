@@ -8,6 +8,8 @@ namespace {
 
 // Beyond this many written ranges in all segments, Verify() also rereads the keys between them.
 constexpr std::size_t kMaxUnverifiedRanges = 65'536;
+// This bounds the work that an interruption of a slow copy loses.
+constexpr Duration kMaxBatchTime = Seconds(1);
 
 void AddChecksum(const std::optional<Checksum>& part, std::optional<Checksum>* total) {
   if (part && *total) return (*total)->Add(*part);
@@ -74,7 +76,7 @@ Status Passes::TransferSegment(std::size_t index, job::WorkRunner& runner) {
   Comparison comparison(source_, destination_, {*segment.next, range.upper},
                         Comparison::Expiring::kReport, clock_);
   while (comparison.next()) {
-    RUTILE_ASSIGN_OR_RETURN(Step step, comparison.Advance());
+    RUTILE_ASSIGN_OR_RETURN(Step step, NextBatch(comparison, runner));
     if (only_adds_ && step.first_overwritten) {
       return Status(
           Code::kAlreadyExists,
@@ -87,8 +89,10 @@ Status Passes::TransferSegment(std::size_t index, job::WorkRunner& runner) {
     std::uint64_t written_bytes = 0;
     for (const Pair& pair : step.changes.puts) written_bytes += pair.key.size() + pair.value.size();
     if (puts + deletes > 0 && !is_dry_run_) {
-      RUTILE_RETURN_IF_ERROR(
-          destination_.Write(std::move(step.changes)).WithContext("writing to the destination"));
+      Status written = ingester_ && !step.first_overwritten
+                           ? ingester_->Add(std::move(step.changes.puts))
+                           : destination_.Write(std::move(step.changes));
+      RUTILE_RETURN_IF_ERROR(std::move(written).WithContext("writing to the destination"));
     }
     AppendRanges(std::move(step.changed_ranges), kMaxUnverifiedRanges / unverified_.size(),
                  &unverified);
@@ -102,9 +106,23 @@ Status Passes::TransferSegment(std::size_t index, job::WorkRunner& runner) {
       totals_.deleted_keys += deletes;
       totals_.min_ttl_seconds = std::min(totals_.min_ttl_seconds, step.min_ttl_seconds);
     }
-    RUTILE_RETURN_IF_ERROR(runner.ReportProgress(comparison.next() ? 0 : 1, step.source_bytes));
   }
-  return {};
+  return runner.ReportProgress(1, 0);
+}
+
+Result<Step> Passes::NextBatch(Comparison& comparison, job::WorkRunner& runner) const {
+  const Instant deadline = clock_.Now() + kMaxBatchTime;
+  for (Step batch;;) {
+    RUTILE_ASSIGN_OR_RETURN(Step step, comparison.Advance());
+    RUTILE_RETURN_IF_ERROR(runner.ReportProgress(0, step.source_bytes));
+    batch.Append(std::move(step));
+    const bool is_full =
+        batch.source_bytes + batch.source_pairs * sizeof(Pair) >= Ingester::kBatchBytes;
+    if (!ingester_ || batch.first_overwritten || !comparison.next() || is_full ||
+        clock_.Now() >= deadline) {
+      return batch;
+    }
+  }
 }
 
 Result<bool> Passes::CompareChecksums(const KeyRange& range, std::vector<KeyRange>* unverified) {
@@ -140,6 +158,7 @@ Status Passes::VerifySegment(std::size_t index, job::WorkRunner& runner) {
       if (mismatch.keys == 0 && !step.changed_ranges.empty()) {
         mismatch.first_key = step.changed_ranges.front().lower;
       }
+      if (!step.changed_ranges.empty()) mismatch.end_key = step.changed_ranges.back().upper;
       mismatch.keys += step.changes.puts.size() + step.changes.deletes.size();
       {
         MutexLock lock(mutex_);

@@ -14,6 +14,7 @@
 #include "job/work.h"
 #include "transfer/copy/cluster_side.h"
 #include "transfer/copy/comparison.h"
+#include "transfer/copy/ingester.h"
 #include "transfer/copy/state.h"
 
 namespace rutile::copy {
@@ -23,6 +24,7 @@ struct Mismatch {
   KeyRange range = {};
   std::uint64_t keys = 0;  // Zero means that only the stores' checksums differ.
   std::string first_key = {};
+  std::string end_key = {};  // This is the successor of the last key that differs.
 };
 
 struct Totals {
@@ -60,6 +62,8 @@ class Passes {
 
   // Makes Transfer() fail instead of replacing or deleting a key.
   void AllowOnlyNewKeys() { only_adds_ = true; }
+  // Makes Transfer() ingest new keys as SSTs. REQUIRES: the destination is Rutile.
+  void AllowIngestion() { ingester_.emplace(destination_); }
   // Writes the differences in the parts of the segments that remain to be copied.
   // A dry run only counts them.
   Status Transfer(const job::WorkOptions& work, const std::function<Status()>& checkpoint,
@@ -73,6 +77,8 @@ class Passes {
 
  private:
   Status TransferSegment(std::size_t index, job::WorkRunner& runner);
+  // Compares as many keys as one write should cover.
+  Result<Step> NextBatch(Comparison& comparison, job::WorkRunner& runner) const;
   Status VerifySegment(std::size_t index, job::WorkRunner& runner);
   // Adds both checksums of a segment to the totals, and returns false if they differ. It also
   // decides what Verify() must compare.
@@ -81,6 +87,7 @@ class Passes {
   ClusterSide& source_;
   ClusterSide& destination_;
   const Clock& clock_ = source_.cluster();
+  std::optional<Ingester> ingester_;
   bool is_dry_run_ = false;
   bool only_adds_ = false;
   bool has_transferred_ = false;

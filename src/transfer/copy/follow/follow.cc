@@ -23,8 +23,6 @@ namespace {
 // Each write costs a sync of the state file, so changes are collected for this long.
 constexpr Duration kWriteInterval = Milliseconds(100);
 constexpr Duration kStatusInterval = Seconds(1);
-// Writers wait during a cutover, so beyond this much data it relies on the stores' checksums.
-constexpr std::uint64_t kMaxCutoverReadBytes = std::uint64_t{64} << 20;
 
 Result<std::optional<client::WatchBatch>> ReadFeed(job::BlockingWatch& watch) {
   Result<std::optional<client::WatchBatch>> batch = watch.Next(kWriteInterval);
@@ -62,25 +60,34 @@ class Follower final : private Replicator::Host {
     }
     if (!stop_deadline_ || !is_following || !(status.ok() || job::IsTransient(status)))
       return status;
-    State stopped = *state_;
-    stopped.follow->is_stopped = true;
-    if (differing_key_) stopped.follow->position.consistent_from = UINT64_MAX;
-    RUTILE_RETURN_IF_ERROR(Save(std::move(stopped)));
-    if (status.ok()) barrier_.Release();  // After an outage, it expires by itself.
-    session_.ownership->Finish();
-    RUTILE_RETURN_IF_ERROR(session_.ownership->lost());
+    const bool has_switched = status.ok() && follow_.cutover.needs_stopped_writers &&
+                              !verdict_.differing_key && !verdict_.late_key;
+    RUTILE_RETURN_IF_ERROR(has_switched || !follow_.is_cutover_due ? Finish(status.ok())
+                                                                   : Save(*state_));
     return FollowReport{.status = FollowStatusOf(*state_, process_.WallMillis()),
                         .caught_up = status,
-                        .differing_key = differing_key_,
+                        .verdict = verdict_,
                         .state_path = session_.state_path};
   }
 
  private:
   Duration timeout() const { return options_.source.client.txn.timeout; }
 
+  Status Finish(bool has_caught_up) {
+    State stopped = *state_;
+    stopped.follow->is_stopped = true;
+    if (verdict_.differing_key) stopped.follow->position.consistent_from = UINT64_MAX;
+    RUTILE_RETURN_IF_ERROR(Save(std::move(stopped)));
+    if (has_caught_up) barrier_.Release();  // After an outage, it expires by itself.
+    session_.ownership->Finish();
+    return session_.ownership->lost();
+  }
+
   // Returns whether the copy has been asked to stop. The first such call starts the bounded wait.
   bool IsStopping() {
-    if (!stop_deadline_ && process_.stop() != job::Stop::kNone)
+    const Result<bool> answer = follow_.is_cutover_due ? follow_.is_cutover_due() : false;
+    const bool is_due = answer.ok() && answer.value();
+    if (!stop_deadline_ && (is_due || process_.stop() != job::Stop::kNone))
       stop_deadline_ = process_.Now() + timeout();
     return stop_deadline_.has_value();
   }
@@ -135,6 +142,7 @@ class Follower final : private Replicator::Host {
     RUTILE_RETURN_IF_ERROR(process_.CheckStop());
     RUTILE_RETURN_IF_ERROR(session_.ownership->lost());
     RUTILE_RETURN_IF_ERROR(barrier_.Check());
+    if (follow_.is_cutover_due) RUTILE_RETURN_IF_ERROR(follow_.is_cutover_due().status());
     MutexLock lock(mutex_);
     return source_error_;
   }
@@ -199,6 +207,11 @@ class Follower final : private Replicator::Host {
     }
     std::optional<job::BlockingWatch> watch = OpenWatch(/*since=*/0);
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, AwaitFirstTimestamp(*watch));
+    if (timestamp == 0 && follow_.is_cutover_due) {
+      return Status(
+          Code::kFailedPrecondition,
+          "the source no longer keeps raw history; turn its setting raw-history on again");
+    }
     if (timestamp == 0) {
       barrier_.Release();
       options_.work.on_note(
@@ -321,6 +334,11 @@ class Follower final : private Replicator::Host {
       const bool is_silent = batch && batch->changes.empty() && target &&
                              process_.Now() - target_taken_at >= kStatusInterval;
       if (batch) {
+        if (follow_.cutover.needs_stopped_writers && target && !batch->changes.empty() &&
+            batch->changes.back().commit_ts > *target) {
+          verdict_.late_key = batch->changes.back().key;
+          return {};
+        }
         state_->follow->is_stopped = false;
         if (std::ranges::any_of(batch->changes, &client::Change::expires_at)) {
           RUTILE_RETURN_IF_ERROR(expiry_clock.Refresh());
@@ -338,41 +356,21 @@ class Follower final : private Replicator::Host {
       if (!target) continue;
       const std::uint64_t needed = std::max({*target, position.pending, position.consistent_from});
       if (position.checkpoint == 0 ? is_silent : position.checkpoint >= needed) {
-        return CompareSides(watch, position.checkpoint);
+        return CutOver(watch);
       }
-      if (process_.Now() >= *stop_deadline_) return StopTimedOut();
+      if (process_.Now() >= *stop_deadline_) return FeedNotDrained(timeout());
     }
   }
 
-  // Compares the destination with the source as of `checkpoint`, up to which `watch` has been read.
-  Status CompareSides(job::BlockingWatch& watch, std::uint64_t checkpoint) {
-    if (!options_.is_raw) ReadSourceAt(checkpoint);
-    RUTILE_ASSIGN_OR_RETURN(const auto parts, session_.source->DivideAtRegions(options_.range));
-    Passes passes(*session_.source, *session_.destination, NewSegments(parts));
-    RUTILE_RETURN_IF_ERROR(passes.Verify(options_.work, kMaxCutoverReadBytes));
-    Totals totals = passes.totals();
-    if (totals.mismatches.empty()) return {};
-    if (options_.is_raw && checkpoint != 0 && totals.differing.size() < Passes::kMaxListedKeys) {
-      // Raw keys have no snapshot, so those that the source has changed since do not count.
-      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, GetSourceTimestamp());
-      for (const Instant deadline = process_.Now() + timeout(); checkpoint < now;) {
-        if (process_.Now() >= deadline) return StopTimedOut();
-        RUTILE_ASSIGN_OR_RETURN(const auto batch, ReadFeed(watch));
-        if (!batch) continue;
-        for (const client::Change& change : batch->changes) totals.differing.erase(change.key);
-        checkpoint = batch->resolved_ts;
-      }
-      if (totals.differing.empty()) return {};
+  Status CutOver(job::BlockingWatch& watch) {
+    // A repair makes the destination depend on this checkpoint.
+    RUTILE_RETURN_IF_ERROR(Save(*state_));
+    RUTILE_ASSIGN_OR_RETURN(verdict_, CompareSides(options_, follow_.cutover, session_, watch,
+                                                   state_->follow->position.checkpoint));
+    if (options_.is_raw && verdict_.repaired_keys > 0 && !follow_.cutover.needs_stopped_writers) {
+      RUTILE_ASSIGN_OR_RETURN(state_->follow->position.consistent_from, GetSourceTimestamp());
     }
-    differing_key_ =
-        totals.differing.empty() ? totals.mismatches[0].range.lower : *totals.differing.begin();
     return {};
-  }
-
-  Status StopTimedOut() const {
-    return Status(Code::kDeadlineExceeded,
-                  fmt::format("the change feed was not drained within the --timeout of {} ms",
-                              ToMilliseconds(timeout())));
   }
 
   Status SavePosition(const Position& position) override {
@@ -394,7 +392,8 @@ class Follower final : private Replicator::Host {
                             session_.source->DivideAtRegions(range));
     job::WorkOptions work = options_.work;
     work.check = [this] {
-      return IsStopping() && process_.Now() >= *stop_deadline_ ? StopTimedOut() : Check();
+      return IsStopping() && process_.Now() >= *stop_deadline_ ? FeedNotDrained(timeout())
+                                                               : Check();
     };
     return Passes(*session_.source, *session_.destination, NewSegments(parts)).Transfer(work, [] {
       return Status();
@@ -449,7 +448,7 @@ class Follower final : private Replicator::Host {
   bool was_complete_ = state_ && state_->follow && state_->segments.empty();
   bool must_compare_ = false;  // The feed cannot continue from the checkpoint.
   std::optional<Instant> stop_deadline_;
-  std::optional<std::string> differing_key_;
+  Verdict verdict_;
   Mutex mutex_;
   std::optional<State> published_ GUARDED_BY(mutex_);
   Status source_error_ GUARDED_BY(mutex_);
@@ -459,7 +458,14 @@ class Follower final : private Replicator::Host {
 
 Result<FollowReport> Follow(const Options& options, const FollowOptions& follow) {
   RUTILE_ASSIGN_OR_RETURN(const Session session, Session::Open(options, /*follows=*/true));
-  return Follower(options, follow, session).Run();
+  RUTILE_ASSIGN_OR_RETURN(const bool is_tikv, session.source->cluster().IsTikv());
+  if (!is_tikv || follow.is_cutover_due) return Follower(options, follow, session).Run();
+  options.work.on_note(
+      "warning: the source is TiKV, whose feed omits range deletions and imports, so the cutover "
+      "reads all keys; `rutile migrate` does that before the writers stop");
+  FollowOptions exact = follow;
+  exact.cutover.max_read_bytes = UINT64_MAX;
+  return Follower(options, exact, session).Run();
 }
 
 }  // namespace rutile::copy

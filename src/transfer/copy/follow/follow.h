@@ -6,6 +6,7 @@
 
 #include "base/status.h"
 #include "transfer/copy/copy.h"
+#include "transfer/copy/follow/cutover.h"
 #include "transfer/copy/follow/follow_status.h"
 
 // Keeps a destination current from the source's change feed. See docs/operations/copy.md.
@@ -16,6 +17,11 @@ struct FollowOptions {
   std::size_t buffer_bytes = std::size_t{256} << 20;
   // Is called each second, on another thread, even while the copy waits for a cluster.
   std::function<void(const FollowStatus&)> on_status = [](const FollowStatus&) {};
+  CutoverOptions cutover = {};
+  // If this is set, it decides when to cut over, and is asked several times a second. Such a
+  // cutover ends the copy only if it needs stopped writers and succeeds. Otherwise a later run
+  // resumes. An error ends this run.
+  std::function<Result<bool>()> is_cutover_due = nullptr;
 };
 
 struct FollowReport {
@@ -23,7 +29,7 @@ struct FollowReport {
   // It is OK if the destination has all changes that were committed before the request to cut over,
   // and the final comparison has run.
   Status caught_up = {};
-  std::optional<std::string> differing_key = {};  // A key at or after which that comparison failed.
+  Verdict verdict = {};
   std::string state_path = {};
 };
 

@@ -1,0 +1,112 @@
+"""`rutile migrate`, from Rutile and from a cluster that behaves as TiKV does."""
+import json
+import os
+import pty
+import signal
+
+import test_copy_follow
+import test_from_tikv
+from followers import Background, Bank, destroy_range
+from harness import run, wait_until
+
+
+class MigrateTest(test_copy_follow.FollowTest):
+    def command(self, verb, *flags):
+        if verb == 'start':
+            flags = self.arguments(*flags)[1:]
+            at = flags.index('--state')
+            del flags[at:at + 2]
+        return ['migrate', verb, '--dir', self.path('migration'), *flags]
+
+    def migrate(self, verb, *flags):
+        return run(*self.command(verb, *flags))
+
+    def started(self, verb='start', phase='following'):
+        migration = Background(self, *self.command(verb, '--json'))
+        migration.await_line(f'"{phase}"')
+        return migration
+
+    def switch(self, meanwhile, *flags):
+        """Cuts over on a terminal, and calls `meanwhile` when it is asked to stop the writers."""
+        keyboard, terminal = pty.openpty()
+        for descriptor in (keyboard, terminal):
+            self.addCleanup(os.close, descriptor)
+        cutover = Background(self, *self.command('cutover', '--json', *flags), stdin=terminal)
+        wait_until('the prompt', lambda: 'Stop all writers' in cutover.errors() or cutover.process.poll())
+        meanwhile()
+        os.write(keyboard, b'stopped\n')
+        report = json.loads(self.assert_ok(cutover.finish()).stdout.splitlines()[-1])
+        self.assertEqual(report['phase'], 'switch')
+        self.assertEqual(self.read(self.destination), self.read(self.source))
+        return report
+
+
+class FromRutile(MigrateTest):
+    keys = 'txn'
+
+    def test_a_bank_moves_there_and_back(self):
+        self.start_pair()
+        bank = Bank(self, self.source)
+        self.started().stop(signal.SIGKILL)
+        migration = self.started()
+        self.assert_error(self.migrate('start'), 1, 'is in use by process')
+        self.assert_error(self.migrate('back'), 1, 'has not been cut over')
+        self.assert_error(self.migrate('cutover'), 2, '--stop-writers')
+        self.assert_error(self.migrate('cutover', '--stop-writers', 'false'), 1, 'do not switch', 'has failed')
+        self.assertEqual(self.switch(bank.stop)['repaired_keys'], 0)
+        self.assert_ok(migration.finish())
+
+        self.write(self.destination, {b'new': b'application'})
+        self.assert_error(self.migrate('start', '--overwrite'), 1, 'has been cut over')
+        self.assert_error(self.migrate('cutover', '--writers-stopped', '--overwrite'), 1, 'already been cut over')
+        self.write(self.source, {b'stray': b'1'})
+        self.assert_error(self.migrate('back'), 1, 'something else has written', '--overwrite')
+        self.write(self.source, {b'stray': None})
+        result = self.assert_ok(self.migrate('back', '--stop-writers', 'true'))
+        self.assertIn(f'switch now: start the application on {self.source}', result.stdout)
+        self.assertEqual(self.read(self.source), self.read(self.destination))
+        self.assertIn(b'new', self.read(self.source))
+
+    def test_the_check_lists_what_stays_behind_and_refuses_tidb(self):
+        self.start_pair()
+        self.assert_error(self.migrate('start'), 1, 'has no keys of this kind')
+        self.write(self.source, {b'jfs\xfdA': b'1', b'jfs\xfdsetting': b'{}', b'mBootstra\xffpKey': b'1'})
+        self.write(self.source, {b'cached': b'1'}, keys='raw')
+        self.assert_error(self.migrate('start'), 1, "TiDB's data")
+        text = self.assert_ok(self.migrate('start', '--prefix', 'jfs', '--dry-run')).stdout
+        for words in ("after the range, such as 'mBoot", "raw keys, such as 'cached'", "JuiceFS volume 'jfs'"):
+            self.assertIn(words, text)
+        self.assertNotIn('before the range', text)
+        self.assertEqual((self.read(self.destination), os.path.exists(self.path('migration'))), ({}, False))
+
+
+class FromTikv(MigrateTest, test_from_tikv.TikvTest):
+    def test_what_the_feed_omits_is_found_before_and_during_the_pause(self):
+        self.keys = 'txn'
+        imported = {b'bulk%03d' % i: b'i' * 4000 for i in range(150)}
+        self.write(self.behind, imported)
+        self.assert_ok(run('backup', 'create', self.path('backups'), at=self.behind))
+        # An even number of equal changes leaves the XOR of the CRCs as it is.
+        self.write(self.behind, dict.fromkeys(imported, b'o' * 4000))
+        migration = self.started()
+        self.assert_ok(run('backup', 'restore', self.path('backups'), '--overwrite', at=self.behind))
+        stopped = self.path('stopped')
+        self.assert_error(self.migrate('cutover', '--stop-writers', f'touch {stopped}'), 1, "'bulk000'", '--overwrite')
+        self.assertFalse(os.path.exists(stopped))
+        self.write(self.behind, {b'later': b'1'})
+        wait_until('the migration to go on', lambda: b'later' in self.read(self.destination))
+        report = self.switch(lambda: destroy_range(self.nodes[0], 'bulk010', 'bulk020'), '--overwrite')
+        self.assertEqual(report['repaired_keys'], 160)
+        self.assert_ok(migration.finish())
+
+    def test_raw_keys_move_in_passes_that_predict_the_pause(self):
+        self.write(self.source, {b'a': b'1', b'b': b'2'})
+        migration = self.started(phase='pass')
+        self.assertFalse(json.loads(migration.lines()[0])['has_feed'])
+        self.assertGreater(json.loads(migration.lines()[1])['predicted_pause_ms'], 0)
+        self.switch(lambda: self.write(self.source, {b'a': None, b'c': b'3'}))
+        self.assert_ok(migration.finish())
+        back = self.started('back', phase='pass')
+        self.switch(lambda: self.write(self.destination, {b'b': None, b'd': b'4'}))
+        self.assertEqual(self.read(self.source), {b'c': b'3', b'd': b'4'})
+        self.assert_ok(back.finish())
