@@ -81,10 +81,10 @@ Result<BucketCredentials::Shared> BucketCredentials::For(
       return azure::LoadCredentials(role, system);
     });
   }
-  const auto given =
-      azure::StaticCredentials(request.access_sig(), request.shared_key(), "the request");
-  RUTILE_RETURN_IF_ERROR(given.status());
-  return Share(request, [given] { return given; });
+  RUTILE_ASSIGN_OR_RETURN(
+      const external::Credentials given,
+      azure::StaticCredentials(request.access_sig(), request.shared_key(), "the request"));
+  return Share(request, [given] { return Result(given); });
 }
 
 BucketCredentials::Shared BucketCredentials::Share(const google::protobuf::Message& request,
