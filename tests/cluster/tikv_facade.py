@@ -62,7 +62,8 @@ def own_answer(method, encoded):
 
 def plain_registrations(requests):
     for request in requests:
-        kept = [(number, value) for number, values in fields(request).items() for value in values if number != EXTENSION]
+        kept = [(number, value) for number, values in fields(request).items() if number != EXTENSION
+                for value in values]
         if kept:
             yield message(*kept)
 
