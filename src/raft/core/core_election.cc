@@ -221,6 +221,11 @@ void Raft::Core::HandleVote(const Message& message) {
     self_.Vote(message.from);
     timer_.Reset(self_.options());
   }
+  // Two candidates may split the vote. The better one retries soon, and so campaigns alone.
+  const bool beats_rival =
+      self_.role() == Role::kCandidate &&
+      std::pair(self_.tail().last(), self_.id()) > std::pair(message.last_log, message.from);
+  if (beats_rival) timer_.Hasten(self_.options());
   Message reply = self_.MakeMessage(MessageType::kVoteReply, message.from);
   reply.granted = granted;
   self_.Promise(std::move(reply));

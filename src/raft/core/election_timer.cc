@@ -33,6 +33,10 @@ bool ElectionTimer::Tick(const Options& options) {
   return false;
 }
 
+void ElectionTimer::Hasten(const Options& options) {
+  ticks_ = std::max(ticks_, timeout_ - options.election_ticks / 5);
+}
+
 void ElectionTimer::OnWake(const Options& options, bool leader_is_down) {
   Reset(options);
   leaderless_ticks_ = 0;

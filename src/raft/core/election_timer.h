@@ -37,6 +37,8 @@ class ElectionTimer {
     refuse_votes_until_ = now + options.vote_refusal;
   }
   void OnElected() { leaderless_ticks_ = 0; }
+  // Makes the timer expire within a fifth of the minimum timeout, unless it is restarted.
+  void Hasten(const Options& options);
   // Restarts the timer after hibernation. If the leader's node is down, the host has already waited
   // for an election timeout, and only the random part remains.
   void OnWake(const Options& options, bool leader_is_down);

@@ -41,6 +41,22 @@ TEST(RaftElection, TwoCandidatesOfOneTermCannotBothWin) {
   EXPECT_EQ("", cluster.violation());
 }
 
+TEST(RaftElection, BetterCandidateEndsASplitVoteWithoutAnotherTimeout) {
+  for (const bool is_first_ahead : {false, true}) {
+    TestCluster::Setup setup{.logs = {{1}, {1}, {1}}};
+    if (is_first_ahead) setup.logs.front().push_back(1);
+    TestCluster cluster(setup);
+    cluster.Isolate(3);
+    cluster.Campaign(1);
+    cluster.Campaign(2);
+    cluster.Settle();
+    ASSERT_EQ(0U, cluster.Leader());
+    cluster.TickAll(testing::kElectionTicks / 5);
+    EXPECT_EQ(is_first_ahead ? 1U : 2U, cluster.Leader());
+    EXPECT_EQ("", cluster.violation());
+  }
+}
+
 TEST(RaftElection, VoteIsSentOnceItIsDurable) {
   TestCluster cluster({});
   cluster.PauseWriter(2);
