@@ -546,8 +546,8 @@ void Store::OnActive(RegionId region, std::uint64_t* recorded_in) {
 }
 
 void Store::OnStateChanged(const Replica& replica) {
-  registry_->CountChange();
   registry_->UpdateLeadership(replica);
+  registry_->CountChange();  // Whoever sees the new count must also see the new leader.
   runtime_->SendHeartbeatsTo(replica.region());
   if (observer_.on_region_changed) observer_.on_region_changed(replica);
   watchers_->NotifyRegionChanged(replica.region().id);

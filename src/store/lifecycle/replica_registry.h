@@ -108,8 +108,8 @@ class ReplicaRegistry {
   void CountTraffic(Replica& replica, const Traffic& traffic);
   std::map<RegionId, Traffic> TakeTraffic();
   // Counts a change of a replica's leader, term or descriptor.
-  void CountChange() { changes_.fetch_add(1, std::memory_order_relaxed); }
-  std::uint64_t changes() const { return changes_.load(std::memory_order_relaxed); }
+  void CountChange() { changes_.fetch_add(1, std::memory_order_release); }
+  std::uint64_t changes() const { return changes_.load(std::memory_order_acquire); }
   // Records whether `replica` leads its region. The placement group is ignored.
   void UpdateLeadership(const Replica& replica);
   std::vector<LeaseState> ListLeaderLeaseStates() const;
