@@ -9,6 +9,8 @@ namespace rutile::kv {
 namespace {
 
 constexpr Duration kExpiryPollInterval = Seconds(1);
+// On busy CPUs, clients can write faster than paced work removes, which would fill the disk.
+constexpr Duration kMaxPacedBacklog = Seconds(5);
 
 // Returns the pause after a batch of a survey, which limits it to 20,000 keys and 20 MB a second.
 Duration SurveyPauseAfter(const ExpiryBatch& batch) {
@@ -18,6 +20,7 @@ Duration SurveyPauseAfter(const ExpiryBatch& batch) {
 }  // namespace
 
 void ExpiryWorker::Start() {
+  behind_since_.reset();
   deps_.executor.PostAfter(kExpiryPollInterval, [this] { Poll(); });
 }
 
@@ -35,6 +38,7 @@ void ExpiryWorker::Poll() {
     if (!state) deps_.index.Remove(due->region);
     if (!state || !state->is_leader) continue;
     region_ = *due;
+    if (!due->expects_expiry) behind_since_.reset();
     next_batch_ = {.api = deps_.api, .skips_txn_values = !due->expects_expiry};
     findings_ = {.cutoff = cutoff};
     return ScanBatch();
@@ -53,7 +57,9 @@ void ExpiryWorker::ScanBatch() {
   };
   deps_.store.ReadApplied({.region = region_.region, .fills_cache = false}, reader);
   if (!batch || !batch->ok()) return RetryLater();
-  pause_ = deps_.store.pacer().Charge(admission::Work::kGc, began);
+  if (region_.expects_expiry && !behind_since_) behind_since_ = began;
+  const bool is_urgent = behind_since_ && began - *behind_since_ > kMaxPacedBacklog;
+  pause_ = is_urgent ? Duration() : deps_.store.pacer().Charge(admission::Work::kGc, began);
   OnScanned(std::move(*batch).value());
 }
 

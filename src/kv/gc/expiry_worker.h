@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <utility>
 
 #include "base/time.h"
@@ -67,7 +68,8 @@ class ExpiryWorker final : public store::StoreWatcher {
   ExpiryIndex::Scan region_;
   ExpiryScan next_batch_;
   ExpiryIndex::Findings findings_;
-  Duration pause_ = {};                        // It follows the current batch.
+  std::optional<Instant> behind_since_;  // Regions with expired keys have been due since then.
+  Duration pause_ = {};                  // It follows the current batch.
   std::size_t max_deletions_ = kMaxDeletions;  // It shrinks while commands are too large.
 };
 
