@@ -47,7 +47,7 @@ Result<std::optional<std::string>> StateFile::Load() const {
   std::string text = all.substr(0, all.size() - std::min(all.size(), TrailerOf("").size()));
   if (all.ends_with(TrailerOf(text))) return std::optional(std::move(text));
   return Status(Code::kFailedPrecondition,
-                path_ + " is damaged or is not a state file; choose another --state");
+                path_ + " is damaged or is not a state file; move it away to start again");
 }
 
 Status StateFile::Save(const std::string& text) {

@@ -1,13 +1,16 @@
 """`rutile migrate`, from Rutile and from a cluster that behaves as TiKV does."""
 import json
 import os
+import pathlib
 import pty
+import re
 import signal
 
 import test_copy_follow
 import test_from_tikv
 from followers import Background, Bank, destroy_range
 from harness import run, wait_until
+from test_br_backup import checksum
 
 
 class MigrateTest(test_copy_follow.FollowTest):
@@ -61,7 +64,14 @@ class FromRutile(MigrateTest):
         self.assert_error(self.migrate('cutover', '--writers-stopped', '--overwrite'), 1, 'already been cut over')
         self.write(self.source, {b'stray': b'1'})
         self.assert_error(self.migrate('back'), 1, 'something else has written', '--overwrite')
+        self.assert_error(self.migrate('cutover', '--writers-stopped'), 1, 'already been cut over')
         self.write(self.source, {b'stray': None})
+        plan = pathlib.Path(self.path('migration/plan'))
+        saved = plan.read_text()
+        unknown = re.sub(r'\npairs \d+', '\npairs 0', saved[:saved.rindex('end ')])
+        plan.write_text(f'{unknown}end {checksum({b"": unknown.encode()})[0]:016x}\n')
+        self.assert_error(self.migrate('back'), 1, 'no checksum shows', '--overwrite')
+        plan.write_text(saved)
         result = self.assert_ok(self.migrate('back', '--stop-writers', 'true'))
         self.assertIn(f'switch now: start the application on {self.source}', result.stdout)
         self.assertEqual(self.read(self.source), self.read(self.destination))

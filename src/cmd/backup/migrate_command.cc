@@ -170,14 +170,29 @@ class MigrateCommand {
     return session.identity;
   }
 
-  // The way back starts from the state of a finished copy, which makes it notice whether anything
-  // has written to the old cluster since the cutover. Expired keys count too, since they could hide
-  // a write.
+  // Expired keys count as a change too, since they could hide a write.
+  Status CheckSourceIsUnchanged() const {
+    RUTILE_ASSIGN_OR_RETURN(copy::Options options, CopyOptionsOf(plan_.flags));
+    options.only_verifies = true;
+    RUTILE_ASSIGN_OR_RETURN(const auto session, copy::Session::Open(options, /*follows=*/false));
+    RUTILE_ASSIGN_OR_RETURN(const auto ranges, session.source->DivideAtRegions(options.range));
+    RUTILE_ASSIGN_OR_RETURN(const auto now, session.source->ComputeChecksum(ranges, options.work));
+    if (now == plan_.checksum) return {};
+    return Status(
+        Code::kFailedPrecondition,
+        fmt::format("{}something else has written to {} since the cutover; nothing was written. "
+                    "Pass --overwrite to discard such writes",
+                    now && plan_.checksum.pairs > 0 ? "" : "no checksum shows whether ",
+                    NameOfSide(plan_.flags.from)));
+  }
+
+  // The way back starts from the state of a finished copy, so a resumed run notices writes too.
   Status ReversePlan() {
     RUTILE_ASSIGN_OR_RETURN(const std::string forward, IdentityOfClusters());
     if (forward != plan_.identity) return RefuseOtherClusters();
     copy::State state;
     if (plan_.checksum.pairs > 0) state.destination = plan_.checksum;
+    if (!flags_.copy.options.overwrites) RUTILE_RETURN_IF_ERROR(CheckSourceIsUnchanged());
     std::swap(plan_.flags.from, plan_.flags.to);
     plan_.is_way_back = true;
     plan_.has_switched = false;
