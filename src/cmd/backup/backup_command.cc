@@ -2,7 +2,6 @@
 // backup. See docs/operations/backup.md.
 
 #include <fmt/format.h>
-#include <sys/types.h>
 
 #include <CLI/CLI.hpp>
 #include <atomic>
@@ -37,14 +36,6 @@ namespace rutile::cmd {
 namespace {
 
 using OrderedJson = nlohmann::ordered_json;
-
-// Makes the arenas that jemalloc creates from now on keep their freed memory. It otherwise returns
-// a buffer of 8 MiB to the kernel at once, and the page faults double the CPU time of a restore.
-void KeepFreedMemory() {
-  ssize_t never = -1;
-  if (::mallctl == nullptr) return;
-  ::mallctl("arenas.dirty_decay_ms", nullptr, nullptr, &never, sizeof never);
-}
 
 // The flags of all `rutile backup` subcommands. Each subcommand uses a subset.
 struct BackupFlags {
@@ -218,7 +209,7 @@ Status RestoreBackup(BackupJob& job) {
   selection.keyspace = job.flags.client.keyspace;
   selection.has_raw = job.flags.keys != "txn";
   selection.has_transactional = job.flags.keys != "raw";
-  KeepFreedMemory();
+  posix::KeepFreedMemory();
   RUTILE_RETURN_IF_ERROR(job.Connect());
   options.work = job.work;
   options.is_dry_run = job.flags.is_dry_run;

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "config/address_url.h"
+#include "env/posix/allocator.h"
 #include "server/security/secrets.h"
 #include "transfer/formats/text.h"
 
@@ -47,6 +48,7 @@ void AddSideOptions(CLI::App& command, const std::string& flag, const std::strin
 }  // namespace
 
 Result<copy::Options> CopyOptionsOf(const CopyFlags& flags) {
+  posix::KeepFreedMemory();
   copy::Options options = flags.options;
   RUTILE_ASSIGN_OR_RETURN(const TextFormat format, ParseTextFormat(flags.format));
   RUTILE_ASSIGN_OR_RETURN(options.range.lower, ParseBytes(format, options.range.lower));

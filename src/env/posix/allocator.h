@@ -1,5 +1,7 @@
 #pragma once
 
+#include <sys/types.h>
+
 #include <cstddef>
 #include <cstdint>
 
@@ -18,5 +20,17 @@ std::uint64_t ResidentBytes();
 // more than three quarters of `limit_bytes`. It otherwise keeps that memory for ten seconds, and no
 // quota accounts for it. The work runs on `executor`, and may take tens of milliseconds.
 void TrimAllocatorNear(std::uint64_t limit_bytes, Executor& executor);
+
+}  // namespace rutile::posix
+
+namespace rutile::posix {
+
+// Makes the arenas that jemalloc creates from now on keep their freed memory. It otherwise returns
+// a buffer of 8 MiB to the kernel at once, and the page faults double the CPU time of a restore.
+inline void KeepFreedMemory() {
+  ssize_t never = -1;
+  if (::mallctl == nullptr) return;
+  ::mallctl("arenas.dirty_decay_ms", nullptr, nullptr, &never, sizeof never);
+}
 
 }  // namespace rutile::posix

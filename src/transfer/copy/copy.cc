@@ -20,6 +20,7 @@ namespace {
 // Segments differ in size, so each job needs several. They are also the unit of the progress bar.
 constexpr std::size_t kSegmentsPerJob = 8;
 constexpr std::size_t kMaxWantedSegments = 512;
+constexpr std::uint64_t kMaxRereadBytes = std::uint64_t{64} << 20;
 
 // One run of a copy, from the earlier state to the final one. Not thread-safe.
 class Run {
@@ -77,7 +78,7 @@ class Run {
     Passes passes(*source_, *destination_, state_.segments);
     RUTILE_RETURN_IF_ERROR(Transfer(passes));
     // Raw keys differ wherever they have been written since, until the feed has been replayed.
-    if (!options_.is_raw) RUTILE_RETURN_IF_ERROR(passes.Verify(work_));
+    if (!options_.is_raw) RUTILE_RETURN_IF_ERROR(Verify(passes));
     state_.segments.clear();
     state_.destination.reset();
     const Totals totals = passes.totals();
@@ -189,7 +190,7 @@ class Run {
   Status RunPasses() {
     Passes passes(*source_, *destination_, state_.segments);
     if (!options_.only_verifies) RUTILE_RETURN_IF_ERROR(Transfer(passes));
-    if (!options_.is_dry_run) RUTILE_RETURN_IF_ERROR(passes.Verify(work_));
+    if (!options_.is_dry_run) RUTILE_RETURN_IF_ERROR(Verify(passes));
     // This proves that GC has not affected any read.
     if (safe_point_) RUTILE_RETURN_IF_ERROR(safe_point_->Hold(state_.timestamp));
     report_.totals = passes.totals();
@@ -241,6 +242,13 @@ class Run {
     };
     RUTILE_RETURN_IF_ERROR(passes.Transfer(work_, save, options_.is_dry_run));
     return save();
+  }
+
+  // Checksums miss values that have changed places, which cannot happen between a snapshot and its
+  // first copy.
+  Status Verify(Passes& passes) {
+    const bool is_first_copy = was_empty_ && !options_.is_raw;
+    return passes.Verify(work_, is_first_copy ? kMaxRereadBytes : UINT64_MAX);
   }
 
   // The first call claims the destination, because a state lets a later run skip the checks.

@@ -140,6 +140,7 @@ Result<bool> Passes::CompareChecksums(const KeyRange& range, std::vector<KeyRang
   const bool suffices =
       has_crcs && totals_.source_checksum.value_or(*a).bytes > max_compared_bytes_;
   if (!match || !(has_transferred_ || suffices)) *unverified = {range};
+  if (match && suffices) unverified->clear();
   return match;
 }
 

@@ -51,7 +51,7 @@ std::vector<Segment> NewSegments(const std::vector<KeyRange>& ranges);
 // Together they guarantee that, unless a mismatch is reported, every key was found equal on both
 // sides by an exact comparison after this process last wrote it. Transfer() compares all keys that
 // remain to be copied. Verify() compares those that were written, or skipped because an earlier
-// process had copied them, and every segment whose checksums differ.
+// process had copied them, and every segment whose checksums differ. Its `max_bytes` weakens this.
 //
 // One thread runs the passes. The `checkpoint` callback runs on it, and may call segments().
 class Passes {
