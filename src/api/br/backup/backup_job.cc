@@ -41,11 +41,11 @@ Status CheckBackupSafePoint(const BackupSpec& spec, mvcc::Timestamp safe_point) 
 }  // namespace
 
 // Backs up one range after another. Only the task or read that continues it owns it, so it ends
-// when it schedules nothing. Its steps run on its worker.
+// when it schedules nothing. Its steps take the workers in turn, and only uploads overlap.
 class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
  public:
-  Lane(std::shared_ptr<BackupJob> job, Executor& worker)
-      : job_(std::move(job)), node_(job_->service_->deps.node), worker_(worker) {}
+  explicit Lane(std::shared_ptr<BackupJob> job)
+      : job_(std::move(job)), node_(job_->service_->deps.node) {}
 
   void Start() { Schedule(&Lane::BeginRange); }
 
@@ -58,8 +58,10 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
       const Status status = CatchExceptions("writing a backup", [&] { (*self.*step)(); });
       if (!status.ok()) self->job_->Fail(status);
     };
-    if (delay > Duration::zero()) return worker_.PostAfter(delay, std::move(task));
-    worker_.Post(std::move(task));
+    BackupService& service = *job_->service_;
+    Executor& worker = *service.deps.workers[service.next_worker++ % service.deps.workers.size()];
+    if (delay > Duration::zero()) return worker.PostAfter(delay, std::move(task));
+    worker.Post(std::move(task));
   }
 
   Instant Now() const { return job_->service_->deps.clock.Now(); }
@@ -70,6 +72,7 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
     std::optional<RegionRange> next = job_->NextRange();
     if (!next) return;
     range_ = *std::move(next);
+    is_incompressible_ = false;
     const BackupSpec& spec = job_->spec_;
     const store::RequestHeader header{
         .region = region().id, .epoch = region().epoch, .from_follower = !range_.replica.is_leader};
@@ -142,7 +145,7 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
 
   void WritePiece() {
     const Instant begin = Now();
-    PieceWriter piece(job_->spec_);
+    PieceWriter piece(job_->spec_, is_incompressible_);
     const Result<std::optional<std::string>> next =
         scanner_->Fill(piece, [this] { return job_->IsCanceled(); });
     if (job_->IsCanceled()) return;
@@ -154,15 +157,20 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
                         .upper = next.value().value_or(range_.keys.upper)};
     range_.keys.lower = keys.upper;
     if (!next.value()) CloseSnapshot();
-    Result<::backup::BackupResponse> response =
-        piece.Upload(keys, job_->FileStem(region(), keys.lower), *job_->storage_);
+    is_incompressible_ = piece.IsIncompressible();
+    const std::string stem = job_->FileStem(region(), keys.lower);
+    // If the lane goes on, its fields belong to the next step.
+    const bool goes_on = job_->spec_.rate_limit == 0 && next.value().has_value();
+    if (goes_on) Schedule(&Lane::WritePiece, paced_until - Now());
+    Result<::backup::BackupResponse> response = piece.Upload(keys, stem, *job_->storage_);
     if (!response.ok()) return job_->Fail(response.status());
-    response_ = std::move(response).value();
     std::uint64_t bytes = 0;
-    for (const ::backup::File& file : response_.files()) {
+    for (const ::backup::File& file : response.value().files()) {
       bytes += file.size();
       job_->service_->reporter.CountFile(file);
     }
+    if (goes_on) return job_->stream_->Send(response.value());
+    response_ = std::move(response).value();
     respond_at_ = std::max(paced_until, job_->ChargeRateLimit(bytes, begin));
     Respond();
   }
@@ -212,7 +220,6 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
 
   const std::shared_ptr<BackupJob> job_;
   node::Node& node_;
-  Executor& worker_;
   RegionRange range_;  // Its keys shrink with each piece.
   kv::TxnReply<kv::Walked> admission_;
   std::vector<mvcc::KeyIsLocked> locks_;  // The locks that block the range.
@@ -220,6 +227,7 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
   std::unique_ptr<RangeScanner> scanner_;  // It is null after the last piece of the range.
   ::backup::BackupResponse response_;      // It waits for the pacing until `respond_at_`.
   Instant respond_at_ = {};
+  bool is_incompressible_ = false;  // This describes the last piece of the range.
 };
 
 void BackupJob::Start(std::shared_ptr<BackupService> service, Request request,
@@ -230,10 +238,7 @@ void BackupJob::Start(std::shared_ptr<BackupService> service, Request request,
   const std::uint64_t rate = job->spec_.rate_limit;
   const std::size_t lanes =
       rate == 0 ? workers.size() : std::clamp<std::size_t>(rate / kRatePerLane, 1, workers.size());
-  const std::size_t first = job->service_->next_worker++;
-  for (std::size_t i = 0; i < lanes; ++i) {
-    std::make_shared<Lane>(job, *workers[(first + i) % workers.size()])->Start();
-  }
+  for (std::size_t i = 0; i < lanes; ++i) std::make_shared<Lane>(job)->Start();
 }
 
 BackupJob::BackupJob(std::shared_ptr<BackupService> service, Request request,

@@ -12,8 +12,6 @@ namespace {
 
 constexpr std::uint64_t kMinPieceBytes = std::uint64_t{1} << 20;
 constexpr std::uint64_t kMaxPieceBytes = std::uint64_t{32} << 20;
-// On blocks of 32 KiB, ZSTD's own default of 3 makes a backup much slower and hardly smaller.
-constexpr int kDefaultZstdLevel = 1;
 
 // A file is written at full speed, so a rate limit allows only a few seconds' worth in each.
 std::size_t PieceBytesFor(std::uint64_t rate_limit) {
@@ -102,9 +100,6 @@ Result<BackupSpec> ParseBackupRequest(const ::backup::BackupRequest& request,
                   .rate_limit = request.rate_limit(),
                   .piece_bytes = PieceBytesFor(request.rate_limit())};
   RUTILE_ASSIGN_OR_RETURN(spec.compression, RequestedCompression(request.compression_type()));
-  if (spec.compression == SstCompression::kZstd && spec.compression_level == 0) {
-    spec.compression_level = kDefaultZstdLevel;
-  }
   if (request.is_raw_kv()) {
     RUTILE_ASSIGN_OR_RETURN(spec.raw, RequestedRawFormat(request, cluster_api));
     return spec;

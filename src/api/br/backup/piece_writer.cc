@@ -37,12 +37,24 @@ void PieceWriter::Sst::Count(std::string_view user_key, std::string_view value) 
   bytes += user_key.size() + value.size();
 }
 
+bool PieceWriter::IsIncompressible() const {
+  std::uint64_t stored = 0;
+  for (const Sst* sst : {&values_, &writes_}) {
+    if (sst->writer != nullptr) stored += sst->writer->file_bytes();
+  }
+  return stored > data_bytes_ / 10 * 9;
+}
+
 Status PieceWriter::Put(Sst& sst, SstContent content, std::string_view key,
                         std::string_view value) {
   if (sst.writer == nullptr) {
-    const SstOptions options{.content = content,
-                             .compression = spec_.compression,
-                             .compression_level = spec_.compression_level};
+    int level = spec_.compression_level;
+    // At a negative level, ZSTD only looks for long repetitions, and skips most positions.
+    if (level == 0 && spec_.compression == SstCompression::kZstd) {
+      level = expects_incompressible_ ? -20 : 1;
+    }
+    const SstOptions options{
+        .content = content, .compression = spec_.compression, .compression_level = level};
     RUTILE_ASSIGN_OR_RETURN(sst.writer, SstWriter::Create(options));
   }
   data_bytes_ += key.size() + value.size();

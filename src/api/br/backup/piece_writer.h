@@ -24,9 +24,12 @@ namespace rutile::br {
 class PieceWriter {
  public:
   // `spec` outlives the writer.
-  explicit PieceWriter(const BackupSpec& spec) : spec_(spec) {}
+  explicit PieceWriter(const BackupSpec& spec, bool expects_incompressible = false)
+      : spec_(spec), expects_incompressible_(expects_incompressible) {}
 
   bool is_full() const { return data_bytes_ >= spec_.piece_bytes; }
+  // Returns whether compression has saved less than a tenth so far.
+  bool IsIncompressible() const;
 
   // Adds a deletion, or a put whose value is in `write`. `write_key` is its engine key.
   Status AddVersion(std::string_view user_key, std::string_view write_key, const WriteView& write);
@@ -58,6 +61,7 @@ class PieceWriter {
   Status UploadSst(Sst& sst, external::Storage& storage, ::backup::File* file) const;
 
   const BackupSpec& spec_;
+  const bool expects_incompressible_;
   Sst values_;
   Sst writes_;
   std::size_t data_bytes_ = 0;  // The size of all records before compression.
