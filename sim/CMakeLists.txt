@@ -152,9 +152,9 @@ rutile_test(sim
   DEPS base client codec engine mvcc sim)
 
 rutile_test(jobs
-  SOURCES jobs/bulk_jobs_test.cc jobs/jobs_test.cc jobs/testing/job_world.cc jobs/testing/sim_process.cc
-          system_tests/broken_link_test.cc
-  DEPS api_admin sim transfer)
+  SOURCES jobs/br_log_test.cc jobs/bulk_jobs_test.cc jobs/jobs_test.cc jobs/testing/job_world.cc
+          jobs/testing/sim_process.cc system_tests/broken_link_test.cc
+  DEPS api_admin api_br sim transfer)
 
 rutile_test(majority_loss
   SOURCES system_tests/majority_loss_test.cc

@@ -3,8 +3,6 @@
 
 #include <gtest/gtest.h>
 
-#include <cstdlib>
-
 #include "sim/jobs/testing/job_world.h"
 #include "transfer/backup/cluster_calls.h"
 #include "transfer/backup/create.h"
@@ -19,11 +17,6 @@ namespace rutile::sim {
 namespace {
 
 constexpr int kDisturbances = 4;
-
-std::uint64_t NumberFromEnvironment(const char* name) {
-  const char* const text = std::getenv(name);
-  return text == nullptr ? 1 : std::strtoull(text, nullptr, 10);
-}
 
 copy::Options CopyOptionsIn(JobWorld& jobs, SimProcess& process, bool is_raw) {
   return {.source = {.client = JobWorld::Endpoint("source")},
@@ -248,10 +241,7 @@ TEST_P(Jobs, AMigrationSwitchesToAnEqualDestination) {
   Migrate(/*is_raw=*/GetParam() % 3 != 0, /*has_feed=*/GetParam() % 3 != 1);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, Jobs,
-                         ::testing::Range(NumberFromEnvironment("RUTILE_TEST_SEED"),
-                                          NumberFromEnvironment("RUTILE_TEST_SEED") +
-                                              3 * NumberFromEnvironment("RUTILE_TEST_SCALE")),
+INSTANTIATE_TEST_SUITE_P(Seeds, Jobs, ::testing::ValuesIn(JobWorld::Seeds()),
                          ::testing::PrintToStringParamName());
 
 TEST(JobRuns, DependOnlyOnTheSeed) {

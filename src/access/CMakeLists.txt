@@ -1,6 +1,7 @@
 rutile_library(access
   SOURCES
     audit_text.cc
+    log_task_rights.cc
     policy.cc
     policy_change.cc
     requirements.cc

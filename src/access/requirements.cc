@@ -9,7 +9,10 @@
 #include <initializer_list>
 #include <map>
 
+#include "access/log_task_rights.h"
+#include "codec/tidb_keys.h"
 #include "proto/etcd.pb.h"
+#include "proto/kvrpcpb.pb.h"
 #include "proto/rutile/node.pb.h"
 
 namespace rutile::access {
@@ -82,8 +85,11 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/import_sstpb.ImportSST/", kWriteAll,
            {"SwitchMode", "AddForcePartitionRange", "RemoveForcePartitionRange", "Write",
             "RawWrite", "Ingest", "MultiIngest"});
-  // A restore makes this call for each file and replica, which would flood the audit log.
-  AddCalls(&table, "/import_sstpb.ImportSST/", {.always_audited = false}, {"Download"});
+  // A restore makes these calls for each file and replica, which would flood the audit log.
+  AddCalls(&table, "/import_sstpb.ImportSST/", {.always_audited = false}, {"Download", "Apply"});
+  // The last of these stands for reading the value of the task in etcd.
+  AddCalls(&table, "/logbackup.LogBackup/", {.always_audited = false},
+           {"GetLastFlushTSOfRegion", "SubscribeFlushEvent", "task"});
   AddCalls(&table, "/import_sstpb.ImportSST/", kReadAll, {"DuplicateDetect"});
   AddCalls(&table, "/keyspacepb.Keyspace/", kAnyUser, {"LoadKeyspace", "LoadKeyspaceByID"});
   AddCalls(&table, "/keyspacepb.Keyspace/", kReadAll, {"GetAllKeyspaces"});
@@ -204,6 +210,16 @@ Requirement RequirementFor(std::string_view method, const Message* request) {
   if (request != nullptr && request->GetDescriptor() == JoinRequest::descriptor() &&
       static_cast<const JoinRequest&>(*request).is_query()) {
     return {.kind = Kind::kNode, .always_audited = false};
+  }
+  if (request != nullptr && !method.starts_with("/tikvpb.") && TouchesLogTask(*request)) {
+    return {.always_audited = false};
+  }
+  // Such a batch bypasses transactions, and its keys are not those that rights refer to.
+  if (request != nullptr && request->GetDescriptor() == kvrpcpb::RawBatchPutRequest::descriptor()) {
+    const auto& batch = static_cast<const kvrpcpb::RawBatchPutRequest&>(*request);
+    if (!batch.pairs().empty() && codec::IsSchemaVersion(batch.cf(), batch.pairs(0).key())) {
+      return {.always_audited = false};
+    }
   }
   // BR retries a failed stream forever, so every user may open it. Its handler then checks the
   // request, which requires the admin right, and reports a denial in a response.

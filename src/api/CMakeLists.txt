@@ -22,6 +22,7 @@ rutile_library(api
     etcd/etcd_lease.cc
     etcd/etcd_service.cc
     etcd/etcd_watch.cc
+    etcd/secret_values.cc
     etcd/watch_sender.cc
     pd/global_config_calls.cc
     pd/keyspace_calls.cc
@@ -108,18 +109,27 @@ rutile_library(api_br
     br/backup/range_planner.cc
     br/backup/range_scanner.cc
     br/format/cipher.cc
+    br/format/log_part.cc
     br/format/raw_record.cc
     br/format/sst_block.cc
     br/format/sst_reader.cc
     br/format/sst_writer.cc
     br/format/tikv_properties.cc
     br/format/write_record.cc
+    br/format/zstd_frames.cc
+    br/log/leader_feed.cc
+    br/log/log_backup.cc
+    br/log/log_calls.cc
+    br/log/log_task.cc
+    br/log/log_uploader.cc
     br/restore/download.cc
     br/restore/download_limiter.cc
     br/restore/download_queue.cc
     br/restore/file_contents.cc
     br/restore/file_converter.cc
     br/restore/key_rewriter.cc
+    br/restore/log_apply.cc
+    br/restore/log_records.cc
     br/restore/restore_calls.cc
     br/storage/bucket_credentials.cc
     br/storage/storage_policy.cc

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -21,6 +22,13 @@ class Storage {
   virtual Status Put(const std::string& name, std::string_view bytes) = 0;
   // Returns kNotFound if the file does not exist.
   virtual Result<std::string> Get(const std::string& name) = 0;
+  // Returns `length` bytes from `offset` on, or fewer if the file ends before. It may fail if there
+  // are none. The default reads the whole file.
+  virtual Result<std::string> GetRange(const std::string& name, std::uint64_t offset,
+                                       std::uint64_t length) {
+    RUTILE_ASSIGN_OR_RETURN(const std::string file, Get(name));
+    return offset < file.size() ? file.substr(offset, length) : std::string();
+  }
   // Returns the sorted names in `directory`, without the directory part. A directory that does not
   // exist counts as empty.
   virtual Result<std::vector<std::string>> List(const std::string& directory) = 0;

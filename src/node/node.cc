@@ -12,6 +12,7 @@
 #include "node/health/health_json.h"
 #include "node/health/health_monitor.h"
 #include "node/status_json.h"
+#include "placement/gc_pause.h"
 #include "placement/keyspace/keyspace_gc.h"
 #include "placement/tso/time_leap.h"
 #include "placement/tso/timekeeper.h"
@@ -363,6 +364,36 @@ Status Node::OpenImports(const Environment& environment, std::uint64_t process) 
   return imports_->Open();
 }
 
+void Node::OpenGcWorker(const Environment& environment) {
+  const auto safe_point = [this] {
+    return mvcc::Timestamp(placement::EffectiveGcSafePoint(*placement_state_->View()));
+  };
+  const auto is_paused = [this] { return placement::IsGcPaused(*placement_state_->View()); };
+  const auto confirm = [this](UniqueFunction<void(bool)> done) {
+    placement_->CurrentView([done = std::move(done)](const auto& view) mutable {
+      done(view.ok() && !placement::IsGcPaused(*view.value()));
+    });
+  };
+  collectors_.gc = std::make_unique<kv::GcWorker>(kv::GcWorker::Deps{.store = *store_,
+                                                                     .scheduler = txn_->scheduler(),
+                                                                     .executor = background_,
+                                                                     .clock = environment.clock,
+                                                                     .logger = environment.logger,
+                                                                     .safe_point = safe_point,
+                                                                     .is_paused = is_paused,
+                                                                     .confirm = confirm},
+                                                  options_.gc);
+  problems_.AddSource([this, is_paused]() -> std::vector<Problem> {
+    if (!is_paused() || !placement_->IsLeader()) return {};
+    return {
+        {.kind = "gc_paused",
+         .severity = Problem::Severity::kWarning,
+         .what = "GC is paused, because `br restore point` has made gc.ratio-threshold negative",
+         .action = "once that restore has ended for good, post {\"gc.ratio-threshold\": 1.1} to "
+                   "/config on a node's client port"}};
+  });
+}
+
 void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t process) {
   scheduler_ = std::make_unique<schedule::Scheduler>(
       options_.split, options_.balance,
@@ -382,18 +413,7 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
                                 .is_restoring = [this](RegionId region) {
                                   return imports_->restoring().Contains(region);
                                 }});
-  collectors_.gc = std::make_unique<kv::GcWorker>(
-      kv::GcWorker::Deps{.store = *store_,
-                         .scheduler = txn_->scheduler(),
-                         .executor = background_,
-                         .clock = environment.clock,
-                         .logger = environment.logger,
-                         .safe_point =
-                             [this] {
-                               return mvcc::Timestamp(
-                                   placement::EffectiveGcSafePoint(*placement_state_->View()));
-                             }},
-      options_.gc);
+  OpenGcWorker(environment);
   collectors_.expiry = std::make_shared<kv::ExpiryWorker>(kv::ExpiryWorker::Deps{
       .store = *store_,
       .index = *collectors_.expiry_index,
@@ -401,7 +421,9 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
       .cluster_clock = placement_->timekeeper().trusted_clock(),
       .api = options_.identity.api,
       .may_remove = [this] {
-        return MayRemoveExpiredKeys(*placement_state_->View(), cluster_clock_);
+        // While a log is restored, a long value without its write record may look like a raw pair.
+        const auto state = placement_state_->View();
+        return !placement::IsGcPaused(*state) && MayRemoveExpiredKeys(*state, cluster_clock_);
       }});
   store_->Watch(collectors_.expiry);
   consistency_checker_ = std::make_shared<kv::ConsistencyChecker>(

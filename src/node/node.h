@@ -201,6 +201,7 @@ class Node {
   kv::TimestampSource Timestamps();
   // `process` is a random number that identifies this process.
   Status OpenImports(const Environment& environment, std::uint64_t process);
+  void OpenGcWorker(const Environment& environment);
   // Creates the scheduler, the GC workers, the consistency checker and the health monitor.
   void OpenBackgroundWorkers(const Environment& environment, std::uint64_t process);
 

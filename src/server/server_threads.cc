@@ -51,7 +51,7 @@ ServerThreads::ServerThreads(const ThreadCounts& counts)
       queries_(NewPool<posix::ThreadExecutor>("query", counts.query)),
       low_priority_(NewPool<posix::ThreadExecutor>("low-reads", counts.query)),
       imports_(NewPool<posix::ThreadExecutor>("import", 1 + counts.blocking)),
-      br_(NewPool<posix::ThreadExecutor>("br", counts.blocking, kBackgroundNice)),
+      br_(NewPool<posix::ThreadExecutor>("br", 2 + counts.blocking, kBackgroundNice)),
       diagnostics_("diagnostics", kDiagnosticsNice) {
   bulk_loop_.Post([] { posix::RunInBackground(kBackgroundNice); });
   for (const auto& thread : imports_) thread->Post([] { posix::RunInBackground(kBackgroundNice); });
@@ -79,6 +79,7 @@ void ServerThreads::Shutdown() {
   operations_.Shutdown();
   diagnostics_.Shutdown();
   feeds_.Shutdown();
+  br_log_.Shutdown();
   for (const auto& executor : br_) executor->Shutdown();
   for (const auto& executor : imports_) executor->Shutdown();
   for (const auto& executor : log_) executor->Shutdown();

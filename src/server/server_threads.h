@@ -41,6 +41,7 @@ class ServerThreads {
   std::vector<Executor*> imports() const;
   // These threads read and write the files of BR's backups.
   std::vector<Executor*> br() const;
+  Executor& br_log() { return br_log_; }
   // Runs the change feeds.
   Executor& feeds() { return feeds_; }
   // Applies changed settings, certificates and keys.
@@ -71,6 +72,7 @@ class ServerThreads {
   const Threads low_priority_;
   const Threads imports_;
   const Threads br_;
+  posix::ThreadExecutor br_log_{"br-log"};
   posix::ThreadExecutor feeds_{"feeds"};
   posix::ThreadExecutor operations_{"operator"};
   posix::ThreadExecutor diagnostics_;

@@ -8,6 +8,8 @@
 # case there. A name that does not exist fails its tier.
 set(extended_cases
     test_backup.Backups.test_a_backup_is_of_one_moment_while_clients_write
+    test_br_log.Bank
+    test_br_log.Restores
     test_console.Views.test_regions_are_paged_and_found_while_the_view_refreshes
     test_copy_follow.Transactional.test_the_destination_has_whole_transactions_through_kills_of_everything
     test_encryption.Encryption.test_a_cluster_is_encrypted_by_a_node_that_takes_the_place_of_another

@@ -83,6 +83,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         elif self.command == 'DELETE':
             objects.pop(key, None)
             self.answer(204)
+        elif self.command == 'GET' and 'Range' in self.headers and key in objects:
+            first, last = map(int, self.headers['Range'].removeprefix('bytes=').split('-'))
+            self.answer(206, objects[key][first:last + 1])
         elif self.command == 'GET':
             self.answer(200, objects[key]) if key in objects else self.refuse(404, 'NoSuchKey')
         elif self.headers.get('Content-MD5') != base64.b64encode(hashlib.md5(self.body).digest()).decode():

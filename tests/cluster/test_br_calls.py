@@ -220,7 +220,7 @@ class Tables(RestoreTest):
         path.write_bytes(good)
         self.move_to('--cluster-version', '5', version=5)
         assert_fails('needs cluster version 6')
-        for call in ('Apply', 'BatchDownload', 'BatchDownloadLatestMVCC', 'ClearFiles'):
+        for call in ('BatchDownload', 'BatchDownloadLatestMVCC'):
             with Connection(self.at) as connection:
                 self.assertEqual(connection.reply(connection.begin(IMPORT + call, framed(b''))).status, UNIMPLEMENTED)
 

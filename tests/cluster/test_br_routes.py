@@ -131,7 +131,6 @@ class Routes(ClusterTest):
         self.assertRegex(config['coprocessor']['region-split-size'], r'^\d+[KM]iB$')
         self.assertGreater(config['coprocessor']['region-split-keys'], 0)
         self.assertGreater(config['import']['num-threads'], 0)
-        self.assertIs(config['log-backup']['enable'], False)  # So `br log start` refuses to start.
         self.assertEqual(pd(node, 'config/replicate')['max-replicas'], 3)
         wait_until('the empty region', lambda: pd(node, 'regions/check/empty-region')['count'] == 1)
 

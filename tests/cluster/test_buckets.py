@@ -1,5 +1,6 @@
 """One contract for every kind of storage, through `rutile backup` and through BR's calls."""
 import base64
+import hashlib
 import json
 import os
 import pathlib
@@ -8,6 +9,7 @@ import subprocess
 import emulators
 import s3_server
 import test_br_calls
+from br_log import set_gc_ratio
 from emulators import AZURE_KEY, TOKEN, Gateway
 from features import without
 from followers import Background
@@ -16,6 +18,7 @@ from s3_mock import MockAws
 from test_br_backup import V1TTL, files_of
 
 PAIRS = ''.join(f'key{i:03}\t{i:0200}\n' for i in range(100))
+SST_MAGIC = bytes.fromhex('f7cff485b741e288')
 ODD_PREFIX = 'br/a b+ü%'
 
 
@@ -67,6 +70,17 @@ class Contract:
         self.start_with_keys('--access-control', 'on', '--secret-file', os.environ['RUTILE_TOKEN_FILE'])
         self.assert_br_round_trip(self.backend)
         self.assertIn('Backup/backup', self.nodes[0].output())
+
+    def test_the_restore_of_a_log_reads_exactly_its_range(self):
+        """The end of an SST stands in for a part. Only the right bytes pass the checksum and reach the parser."""
+        self.start_with_keys()
+        file, = files_of(self.call(storage_backend=self.backend, is_raw_kv=1, dst_api_version=V1TTL))
+        set_gc_ratio(self.nodes, '-1')
+        part = {'name': file['name'], 'range_offset': file['size'] - 8, 'range_length': 7, 'length': 7,
+                'sha256': hashlib.sha256(SST_MAGIC[:7]).digest()}
+        self.send(self.nodes[0], test_br_calls.IMPORT + 'Apply', {'meta': part, 'storage_backend': self.backend})
+        self.nodes[0].await_log('restore of a log backup failed')
+        self.assertIn('its last entry is truncated', self.nodes[0].output())
 
 
 class BucketContract(Contract):

@@ -21,7 +21,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PUBLISHED = pathlib.Path(__file__).with_name("published.txt")
 # Packages of protocols that the table does not cover.
-NOT_IN_TABLE = {"rutile", "etcdserverpb", "mvccpb", "grpc.health.v1", "tipb"}
+NOT_IN_TABLE = {"rutile", "etcdserverpb", "mvccpb", "grpc.health.v1", "tipb", "logbackup"}
 # Rutile extends TiKV's messages with fields of this number, whose types are in its own package.
 EXTENSION_FIELD = "1000"
 

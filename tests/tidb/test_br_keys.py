@@ -142,6 +142,3 @@ class Refusals(KeysTest):
         self.br_ok('backup', 'raw', at=allowed, storage=self.storage)
         self.br_fails('external-storage', 'restore', 'raw', at=default, storage=self.storage)
         self.assert_rows(self.scan_raw(default), pairs(1))
-
-    def test_log_backup_is_refused(self):
-        self.br_fails('log-backup', 'log', 'start', '--task-name', 'pitr', at=self.start('n'), storage=self.storage)

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <numeric>
 
 #include "api/admin/services.h"
 #include "job/retry.h"
@@ -54,11 +55,12 @@ void Trace(const World& world, const std::string& line) {
 
 }  // namespace
 
-JobWorld::Site::Site(World& world, const std::string& name)
+JobWorld::Site::Site(World& world, const std::string& name, std::size_t feed_memory_bytes)
     : cluster(world, {.machines = std::vector<Machine::Options>(kSiteNodes),
                       .wal = {.segment_bytes = 1 << 17},
                       .has_import_executors = true,
                       .has_feed_executor = true,
+                      .feed_memory_bytes = feed_memory_bytes,
                       .keeps_raw_history = true,
                       .gc = {.safe_point_delay = {}},
                       .name = name,
@@ -69,8 +71,10 @@ JobWorld::Site::Site(World& world, const std::string& name)
       calls(world, cluster, Milliseconds(2)),
       streams(world, cluster, Milliseconds(2)) {}
 
-JobWorld::JobWorld(std::uint64_t seed)
+JobWorld::JobWorld(std::uint64_t seed, std::size_t feed_memory_bytes)
     : world_(seed),
+      source_(world_, "source", feed_memory_bytes),
+      destination_(world_, "destination", feed_memory_bytes),
       registers_(world_, source_.cluster,
                  {.clients = 2, .keys = 10, .max_think = Milliseconds(400), .read_percent = 10}),
       transactions_(world_, source_.cluster,
@@ -96,6 +100,16 @@ JobWorld::JobWorld(std::uint64_t seed)
   world_.RunFor(kCalmTime);
   for (Site* site : {&source_, &destination_}) site->nemesis.Start();
   world_.After(kFaultyTime, [this] { Heal(); });
+}
+
+std::vector<std::uint64_t> JobWorld::Seeds() {
+  const auto number = [](const char* name) -> std::uint64_t {
+    const char* const text = std::getenv(name);
+    return text == nullptr ? 1 : std::strtoull(text, nullptr, 10);
+  };
+  std::vector<std::uint64_t> seeds(3 * number("RUTILE_TEST_SCALE"));
+  std::iota(seeds.begin(), seeds.end(), number("RUTILE_TEST_SEED"));
+  return seeds;
 }
 
 client::ClientOptions JobWorld::Endpoint(const std::string& cluster) {
@@ -169,11 +183,10 @@ void JobWorld::RunToEnd(const Job& job, int disturbances) {
   }
 }
 
-JobWorld::Pairs JobWorld::ReadDestination(bool is_raw) {
+JobWorld::Pairs JobWorld::Read(const std::string& site, bool is_raw) {
   Pairs pairs;
   RunToEnd([&](SimProcess& process) {
-    RUTILE_ASSIGN_OR_RETURN(const auto cluster,
-                            job::Cluster::Open(process, Endpoint("destination")));
+    RUTILE_ASSIGN_OR_RETURN(const auto cluster, job::Cluster::Open(process, Endpoint(site)));
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster->GetTimestamp());
     copy::RawSide raw({cluster}, {.may_have_transactions = true});
     copy::TxnSide transactional({cluster});
@@ -192,7 +205,7 @@ JobWorld::Pairs JobWorld::ReadDestination(bool is_raw) {
 
 JobWorld::Pairs JobWorld::SourceAt(std::uint64_t timestamp) const {
   Pairs pairs;
-  const StoredTransactions stored = records_.Read({}).value();
+  const StoredTransactions stored = SourceHistory();
   for (const auto& [key, history] : stored.keys) {
     const auto visible = std::ranges::find_if(history.versions, [&](const auto& version) {
       return version.commit <= timestamp && !version.is_lock_only;
@@ -205,7 +218,7 @@ JobWorld::Pairs JobWorld::SourceAt(std::uint64_t timestamp) const {
 
 std::set<std::uint64_t> JobWorld::CommitsBetween(std::uint64_t from, std::uint64_t to) const {
   std::set<std::uint64_t> commits;
-  const StoredTransactions stored = records_.Read({}).value();
+  const StoredTransactions stored = SourceHistory();
   for (const auto& [key, history] : stored.keys) {
     for (const StoredTransactions::Version& version : history.versions) {
       if (version.commit > from && version.commit <= to) commits.insert(version.commit);

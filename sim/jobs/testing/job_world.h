@@ -26,12 +26,15 @@ class JobWorld {
   using Pairs = std::map<std::string, std::string>;
   using Job = std::function<Status(SimProcess&)>;
 
-  explicit JobWorld(std::uint64_t seed);
+  explicit JobWorld(std::uint64_t seed, std::size_t feed_memory_bytes = std::size_t{256} << 20);
 
+  // Returns three times RUTILE_TEST_SCALE seeds, from RUTILE_TEST_SEED on.
+  static std::vector<std::uint64_t> Seeds();
   static client::ClientOptions Endpoint(const std::string& cluster);
   // Returns options with a rate that makes even this little data take seconds.
   job::WorkOptions WorkOf(SimProcess& process);
   World& world() { return world_; }
+  Cluster& source() { return source_.cluster; }
   void Heal();
   void StopWriters();
 
@@ -41,7 +44,10 @@ class JobWorld {
   // Runs `job` until it succeeds, and disturbs the first `disturbances` runs.
   void RunToEnd(const Job& job, int disturbances = 0);
 
-  Pairs ReadDestination(bool is_raw);
+  Pairs ReadDestination(bool is_raw) { return Read("destination", is_raw); }
+  // Finishes the transactions of dead clients, as a reader does.
+  void ResolveSourceLocks() { Read("source", /*is_raw=*/false); }
+  StoredTransactions SourceHistory() const { return records_.Read({}).value(); }
   // Returns the transactional keys as of `timestamp`, from all that the source has ever stored.
   Pairs SourceAt(std::uint64_t timestamp) const;
   // Returns the source's commit timestamps in (from, to].
@@ -51,7 +57,7 @@ class JobWorld {
 
  private:
   struct Site {
-    Site(World& world, const std::string& name);
+    Site(World& world, const std::string& name, std::size_t feed_memory_bytes);
 
     Cluster cluster;
     Nemesis nemesis;
@@ -60,6 +66,7 @@ class JobWorld {
     ClientStreams streams;
   };
 
+  Pairs Read(const std::string& site, bool is_raw);
   SimProcess& Start(const Job& job);
   bool Finish(SimProcess& process);
 
@@ -68,8 +75,8 @@ class JobWorld {
   SimProcess::Surroundings surroundings_{.world = world_, .disk = disk_};
   std::deque<SimProcess> processes_;
   TransactionRecords records_;
-  Site source_{world_, "source"};
-  Site destination_{world_, "destination"};
+  Site source_;
+  Site destination_;
   RegisterWorkload registers_;
   TransactionWorkload transactions_;
   GcWorkload gc_;

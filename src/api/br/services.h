@@ -29,11 +29,18 @@ struct Deps {
   Logger& logger;
   std::size_t file_bytes;     // The memory for backups' files. Restores get as much again.
   std::size_t request_bytes;  // The memory for the requests of running backups.
+  std::size_t log_bytes;      // The memory for the rows and files of the log backup.
 };
 
 // Registers Backup/backup, and adds its metrics to `metrics`, which outlives the server.
 void RegisterBackupCall(const Deps& deps, MetricRegistry& metrics, rpc::Methods* methods);
-// Registers ImportSST/Download and ImportSST/SetDownloadSpeedLimit.
+// Starts a LogBackup on `executor`, and registers the calls that report its checkpoints.
+void StartLogBackup(const Deps& deps, Executor& executor, MetricRegistry& metrics,
+                    rpc::Methods* methods);
+// Registers Download, SetDownloadSpeedLimit, Apply and ClearFiles of ImportSST.
 void RegisterRestoreCalls(const Deps& deps, rpc::Methods* methods);
+// Serves a RawBatchPut of keys for which codec::IsSchemaVersion() holds, as an import.
+void RestoreSchemaVersions(node::Node& node, const kvrpcpb::RawBatchPutRequest& request,
+                           kv::RawDone<kv::Done> done);
 
 }  // namespace rutile::br

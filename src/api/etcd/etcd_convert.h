@@ -1,5 +1,6 @@
 #pragma once
 
+#include "api/etcd/secret_values.h"
 #include "base/status.h"
 #include "placement/etcd/commands.h"
 #include "placement/placement.h"
@@ -36,7 +37,7 @@ placement::EtcdTxn SingleOpTxn(placement::EtcdOp operation);
 template <class KeyValue>
 void FillPair(const placement::EtcdKeyValue& pair, KeyValue* out) {
   out->set_key(pair.key);
-  out->set_value(pair.value);
+  out->set_value(std::is_same_v<KeyValue, mvccpb::KeyValue> ? pair.value : PublicValueOf(pair));
   out->set_create_revision(pair.create_revision);
   out->set_mod_revision(pair.mod_revision);
   out->set_version(pair.version);

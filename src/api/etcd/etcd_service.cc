@@ -40,10 +40,12 @@ template <class Response, class Operation, class Fill>
 void RunSingleOp(Placement& placement, Result<Operation> operation, Response* response, Done done,
                  Fill fill) {
   if (!operation.ok()) return done(operation.status());
+  const auto caller = done.caller();
   RunEtcdTxn(placement, SingleOpTxn(std::move(operation).value()),
-             FinishWith(std::move(done), [&placement, response, fill](const EtcdOutcome& outcome) {
+             FinishWith(std::move(done), [=, &placement](const EtcdOutcome& outcome) {
                FillHeader(placement, outcome.revision, response->mutable_header());
                fill(outcome.result.results.front());
+               HideSecretValues(caller.get(), response);
              }));
 }
 
@@ -57,6 +59,7 @@ void Range(Placement& placement, const etcd::RangeRequest& request, etcd::RangeR
     if (!outcome.ok()) return done(outcome.status());
     FillHeader(placement, outcome.value().revision, response->mutable_header());
     FillRange(request, outcome.value().result.results.front(), response);
+    HideSecretValues(done.caller().get(), response);
     return done();
   }
   RunSingleOp(placement, std::move(read), response, std::move(done),
@@ -67,11 +70,12 @@ void Txn(Placement& placement, const etcd::TxnRequest& request, etcd::TxnRespons
          Done done) {
   Result<placement::EtcdTxn> txn = ToTxn(request);
   if (!txn.ok()) return done(txn.status());
-  RunEtcdTxn(
-      placement, std::move(txn).value(),
-      FinishWith(std::move(done), [&placement, &request, response](const EtcdOutcome& outcome) {
-        FillTxn(placement, outcome.revision, request, outcome.result, response);
-      }));
+  const auto caller = done.caller();
+  RunEtcdTxn(placement, std::move(txn).value(),
+             FinishWith(std::move(done), [=, &placement, &request](const EtcdOutcome& outcome) {
+               FillTxn(placement, outcome.revision, request, outcome.result, response);
+               HideSecretValues(caller.get(), response);
+             }));
 }
 
 void Compact(Placement& placement, const etcd::CompactionRequest& request,

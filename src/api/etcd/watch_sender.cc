@@ -2,6 +2,7 @@
 
 #include <google/protobuf/message_lite.h>
 
+#include "api/etcd/secret_values.h"
 #include "base/exceptions.h"
 
 namespace rutile::rpc {
@@ -60,6 +61,7 @@ void WatchSender::SendPending() {
       end.swap(final_status_);
       closed_ = closed_ || end;
     }
+    HideSecretValues(sender_->caller().get(), message.get());
     const std::size_t queued_bytes = sender_->Send(*message);
     if (end) sender_->Finish(std::move(*end));
     MutexLock lock(mutex_);

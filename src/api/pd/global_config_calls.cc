@@ -83,7 +83,7 @@ Status AddGlobalConfigItems(const placement::State& state, placement::EtcdKeyRan
     }
     pdpb::GlobalConfigItem& item = *response->add_items();
     item.set_name(name == nullptr ? pair->key : *name);
-    item.set_payload(pair->value);
+    item.set_payload(PublicValueOf(*pair));
   }
   return {};
 }
@@ -157,7 +157,7 @@ class GlobalConfigWatch final : public WatchSender {
       item.set_name(event.kv->key);
       item.set_kind(event.kv->deleted ? pdpb::DELETE : pdpb::PUT);
       const placement::EtcdKeyValuePtr& pair = event.kv->deleted ? event.prev_kv : event.kv;
-      if (pair != nullptr) item.set_payload(pair->value);
+      if (pair != nullptr) item.set_payload(PublicValueOf(*pair));
     }
     return response;
   }

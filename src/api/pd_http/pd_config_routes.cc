@@ -18,6 +18,8 @@
 #include "base/json.h"
 #include "base/units.h"
 #include "config/setting.h"
+#include "placement/change_setting.h"
+#include "placement/gc_pause.h"
 #include "placement/rules/rule_set.h"
 #include "schedule/plan/schedule_limits.h"
 #include "schedule/plan/temporary_limits.h"
@@ -26,6 +28,9 @@ namespace rutile::rpc {
 namespace {
 
 using ConfigJson = nlohmann::json;
+
+// This is TiKV's default, which BR restores. Rutile has its own rule for when GC is worthwhile.
+constexpr double kGcRatioThreshold = 1.1;
 
 // Converts the value of a setting to the notation of TiKV and PD.
 ConfigJson ToConfigItem(const config::Setting& setting, const std::string& value) {
@@ -125,13 +130,16 @@ ConfigJson PdConfig(node::Node& node, const PdApiOptions& options) {
   return config;
 }
 
-ConfigJson TikvConfig(const node::Node& node, const SettingValues& settings) {
+ConfigJson TikvConfig(node::Node& node, const SettingValues& settings) {
+  const std::shared_ptr<const placement::State> state = node.placement().View();
+  const bool has_log_backup = state->cluster_version >= placement::cluster_version::kBrLog;
   const int api_version = node.identity().api == codec::ApiVersion::kV2 ? 2 : 1;
   ConfigJson config = {
       {"storage", {{"api-version", api_version}, {"enable-ttl", true}, {"engine", "raft-kv"}}},
       {"import", {{"num-threads", 1}}},
-      // TiDB reads the interval once a minute even without log backup, and warns if it is missing.
-      {"log-backup", {{"enable", false}, {"max-flush-interval", "3m"}}}};
+      {"gc", {{"ratio-threshold", placement::IsGcPaused(*state) ? -1.0 : kGcRatioThreshold}}},
+      // TiDB derives from this bound when it polls regions and resolves their locks.
+      {"log-backup", {{"enable", has_log_backup}, {"max-flush-interval", "30s"}}}};
   const config::Registry registry;
   for (const auto& [name, value] : settings) {
     const config::Setting& setting = *registry.Find(name);
@@ -150,7 +158,7 @@ ConfigJson TikvConfig(const node::Node& node, const SettingValues& settings) {
 
 // Under access control, the settings need the same rights as `rutile config show`. The status port
 // cannot check those, so it shows only what clients need there.
-HttpResponse GetTikvConfig(const node::Node& node, const PdApiOptions& options,
+HttpResponse GetTikvConfig(node::Node& node, const PdApiOptions& options,
                            const HttpRequest& request) {
   if (options.guard != nullptr) {
     auto denial = AuthorizeHttp(*options.guard, request, "/rutile.Operator/GetSettings");
@@ -161,6 +169,27 @@ HttpResponse GetTikvConfig(const node::Node& node, const PdApiOptions& options,
     std::erase_if(settings, [](const auto& setting) { return setting.first != "region-bytes"; });
   }
   return {.content_type = "application/json", .body = DumpJson(TikvConfig(node, settings)) + "\n"};
+}
+
+Result<HttpResponse> SetTikvConfig(placement::Placement& placement, const HttpRequest& request) {
+  const auto items = ParseJson<ConfigJson>(request.body);
+  if (!items.is_object() || items.size() != 1 || !items.contains("gc.ratio-threshold")) {
+    return HttpMessage(400, "Rutile does not support TiKV's settings; use `rutile config set`");
+  }
+  const ConfigJson& value = items.front();  // TiDB sends the number as a string.
+  const auto ratio = value.is_string() ? ParseJson<ConfigJson>(value.get<std::string>()) : value;
+  if (!ratio.is_number() || (ratio >= 0 && ratio != kGcRatioThreshold)) {
+    return HttpMessage(400, "gc.ratio-threshold must be negative to pause GC, or 1.1 to resume it");
+  }
+  const auto change = [pauses = ratio < 0](const placement::Settings&) {
+    return pauses ? std::optional<std::string>("true") : std::nullopt;
+  };
+  RUTILE_RETURN_IF_ERROR(AwaitClusterVersion(placement, placement::cluster_version::kBrLog));
+  RUTILE_RETURN_IF_ERROR(AwaitStatus([&](auto done) {
+    placement::ChangeSetting(placement, placement::kGcPauseSetting, change, std::move(done));
+  }));
+  RUTILE_RETURN_IF_ERROR(AwaitCurrentState(placement).status());
+  return HttpMessage(200, "The config is updated.");
 }
 
 }  // namespace
@@ -186,7 +215,8 @@ void AddPdConfigRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   api.ClientChange("POST", "config/schedule", kRuleRights, set);
   api.OperatorChange("POST", "config/replicate", set);
   api.OperatorChange("POST", "admin/log", WithStores(stores, SetPdLogLevel));
-  api.Reject("POST", "/config", "Rutile does not support TiKV's settings; use `rutile config set`");
+  api.ClientChange("POST", "/config", kOperatorRights,
+                   std::bind_front(SetTikvConfig, std::ref(node.placement())));
 }
 
 }  // namespace rutile::rpc

@@ -12,6 +12,7 @@
 #include "api/common/convert.h"
 #include "api/common/store_call.h"
 #include "api/tikv/pair_sinks.h"
+#include "codec/tidb_keys.h"
 #include "rpc/dispatch/fill_response.h"
 
 namespace rutile::rpc {
@@ -163,6 +164,10 @@ void RawService::Put(const kvrpcpb::RawPutRequest& request, kvrpcpb::RawPutRespo
 void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
                           kvrpcpb::RawBatchPutResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  if (restore_schema_ && !request.pairs().empty() &&
+      codec::IsSchemaVersion(request.cf(), request.pairs(0).key())) {
+    return restore_schema_(request, RawCallback(response, std::move(done)));
+  }
   // `ttls` holds one TTL for each pair, one for all pairs, or none. Older clients put the common
   // TTL into `ttl`.
   const int count = request.pairs_size();

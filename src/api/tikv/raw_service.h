@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -21,8 +22,13 @@ class RawService {
  public:
   using Finished = UniqueFunction<void()>;
 
+  // Serves the batches in which BR restores table definitions; see codec::IsSchemaVersion().
+  using SchemaRestore =
+      std::function<void(const kvrpcpb::RawBatchPutRequest&, kv::RawDone<kv::Done>)>;
+
   // `raw` outlives the service.
-  RawService(kv::RawKv& raw, ServingConfig config) : raw_(raw), config_(std::move(config)) {}
+  RawService(kv::RawKv& raw, ServingConfig config, SchemaRestore restore_schema = {})
+      : raw_(raw), config_(std::move(config)), restore_schema_(std::move(restore_schema)) {}
 
   // Registers all methods as unary calls. The service outlives the server.
   void Register(Methods* methods);
@@ -58,6 +64,7 @@ class RawService {
 
   kv::RawKv& raw_;
   const ServingConfig config_;
+  const SchemaRestore restore_schema_;
 };
 
 }  // namespace rutile::rpc

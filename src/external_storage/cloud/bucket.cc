@@ -1,5 +1,7 @@
 #include "external_storage/cloud/bucket.h"
 
+#include <fmt/core.h>
+
 #include <set>
 #include <utility>
 
@@ -31,6 +33,23 @@ class BucketStorage final : public Storage {
     const auto is_whole = [](const HttpResponse& response) { return response.status == 200; };
     RUTILE_ASSIGN_OR_RETURN(HttpResponse response, client_.Call(request, is_whole));
     return std::move(response.body);
+  }
+
+  Result<std::string> GetRange(const std::string& name, std::uint64_t offset,
+                               std::uint64_t length) override {
+    RUTILE_RETURN_IF_ERROR(CheckFileName(name));
+    HttpRequest request = protocol_.Get(objects_.prefix + name);
+    request.headers["range"] = fmt::format("bytes={}-{}", offset, offset + length - 1);
+    request.max_response_bytes = objects_.max_get_bytes;
+    const auto has_data = [](const HttpResponse& response) {
+      return response.status == 200 || response.status == 206;
+    };
+    RUTILE_ASSIGN_OR_RETURN(HttpResponse response, client_.Call(request, has_data));
+    // HTTP lets a server ignore the range. rclone observes it, but responds with 200.
+    if (response.status == 206 || !response.Header("content-range").empty()) {
+      return std::move(response.body);
+    }
+    return response.body.erase(0, offset).substr(0, length);
   }
 
   Status Remove(const std::string& name) override {

@@ -81,7 +81,8 @@ class OpenDirectory {
     return OpenDirectory(std::move(child), PathOf(name));
   }
 
-  Result<std::string> Read(const std::string& name, std::uint64_t max_bytes) const {
+  Result<std::string> Read(const std::string& name, std::uint64_t offset, std::uint64_t length,
+                           std::uint64_t max_bytes) const {
     // The first check avoids opening a device. The flags and the second check cover a file that is
     // replaced in between.
     RUTILE_ASSIGN_OR_RETURN(struct stat info, Stat(name));
@@ -90,13 +91,15 @@ class OpenDirectory {
         ::openat(fd(), name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC));
     if (file.get() < 0 || ::fstat(file.get(), &info) != 0) return ErrorAt("open", name, errno);
     RUTILE_RETURN_IF_ERROR(CheckIsRegular(info, PathOf(name)));
-    const auto size = static_cast<std::uint64_t>(info.st_size);
+    const auto end = static_cast<std::uint64_t>(info.st_size);
+    offset = std::min(offset, end);
+    const std::uint64_t size = std::min(length, end - offset);
     if (size > max_bytes) {
       return Status(Code::kFailedPrecondition,
                     fmt::format("{} is too large: it has {} bytes, and the limit is {}",
                                 PathOf(name), size, max_bytes));
     }
-    return posix::NewFile(std::move(file), PathOf(name))->ReadAt(0, size);
+    return posix::NewFile(std::move(file), PathOf(name))->ReadAt(offset, size);
   }
 
   Status Write(const std::string& name, std::string_view bytes) const {
@@ -178,8 +181,12 @@ class ConfinedDirectory final : public Storage {
     return parent.Write(LastPart(name), bytes);
   }
   Result<std::string> Get(const std::string& name) override {
+    return GetRange(name, 0, UINT64_MAX);
+  }
+  Result<std::string> GetRange(const std::string& name, std::uint64_t offset,
+                               std::uint64_t length) override {
     RUTILE_ASSIGN_OR_RETURN(const OpenDirectory parent, OpenParent(name, IfMissing::kFail));
-    return parent.Read(LastPart(name), max_get_bytes_);
+    return parent.Read(LastPart(name), offset, length, max_get_bytes_);
   }
   Result<std::vector<std::string>> List(const std::string& directory) override {
     RUTILE_RETURN_IF_ERROR(CheckFileName(directory));

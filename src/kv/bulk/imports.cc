@@ -323,6 +323,12 @@ void Imports::WriteNextBatch(std::unique_ptr<Ingestion> ingestion) {
   is_raw ? deps_.raw_writes.RunOrDefer(std::move(write)) : write();
 }
 
+void Imports::WriteRecords(const store::RequestHeader& header, std::vector<store::Mutation> records,
+                           store::WriteDone done) {
+  WriteWithTimestamp(deps_.store, deps_.timestamped_writes, header,
+                     {.mutations = std::move(records), .is_import = true}, std::move(done));
+}
+
 void Imports::OnWritten(std::unique_ptr<Ingestion> ingestion, store::WriteOutcome outcome) {
   if (auto* error = std::get_if<store::RegionError>(&outcome)) {
     if (std::holds_alternative<store::ServerIsBusy>(*error)) {

@@ -113,6 +113,10 @@ class Imports : public std::enable_shared_from_this<Imports> {
   void IngestChoices(const store::RequestHeader& header, std::vector<Choice> choices,
                      TxnDone<Ingested> done);
 
+  // Writes MVCC records as one ordinary entry. REQUIRES: one of them is in the write CF.
+  void WriteRecords(const store::RequestHeader& header, std::vector<store::Mutation> records,
+                    store::WriteDone done);
+
   // These return the size of the pairs that wait in memory and in SSTs.
   std::size_t waiting_bytes() const { return quota_->used_bytes(); }
   std::size_t waiting_sst_bytes() const { return sst_quota_->used_bytes(); }

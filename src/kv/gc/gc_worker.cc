@@ -41,6 +41,7 @@ void GcWorker::UpdateSafePoint() {
 }
 
 void GcWorker::Poll() {
+  if (deps_.is_paused()) return deps_.executor.PostAfter(options_.interval, [this] { Poll(); });
   UpdateSafePoint();
   const std::pair polled(safe_point_, safe_point_.IsZero() ? 0 : deps_.store.changes());
   if (std::exchange(last_polled_, polled) == polled && totals().waiting == 0) {
@@ -79,6 +80,7 @@ void GcWorker::Poll() {
 }
 
 void GcWorker::CollectNext() {
+  if (deps_.is_paused()) queue_.clear();
   if (queue_.empty()) return Poll();
   const RegionId region = queue_.front();
   queue_.pop_front();
@@ -93,7 +95,8 @@ void GcWorker::Collect(RegionId region) {
   const RegionGc::Request request{
       .region = region,
       .safe_point = safe_point_,
-      .safe_point_only = candidates && *candidates * options_.scan_one_in < state.pass->records};
+      .safe_point_only = candidates && *candidates * options_.scan_one_in < state.pass->records,
+      .confirm = deps_.confirm};
   RUTILE_SOMETIMES(request.safe_point_only,
                    "store: GC skips the scan of a region with few changes");
   const std::uint64_t changed = deps_.store.RecordsChanged(region).value_or(0);

@@ -55,6 +55,9 @@ class GcWorker {
     Logger& logger;
     // Returns the safe point known to this node. It may be stale, but never decreases.
     std::function<mvcc::Timestamp()> safe_point = {};
+    // The answer may be stale, so it only saves work. See RegionGc::Request for the other.
+    std::function<bool()> is_paused = [] { return false; };
+    std::function<void(UniqueFunction<void(bool)>)> confirm = {};
   };
   // Statistics since the process started.
   struct Totals {

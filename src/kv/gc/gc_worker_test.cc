@@ -36,7 +36,8 @@ class GcWorkerTest : public testing::TxnStores {
                        .executor = processes_[i].machine->NewExecutor("garbage"),
                        .clock = processes_[i].machine->clock(),
                        .logger = logger_,
-                       .safe_point = [this] { return safe_point_; }},
+                       .safe_point = [this] { return safe_point_; },
+                       .confirm = [this](auto done) { done(!is_paused_); }},
         GcWorker::Options{.safe_point_delay = safe_point_delay_, .region = region_options_});
     workers_[i]->Start();
   }
@@ -59,6 +60,7 @@ class GcWorkerTest : public testing::TxnStores {
     return removed;
   }
 
+  bool is_paused_ = false;
   Timestamp safe_point_;
   Duration safe_point_delay_ = {};
   RegionGc::Options region_options_;
@@ -84,6 +86,16 @@ TEST_F(GcWorkerTest, AllReplicasKeepOnlyVisibleVersions) {
   EXPECT_EQ(1u, totals.regions);
   EXPECT_EQ(0u, totals.waiting);
   EXPECT_EQ(6u, Removed()) << "followers do not run GC";
+}
+
+TEST_F(GcWorkerTest, ADeletionStaysDuringAPauseThatTheNodeHasNotSeen) {
+  Delete(Key("a"));
+  is_paused_ = true;
+  CollectAll();
+  EXPECT_THAT(CountOf(ColumnFamily::kWrite), Each(1U));
+  is_paused_ = false;
+  world_.RunFor(Seconds(8));
+  EXPECT_THAT(CountOf(ColumnFamily::kWrite), Each(0U));
 }
 
 // client-go polls the safe point every ten seconds and then aborts an older read with its own

@@ -22,7 +22,7 @@ constexpr std::size_t kHistoryBytesPerRemoval = 256;
 void RegionGc::Run(store::RegionAccess& store, TxnScheduler& scheduler, Executor& executor,
                    Request request, Options options, Done done) {
   const std::shared_ptr<RegionGc> self(
-      new RegionGc(store, scheduler, executor, request, options, std::move(done)));
+      new RegionGc(store, scheduler, executor, std::move(request), options, std::move(done)));
   self->RaiseSafePoint();
 }
 
@@ -124,7 +124,14 @@ void RegionGc::OnFound(mvcc::GcScanResult found) {
   at_end_ = next_.empty();
   found_ = std::move(found.keys);
   RUTILE_SOMETIMES(!at_end_, "store: a GC scan takes more than one batch");
-  RemoveNextBatch();
+  const bool removes_deletion = std::ranges::any_of(found_, [](const mvcc::KeyGarbage& key) {
+    return std::ranges::any_of(key.records, &mvcc::GarbageRecord::is_latest_delete);
+  });
+  if (!removes_deletion || !request_.confirm) return RemoveNextBatch();
+  request_.confirm([self = shared_from_this()](bool is_confirmed) {
+    if (!is_confirmed) return self->Finish(store::RegionError(store::StaleCommand()));
+    self->executor_.Post([self] { self->RemoveNextBatch(); });
+  });
 }
 
 void RegionGc::RemoveNextBatch() {

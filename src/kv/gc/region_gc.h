@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -45,6 +46,9 @@ class RegionGc : public std::enable_shared_from_this<RegionGc> {
     RegionId region = {};
     mvcc::Timestamp safe_point = {};
     bool safe_point_only = false;  // Raise the safe point without scanning.
+    // If it is set, it is asked after each scan that finds a deletion to remove. It answers on any
+    // thread whether GC is certainly not paused, and the run ends otherwise.
+    std::function<void(UniqueFunction<void(bool)>)> confirm = {};
   };
   struct Progress {
     std::size_t scanned = 0;  // Write records scanned.
@@ -68,7 +72,7 @@ class RegionGc : public std::enable_shared_from_this<RegionGc> {
         scheduler_(scheduler),
         executor_(executor),
         header_({.region = request.region}),
-        request_(request),
+        request_(std::move(request)),
         options_(options),
         done_(std::move(done)) {}
 

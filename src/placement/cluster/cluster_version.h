@@ -45,6 +45,8 @@ inline constexpr std::uint64_t kBlobFiles = 7;
 inline constexpr std::uint64_t kExpiredKeyRemoval = 7;
 // The same version enforces the limits of users and keyspaces.
 inline constexpr std::uint64_t kTenantLimits = 7;
+// The same version adds BR's log backup, and the pause of GC that its restore needs.
+inline constexpr std::uint64_t kBrLog = 7;
 inline constexpr std::uint64_t kNewest = kVersionGuard;
 
 }  // namespace rutile::placement::cluster_version

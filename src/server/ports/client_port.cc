@@ -102,7 +102,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
       .txn_source_enabled = from_version(placement::cluster_version::kChangeFeeds),
       .extra_raw_cfs_enabled = from_version(placement::cluster_version::kRawColumnFamilies),
       .gate = gate_.get()};
-  raw_ = std::make_unique<rpc::RawService>(node.raw(), served);
+  raw_ = std::make_unique<rpc::RawService>(
+      node.raw(), served, std::bind_front(br::RestoreSchemaVersions, std::ref(node)));
   raw_->Register(methods);
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
   txn_->Register(methods);
@@ -132,18 +133,25 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
                                       .executor = &threads_.feeds(),
                                       .placement_value = placement_value},
                                      methods);
+  CreateBrServices(options, served, methods);
+}
+
+void ClientPort::CreateBrServices(const ServerOptions& options, const rpc::ServingConfig& served,
+                                  rpc::Methods* methods) {
   const br::StoragePolicy storage =
       br::StoragePolicy::Parse(options.external_storage, options.external_storage_role).value();
-  const br::Deps br_deps{.node = node,
+  const br::Deps br_deps{.node = deps_.node,
                          .config = served,
                          .storage = storage.CancelingUnless(deps_.is_serving),
                          .workers = threads_.br(),
                          .is_serving = deps_.is_serving,
                          .clock = clock_,
                          .logger = logger_,
-                         .file_bytes = options.memory.br_files / 2,
-                         .request_bytes = options.memory.tool_calls};
+                         .file_bytes = options.memory.br_files * 3 / 8,
+                         .request_bytes = options.memory.tool_calls,
+                         .log_bytes = options.memory.br_files / 4};
   br::RegisterBackupCall(br_deps, deps_.telemetry.br(), methods);
+  br::StartLogBackup(br_deps, threads_.br_log(), deps_.telemetry.br(), methods);
   br::RegisterRestoreCalls(br_deps, methods);
 }
 

@@ -63,6 +63,8 @@ class ClientPort {
 
  private:
   void CreateTikvServices(const ServerOptions& options, rpc::Methods* methods);
+  void CreateBrServices(const ServerOptions& options, const rpc::ServingConfig& served,
+                        rpc::Methods* methods);
   void CreatePdServices(rpc::Methods* methods);
   void CreateAdminServices(rpc::Methods* methods);
 

@@ -18,6 +18,8 @@ constexpr std::size_t kMinIngestBytes = std::size_t{512} << 10;
 constexpr std::size_t kMaxIngestBytes = std::size_t{12} << 20;
 constexpr int kMaxStageCallsPerNode = 4;
 constexpr int kIngestAttempts = 3;
+// TiDB holds GC under this name while BR has a log backup.
+constexpr char kBrLogService[] = "log-backup-coordinator";
 
 // Returns an upper bound of the row's size in a list of pairs.
 std::size_t ListBytesOf(const Row& row) { return row.key.size() + row.value.size() + 20; }
@@ -160,7 +162,8 @@ Status SstTarget::Stage(const client::Route& route, const StageRequest& request)
 Status SstTarget::CheckNoBackupRuns() {
   RUTILE_ASSIGN_OR_RETURN(const auto barriers, ListGcBarriers(cluster_));
   for (const auto& [service, timestamp] : barriers) {
-    if (service.starts_with(kBackupBarrierPrefix) || service.starts_with(kLogBackupBarrierPrefix)) {
+    if (service.starts_with(kBackupBarrierPrefix) || service.starts_with(kLogBackupBarrierPrefix) ||
+        service == kBrLogService) {
       return Status(Code::kFailedPrecondition, "a backup of the cluster is running");
     }
   }

@@ -5,12 +5,11 @@
 #include <lz4.h>
 #include <snappy.h>
 #include <xxhash.h>
-#include <zstd.h>
 
 #include <bit>
-#include <memory>
 
 #include "api/br/format/sst_reader.h"
+#include "api/br/format/zstd_frames.h"
 #include "codec/crc32c.h"
 
 namespace rutile::br {
@@ -35,12 +34,6 @@ std::uint32_t ChecksumOfBlock(BlockChecksum checksum, std::string_view bytes) {
   }
   return static_cast<std::uint32_t>(XXH3_64bits(bytes.data(), bytes.size() - 1)) ^
          (static_cast<std::uint8_t>(bytes.back()) * kTypeMultiplier);
-}
-
-bool DecompressZstdBlock(std::string_view from, char* to, std::size_t size) {
-  static thread_local const std::unique_ptr<ZSTD_DCtx, std::size_t (*)(ZSTD_DCtx*)> context(
-      ::ZSTD_createDCtx(), ::ZSTD_freeDCtx);
-  return ::ZSTD_decompressDCtx(context.get(), to, size, from.data(), from.size()) == size;
 }
 
 // Returns a block without its restart points and its hash index, or kCorruption.
@@ -112,7 +105,7 @@ Result<std::string_view> BlockCursor::Decompress(std::uint8_t type, std::string_
     ok = ok && ::LZ4_decompress_safe(payload.data(), buffer_.data(),
                                      static_cast<int>(payload.size()), expected) == expected;
   } else {
-    ok = ok && DecompressZstdBlock(payload, buffer_.data(), size);
+    ok = ok && DecompressZstd(payload, {buffer_.data(), size});
   }
   if (!ok) return Status(Code::kCorruption, "decompression failed");
   return std::string_view(buffer_.data(), size);

@@ -76,7 +76,7 @@ Status Download::CheckRequest() const {
   }
   if (!request_.ssts().empty()) {
     return Status(Code::kUnimplemented,
-                  "Rutile cannot merge several files, as the restore of a log backup needs");
+                  "Rutile cannot merge several files, as the restore of a compacted log needs");
   }
   if (!deps_->node.imports().can_ingest_ssts()) {
     return Status(Code::kFailedPrecondition,

@@ -98,7 +98,9 @@ struct StoragePolicy::Rules {
   // The node's AWS configuration. It is loaded only if the setting lists S3.
   Result<s3::Config> aws;
   std::shared_ptr<BucketCredentials> credentials;
-  const std::atomic<bool>* is_wanted = nullptr;
+  // BR has used the endpoint before it asks a node to.
+  external::Patience patience = {.keeps_waiting = [](const Status&) { return true; },
+                                 .is_endpoint_known = true};
 };
 
 OpenedStorage StoragePolicy::Rules::Open(const ::backup::StorageBackend& backend) const {
@@ -217,10 +219,7 @@ Result<BucketLocation> StoragePolicy::Rules::Check(Result<BucketLocation> locati
 OpenedStorage StoragePolicy::Rules::NewBucket(const BucketLocation& location,
                                               const std::string& prefix,
                                               external::Client::Settings settings) const {
-  // BR has used the endpoint before it asks a node to.
-  settings.patience = {.keeps_waiting = [](const Status&) { return true; },
-                       .is_endpoint_known = true,
-                       .is_wanted = is_wanted};
+  settings.patience = patience;
   return external::NewBucketStorage({.location = location.ToString(),
                                      .prefix = prefix.empty() ? "" : prefix + "/",
                                      .max_get_bytes = kMaxExternalFileBytes},
@@ -252,9 +251,17 @@ Result<StoragePolicy> StoragePolicy::Parse(std::string_view setting, const exter
 }
 
 StoragePolicy StoragePolicy::CancelingUnless(const std::atomic<bool>& is_wanted) const {
+  return Changed([&is_wanted](Rules& rules) { rules.patience.is_wanted = &is_wanted; });
+}
+
+StoragePolicy StoragePolicy::Impatient() const {
+  return Changed([](Rules& rules) { rules.patience.keeps_waiting = nullptr; });
+}
+
+StoragePolicy StoragePolicy::Changed(const std::function<void(Rules&)>& change) const {
   if (rules_ == nullptr) return *this;
   const auto rules = std::make_shared<Rules>(*rules_);
-  rules->is_wanted = &is_wanted;
+  change(*rules);
   StoragePolicy policy;
   policy.rules_ = rules;
   return policy;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -35,6 +36,8 @@ class StoragePolicy {
   // Returns a policy whose storages stop waiting for a bucket once `is_wanted` is false. The flag
   // must outlive them.
   StoragePolicy CancelingUnless(const std::atomic<bool>& is_wanted) const;
+  // Returns a policy whose storages retry only for seconds, for a caller that retries by itself.
+  StoragePolicy Impatient() const;
 
   // Opens the storage without blocking. Its Put() and Get() take a file name as BR spells it, with
   // or without directories, and reject a name that escapes the storage. If the storage is not
@@ -44,6 +47,9 @@ class StoragePolicy {
 
  private:
   struct Rules;
+
+  StoragePolicy Changed(const std::function<void(Rules&)>& change) const;
+
   std::shared_ptr<const Rules> rules_;
 };
 

@@ -1,0 +1,66 @@
+#include "access/log_task_rights.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+
+#include "base/key_range.h"
+#include "codec/tidb_keys.h"
+#include "proto/etcd.pb.h"
+#include "proto/meta_storagepb.pb.h"
+#include "proto/pdpb.pb.h"
+
+namespace rutile::access {
+namespace {
+
+// Any TiDB server takes part in the election of the advancer.
+bool IsLogTaskKey(std::string_view key) {
+  return key.starts_with("/tidb/br-stream/") && !key.starts_with("/tidb/br-stream/owner");
+}
+
+bool CoversLogTask(const auto& range) {
+  const KeyRange tasks = KeyRange::WithPrefix(codec::kLogBackupTaskPrefix);
+  const std::string& end = range.range_end();
+  if (end.empty()) return tasks.Contains(range.key());
+  return !tasks.Intersect({range.key(), end == std::string(1, '\0') ? "" : end}).empty();
+}
+
+template <class Type>
+const Type* AsRequest(const google::protobuf::Message& request) {
+  if (request.GetDescriptor() != Type::descriptor()) return nullptr;
+  return static_cast<const Type*>(&request);
+}
+
+}  // namespace
+
+bool TouchesLogTask(const google::protobuf::Message& request) {
+  using etcdserverpb::Compare;
+  using etcdserverpb::RangeRequest;
+  if (const auto* put = AsRequest<etcdserverpb::PutRequest>(request))
+    return IsLogTaskKey(put->key());
+  if (const auto* put = AsRequest<meta_storagepb::PutRequest>(request)) {
+    return IsLogTaskKey(put->key());
+  }
+  if (const auto* range = AsRequest<RangeRequest>(request)) {
+    return range->sort_target() == RangeRequest::VALUE && CoversLogTask(*range);
+  }
+  if (const auto* config = AsRequest<pdpb::StoreGlobalConfigRequest>(request)) {
+    return std::ranges::any_of(config->changes(), [config](const pdpb::GlobalConfigItem& item) {
+      return (config->config_path() + "/" + item.name()).find("/br-stream/") != std::string::npos;
+    });
+  }
+  const auto* txn = AsRequest<etcdserverpb::TxnRequest>(request);
+  if (txn == nullptr) return false;
+  const auto probes = [](const Compare& compare) {
+    return compare.target() == Compare::VALUE && CoversLogTask(compare);
+  };
+  const auto touches = [](const etcdserverpb::RequestOp& op) {
+    return TouchesLogTask(op.request_put()) || TouchesLogTask(op.request_range()) ||
+           TouchesLogTask(op.request_txn());
+  };
+  return std::ranges::any_of(txn->compare(), probes) ||
+         std::ranges::any_of(txn->success(), touches) ||
+         std::ranges::any_of(txn->failure(), touches);
+}
+
+}  // namespace rutile::access

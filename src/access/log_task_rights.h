@@ -1,0 +1,13 @@
+#pragma once
+
+namespace google::protobuf {
+class Message;
+}  // namespace google::protobuf
+
+namespace rutile::access {
+
+// Returns whether a request would create a task of BR's log backup, set its ranges or checkpoints,
+// or reveal its credentials by comparing or sorting values. Only administrators may do that.
+bool TouchesLogTask(const google::protobuf::Message& request);
+
+}  // namespace rutile::access
