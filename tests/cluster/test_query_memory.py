@@ -1,7 +1,9 @@
 """Coprocessor requests that ask for far more memory than their node has are refused, and the node lives."""
+import os
 import resource
 import struct
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import harness
 from features import without
@@ -107,6 +109,8 @@ class QueryMemory(TableQueries, ClusterTest):
             start = program.read(4 * MIB)
         if b'__asan_init' in start or b'__tsan_init' in start:
             self.skipTest('a sanitizer cannot run under a memory limit')
+        # Far below the node's limit, jemalloc keeps freed memory, in amounts that depend on how threads share arenas.
+        self.enterContext(mock.patch.dict(os.environ, MALLOC_CONF='dirty_decay_ms:0'))
         self.capped = CappedNode(self.path('data'), '--processors', '2', '--query-memory-bytes', str(QUERY_BYTES))
         self.addCleanup(lambda: self.capped.running() and self.capped.kill())
         self.capped.start().await_listening()
@@ -134,8 +138,7 @@ class QueryMemory(TableQueries, ClusterTest):
             for answer in pool.map(lambda _: self.query(SELECT, plan, ALL_ROWS), range(12)):
                 if 4 not in answer:
                     self.assert_busy(answer)
-        # Each of the two query threads may keep what it has freed.
-        self.assertLess(self.capped.peak_bytes() - before, 2 * QUERY_BYTES)
+        self.assertLess(self.capped.peak_bytes() - before, 1.5 * QUERY_BYTES)
         chunk = fields(fields(self.query(SELECT, COUNT, ALL_ROWS)[1][0])[3][0])
         self.assertEqual(chunk[3], [bytes([8, 2 * ROWS])])
 
