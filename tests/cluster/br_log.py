@@ -118,7 +118,7 @@ def routes(client: Client, start: bytes, end: bytes) -> Iterator[Route]:
     while start < end:
         route = Route(*client.route(start))
         yield route
-        start = (route.region.end_key < memcomparable(end) and decoded(route.region.end_key)) or end
+        start = decoded(route.region.end_key) or end
 
 
 def gc_ratio(node: Node) -> float:
@@ -483,9 +483,8 @@ class Advancer:
             assert [one.region and one.region.id for one in answers] == [one['id'] for one in asked], answers
             assert answers[1].err and answers[2].err, answers
             if not answers[0].err:
-                # A boundary between raw keys is shorter than an encoded one in these tests.
-            start, end = (memcomparable(key) if len(key) % 9 else key for key in (region.start_key, region.end_key))
-            self.polled.add(start, end, answers[0].checkpoint)
+                start, end = (key and memcomparable(decoded(key)) for key in (region.start_key, region.end_key))
+                self.polled.add(start, end, answers[0].checkpoint)
 
 
 class Restore:

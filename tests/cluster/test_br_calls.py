@@ -26,6 +26,8 @@ class Region(NamedTuple):
 
 
 def decoded(boundary):
+    if len(boundary) < 9:  # It is empty, or lies between raw keys.
+        return boundary
     groups = [boundary[at:at + 9] for at in range(0, len(boundary), 9)]
     return b''.join(group[:group[8] - 0xF7] for group in groups)
 
