@@ -17,7 +17,7 @@ def rows_of(text):
 class Limits(unittest.TestCase):
     def setUp(self):
         self.limits = rows_of((DOCS / 'reference/limits.md').read_text(encoding='utf-8'))
-        section = (DOCS / 'tikv-differences.md').read_text(encoding='utf-8').split('\n## Limits\n')[1].split('\n## ')[0]
+        section = (DOCS / 'reference/tikv-differences.md').read_text(encoding='utf-8').split('\n## Limits\n')[1].split('\n## ')[0]
         self.kinds = {kind for kind, _, _, reason in rows_of(section) if reason}
 
     def test_each_limit_is_not_lower_or_has_a_reason(self):

@@ -379,7 +379,7 @@ def check_names(root, path, line, names):
             missing = [part for part in word.split('::') if part.lstrip('~') not in names.words]
             if missing:
                 yield f'nothing in the code is called {missing[0]}'
-        elif 'operations' in path.parts:
+        elif 'operate' in path.parts:
             for flag in re.findall(r'(?<![\w-])--[a-z][a-z-]+', quoted):
                 if flag not in names.flags:
                     yield f'there is no {flag}'

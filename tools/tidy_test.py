@@ -381,7 +381,7 @@ class TidyTest(unittest.TestCase):
     def test_a_page_that_is_true(self):
         self.page('# A page\n`src/raft/log_tail.h` has `raft::LogTail` (`LogTail::Last()`), tested by `LogTail.Cuts`; see\n'
                   '[this](a.md#a-page), [that](../src/raft/log.cc) and [them](https://example.org/x).\n')
-        self.page('`rutile serve --listen ADDRESS`\n', 'docs/operations/running.md')
+        self.page('`rutile serve --listen ADDRESS`\n', 'docs/operate/running.md')
         self.assert_finds()
 
     def test_a_path_that_does_not_exist(self):
@@ -401,7 +401,7 @@ class TidyTest(unittest.TestCase):
         self.assert_finds('no test LogTail.Grows')
 
     def test_a_flag_that_does_not_exist(self):
-        self.page('`rutile serve --lisen`\n', 'docs/operations/running.md')
+        self.page('`rutile serve --lisen`\n', 'docs/operate/running.md')
         self.assert_finds('there is no --lisen')
 
     def test_history_belongs_to_git(self):

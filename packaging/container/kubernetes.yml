@@ -1,4 +1,4 @@
-# Three nodes and a daily backup. See docs/operations/kubernetes.md.
+# Three nodes and a daily backup. See docs/operate/kubernetes.md.
 apiVersion: v1
 kind: Service
 metadata:

@@ -42,7 +42,7 @@ rutile_library(client
 rutile_library(client_grpc
   SOURCES client.cc grpc/network.cc grpc/proxy_finder.cc
   DEPS base client env transport_h2)
-# The public API is described in docs/client.md. Applications cannot use the core library on its own.
+# The public API is described in docs/develop/cpp.md. Applications cannot use the core library on its own.
 rutile_install(client IN client NAME client_core
   CLIENT await.h channel.h client.h raw_client.h tls_files.h txn_client.h txn_error.h watch.h
     write_buffer.h)

@@ -28,7 +28,7 @@ rutile_library(raft
   DEPS base)
 # In one large unit, g++ inlines less of the core, and a proposal takes more instructions.
 set_target_properties(rutile_raft PROPERTIES UNITY_BUILD_BATCH_SIZE 8)
-# The public API for hosts of the Raft core is described in docs/raft-library.md.
+# The public API for hosts of the Raft core is described in docs/internals/raft-library.md.
 rutile_install(raft IN raft
   RAFT conf_change.h log_tail.h observer.h peer_status.h options.h raft.h ring_queue.h types.h)
 

@@ -110,8 +110,8 @@ class Monitoring(ClusterTest):
 
     def test_each_alert_says_what_to_do(self):
         names = [name for name, _ in ALERTS]
-        self.assertEqual(re.findall(r'^## (\w+)$', (ROOT / 'docs/operations/alerts.md').read_text(), re.M), names)
-        self.assertEqual(re.findall(r'runbook: docs/operations/alerts.md#(\w+)', RULES.read_text()),
+        self.assertEqual(re.findall(r'^## (\w+)$', (ROOT / 'docs/operate/alerts.md').read_text(), re.M), names)
+        self.assertEqual(re.findall(r'runbook: docs/operate/alerts.md#(\w+)', RULES.read_text()),
                          [name.lower() for name in names])
 
     def test_each_alert_fires_on_its_trouble(self):

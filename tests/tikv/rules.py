@@ -1,4 +1,4 @@
-"""The deliberate differences from TiKV's answers. docs/tikv-differences.md explains them to users.
+"""The deliberate differences from TiKV's answers. docs/reference/tikv-differences.md explains them to users.
 
 A rule's docstring has its title and its reason. The rule gets a Case, and returns:
 * None if it does not apply;

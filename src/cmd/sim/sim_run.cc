@@ -335,7 +335,7 @@ int GuidedRun() {
       RunSeedBatch({.first = kShown + 1, .count = kMore, .jobs = 1, .twice_every = 10});
   std::printf(
       "\nnext: rutile sim --time 60 --jobs 2 runs new seeds, rutile sim --help lists the "
-      "options,\nand docs/simulation.md describes the faults\n");
+      "options,\nand docs/internals/simulation.md describes the faults\n");
   return code != kExitOk ? code : more;
 }
 

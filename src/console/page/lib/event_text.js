@@ -1,4 +1,4 @@
-// Puts an event's level and details into words. docs/operations/events.md lists the events.
+// Puts an event's level and details into words. docs/reference/events.md lists the events.
 import * as format from "./format.js";
 
 const LEVEL_TONES = { warn: "warn", error: "bad" };

@@ -1,4 +1,4 @@
-// Package settings drives client-go as TiDB does under its system variables, which docs/tidb.md
+// Package settings drives client-go as TiDB does under its system variables, which docs/develop/tidb.md
 // lists. It needs no TiDB, and so it sends no coprocessor requests.
 package settings
 
