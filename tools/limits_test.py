@@ -1,9 +1,9 @@
-"""Each limit in the manual is compared with TiKV and PD, and each lower one has a reason on the page of differences."""
+"""Each limit that can refuse a request is compared with TiKV and PD, and each lower one has a reason."""
 import pathlib
 import unittest
 
-DOCS = pathlib.Path(__file__).resolve().parents[1] / 'docs'
-NOT_LOWER = {'not lower', 'internal'}
+PAGE = pathlib.Path(__file__).resolve().parents[1] / 'docs/reference/limits.md'
+NOT_LOWER = {'not lower'}
 
 
 def rows_of(text):
@@ -16,9 +16,10 @@ def rows_of(text):
 
 class Limits(unittest.TestCase):
     def setUp(self):
-        self.limits = rows_of((DOCS / 'reference/limits.md').read_text(encoding='utf-8'))
-        section = (DOCS / 'reference/tikv-differences.md').read_text(encoding='utf-8').split('\n## Limits\n')[1].split('\n## ')[0]
-        self.kinds = {kind for kind, _, _, reason in rows_of(section) if reason}
+        limits, reasons = PAGE.read_text(encoding='utf-8').split('\n## Why some limits are lower\n')
+        compared, _ = limits.split('\n## Internal limits\n')
+        self.limits = rows_of(compared)
+        self.kinds = {kind for kind, _, reason in rows_of(reasons) if reason}
 
     def test_each_limit_is_not_lower_or_has_a_reason(self):
         self.assertEqual([row[0] for row in self.limits if len(row) != 4 or row[3] not in NOT_LOWER | self.kinds], [])
