@@ -16,6 +16,7 @@ rutile_chaos_test(features_chaos_run run --seconds 20 --features all)
 set_tests_properties(features_chaos_run PROPERTIES LABELS extended)
 set_tests_properties(features_chaos_story PROPERTIES LABELS soak)
 
-# Unit tests of the checks in tests/chaos/story. They start no nodes.
+# Unit tests of the checks in tests/chaos/story and tests/release. They start no nodes.
 add_test(NAME chaos_story_test
          COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/story_test.py)
+add_test(NAME release_checks_test COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/release/checks_test.py)

@@ -114,11 +114,12 @@ class Node(harness.Node):
         self.keeps_log = True
         self.disk = pathlib.Path(disk)
         self.directory = str(self.disk / 'data')
+        self.disk_size = DISK
         self.halted = None  # The thread that is stopped.
 
     def mount(self):
         self.disk.mkdir()
-        if sh('mount', '-t', 'tmpfs', '-o', f'size={DISK}', 'tmpfs', str(self.disk), check=False).returncode:
+        if sh('mount', '-t', 'tmpfs', '-o', f'size={self.disk_size}', 'tmpfs', str(self.disk), check=False).returncode:
             raise Skip('no mounts')
 
     def send(self, which):
@@ -275,8 +276,11 @@ def parser_of(description):
     return parser
 
 
-def run_program(name, arguments, flags, play, names=NAMES):
-    """The frame of a program: play(cluster) returns what was wrong, one text for each."""
+def run_program(name, arguments, flags, play, names=NAMES, prepare=lambda cluster: None):
+    """The frame of a program: play(cluster) returns what was wrong, one text for each.
+
+    prepare(cluster) can adjust the nodes before they start.
+    """
     for program in (arguments.binary, arguments.client):
         if not os.access(program, os.X_OK):
             sys.exit(f'there is no {program}: scripts/build release rutile chaos_client')
@@ -290,6 +294,7 @@ def run_program(name, arguments, flags, play, names=NAMES):
         net.open()
         cluster = Cluster(arguments, net, scratch, flags)
         try:
+            prepare(cluster)
             cluster.start()
             problems = play(cluster)
         finally:
