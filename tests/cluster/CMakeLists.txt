@@ -10,6 +10,7 @@ set(extended_cases
     test_backup.Backups.test_a_backup_is_of_one_moment_while_clients_write
     test_br_log.Bank
     test_br_log.Restores
+    test_chart.Validation
     test_console.Views.test_regions_are_paged_and_found_while_the_view_refreshes
     test_copy_follow.Transactional.test_the_destination_has_whole_transactions_through_kills_of_everything
     test_encryption.Encryption.test_a_cluster_is_encrypted_by_a_node_that_takes_the_place_of_another
@@ -31,7 +32,6 @@ set(extended_cases
     test_large_rows.Mixed
     test_memory_limit
     test_migrate.FromTikv
-    test_pods.Pods.test_lost_volumes_cost_no_data
     test_recover.Recover.test_one_of_three_goes_on_and_gets_company
     test_replace.Replace.test_a_dead_node_is_replaced_by_one_with_another_name_and_address
     test_request_limits.Amplification.test_many_compressed_requests_that_never_end
@@ -50,6 +50,10 @@ set(soak_cases
     test_kept.Kept.test_on_a_disk_that_it_fills_by_itself
     test_large_rows.Largest
     test_links.AllFaults
+    test_pods.Accidents
+    test_pods.Adoption
+    test_pods.Options
+    test_pods.Scaling
     test_request_limits.LargestRequests.test_every_method_answers_its_largest_requests
     test_rules.Partitions
     test_scenarios.Scenarios.test_all_files_play
@@ -65,7 +69,7 @@ set(extended_with_features combined)
 # Features change nothing for these. Manifests configure the pods, the load of the incidents supports
 # no feature, nor does TiKV's facade,
 # the scenarios start no node, and signals do not depend on features.
-set(never_with_features from_tikv incidents pods scenarios signals)
+set(never_with_features chart from_tikv incidents pods scenarios signals)
 
 # These classes are tests of their own, because their files would take too long. None of their cases
 # may be listed above.

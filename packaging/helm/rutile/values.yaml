@@ -1,0 +1,104 @@
+# See docs/operate/kubernetes.md. Every Secret that is named here must exist in the release's namespace.
+
+# The image with its tag or digest. It is required, because the project publishes none.
+image: ""
+imagePullSecrets: []
+# The prefix of all names, by default the release's name. It cannot change later.
+fullnameOverride: ""
+
+# The number of nodes, at least 3. Lowering it decommissions the last nodes before their pods are deleted.
+replicas: 3
+# Flags of `rutile serve` without their dashes, such as {gc-life: 24h, api-version: v2}.
+settings: {}
+resources:
+  requests: {cpu: "2", memory: 8Gi}
+  limits: {memory: 8Gi}  # A node sizes its caches from this limit.
+# Each node's volume. Kubernetes does not let these values change; resize the claims instead.
+storage:
+  size: 100Gi
+  className: ""
+# The pause between two restarts, in which leaders return to the restarted node.
+minReadySeconds: 20
+
+zones:
+  # Keeps a pod pending rather than spreading the pods unevenly. All machines then need a zone.
+  required: false
+  # Kubernetes 1.35 and later tell a pod its zone. On earlier versions, name any image that has sh and kubectl.
+  # An init container then reads the machine's zone, with a ClusterRole that may get nodes.
+  kubectlImage: ""
+# Turn this off only for trials: the loss of a machine with two pods can lose data.
+onePodPerMachine: true
+
+# These apply to the nodes' pods.
+nodeAffinity: {}
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+serviceAccountName: ""
+
+# These apply to the jobs' pods too.
+nodeSelector: {}
+tolerations: []
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt. The certificate must allow server and client authentication, and name
+  # *.NAME.NAMESPACE.svc, NAME-client.NAMESPACE.svc and NAME-client.
+  secretName: ""
+accessControl:
+  # A Secret whose entry `secret` is the cluster's secret.
+  secretName: ""
+  # If false, calls that would be denied are only logged. A running cluster must start that way.
+  enforce: true
+encryption:
+  # A Secret whose entry `key` has the master keys. Set it at the installation. The data is lost without it.
+  secretName: ""
+
+backup:
+  enabled: true
+  schedule: "0 2 * * *"
+  keep: 14
+  # A bucket, such as s3://bucket/cluster-a, or a directory in /var/backups/rutile, which gets a claim.
+  location: /var/backups/rutile/cluster
+  storage:
+    size: 200Gi
+    className: ""
+  # A Secret with variables such as AWS_ACCESS_KEY_ID. By default, NAME-backup is used if it exists.
+  envSecretName: ""
+  # A Secret whose entry `key` encrypts the backups. The nodes' encryption does not cover them.
+  keySecretName: ""
+  # Flags for every backup command. With `--s3-role web-identity`, also name the role's service account.
+  flags: ""
+  serviceAccountName: ""
+  resources:
+    requests: {cpu: "1", memory: 1Gi}
+
+monitoring:
+  # A PodMonitor and a PrometheusRule, which need the Prometheus Operator.
+  prometheus: false
+  # The labels by which your Prometheus selects those two.
+  labels: {}
+  # A ConfigMap for the sidecar that loads Grafana's dashboards.
+  dashboard: false
+
+tidb:
+  replicas: 0
+  # An image whose entry point is tidb-server.
+  image: ""
+  # TiDB's configuration with dotted keys, such as {log.level: warn}.
+  settings: {}
+  # With TLS, a Secret like the nodes'. Its certificate has the common name tidb, and names *.NAME-tidb-peers.NAMESPACE.svc.
+  tlsSecretName: ""
+  resources:
+    requests: {cpu: "2", memory: 4Gi}
+    limits: {memory: 4Gi}
+  nodeSelector: {}
+  tolerations: []
