@@ -83,8 +83,6 @@ def command(*arguments):
         return [binary, 'serve', *enabled.node_flags, *arguments[1:]]
     if arguments[:1] == ('wal',):
         extra = enabled.disk_flags
-    elif arguments[:1] == ('gc',) and 'keyspaces' in enabled.names:
-        extra = ['--api-version', 'v2']
     elif arguments and arguments[0] in KEY_COMMANDS or {'--key', 'split'} & set(arguments):
         extra = features.keyspace_flags(enabled.names)
     end = arguments.index('--') if '--' in arguments else len(arguments)

@@ -1,4 +1,5 @@
 """`status`, `node list`, the status port and the metrics agree on health, and /readyz follows the replicas."""
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -38,6 +39,17 @@ class Health(ClusterTest):
 
     def await_healthy(self, at):
         wait_until('all commands to say healthy', lambda: exit_codes(at) == {0})
+
+    def test_status_waits_for_health_but_not_forever(self):
+        nodes = self.cluster()
+        at = endpoints(nodes)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            waiting = pool.submit(run, 'status', '--wait', '2m', at=at)
+            self.assertEqual(run('status', '--wait', '1s', '--timeout', '1s', at=at).returncode, 3)
+            self.start(nodes)
+            self.assertIn('3 of 3 responding', self.assert_ok(waiting.result()).stdout)
+        nodes[2].kill()
+        self.assertEqual(run('status', '--wait', '1s', at=at).returncode, 4)
 
     def test_a_single_node_is_healthy_until_more_replicas_are_expected(self):
         first, = self.start([self.node('first')])

@@ -117,7 +117,7 @@ class OnePort(TlsTest):
         self.assertGreater(safe_point(with_tidb), 0)
 
     def test_the_playground_refuses_a_tidb_that_it_cannot_run(self):
-        self.assert_error(run('playground', '--tidb', self.path('none')), 2, 'no such program', 'docs/develop/tidb.md')
+        self.assert_error(run('playground', '--tidb', self.path('none')), 2, 'no such program', 'docs/start/tidb.md')
         self.assert_error(run('playground', '--tidb', 'true', '--api-version', 'v2'), 2, '--api-version v1')
         self.assert_error(run('playground', '--nodes', '1', '--dir', self.scratch, '--tidb', 'false'), 3, 'TiDB has ended',
                           'tidb.log')

@@ -47,14 +47,14 @@ UNSUPPORTED = [
     ('config show server', 'GET config/pd-server', 'rutile config show'),
     ('config show label-property', 'GET config/label-property', 'rutile node drain'),
     ('config show replication-mode', 'GET config/replication-mode', 'no equivalent'),
-    ('config show service-middleware', 'GET service-middleware/config', 'no equivalent'),
+    ('config show service-middleware', 'GET service-middleware/config', 'rutile limit'),
     ('keyspace list', 'GET /pd/api/v2/keyspaces', 'rutile keyspace list'),
     ('keyspace update-state a disabled', 'PUT /pd/api/v2/keyspaces/a/state', 'rutile keyspace set-state'),
     ('keyspace-group', 'GET /pd/api/v2/tso/keyspace-groups', 'no equivalent'),
     ('maintenance show', 'GET /pd/api/v2/maintenance', 'rutile node drain'),
     ('meta-service-group list', 'GET /pd/api/v2/meta-service-groups', 'no equivalent'),
     ('microservice tso primary', 'GET //pd/api/v2/ms/primary/tso', 'no equivalent'),
-    ('resource-manager config controller show', 'GET /resource-manager/api/v1/config/controller', 'no equivalent'),
+    ('resource-manager config controller show', 'GET /resource-manager/api/v1/config/controller', 'rutile limit'),
 ]
 
 # Each item of `config show`, a new value, and an invalid one.

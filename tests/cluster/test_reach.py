@@ -30,6 +30,7 @@ class Reach(ClusterTest):
             self.assert_ok(run('put', 'r', 'v', '--keyspace', 'k1', at=at))
             self.assertIn('k1', run('keyspace', 'list', at=at).stdout)
             self.assert_ok(run('gc', '--api-version', 'v2', at=at))
+            self.assert_ok(run('gc', '--life-ms', '1s', at=at))
             wait_until('health', lambda: run('status', at=at).returncode == 0)
 
     def test_a_frozen_node_does_not_eat_the_time_of_the_others(self):

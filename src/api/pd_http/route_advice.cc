@@ -34,7 +34,7 @@ constexpr RouteAdvice kRouteAdvice[] = {
     {"pd/api/v1/regions/keyspace/", "", "use `rutile region list`"},
     {"pd/api/v1/scheduler", "", kSchedulerAdvice},
     {"pd/api/v1/service-middleware/", "",
-     "there is no equivalent, because requests have no rate limits"},
+     "PD's calls have no rate limits; `rutile limit` sets those of users and keyspaces"},
     {"pd/api/v2/affinity-groups", "",
      "there is no equivalent, because the scheduler chooses the stores of an affinity group"},
     {"pd/api/v2/keyspaces/", "/config",
@@ -46,7 +46,7 @@ constexpr RouteAdvice kRouteAdvice[] = {
     {"pd/api/v2/meta-service-groups", "", kNoMicroservices},
     {"pd/api/v2/ms/", "", kNoMicroservices},
     {"pd/api/v2/tso/", "", kNoMicroservices},
-    {"resource-manager/api/", "", "there is no equivalent, because Rutile has no resource control"},
+    {"resource-manager/api/", "", "manage resource groups through TiDB, or use `rutile limit`"},
 };
 
 }  // namespace

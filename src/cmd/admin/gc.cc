@@ -27,7 +27,7 @@ using OrderedJson = nlohmann::ordered_json;
 struct GcFlags {
   ClientFlags client = {};
   std::optional<std::int64_t> life_ms = {};
-  std::string api_version = "v1";
+  std::string api_version = "auto";
   bool as_json = false;
   bool is_dry_run = false;
 };
@@ -94,10 +94,19 @@ void Print(const client::GcRoundResult& round, bool as_json) {
   std::printf("locks resolved: %zu, regions: %zu\n", round.locks_resolved, round.regions);
 }
 
+// PD does not report the API version of its stores, so TiKV is taken to have the default.
+Result<codec::ApiVersion> DetectApiVersion(ClientSession& session) {
+  RUTILE_ASSIGN_OR_RETURN(const bool is_tikv, session.IsTikv());
+  if (is_tikv) return codec::ApiVersion::kV1;
+  RUTILE_ASSIGN_OR_RETURN(const std::string reported, FetchApiVersion(session));
+  return reported == "v2" ? codec::ApiVersion::kV2 : codec::ApiVersion::kV1;
+}
+
 // Runs one GC round and waits for it to finish.
 Status RunRound(const GcFlags& flags) {
+  const bool detects_api = flags.api_version == "auto";
   const Result<codec::ApiVersion> api = codec::ParseApiVersion(flags.api_version);
-  if (!api.ok()) return api.status().WithContext("--api-version");
+  if (!detects_api && !api.ok()) return api.status().WithContext("--api-version");
   RUTILE_ASSIGN_OR_RETURN(const std::int64_t life_ms, ChooseGcLife(flags));
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   if (flags.is_dry_run) {
@@ -108,7 +117,7 @@ Status RunRound(const GcFlags& flags) {
   }
   const client::WatchEnvironment& env = session->environment();
   client::GcOptions options{.client = env.cluster, .life_time = Milliseconds(life_ms)};
-  options.client.api = api.value();
+  RUTILE_ASSIGN_OR_RETURN(options.client.api, detects_api ? DetectApiVersion(*session) : api);
   client::GcRounds rounds(options, env.connect, env.clock, env.random, env.executor);
   const Result<client::GcRoundResult> round = client::Await(rounds, &client::GcRounds::Run);
   client::AwaitClosed(rounds);
@@ -126,7 +135,9 @@ void AddGc(CLI::App& app, int* exit_code) {
   command->add_option("--life-ms", flags->life_ms,
                       "GC life time: how long old MVCC versions are kept, in milliseconds "
                       "(default: the cluster's gc-life-ms; required if TiDB controls GC)");
-  command->add_option("--api-version", flags->api_version, "API version of the cluster: v1 or v2")
+  command
+      ->add_option("--api-version", flags->api_version,
+                   "API version of the cluster: v1 or v2; only TiKV needs it")
       ->capture_default_str();
   command->add_flag("--json", flags->as_json, "Print JSON");
   AddDryRun(*command, &flags->is_dry_run);

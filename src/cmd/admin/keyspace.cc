@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "base/json.h"
 #include "cmd/client_session.h"
+#include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "proto/keyspacepb.pb.h"
@@ -54,12 +54,8 @@ Status List(const KeyspaceFlags& flags, ClientSession& session) {
 // Placement creates keyspaces under any API version, as PD does, but only V2 can store keys in
 // them.
 Status CheckClusterHasKeyspaces(ClientSession& session) {
-  StatusRequest request;
-  request.set_brief(true);
-  RUTILE_ASSIGN_OR_RETURN(const auto response,
-                          session.CallPlacement<StatusResponse>("/rutile.Node/Status", request));
-  const auto status = ParseJson<OrderedJson>(response.json());
-  if (!status.is_object() || status.value("api_version", "") != "v1") return {};
+  RUTILE_ASSIGN_OR_RETURN(const std::string api_version, FetchApiVersion(session));
+  if (api_version != "v1") return {};
   return Status(Code::kFailedPrecondition,
                 "the cluster uses API version v1, which has no keyspaces; a cluster gets them when "
                 "it is created with --api-version v2");

@@ -161,4 +161,13 @@ Result<std::map<std::string, GetSettingsResponse>> FetchNodeSettings(ClientSessi
   return all;
 }
 
+Result<std::string> FetchApiVersion(ClientSession& session) {
+  StatusRequest request;
+  request.set_brief(true);
+  RUTILE_ASSIGN_OR_RETURN(const auto response,
+                          session.CallPlacement<StatusResponse>("/rutile.Node/Status", request));
+  const auto status = ParseJson<nlohmann::json>(response.json());
+  return status.is_object() ? status.value("api_version", "") : std::string();
+}
+
 }  // namespace rutile::cmd

@@ -43,4 +43,7 @@ Result<std::vector<MemberResponse>> CallMembers(ClientSession& session, const st
 // Returns the settings of each node that responds, by node name, and warns about the other nodes.
 Result<std::map<std::string, GetSettingsResponse>> FetchNodeSettings(ClientSession& session);
 
+// Returns the cluster's API version, "v1" or "v2". It is empty if the nodes do not report one.
+Result<std::string> FetchApiVersion(ClientSession& session);
+
 }  // namespace rutile::cmd

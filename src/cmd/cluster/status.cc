@@ -11,10 +11,12 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/json.h"
+#include "client/routing/placement_client.h"
 #include "cmd/client_session.h"
 #include "cmd/cluster/cluster_health.h"
 #include "cmd/cluster/node_status.h"
@@ -123,6 +125,7 @@ struct StatusFlags {
   bool as_json = false;
   bool hot = false;
   bool all = false;
+  int wait_seconds = 0;
   std::optional<std::uint64_t> region = {};
   RegionKey key = {};
 };
@@ -370,6 +373,18 @@ void PrintStatusJson(const StatusFlags& flags, const std::vector<NodeResponse>& 
   PrintLine(DumpJson(out, 2));
 }
 
+// Repeats FetchHealth() until the cluster is healthy, access is denied or `wait` has passed.
+Result<ClusterHealth> AwaitHealth(ClientSession& session, node::StatusScope scope, Duration wait) {
+  constexpr Duration kHealthPollInterval = Milliseconds(500);
+  const Instant deadline = session.Now() + wait;
+  for (;; std::this_thread::sleep_for(kHealthPollInterval)) {
+    Result<ClusterHealth> cluster = FetchHealth(session, scope);
+    const bool is_final =
+        cluster.ok() ? cluster.value().health.healthy() : client::IsDenial(cluster.status());
+    if (is_final || session.Now() >= deadline) return cluster;
+  }
+}
+
 Result<int> RunStatus(StatusFlags flags) {
   flags.client.allows_mixed_clusters = true;
   RUTILE_RETURN_IF_ERROR(FindRegion(&flags));
@@ -377,7 +392,7 @@ Result<int> RunStatus(StatusFlags flags) {
   const bool lists_all = !flags.region && !flags.hot && (flags.as_json || flags.all);
   const node::StatusScope scope{.is_brief = !lists_all,
                                 .region = RegionId(flags.region.value_or(0))};
-  Result<ClusterHealth> cluster = FetchHealth(*session, scope);
+  Result<ClusterHealth> cluster = AwaitHealth(*session, scope, Seconds(flags.wait_seconds));
   if (!cluster.ok()) return FailWithoutVerdict(cluster.status());
   const node::Health health = cluster.value().health;
   std::vector<NodeResponse> nodes = ParseResponses(cluster.value().members);
@@ -408,6 +423,11 @@ void AddStatus(CLI::App& app, int* exit_code) {
       ->excludes(region)
       ->excludes("--key")
       ->excludes("--all");
+  command
+      ->add_option("--wait-seconds", flags->wait_seconds,
+                   "Maximum time to wait until the cluster is healthy (default: 0)")
+      ->check(CLI::NonNegativeNumber)
+      ->excludes("--key");
   OnRunWithCode(*command, exit_code, [flags] { return RunStatus(*flags); });
 }
 

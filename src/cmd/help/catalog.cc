@@ -114,6 +114,7 @@ constexpr CatalogEntry kExamples[] = {
     {"sim", "--seed 4711 --minimize"},
     {"status", ""},
     {"status", "--key user:1"},
+    {"status", "--wait 1m"},
     {"tidb-sql", "--served"},
     {"txn", ""},
     {"txn", "< transfer.txt"},

@@ -122,8 +122,8 @@ server::Server::Process MakeProcessHooks(StderrLog& log) {
   server::Server::Process hooks;
   hooks.on_failure = [stop](const Status& status) {
     stop(kExitDataFailed,
-         "the node stops: its disk has failed; no acknowledged write is lost, fix the cause and "
-         "restart the node",
+         "the node stops: its disk has failed; fix the cause and restart the node, which still has "
+         "every acknowledged write unless its files were deleted or damaged",
          status.ToString());
   };
   // A removed node shuts down as if an operator had stopped it.

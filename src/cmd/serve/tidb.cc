@@ -50,10 +50,10 @@ Status LocalTidb::CheckBinary(const std::string& binary) {
   for (std::string directory; std::getline(directories, directory, ':');) {
     if (IsExecutable(directory.append("/").append(binary))) return {};
   }
-  return Status(
-      Code::kInvalidArgument,
-      "--tidb " + binary + ": there is no such program" + (is_path ? "" : " on the PATH") +
-          "; pass the path of a tidb-server (see docs/develop/tidb.md for how to get one)");
+  return Status(Code::kInvalidArgument,
+                "--tidb " + binary + ": there is no such program" +
+                    (is_path ? "" : " on the PATH") +
+                    "; pass the path of a tidb-server (see docs/start/tidb.md for how to get one)");
 }
 
 std::vector<std::string> LocalTidb::CommandLine(const std::string& endpoints) const {
