@@ -1,7 +1,7 @@
 # Installs and packages the `rutile` binary.
 #
 #   cmake --install <tree> --component program --prefix <directory>  <directory>/bin/rutile
-#   scripts/package                                                  a .deb and a tar archive
+#   scripts/package                                                  all files of a release
 
 # The tar archive bundles libraries and their dependencies. Use RPATH, because RUNPATH does not apply to
 # indirect dependencies. The build uses the same path: CMake would otherwise reserve its space with empty entries,
@@ -14,14 +14,14 @@ install(TARGETS rutile RUNTIME COMPONENT program)
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 install(DIRECTORY ${packaging}/monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/rutile COMPONENT program)
 install(PROGRAMS ${packaging}/scheduled-backup DESTINATION ${CMAKE_INSTALL_DATADIR}/rutile COMPONENT program)
+install(FILES ${packaging}/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
 # scripts/package generates the man pages and the completion scripts.
 install(DIRECTORY ${PROJECT_BINARY_DIR}/generated-share/ DESTINATION ${CMAKE_INSTALL_DATADIR} OPTIONAL COMPONENT program)
 
 # The manual and what it links to keep the layout of the repository, so that the links work.
 install(DIRECTORY docs examples DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
 foreach(file LICENSE README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md
-        proto/rutile/feed.proto src/raft/testing/etcd_differences.txt tests/clients/README.md
-        tests/scenarios/entry-that-was-cut-comes-back.scenario tests/tidb/README.md)
+        bench/README.md proto/rutile/feed.proto tests/clients/README.md tests/tidb/README.md)
   cmake_path(GET file PARENT_PATH directory)
   install(FILES ${file} DESTINATION ${CMAKE_INSTALL_DOCDIR}/${directory} COMPONENT program)
 endforeach()
@@ -33,7 +33,6 @@ install(FILES ${packaging}/rutile.service ${packaging}/rutile-backup.service ${p
 install(FILES ${packaging}/rutile.toml DESTINATION /etc/rutile COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES ${packaging}/backup.env DESTINATION /etc/rutile PERMISSIONS OWNER_READ OWNER_WRITE
         COMPONENT service EXCLUDE_FROM_ALL)  # It may hold credentials.
-install(FILES ${packaging}/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT service EXCLUDE_FROM_ALL)
 install(DIRECTORY ${PROJECT_BINARY_DIR}/debian-doc/ DESTINATION ${CMAKE_INSTALL_DOCDIR} OPTIONAL
         COMPONENT service EXCLUDE_FROM_ALL)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Collects the license notices of the third-party code that a package contains.
+"""Collects the license notices of the third-party code that a package contains, and writes its SBOM.
 
     packaging/notices.py BUILD_TREE OUTPUT_DIRECTORY [BUNDLED_FILE...]
 
@@ -13,6 +13,8 @@ import re
 import shutil
 import subprocess
 import sys
+
+import sbom
 
 COMMON_LICENSES = pathlib.Path('/usr/share/common-licenses')
 INTRODUCTION = """\
@@ -29,9 +31,9 @@ def output_of(*command: str) -> str:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
-def compiled_in(tree: str) -> set[str]:
-    """Returns the system's headers, static libraries and embedded scripts that the program was built from."""
-    inputs = output_of('ninja', '-C', tree, '-t', 'inputs', 'rutile').splitlines()
+def compiled_in(tree: str, target: str = 'rutile') -> set[str]:
+    """Returns the system's headers, static libraries and embedded scripts that the target was built from."""
+    inputs = output_of('ninja', '-C', tree, '-t', 'inputs', target).splitlines()
     objects = [path for path in inputs if path.endswith(('.o', '.gch', '.pch'))]
     headers = {line.strip() for line in output_of('ninja', '-C', tree, '-t', 'deps', *objects).splitlines()
                if line.startswith(' ')}
@@ -84,6 +86,8 @@ def main() -> None:
         rows.append((package.partition(':')[0], source, ', '.join(how)))
     table = ''.join(f'{name:24} {source:44} {how}\n' for name, source, how in rows)
     (output / 'README').write_text(INTRODUCTION + table, encoding='utf-8')
+    version = output_of(f'{sys.argv[1]}/src/cmd/rutile', 'version', '--json')
+    (output / 'sbom.cdx.json').write_text(sbom.document(version, uses), encoding='utf-8')
 
 
 if __name__ == '__main__':

@@ -3,6 +3,7 @@
 
     tests/package/check_contents.py PREFIX
 """
+import json
 import pathlib
 import re
 import sys
@@ -43,6 +44,9 @@ for library in ('rocksdb', 'cli11', 'nlohmann', 'boost', 'dygraphs'):
 for library in prefix.glob('lib/rutile/*'):
     if library.name not in index:
         problems.append(f'{library.name} is bundled and has no notice')
+if [one['name'] for one in json.loads((notices / 'sbom.cdx.json').read_text())['components']] != packages:
+    problems.append('the SBOM and the notices list different packages')
+expect(doc / 'copyright', "it has the license of Unicode's tables")
 expect(notices / 'common-licenses/Apache-2.0', 'the notices cite it')
 
 sys.exit('\n'.join(problems) or 0)
