@@ -1,0 +1,150 @@
+# scripts/site builds the manual with this file.
+site_name: Rutile
+site_dir: build/site
+use_directory_urls: false
+strict: true
+validation: {omitted_files: warn, absolute_links: warn, unrecognized_links: warn, anchors: warn}
+
+theme:
+  name: readthedocs
+  highlightjs: false  # It would load a script from another host.
+  navigation_depth: 3
+extra_css: [site.css]
+markdown_extensions:
+  - pymdownx.superfences
+  - toc: {permalink: true}
+
+nav:
+  - Start:
+      - README.md
+      - start/install.md
+      - start/tutorial.md
+      - start/go.md
+      - start/tidb.md
+      - start/juicefs.md
+  - Concepts:
+      - concepts/architecture.md
+      - concepts/guarantees.md
+      - concepts/transactions.md
+      - concepts/garbage-collection.md
+      - concepts/tested.md
+  - Develop:
+      - develop/clients.md
+      - develop/tidb.md
+      - develop/cpp.md
+      - develop/watch.md
+      - develop/change-feeds.md
+      - develop/keyspaces.md
+  - Migrate:
+      - migrate/README.md
+      - migrate/keys.md
+      - migrate/tidb.md
+      - migrate/copy.md
+  - Operate:
+      - Deploy:
+          - operate/production.md
+          - operate/running.md
+          - operate/kubernetes.md
+          - operate/configuration.md
+          - operate/upgrade.md
+      - Manage:
+          - operate/nodes.md
+          - operate/regions.md
+          - operate/placement.md
+          - operate/overload.md
+          - operate/clocks.md
+      - Secure:
+          - operate/certificates.md
+          - operate/access.md
+          - operate/encryption.md
+      - Back up:
+          - operate/backup.md
+          - operate/restore.md
+          - operate/buckets.md
+          - operate/br.md
+          - operate/raw-history.md
+          - operate/jobs.md
+      - Diagnose:
+          - operate/status.md
+          - operate/console.md
+          - operate/alerts.md
+          - operate/troubleshooting.md
+          - operate/disaster-recovery.md
+          - operate/log-tools.md
+  - Reference:
+      - reference/commands.md
+      - reference/cli.md
+      - reference/output.md
+      - reference/settings.md
+      - reference/metrics.md
+      - reference/status.md
+      - reference/events.md
+      - reference/console-api.md
+      - reference/limits.md
+      - reference/from-tikv.md
+      - reference/protocol.md
+      - reference/pd-http.md
+      - reference/tikv-differences.md
+      - reference/benchmarks.md
+      - reference/glossary.md
+  - Internals:
+      - internals/README.md
+      - internals/log-path.md
+      - internals/raft.md
+      - internals/store.md
+      - internals/leases.md
+      - internals/placement.md
+      - internals/transactions.md
+      - internals/merge.md
+      - internals/caches.md
+      - internals/large-rows.md
+      - internals/scaling.md
+      - internals/wal-recovery.md
+      - internals/identity.md
+      - internals/recovery.md
+      - internals/broken-links.md
+      - internals/timeouts.md
+      - internals/coprocessor.md
+      - internals/ingestion.md
+      - internals/br.md
+      - internals/change-feeds.md
+      - internals/simulation.md
+      - internals/scenarios.md
+      - internals/etcd-scripts.md
+      - internals/raft-library.md
+      - internals/building.md
+      - Formats:
+          - internals/formats/README.md
+          - internals/formats/backup.md
+          - internals/formats/blobs.md
+          - internals/formats/br.md
+          - internals/formats/command.md
+          - internals/formats/configuration.md
+          - internals/formats/copy-state.md
+          - internals/formats/encryption.md
+          - internals/formats/engine-image.md
+          - internals/formats/events.md
+          - internals/formats/health-report.md
+          - internals/formats/history.md
+          - internals/formats/identity.md
+          - internals/formats/ingestion.md
+          - internals/formats/job-record.md
+          - internals/formats/keys.md
+          - internals/formats/mvcc.md
+          - internals/formats/peer-message.md
+          - internals/formats/placement.md
+          - internals/formats/raft-trace.md
+          - internals/formats/raw-history.md
+          - internals/formats/raw-value.md
+          - internals/formats/region-log.md
+          - internals/formats/region.md
+          - internals/formats/snapshot.md
+          - internals/formats/wal.md
+      - Decisions:
+          - internals/decisions/0001-one-log-tail.md
+          - internals/decisions/0002-executors-not-coroutines.md
+          - internals/decisions/0003-grpc-behind-a-seam.md
+          - internals/decisions/0004-placement-on-the-same-raft.md
+          - internals/decisions/0005-raft-log-is-the-redo-log.md
+          - internals/decisions/0006-one-api-version-a-cluster.md
+      - roadmap.md
