@@ -107,7 +107,6 @@ spec:
               memory: 8Gi
             requests:
               cpu: "2"
-              memory: 8Gi
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /var/lib/rutile}

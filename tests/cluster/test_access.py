@@ -91,7 +91,8 @@ class Access(TlsTest):
         self.at = self.serving('data', *self.certificate('node', 'ours'), *ca, *self.guarded).address
         ada, bob = ((*self.certificate(name, 'ours'), *ca) for name in ('ada', 'bob'))
         self.root += bob
-        self.administer('access', 'add-user', 'ada')
+        self.administer('access', 'add-user', 'ada', '--token')
+        self.assertIn('no longer authenticate by token', self.administer('access', 'add-user', 'ada').stderr)
         self.administer('access', 'grant', 'operator', 'admin')
         self.administer('access', 'assign', 'ada', 'operator')
         self.assert_ok(run('put', 'k', 'v', *ada, at=self.at))

@@ -46,7 +46,9 @@ class Health(ClusterTest):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             waiting = pool.submit(run, 'status', '--wait', '2m', at=at)
             self.assertEqual(run('status', '--wait', '1s', '--timeout', '1s', at=at).returncode, 3)
-            self.start(nodes)
+            self.start(nodes[:1])
+            wait_until('the reason of n1', lambda: 'majority' in run('status', at=at).stderr)
+            self.start(nodes[1:])
             self.assertIn('3 of 3 responding', self.assert_ok(waiting.result()).stdout)
         nodes[2].kill()
         self.assertEqual(run('status', '--wait', '1s', at=at).returncode, 4)

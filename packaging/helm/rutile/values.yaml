@@ -11,7 +11,7 @@ replicas: 3
 # Flags of `rutile serve` without their dashes, such as {gc-life: 24h, api-version: v2}.
 settings: {}
 resources:
-  requests: {cpu: "2", memory: 8Gi}
+  requests: {cpu: "2"}  # The memory request defaults to the limit.
   limits: {memory: 8Gi}  # A node sizes its caches from this limit.
 # Each node's volume. Kubernetes does not let these values change; resize the claims instead.
 storage:
@@ -98,7 +98,7 @@ tidb:
   # With TLS, a Secret like the nodes'. Its certificate has the common name tidb, and names *.NAME-tidb-peers.NAMESPACE.svc.
   tlsSecretName: ""
   resources:
-    requests: {cpu: "2", memory: 4Gi}
+    requests: {cpu: "2"}
     limits: {memory: 4Gi}
   nodeSelector: {}
   tolerations: []

@@ -135,6 +135,19 @@ Status PreviewAccessRemoval(const AccessFlags& flags, ClientSession& session) {
                 flags.user + flags.role + " does not exist; see `rutile access show`");
 }
 
+// Adding a user again changes how that user authenticates, which locks out the current credentials.
+void WarnOfOtherAuthentication(const AccessFlags& flags, ClientSession& session) {
+  const auto policy =
+      session.CallPlacement<AccessPolicy>("/rutile.Operator/GetAccess", GetAccessRequest());
+  if (!policy.ok()) return;  // The change itself reports the error.
+  const auto user = policy.value().users().find(flags.user);
+  if (user != policy.value().users().end() &&
+      user->second.token_sha256().empty() == flags.wants_token) {
+    PrintWarning(fmt::format("user {} exists already, and can no longer authenticate by {}",
+                             flags.user, flags.wants_token ? "certificate" : "token"));
+  }
+}
+
 Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
                     ChangeAccessRequest::Kind kind) {
   if (flags.is_dry_run) return PreviewAccessRemoval(flags, session);
@@ -145,6 +158,7 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
   if (kind == ChangeAccessRequest::GRANT || kind == ChangeAccessRequest::REVOKE) {
     RUTILE_RETURN_IF_ERROR(FillGrant(flags, session, request.mutable_grant()));
   }
+  if (kind == ChangeAccessRequest::ADD_USER) WarnOfOtherAuthentication(flags, session);
   // Only the hash of the token is sent to the cluster.
   const std::string token = ToHex(crypto::SecureRandomBytes(32));
   if (flags.wants_token) request.set_token_sha256(crypto::Sha256(token));

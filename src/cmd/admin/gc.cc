@@ -61,7 +61,7 @@ Result<std::int64_t> FetchGcLife(const ClientFlags& flags) {
       }
     }
   }
-  if (longest == 0) return Status(Code::kUnavailable, "no node has reported it");
+  if (longest == 0) return Status(Code::kUnavailable, "no node has reported its gc-life-ms");
   return longest;
 }
 
@@ -75,8 +75,7 @@ Result<std::int64_t> ChooseGcLife(const GcFlags& flags) {
   }
   Result<std::int64_t> configured = FetchGcLife(flags.client);
   if (configured.ok()) return configured;
-  return configured.status().WithContext(
-      "cannot choose a timestamp for the safe point without --life-ms or the cluster's gc-life-ms");
+  return configured.status().WithContext("cannot choose a timestamp for the safe point");
 }
 
 void Print(const client::GcRoundResult& round, bool as_json) {

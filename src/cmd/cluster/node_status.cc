@@ -95,7 +95,9 @@ Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session, 
       FetchNodeStatuses(session, endpoints, timeout, {.is_brief = true});
   for (const Result<std::string>& first : brief) {
     if (!first.ok()) {
-      last = first.status();
+      // A node that is starting or denies access says more than one that is down.
+      const bool is_down = first.status().message().find("Connection refused") != std::string::npos;
+      if (!is_down || &first == &brief.front()) last = first.status();
       continue;
     }
     const nlohmann::json status = ParseJson<nlohmann::json>(first.value());
