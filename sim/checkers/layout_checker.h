@@ -36,7 +36,7 @@ std::set<std::size_t> VotingNodes(const store::Region& region);
 bool KeepsQuorum(const store::Region& region, const std::set<std::size_t>& stopped);
 
 // Judges where the replicas of a region are. They must follow the placement rules if the nodes
-// allow that, and survive the loss of any zone where docs/design/placement.md guarantees it.
+// allow that, and survive the loss of any zone where docs/internals/placement.md guarantees it.
 //
 // It shares no logic with the scheduler: it computes no score, and searches all assignments of
 // nodes to rules instead. Not thread-safe.

@@ -12,7 +12,7 @@
 
 namespace rutile::sim {
 
-// Checks what stores write and expose against the invariants in docs/design/merge.md. It follows
+// Checks what stores write and expose against the invariants in docs/internals/merge.md. It follows
 // the region descriptors and tombstones in every engine write. Each method returns the violation
 // that it finds, prefixed with the number of the invariant. Not thread-safe.
 class MergeChecker {

@@ -11,7 +11,7 @@ namespace rutile::sim {
 // Returns the length of the file's prefix in which a bit may be flipped while the disk is in use.
 // That is the whole file, except for the newest segment of a log stream. There, damage to the most
 // recently synced batches cannot be told from a torn write until a later batch, which records that
-// sync, is durable itself (docs/design/wal-recovery.md, "What cannot be detected").
+// sync, is durable itself (docs/internals/wal-recovery.md, "What cannot be detected").
 std::uint64_t BytesThatMayRot(const SimFileSystem& disk, const std::string& path);
 
 struct BitOnDisk {

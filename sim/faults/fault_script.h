@@ -14,8 +14,8 @@
 
 namespace rutile::sim {
 
-// The kinds of faults that can be injected into a cluster. docs/simulation.md describes each under
-// its name in kFaultKinds. The enumerators must be in the same order as that table.
+// The kinds of faults that can be injected into a cluster. docs/internals/simulation.md describes
+// each under its name in kFaultKinds. The enumerators must be in the same order as that table.
 enum class Fault : std::uint8_t {
   // Network faults.
   kLoss,

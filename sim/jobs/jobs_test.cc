@@ -1,5 +1,5 @@
 // Runs the production jobs between simulated clusters, disturbs and resumes them, and compares what
-// they leave with the source's history. See docs/simulation.md.
+// they leave with the source's history. See docs/internals/simulation.md.
 
 #include <gtest/gtest.h>
 

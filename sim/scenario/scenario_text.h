@@ -22,7 +22,8 @@ struct ScenarioLine {
 };
 
 // A tokenized scenario file. The file begins with headers (`name: text`, continued by indented
-// lines), followed by one statement per line. `#` begins a comment. See docs/scenarios.md.
+// lines), followed by one statement per line. `#` begins a comment. See
+// docs/internals/scenarios.md.
 struct ScenarioText {
   std::string file;
   std::map<std::string, std::string> headers;

@@ -1,4 +1,4 @@
-// Counts the messages of an idle cluster. docs/benchmarks.md explains their growth.
+// Counts the messages of an idle cluster. docs/reference/benchmarks.md explains their growth.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

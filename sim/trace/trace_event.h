@@ -109,7 +109,7 @@ struct TraceLog {
   friend bool operator==(const TraceLog&, const TraceLog&) = default;
 };
 
-// One line of a trace. docs/formats/raft-trace.md describes the format.
+// One line of a trace. docs/internals/formats/raft-trace.md describes the format.
 struct TraceEvent {
   RegionId group = {};
   TraceName name = TraceName::kInitState;

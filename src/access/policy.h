@@ -9,7 +9,7 @@
 #include "base/key_range.h"
 #include "base/status.h"
 
-// Role-based access control: users and their rights on key ranges. See docs/operations/access.md.
+// Role-based access control: users and their rights on key ranges. See docs/operate/access.md.
 namespace rutile::access {
 
 // Each right includes the rights listed before it.

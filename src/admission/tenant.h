@@ -36,7 +36,7 @@ struct Limit {
   friend bool operator==(const Limit&, const Limit&) = default;
 };
 
-// Limits are stored among the cluster's settings; see docs/formats/placement.md.
+// Limits are stored among the cluster's settings; see docs/internals/formats/placement.md.
 std::string SettingNameOf(const TenantName& tenant);
 std::string EncodeLimit(const Limit& limit);
 // Returns nullopt if the setting is not a limit.

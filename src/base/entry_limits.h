@@ -8,7 +8,7 @@
 
 // The sizes that every layer must agree on for a row to pass through all of them. They do not
 // depend on settings, because a node must carry what another node, or an earlier setting, has
-// admitted. See docs/design/large-rows.md.
+// admitted. See docs/internals/large-rows.md.
 namespace rutile {
 
 // The highest value of max-entry-bytes. It holds TiDB's largest row of 120 MiB.

@@ -199,9 +199,9 @@ class Transaction {
 };
 
 // A client for transactions. It locates regions, gets timestamps from placement's TSO, and runs the
-// Percolator commit protocol (Peng and Dabek, 2010; docs/transactions.md) as two-phase commit,
-// async commit or 1PC. It resolves the locks of other transactions that have finished or whose TTL
-// has expired.
+// Percolator commit protocol (Peng and Dabek, 2010; docs/internals/transactions.md) as two-phase
+// commit, async commit or 1PC. It resolves the locks of other transactions that have finished or
+// whose TTL has expired.
 //
 // Thread-safe. After a commit has returned, its remaining locks are committed or rolled back in the
 // background, even if the client is destroyed. If that fails, other clients resolve the locks when

@@ -15,7 +15,7 @@ namespace rutile::cmd {
 
 struct CommandInfo;
 
-// Process exit codes. They are documented in docs/operations/running.md.
+// Process exit codes. They are documented in docs/operate/running.md.
 inline constexpr int kExitOk = 0;
 inline constexpr int kExitFailed = 1;       // The operation failed.
 inline constexpr int kExitUsage = 2;        // The flags or the configuration are invalid.

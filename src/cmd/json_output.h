@@ -5,7 +5,7 @@
 
 namespace rutile::cmd {
 
-// Prints the only result of a command, indented. docs/operations/output.md describes the
+// Prints the only result of a command, indented. docs/reference/output.md describes the
 // conventions of --json.
 template <class Json>
 void PrintJson(const Json& json) {

@@ -143,7 +143,7 @@ int Main(std::vector<std::string> words) {
 }  // namespace
 }  // namespace rutile::cmd
 
-// The entry point of the `rutile` binary. Exit codes are listed in docs/operations/running.md.
+// The entry point of the `rutile` binary. Exit codes are listed in docs/operate/running.md.
 int main(int argc, char** argv) {
   return rutile::cmd::Main(std::vector<std::string>(argv + std::min(argc, 1), argv + argc));
 }

@@ -10,7 +10,7 @@
 namespace rutile::codec {
 
 // The key format of a cluster. It is fixed when the cluster is created, so that a key is never
-// interpreted in the wrong format. See docs/decisions/0006-one-api-version-a-cluster.md.
+// interpreted in the wrong format. See docs/internals/decisions/0006-one-api-version-a-cluster.md.
 enum class ApiVersion : std::uint8_t {
   // Keys are arbitrary bytes. The engine stores raw keys unchanged and transactional keys in
   // memcomparable encoding.

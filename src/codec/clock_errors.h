@@ -24,7 +24,7 @@ struct ClockError {
 };
 
 // What a cluster knows about the errors of its time. The placement leader maintains it, and each
-// backup manifest has a copy. docs/formats/placement.md gives the encoding.
+// backup manifest has a copy. docs/internals/formats/placement.md gives the encoding.
 struct ClockErrors {
   static constexpr char kKey[] = "/rutile/history/clock_errors";
   static constexpr std::size_t kMaxPeriods = 32;

@@ -10,7 +10,7 @@
 
 namespace rutile::codec {
 
-// Builds and parses the keys of the storage engine. See docs/formats/keys.md.
+// Builds and parses the keys of the storage engine. See docs/internals/formats/keys.md.
 //
 //   Column families default, lock and write:  'z' + user key
 //   Column family default:                    'x' or 'y' + user key, see RawCf

@@ -9,7 +9,8 @@ namespace {
 
 using namespace std::string_literals;
 
-// These bytes are stored on disk. Changing them changes the format in docs/formats/keys.md.
+// These bytes are stored on disk. Changing them changes the format in
+// docs/internals/formats/keys.md.
 TEST(Keys, GoldenBytes) {
   EXPECT_EQ(DataKey("abc"), "zabc");
   EXPECT_EQ(DataKey(""), "z");

@@ -9,7 +9,8 @@
 
 #include "base/status.h"
 
-// The format of key-value pairs in a node's export and in backups. See docs/formats/backup.md.
+// The format of key-value pairs in a node's export and in backups. See
+// docs/internals/formats/backup.md.
 namespace rutile::pairs {
 
 // One record of a list: a key and its value, or a committed change in a log backup.

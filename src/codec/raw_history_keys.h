@@ -7,7 +7,7 @@
 #include "base/key_range.h"
 
 // Converts between ranges of user keys and the engine keys of their raw history, which are in the
-// write CF. See docs/formats/raw-history.md.
+// write CF. See docs/internals/formats/raw-history.md.
 namespace rutile::codec {
 
 // Returns the prefix of the history records of `user_key`. The mapping preserves order.

@@ -5,7 +5,7 @@
 namespace rutile::config {
 
 // Divides a node's memory among its quotas, so that they fit even if all are used up at once. Each
-// field is a limit in bytes. The table in docs/operations/configuration.md lists the rules.
+// field is a limit in bytes. The table in docs/reference/limits.md lists the rules.
 struct MemoryBudget {
   static MemoryBudget For(std::uint64_t memory);
 

@@ -15,7 +15,7 @@ struct ConsoleLoginOptions {
 };
 
 // Puts the console's paths in `service` behind TLS and a login, and adds the route
-// /console/api/session. Other paths keep their authentication. See docs/operations/access.md.
+// /console/api/session. Other paths keep their authentication. See docs/operate/access.md.
 //
 // With TLS, no console path is served in plaintext. The static files are otherwise public. The data
 // under /console/api/ needs the read right on all keys if access control is on, and otherwise a

@@ -65,9 +65,10 @@ struct Source {
   Resources resources;
 };
 
-// Executes one coprocessor request in steps of about a millisecond; see docs/design/coprocessor.md.
-// Each step reads one batch of MVCC data and passes it to the request's handler. A query writes
-// nothing and starts no background work. Not thread-safe: one thread uses it at a time.
+// Executes one coprocessor request in steps of about a millisecond; see
+// docs/internals/coprocessor.md. Each step reads one batch of MVCC data and passes it to the
+// request's handler. A query writes nothing and starts no background work. Not thread-safe: one
+// thread uses it at a time.
 //
 // A query is a sequence of reads, each of one region from its own snapshot. Step() continues the
 // current read, and between reads the query refers to no snapshot. The first read scans the

@@ -46,7 +46,7 @@ TEST(Digest, IsSha256) {
   EXPECT_EQ("ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad", Sha256("abc"));
 }
 
-// Computed with Python's `cryptography` from docs/formats/encryption.md.
+// Computed with Python's `cryptography` from docs/internals/formats/encryption.md.
 TEST(FileCipher, HasGoldenBytes) {
   const FileCipher cipher(Master('k'), Master('s'));
   std::string stream = "at an odd place";

@@ -23,7 +23,7 @@ Result<MasterKeys> ParseMasterKeys(std::string_view text);
 
 // The data keys of one directory. They are stored there in the file KEYS, encrypted with a master
 // key. Each encrypted file begins with a header that holds a data key's id and a salt. See
-// docs/formats/encryption.md.
+// docs/internals/formats/encryption.md.
 //
 // Thread-safe, except that calls of Rotate() must not overlap.
 class Keyring {

@@ -7,7 +7,7 @@
 namespace rutile {
 
 // The queues of a link between two stores. They share its bandwidth, so that a message waits only
-// for those of its own lane; see docs/design/timeouts.md.
+// for those of its own lane; see docs/internals/timeouts.md.
 enum class Lane : std::uint8_t { kNormal, kUrgent, kPlacement, kBulk };
 inline constexpr std::size_t kLanes = 4;
 

@@ -87,7 +87,7 @@ struct Statistics {
   std::uint64_t late_rows = 0;    // Commits below a resolved timestamp that had been sent.
 };
 
-// The change feeds of one store. See docs/design/change-feeds.md.
+// The change feeds of one store. See docs/internals/change-feeds.md.
 //
 // A consumer registers for a key range of a region, on any replica. It gets the commits above its
 // checkpoint from an engine snapshot, later ones as they are applied, and resolved timestamps.

@@ -16,7 +16,7 @@
 namespace rutile::feed {
 namespace {
 
-// The first byte of a datagram. docs/design/change-feeds.md has the formats.
+// The first byte of a datagram. docs/internals/formats/peer-message.md has the formats.
 constexpr std::uint8_t kCheckRequest = 1;
 constexpr std::uint8_t kCheckResponse = 2;
 constexpr std::size_t kRegionsPerCheck = 2048;

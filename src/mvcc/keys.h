@@ -11,8 +11,8 @@
 
 namespace rutile::mvcc {
 
-// Builds and parses the engine keys of MVCC records. See docs/formats/mvcc.md. Within a column
-// family, the records of one user key are adjacent and sorted newest first.
+// Builds and parses the engine keys of MVCC records. See docs/internals/formats/mvcc.md. Within a
+// column family, the records of one user key are adjacent and sorted newest first.
 
 // Returns the key in the lock CF. It is also the prefix of every VersionKey() of `user_key`.
 std::string LockKey(std::string_view user_key);

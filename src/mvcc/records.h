@@ -9,7 +9,7 @@
 
 namespace rutile::mvcc {
 
-// These encode and decode the stored records. See docs/formats/mvcc.md. Decoding returns
+// These encode and decode the stored records. See docs/internals/formats/mvcc.md. Decoding returns
 // kCorruption for malformed bytes, and kFailedPrecondition for a field that only a newer version
 // knows.
 std::string EncodeLock(const Lock& lock);

@@ -96,7 +96,8 @@ struct Lock {
 using HintEpoch = StrongId<struct HintEpochTag>;
 
 // Lets readers skip a run of lock and rollback records. While the region is in `epoch`, the key has
-// no put or delete between `commit_ts` and the record that has the hint. See docs/formats/mvcc.md.
+// no put or delete between `commit_ts` and the record that has the hint. See
+// docs/internals/formats/mvcc.md.
 struct LastChangeHint {
   Timestamp commit_ts = {};  // It is zero if the key had no older version.
   HintEpoch epoch = {};

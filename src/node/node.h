@@ -163,7 +163,7 @@ class Node {
   const HealthMonitor& health() const { return *health_; }
 
   // Collects the status of this node as JSON: its identity, the cluster's members, and each replica
-  // with its log cursors (docs/operations/status.md). `done` runs on one of the node's executors.
+  // with its log cursors (docs/reference/status.md). `done` runs on one of the node's executors.
   void CollectStatus(UniqueFunction<void(std::string json)> done, StatusScope scope = {});
   // Returns this node's current view of the whole cluster.
   schedule::ClusterInfo GetClusterInfo() const;

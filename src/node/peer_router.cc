@@ -26,7 +26,7 @@ void MarkActive(std::atomic<bool>& flag) {
 
 }  // namespace
 
-// The numbers are sent between nodes; see docs/formats/peer-message.md.
+// The numbers are sent between nodes; see docs/internals/formats/peer-message.md.
 enum class PeerRouter::Kind : std::uint8_t {
   kProbe = 1,
   kRequest = 2,  // It asks the target to send on the path by which the request has come.

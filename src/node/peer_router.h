@@ -27,7 +27,7 @@ namespace rutile::node {
 // The receiver decides, because only it knows what arrives. If B hears nothing from A for a second,
 // it sends A a request through a node C that it does hear. C passes the request on only if it hears
 // A, so its arrival proves that the path A, C, B works. A uses this detour while B repeats the
-// request, and keeps probing the direct link. docs/design/broken-links.md has the details.
+// request, and keeps probing the direct link. docs/internals/broken-links.md has the details.
 //
 // Thread-safe. On a working link, it takes no lock and copies nothing.
 class PeerRouter final : public Transport {

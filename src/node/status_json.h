@@ -77,7 +77,7 @@ struct StatusInput {
 // Returns the name of a peer's role in the status.
 std::string_view PeerRoleName(store::PeerRole role);
 
-// Returns the status as one JSON object, with keys in escaped form. docs/operations/status.md lists
+// Returns the status as one JSON object, with keys in escaped form. docs/reference/status.md lists
 // the fields.
 std::string StatusJson(const StatusInput& input);
 

@@ -13,8 +13,8 @@
 #include "placement/state.h"
 
 // The commands in the Raft log of the placement group. Applying a command yields a string as its
-// result, which is empty unless the command's comment says otherwise. docs/formats/placement.md
-// gives the encoding.
+// result, which is empty unless the command's comment says otherwise.
+// docs/internals/formats/placement.md gives the encoding.
 namespace rutile::placement {
 
 // Registers a store or updates its record. It has no effect on a tombstone store.

@@ -25,8 +25,8 @@ struct StoreLimit {
 };
 
 // What administrators have set through PD's HTTP API and no setting of a node stands for. It is one
-// value in Settings, from cluster_version::kPdSettings on. docs/formats/placement.md gives the
-// encoding.
+// value in Settings, from cluster_version::kPdSettings on. docs/internals/formats/placement.md
+// gives the encoding.
 struct PdSettings {
   static constexpr char kSettingName[] = "pd";
 

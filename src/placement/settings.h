@@ -24,7 +24,7 @@ struct Settings {
   friend bool operator==(const Settings&, const Settings&) = default;
 };
 
-// docs/formats/placement.md gives the encoding.
+// docs/internals/formats/placement.md gives the encoding.
 std::string EncodeSettings(const Settings& settings);
 Result<Settings> DecodeSettings(std::string_view bytes);
 

@@ -52,7 +52,7 @@ struct TermRun {
 // truncation removes the conflicting entries and lowers all affected cursors in a single step. It
 // also increments the *truncation epoch*. Every write carries a token (Mark) with the epoch in
 // which it was issued. A write that completes after a truncation therefore cannot make the
-// replacement entries count as durable. docs/log-path.md walks through an example.
+// replacement entries count as durable. docs/internals/log-path.md walks through an example.
 //
 // Not thread-safe: used on the replica's executor.
 class LogTail {

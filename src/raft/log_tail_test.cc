@@ -1,5 +1,5 @@
 // Tests LogTail in isolation, mostly in situations that caused bugs in other systems. Codes such as
-// A13 identify those bugs; see "Kinds of bugs" in docs/scenarios.md.
+// A13 identify those bugs; see "Kinds of bugs" in docs/internals/scenarios.md.
 
 #include "raft/log_tail.h"
 

@@ -49,9 +49,9 @@ struct Options {
   // Enables hibernation: an idle group needs no ticks and sends no messages. The host must track
   // which nodes are up, once for all groups, and report that through Raft::OnPeerLiveness().
   bool quiet = false;
-  // Enables leases that are based on store liveness (docs/design/leases.md). Requires `quiet`. The
-  // host must call Raft::SetLeasePromised() and Raft::SetLeaseQuorum(). In this mode only requests,
-  // such as proposals and reads, restart the idle time after which a group hibernates.
+  // Enables leases that are based on store liveness (docs/internals/leases.md). Requires `quiet`.
+  // The host must call Raft::SetLeasePromised() and Raft::SetLeaseQuorum(). In this mode only
+  // requests, such as proposals and reads, restart the idle time after which a group hibernates.
   bool node_leases = false;
   // Among the voters that can lead, those with the highest priority are preferred. See
   // Raft::SetPriority().

@@ -229,7 +229,7 @@ class Raft {
   // follower campaigns only when its leader's node is reported down.
   Effects OnPeerLiveness(Instant now, PeerId peer, bool live);
   // Reports whether this follower is bound by a lease promise to its leader
-  // (docs/design/leases.md). While it is, it neither votes nor campaigns.
+  // (docs/internals/leases.md). While it is, it neither votes nor campaigns.
   void SetLeasePromised(bool promised);
   // Reports whether all members on live nodes have given this leader a lease promise and form a
   // quorum. While they do, the leader may skip heartbeats.

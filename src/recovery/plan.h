@@ -8,7 +8,7 @@
 #include "recovery/survey.h"
 
 // Plans an unsafe recovery as a pure function of the survivors' surveys. Every store without a
-// survey counts as lost. docs/design/recovery.md explains the rules.
+// survey counts as lost. docs/internals/recovery.md explains the rules.
 namespace rutile::recovery {
 
 // A key range that is recovered from one surviving replica. Writes that only the lost nodes had are

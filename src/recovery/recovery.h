@@ -41,7 +41,7 @@ struct Options {
 //
 // It repeatedly surveys the survivors, makes a plan and executes the plan's next step. It keeps no
 // persistent state, so an interrupted recovery is finished by running it again. It succeeds only
-// after it has verified that every key is served. See docs/design/recovery.md.
+// after it has verified that every key is served. See docs/internals/recovery.md.
 Status Recover(Environment& environment, const Options& options);
 
 }  // namespace rutile::recovery

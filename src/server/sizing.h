@@ -7,7 +7,7 @@
 #include "server/server_options.h"
 
 // Derives the sizes of a node's thread pools and engine from its machine. The "Automatic sizing"
-// table in docs/operations/configuration.md lists the rules.
+// table in docs/operate/configuration.md lists the rules.
 namespace rutile::server {
 
 // The number of threads in each pool.

@@ -7,7 +7,7 @@
 
 namespace rutile::store {
 
-// Settings shared by all replicas of a store. docs/operations/running.md lists those that an
+// Settings shared by all replicas of a store. docs/reference/settings.md lists those that an
 // operator can change.
 struct ReplicaOptions {
   Duration tick = Milliseconds(50);

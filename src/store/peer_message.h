@@ -14,8 +14,8 @@
 
 namespace rutile::store {
 
-// The messages that stores send to each other. docs/formats/peer-message.md specifies their
-// encoding.
+// The messages that stores send to each other. docs/internals/formats/peer-message.md specifies
+// their encoding.
 
 // A Raft message between two peers of one region.
 struct RaftEnvelope {
@@ -119,7 +119,7 @@ std::string Encode(RegionId region, const raft::Message& message, std::uint64_t 
 // null.
 Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory = nullptr);
 
-// These convert the hard state to and from its form in the WAL (docs/formats/wal.md).
+// These convert the hard state to and from its form in the WAL (docs/internals/formats/wal.md).
 std::string EncodeHardState(const raft::HardState& state);
 Result<raft::HardState> DecodeHardState(std::string_view bytes);
 

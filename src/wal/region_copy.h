@@ -11,9 +11,9 @@
 #include "env/env.h"
 #include "wal/wal.h"
 
-// Exports one region's log from a WAL and imports it into another. docs/formats/region-log.md
-// describes the exported file. The node must be stopped, and the caller must hold the data
-// directory's lock.
+// Exports one region's log from a WAL and imports it into another.
+// docs/internals/formats/region-log.md describes the exported file. The node must be stopped, and
+// the caller must hold the data directory's lock.
 namespace rutile::wal {
 
 // A complete copy of one region's log and state.

@@ -46,7 +46,7 @@ RegionCopy CopyAndRoundTrip(Rig& rig, std::uint64_t region) {
   return again.value();
 }
 
-// The format is described in docs/formats/region-log.md.
+// The format is described in docs/internals/formats/region-log.md.
 TEST(RegionCopy, GoldenFile) {
   EXPECT_EQ(Hex(EncodeRegionCopy(SmallCopy())),
             "527574696c65524c"  // Magic.

@@ -108,8 +108,8 @@ struct Stats {
 };
 
 // The write-ahead log that stores the Raft logs of many regions. It is one append-only stream of
-// checksummed batches in recycled, zero-filled segment files. docs/formats/wal.md describes the
-// format, and docs/design/wal-recovery.md the recovery rules.
+// checksummed batches in recycled, zero-filled segment files. docs/internals/formats/wal.md
+// describes the format, and docs/internals/wal-recovery.md the recovery rules.
 //
 // After a write or sync fails with an error that is not retryable (see IsRetryableError), every
 // later write, sync or purge fails with the same status. The caller must stop the node and must not

@@ -13,7 +13,7 @@ namespace rutile::rpc {
 // outlive the server.
 
 // Registers the calls that Rutile's own tools make to a node: its status as JSON (see
-// docs/operations/status.md), its routing table, and membership changes, splits and leader
+// docs/reference/status.md), its routing table, and membership changes, splits and leader
 // transfers of the regions that it leads.
 void RegisterNodeCalls(node::Node& node, Methods* methods);
 

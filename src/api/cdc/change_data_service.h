@@ -41,7 +41,7 @@ struct ChangeDataDeps {
 };
 
 // Registers TiKV's change feed service, cdcpb.ChangeData, with Rutile's extensions. It has no
-// threads of its own. See docs/protocol.md.
+// threads of its own. See docs/reference/protocol.md.
 //
 // A stream checks its caller's rights before it sends events. The returned function makes all
 // streams check theirs, so that those without events also end after a revocation. It is

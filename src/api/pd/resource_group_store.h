@@ -12,7 +12,8 @@
 #include "placement/etcd/etcd_store.h"
 #include "proto/resource_manager.pb.h"
 
-// Resource groups are stored under the etcd keys that TiDB watches; see docs/formats/placement.md.
+// Resource groups are stored under the etcd keys that TiDB watches; see
+// docs/internals/formats/placement.md.
 namespace rutile::rpc {
 
 inline constexpr std::size_t kMaxResourceGroups = 8192;

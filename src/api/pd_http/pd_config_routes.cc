@@ -1,5 +1,5 @@
 // The configuration routes of PD and of TiKV, which TiDB's SHOW CONFIG lists. They show a
-// setting under its name in PD or TiKV where it has one; see docs/from-tikv.md.
+// setting under its name in PD or TiKV where it has one; see docs/reference/from-tikv.md.
 
 #include <fmt/core.h>
 #include <fmt/ranges.h>

@@ -10,7 +10,7 @@
 
 namespace rutile::rpc {
 
-// Returns the part of PD's HTTP API that Rutile supports; docs/operations/nodes.md lists the
+// Returns the part of PD's HTTP API that Rutile supports; docs/reference/pd-http.md lists the
 // routes. With `options.guard`, every request must come from a known user. `node` must outlive the
 // service.
 HttpService NewPdService(node::Node& node, const PdApiOptions& options);

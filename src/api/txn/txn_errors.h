@@ -16,8 +16,8 @@ class MvccInfo;
 
 namespace rutile::rpc {
 
-// Conversions of transaction errors and MVCC records to protobuf messages. docs/transactions.md
-// lists how a client handles each error.
+// Conversions of transaction errors and MVCC records to protobuf messages.
+// docs/internals/transactions.md lists how a client handles each error.
 
 void ToProto(const mvcc::KeyIsLocked& locked, kvrpcpb::LockInfo* out);
 // Converts the raw MVCC records of a key, for the MvccGetByKey and MvccGetByStartTs debugging

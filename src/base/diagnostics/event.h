@@ -10,7 +10,7 @@
 
 namespace rutile {
 
-// The kinds of events in the cluster's event log. docs/operations/events.md describes them.
+// The kinds of events in the cluster's event log. docs/reference/events.md describes them.
 enum class EventKind : std::uint8_t {
   kElection,
   kTransfer,

@@ -11,7 +11,7 @@
 
 namespace rutile {
 
-// Something that an operator should know about. docs/operations/status.md lists the kinds.
+// Something that an operator should know about. docs/reference/status.md lists the kinds.
 struct Problem {
   // The numbers are sent between nodes.
   enum class Severity : std::uint8_t {

@@ -1,4 +1,4 @@
-// Implements `rutile access`, which manages users and roles. See docs/operations/access.md.
+// Implements `rutile access`, which manages users and roles. See docs/operate/access.md.
 
 #include <fmt/core.h>
 

@@ -1,5 +1,5 @@
 // Implements `rutile config`, which shows and changes settings. See
-// docs/operations/configuration.md.
+// docs/operate/configuration.md.
 
 #include <fmt/core.h>
 

@@ -1,5 +1,5 @@
 // Implements `rutile backup`, which creates, restores, verifies and prunes backups and runs the log
-// backup. See docs/operations/backup.md.
+// backup. See docs/operate/backup.md.
 
 #include <fmt/format.h>
 

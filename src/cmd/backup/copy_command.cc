@@ -1,4 +1,4 @@
-// Implements `rutile copy`, which copies keys between two clusters. See docs/operations/copy.md.
+// Implements `rutile copy`, which copies keys between two clusters. See docs/migrate/copy.md.
 
 #include <fmt/core.h>
 

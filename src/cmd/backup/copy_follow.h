@@ -9,7 +9,7 @@
 #include "transfer/copy/copy.h"
 #include "transfer/copy/follow/follow_status.h"
 
-// The parts of `rutile copy` for --follow and --status. See docs/operations/copy.md.
+// The parts of `rutile copy` for --follow and --status. See docs/migrate/copy.md.
 namespace rutile::cmd {
 
 // Follows the source and shows the lag, until SIGINT or SIGTERM. Then prints what the destination

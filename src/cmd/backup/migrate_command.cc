@@ -1,4 +1,4 @@
-// Implements `rutile migrate`. See docs/operations/migration.md.
+// Implements `rutile migrate`. See docs/migrate/keys.md.
 //
 // The subcommands share a directory with three locks. `start` and `back` hold "plan" while they
 // run, and `cutover` holds "cutover". Whichever is copying holds "turn", which the first two give

@@ -9,7 +9,7 @@
 namespace rutile::cmd {
 
 // What `rutile migrate start` leaves in its directory for the other subcommands. It names the files
-// of credentials, but has none itself. See docs/formats/copy-state.md.
+// of credentials, but has none itself. See docs/internals/formats/copy-state.md.
 struct MigrationPlan {
   // Returns nullopt if the directory has no plan.
   static Result<std::optional<MigrationPlan>> Load(const std::string& directory);

@@ -1,4 +1,4 @@
-// Implements `rutile events`, which prints the cluster's event log. See docs/operations/events.md.
+// Implements `rutile events`, which prints the cluster's event log. See docs/reference/events.md.
 
 #include <CLI/CLI.hpp>
 #include <algorithm>

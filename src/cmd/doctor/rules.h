@@ -10,7 +10,7 @@
 #include "proto/rutile/operator.pb.h"
 
 // The rules of `rutile doctor`, as pure functions from measurements to findings. Thresholds agree
-// with the alert rules where both exist, and are listed in docs/operations/troubleshooting.md. A
+// with the alert rules where both exist, and are listed in docs/operate/troubleshooting.md. A
 // parameter called `now` or `expiry` is in seconds since the Unix epoch.
 namespace rutile::cmd::doctor {
 

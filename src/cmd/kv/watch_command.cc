@@ -1,4 +1,4 @@
-// Implements `rutile watch`, which prints the changes of keys. See docs/watch.md.
+// Implements `rutile watch`, which prints the changes of keys. See docs/develop/watch.md.
 
 #include <fmt/core.h>
 #include <poll.h>

@@ -21,7 +21,8 @@ struct WatchPrinterOptions {
   std::uint64_t limit = std::numeric_limits<std::uint64_t>::max();
 };
 
-// Turns the batches of a watch into the lines of `rutile watch`, which docs/watch.md describes.
+// Turns the batches of a watch into the lines of `rutile watch`, which docs/develop/watch.md
+// describes.
 //
 // Each printed timestamp is one from which --since resumes. Transactions can share a commit
 // timestamp, and no timestamp lies between those, so they are printed as one commit.

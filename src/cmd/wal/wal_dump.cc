@@ -23,7 +23,7 @@ using Json = nlohmann::json;
 // --payload prints at most this many bytes of each entry.
 constexpr std::size_t kPayloadPrefixBytes = 32;
 
-// Returns the operations that an item performs, named as in docs/formats/wal.md.
+// Returns the operations that an item performs, named as in docs/internals/formats/wal.md.
 std::vector<std::string> KindsOf(const wal::Item& item) {
   std::vector<std::string> kinds;
   if (item.clean) kinds.emplace_back("clean");

@@ -22,7 +22,7 @@ struct Contents {
   }
 };
 
-// Serializes `contents` in the format of docs/formats/engine-image.md.
+// Serializes `contents` in the format of docs/internals/formats/engine-image.md.
 std::string EncodeImage(const Contents& contents);
 // Returns kCorruption if the image is damaged, and kFailedPrecondition if a newer version of Rutile
 // wrote it.

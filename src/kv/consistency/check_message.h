@@ -49,7 +49,7 @@ struct SliceVerdict {
 // The order of the alternatives is part of the encoding.
 using ConsistencyCheckMessage = std::variant<SliceQuery, SliceReply, SliceVerdict>;
 
-// The format is described in docs/formats/peer-message.md.
+// The format is described in docs/internals/formats/peer-message.md.
 std::string Encode(const ConsistencyCheckMessage& message);
 Result<ConsistencyCheckMessage> DecodeConsistencyCheckMessage(std::string_view bytes);
 

@@ -1,4 +1,4 @@
-// Tests the formats of docs/formats/ingestion.md.
+// Tests the formats of docs/internals/formats/ingestion.md.
 
 #include <gtest/gtest.h>
 

@@ -19,7 +19,7 @@ struct ImportRef {
 };
 
 // A datagram between a leader that is about to ingest imports and a store with a replica of its
-// region. See SstIngester and docs/formats/ingestion.md.
+// region. See SstIngester and docs/internals/formats/ingestion.md.
 struct HoldMessage {
   static constexpr std::uint8_t kChannel = 8;
 

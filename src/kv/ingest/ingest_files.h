@@ -11,7 +11,7 @@
 #include "engine/kv_engine.h"
 
 // The names of the SSTs that wait to be ingested. The files of one import share a stem, and differ
-// in their column family. See docs/formats/ingestion.md.
+// in their column family. See docs/internals/formats/ingestion.md.
 namespace rutile::kv {
 
 inline constexpr char kIngestDirectory[] = "ingest";

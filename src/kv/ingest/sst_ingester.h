@@ -27,7 +27,7 @@ class TimestampedWrites;
 // The result of a successful ingestion.
 struct Ingested {};
 
-// Ingests staged SSTs through a region's Raft log. See docs/design/ingestion.md.
+// Ingests staged SSTs through a region's Raft log. See docs/internals/ingestion.md.
 //
 // The client has staged an import on every store with a replica. The leader asks all of these
 // stores to hold it, which makes the files durable under names that belong to this ingestion alone.

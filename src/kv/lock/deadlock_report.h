@@ -48,7 +48,7 @@ struct DeadlockVerdict {
 };
 using DeadlockMessage = std::variant<DeadlockReport, DeadlockVerdict>;
 
-// The format is described in docs/formats/peer-message.md.
+// The format is described in docs/internals/formats/peer-message.md.
 std::string Encode(const DeadlockReport& report);
 std::string Encode(const DeadlockVerdict& verdict);
 Result<DeadlockMessage> DecodeDeadlockMessage(std::string_view bytes);

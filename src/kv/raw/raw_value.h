@@ -13,7 +13,7 @@ namespace rutile::kv {
 //
 //   value bytes | expiry, u64 little-endian seconds since 1970 (only if flag 1) | flags, u8
 //
-// See docs/formats/raw-value.md.
+// See docs/internals/formats/raw-value.md.
 struct RawValue {
   std::string_view value = {};
   std::uint64_t expires_at = 0;  // Unix seconds. Zero means that it never expires.

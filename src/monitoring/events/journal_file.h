@@ -12,7 +12,7 @@
 
 namespace rutile::monitoring {
 
-// Keeps an EventJournal on disk, in the format of docs/formats/events.md.
+// Keeps an EventJournal on disk, in the format of docs/internals/formats/events.md.
 //
 // New events are appended to one file. The file is replaced with the journal's current contents at
 // the first save of a process, after an error, and when it has grown too long. So no byte is ever

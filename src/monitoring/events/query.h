@@ -34,7 +34,7 @@ EventOrder OrderOf(const ClusterEvent& event);
 std::string EventId(const ClusterEvent& event);
 std::optional<EventOrder> ParseEventId(std::string_view id);
 
-// Returns the event as a JSON object on one line. docs/operations/events.md lists the fields.
+// Returns the event as a JSON object on one line. docs/reference/output.md lists the fields.
 std::string EventJson(const ClusterEvent& event);
 // Returns the event as one line of text that is safe to print on a terminal.
 std::string EventLine(const ClusterEvent& event);

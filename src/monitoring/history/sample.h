@@ -29,8 +29,9 @@ struct Sample {
 // Combines samples of equally long spans into one that begins at `time_ms`.
 Sample CombineSamples(std::span<const Sample> samples, std::uint64_t time_ms);
 
-// These convert a sample to and from the form in docs/formats/history.md. The decoder ignores the
-// series and the trailing fields of later releases, and returns nullopt for malformed bytes.
+// These convert a sample to and from the form in docs/internals/formats/history.md. The decoder
+// ignores the series and the trailing fields of later releases, and returns nullopt for malformed
+// bytes.
 std::string EncodeSample(const Sample& sample);
 std::optional<Sample> DecodeSample(std::string_view bytes);
 

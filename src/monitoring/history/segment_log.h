@@ -19,7 +19,7 @@ namespace rutile::monitoring {
 // Records are appended to numbered segment files, and the oldest segment is deleted once the others
 // hold enough records. Nothing is synced, so the records survive the death of the process but maybe
 // not a power failure. A restart or an error begins a new segment, so no byte is ever overwritten,
-// which encryption with AES-CTR requires. docs/formats/history.md has the format.
+// which encryption with AES-CTR requires. docs/internals/formats/history.md has the format.
 //
 // Not thread-safe. The methods block on the disk.
 class SegmentLog {

@@ -31,7 +31,7 @@ struct HttpExtras {
 };
 
 // The status port: it serves a node's state over HTTP, for operators and monitoring systems. See
-// docs/operations/status.md.
+// docs/operate/status.md.
 //
 //   /console/ the web console, if the extras mount it
 //   /status   this node's status as JSON

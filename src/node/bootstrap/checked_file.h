@@ -10,7 +10,7 @@
 namespace rutile::node {
 
 // A small file in the data directory: a magic line, a checksum, a format number and a body.
-// docs/formats/identity.md has the layout.
+// docs/internals/formats/identity.md has the layout.
 struct CheckedFile {
   const char* name = "";
   std::string_view magic = {};

@@ -98,7 +98,7 @@ struct FoundingStep {
 // If no cluster exists, the founders choose a Founding by single-decree Paxos. If one exists, the
 // node starts under its listed store id only if no other directory can have used that id, because a
 // store that forgot its votes and its log must never vote again. Otherwise it joins as a new store.
-// docs/design/identity.md has the argument.
+// docs/internals/identity.md has the argument.
 //
 // The class does no I/O. The caller sends each request to all listed nodes, applies it to its own
 // FounderVotes, and passes the answers to Next(). Not thread-safe.

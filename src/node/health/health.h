@@ -17,7 +17,7 @@
 #include "placement/placement.h"
 #include "placement/rules/policy_map.h"
 
-// The definition of health and readiness. docs/operations/status.md describes it for operators.
+// The definition of health and readiness. docs/operate/status.md describes it for operators.
 namespace rutile::node {
 
 // A node that has sent nothing for longer than this is down.

@@ -13,7 +13,7 @@ namespace rutile::node {
 inline constexpr char kHasBrokenLink[] = "has a broken link to another node";
 
 // Returns an object with `healthy`, `problems`, `warnings`, `ready`, `not_ready_reason` and
-// `survival`. docs/operations/status.md describes the fields.
+// `survival`. docs/reference/status.md describes the fields.
 std::string HealthJson(const Health& health);
 // Returns nothing if `json` is not such an object. A problem of severity kNotReady comes back as
 // kUnhealthy, and `survival` is left empty.

@@ -58,7 +58,8 @@ enum class Readiness : std::uint8_t {
 };
 
 // What a node knows about its own health. It sends this to every other node once a second. The
-// size does not depend on the number of regions. docs/formats/health-report.md has the encoding.
+// size does not depend on the number of regions. docs/internals/formats/health-report.md has the
+// encoding.
 struct HealthReport {
   static constexpr std::size_t kMaxProblems = 20;
   static constexpr std::size_t kMaxTextBytes = 2048;

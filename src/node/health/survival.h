@@ -10,7 +10,7 @@
 #include "base/ids.h"
 #include "placement/cluster/labels.h"
 
-// Computes which losses of nodes the cluster survives. docs/operations/status.md describes it for
+// Computes which losses of nodes the cluster survives. docs/operate/status.md describes it for
 // operators.
 //
 // A Raft group survives only if it keeps a quorum of voters that are known to work. A voter for

@@ -16,8 +16,8 @@
 #include "store/read/read_delegate.h"
 
 // The messages in which a store describes its regions to other nodes. They share a channel with
-// StoreHeartbeat and are distinguished by their first byte. docs/formats/peer-message.md gives the
-// encoding.
+// StoreHeartbeat and are distinguished by their first byte. docs/internals/formats/peer-message.md
+// gives the encoding.
 namespace rutile::placement {
 
 // A batch of region heartbeats: the regions that the sender leads, or some of them.

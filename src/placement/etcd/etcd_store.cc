@@ -13,7 +13,7 @@ namespace {
 
 using engine::ColumnFamily;
 
-// The names of the records in the engine. docs/formats/placement.md gives the encoding.
+// The names of the records in the engine. docs/internals/formats/placement.md gives the encoding.
 constexpr std::string_view kUnversionedPrefix = "value/";
 constexpr std::string_view kVersionPrefix = "version/";
 constexpr std::string_view kLeasePrefix = "lease/";

@@ -125,7 +125,7 @@ TEST(EtcdStore, RestartLoadsTheSameState) {
   EXPECT_EQ(loaded.Load("version/1", ""), false);
 }
 
-// docs/formats/placement.md specifies these bytes.
+// docs/internals/formats/placement.md specifies these bytes.
 TEST(EtcdStore, RecordsHaveGoldenBytes) {
   EtcdReplica replica;
   replica.Apply(GrantLease{.id = 7, .ttl_seconds = 60});

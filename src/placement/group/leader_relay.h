@@ -68,8 +68,8 @@ T ParseRelayedNumber(std::string_view decimal) {
 // changes.
 //
 // Requests to other nodes travel as datagrams, which may be lost or duplicated. A command is
-// retried only if it is known not to have been executed. docs/formats/peer-message.md gives the
-// encoding.
+// retried only if it is known not to have been executed. docs/internals/formats/peer-message.md
+// gives the encoding.
 //
 // Thread-safe. Callbacks run without a lock held, on the caller's thread, a transport thread or an
 // executor of the node.

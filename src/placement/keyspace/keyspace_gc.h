@@ -13,7 +13,7 @@ namespace rutile::placement {
 
 // The GC state of a keyspace that runs its own GC (PD's keyspace-level GC). It is stored under a
 // single etcd key, so that one compare-and-put changes safe points and barriers atomically. See
-// docs/formats/placement.md.
+// docs/internals/formats/placement.md.
 struct KeyspaceGc {
   std::uint64_t txn_safe_point = 0;
   std::uint64_t gc_safe_point = 0;  // Invariant: gc_safe_point <= txn_safe_point.

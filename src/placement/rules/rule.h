@@ -13,7 +13,7 @@
 #include "placement/rules/policy.h"
 
 // Placement rules and label rules as clients state them. Their keys are encoded like region
-// boundaries. docs/formats/placement.md gives the encodings.
+// boundaries. docs/internals/formats/placement.md gives the encodings.
 namespace rutile::placement {
 
 // Limits the memory of all rules of a cluster, and thereby the cost of applying a patch.

@@ -38,7 +38,7 @@ class TrustedClock final : public Clock {
   const ClockSync& sync_;
 };
 
-// Decides the cluster time on the placement leader; docs/design/placement.md has the rules.
+// Decides the cluster time on the placement leader; docs/internals/placement.md has the rules.
 //
 // It establishes the time when all nodes have restarted, and then steers it toward the
 // MajorityTime. A single node has no second witness, and neither has a time that was chosen among

@@ -38,7 +38,7 @@ struct TimestampLead {
   friend bool operator==(const TimestampLead&, const TimestampLead&) = default;
 };
 
-// docs/formats/placement.md gives the encoding.
+// docs/internals/formats/placement.md gives the encoding.
 std::string EncodeTimestampLead(const TimestampLead& lead);
 TimestampLead ReadTimestampLead(const Settings& settings);
 

@@ -21,7 +21,7 @@ namespace rutile::placement {
 // Gets fresh timestamps for the store's own use on any node.
 //
 // If this node is not the placement leader, it asks the leader with a datagram, which may be lost.
-// docs/formats/peer-message.md gives the encoding.
+// docs/internals/formats/peer-message.md gives the encoding.
 //
 // Thread-safe. Callbacks run without a lock held, on the caller's thread, a transport thread or an
 // executor of the node.

@@ -29,8 +29,8 @@ namespace rutile::raft {
 //   Leadership      replication, commits, reads and transfers; exists only on a leader
 //   Hibernation     when ticks and heartbeats can stop
 //
-// Every input is one change of state, framed by Run(). The rules of the log path (docs/log-path.md)
-// are enforced in these places:
+// Every input is one change of state, framed by Run(). The rules of the log path
+// (docs/internals/log-path.md) are enforced in these places:
 //
 //   1, 2  LocalPeer has the only LogTail, which holds all entries and cursors.
 //   3     HandleAppend() truncates, appends and commits. LocalPeer::Flush() then dispatches.

@@ -21,7 +21,7 @@ namespace rutile::raft {
 // the others, and a follower whose leader's node goes down campaigns. A lease still expires by the
 // clock, so the first read wakes the group unless the host uses node leases.
 //
-// With node leases (docs/design/leases.md), followers give their leader lease promises, and the
+// With node leases (docs/internals/leases.md), followers give their leader lease promises, and the
 // host keeps them from voting. A leader that has these promises from a quorum (a *lease quorum*)
 // also skips its heartbeats while it is busy, as long as nothing but plain replication happens.
 //

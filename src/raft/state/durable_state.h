@@ -19,7 +19,7 @@ namespace rutile::raft {
 // The hard state also records whether the peer is *impaired*: its disk has lost entries that it had
 // acknowledged, up to HardState::impaired_until. Others may count on those entries, so an impaired
 // peer does not campaign, and compares a candidate's log with the one that it had. It still accepts
-// entries and answers heartbeats, which says nothing about what it lost. docs/design/raft.md has
+// entries and answers heartbeats, which says nothing about what it lost. docs/internals/raft.md has
 // the full argument.
 //
 // Not thread-safe: owned by LocalPeer.

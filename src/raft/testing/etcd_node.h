@@ -46,7 +46,7 @@ struct EtcdDelivery {
 // for a simulated append thread and apply thread.
 //
 // Where our core must be driven differently from etcd's, the host adapts, and the comparison of the
-// output stays strict. docs/design/etcd-scripts.md lists the adaptations.
+// output stays strict. docs/internals/etcd-scripts.md lists the adaptations.
 //
 // Not thread-safe.
 class EtcdNode {

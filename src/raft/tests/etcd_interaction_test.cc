@@ -1,6 +1,6 @@
 // Runs etcd's interaction scripts against our core, and compares the output line by line in the
 // form of raft/testing/etcd_text.h. Only the differences that raft/testing/etcd_differences.txt
-// lists and explains are accepted. See docs/design/etcd-scripts.md.
+// lists and explains are accepted. See docs/internals/etcd-scripts.md.
 //
 // The scripts are not part of this source tree. The test is skipped without them.
 

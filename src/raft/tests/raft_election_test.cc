@@ -1,5 +1,5 @@
 // Tests leader election (Raft 5.2, 5.4.1, 6.4.1 and 9.6), with one test per rule. Codes such as F12
-// identify known bugs; see "Kinds of bugs" in docs/scenarios.md.
+// identify known bugs; see "Kinds of bugs" in docs/internals/scenarios.md.
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Tests hibernation (Options::quiet) in whole groups. They cover known bug F11; see "Kinds of bugs"
-// in docs/scenarios.md.
+// in docs/internals/scenarios.md.
 
 #include <gtest/gtest.h>
 

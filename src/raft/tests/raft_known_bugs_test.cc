@@ -1,6 +1,6 @@
 // Reproduces bugs of other Raft implementations as whole scenarios, with several nodes, slow disks
 // and eviction at the worst moment. Codes such as A1 identify the bugs; see "Kinds of bugs" in
-// docs/scenarios.md.
+// docs/internals/scenarios.md.
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Tests election priorities (Raft::SetPriority()). They cover known bug F14; see "Kinds of bugs" in
-// docs/scenarios.md.
+// docs/internals/scenarios.md.
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Tests linearizable reads and leases (Raft 6.4), and leader transfer (Raft 3.10). Codes such as G1
-// identify known bugs; see "Kinds of bugs" in docs/scenarios.md.
+// identify known bugs; see "Kinds of bugs" in docs/internals/scenarios.md.
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Tests log replication, commitment and snapshots (Raft 5.3, 5.4.2 and 7). Codes such as B21
-// identify known bugs; see "Kinds of bugs" in docs/scenarios.md.
+// identify known bugs; see "Kinds of bugs" in docs/internals/scenarios.md.
 
 #include <gtest/gtest.h>
 

@@ -35,7 +35,7 @@ struct Credentials {
   std::optional<std::string> on_behalf_of = {};
 };
 
-// Authenticates and authorizes calls, and writes the audit log; see docs/operations/access.md. A
+// Authenticates and authorizes calls, and writes the audit log; see docs/operate/access.md. A
 // caller that presents a cluster secret counts as a node and has all rights.
 //
 // Thread-safe. It must outlive the Caller objects that it returns.

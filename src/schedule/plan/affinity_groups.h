@@ -35,8 +35,8 @@ struct AffinityGroup {
 using AffinityGroups = std::map<std::string, AffinityGroup>;
 
 // The etcd key of all groups. They are not part of SchedulingRules, because a node of an earlier
-// release would drop them when it rewrites that value. docs/formats/placement.md gives the
-// encoding.
+// release would drop them when it rewrites that value. docs/internals/formats/placement.md gives
+// the encoding.
 inline constexpr char kAffinityGroupsKey[] = "/rutile/affinity_groups";
 inline constexpr std::size_t kMaxAffinityGroupsBytes = std::size_t{256} << 10;
 

@@ -51,7 +51,7 @@ struct RuleGroup {
 // The scheduling settings that clients have made through PD's HTTP API.
 //
 // They are stored under one etcd key and replaced by compare-and-put, a command that every cluster
-// version has. docs/formats/placement.md gives the encoding.
+// version has. docs/internals/formats/placement.md gives the encoding.
 struct SchedulingRules {
   static constexpr char kKey[] = "/rutile/scheduling_rules";
   static constexpr std::size_t kMaxEncodedBytes = std::size_t{256} << 10;

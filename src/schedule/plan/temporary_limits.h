@@ -15,7 +15,7 @@ namespace rutile::schedule {
 // until they are done. They never hold up a repair, a drain, a decommission or a scatter.
 //
 // They are not part of SchedulingRules, because a node of an earlier version could not decode those
-// any more. docs/formats/placement.md gives the encoding.
+// any more. docs/internals/formats/placement.md gives the encoding.
 struct TemporaryLimits {
   static constexpr char kKey[] = "/rutile/temporary_limits";
 

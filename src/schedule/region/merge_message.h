@@ -9,7 +9,8 @@
 
 namespace rutile::schedule {
 
-// A message between stores about a prepared merge. docs/formats/peer-message.md gives the encoding.
+// A message between stores about a prepared merge. docs/internals/formats/peer-message.md gives the
+// encoding.
 struct MergeMessage {
   static constexpr std::uint8_t kChannel = 7;
 

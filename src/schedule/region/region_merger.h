@@ -23,7 +23,7 @@ class Store;
 namespace rutile::schedule {
 
 // Starts merges of regions that are led here, and drives every prepared merge on this store until
-// it is committed or rolled back. See docs/design/merge.md.
+// it is committed or rolled back. See docs/internals/merge.md.
 //
 // The source's leader asks all member stores whether they are ready, and then has the target's
 // leader propose the commit. After a timeout, any replica of the source has the target raise its

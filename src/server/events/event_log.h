@@ -22,7 +22,7 @@ namespace rutile::server {
 class EventReplicator;
 class NodeWatcher;
 
-// This node's part of the cluster's event log; see docs/operations/events.md.
+// This node's part of the cluster's event log; see docs/reference/events.md.
 //
 // It records the logger's events from its construction on. Once started, the `events` thread moves
 // them into the journal several times a second, exchanges events with other nodes and serves the

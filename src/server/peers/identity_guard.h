@@ -22,7 +22,7 @@
 
 namespace rutile::server {
 
-// Guards the identity of a running node; see docs/design/identity.md.
+// Guards the identity of a running node; see docs/internals/identity.md.
 //
 // It keeps the node's run history on disk and has the peer transport exchange it. When another node
 // rejects this one's messages, it sends that node an Identify request: a node of another cluster is

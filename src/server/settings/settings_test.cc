@@ -80,7 +80,8 @@ TEST(EntryLimit, RaisesTheDefaultLogMemoryAndIsLoweredToFitAGivenOne) {
   EXPECT_FALSE(CheckSet(given, {}, "max-entry-bytes", "134217728").ok());
 }
 
-// The numbers are TiKV's defaults. docs/tikv-differences.md lists the limits that are lower.
+// The numbers are TiKV's defaults. docs/reference/tikv-differences.md lists the limits that are
+// lower.
 TEST(DefaultLimits, AreNotBelowThoseOfTikv) {
   const ServerOptions options = Resolve({}, {}).value().server;
   EXPECT_GE(options.raw.max_key_bytes.get(), 8u << 10);

@@ -28,7 +28,7 @@ std::optional<Problem> FindKeyFileExposure(const std::string& node, const std::s
 // On a node without encryption: keeps a warning in `registry` while other nodes are encrypted.
 void ReportMissingEncryption(const placement::Placement& placement, ProblemRegistry& registry);
 
-// Encrypts a data directory; see docs/operations/encryption.md. It covers every file that holds
+// Encrypts a data directory; see docs/operate/encryption.md. It covers every file that holds
 // keys or values: the engine's files, the WAL, and incoming snapshots.
 class DataEncryption {
  public:

@@ -12,9 +12,10 @@ namespace rutile::store {
 
 // The rules of a region merge, as pure functions of descriptors. The source region is merged into
 // its right neighbor, the target. No data moves, and the target's log alone decides whether the
-// merge happens. See docs/design/merge.md.
+// merge happens. See docs/internals/merge.md.
 
-// The payload of a log entry for one merge step. docs/formats/command.md describes the encoding.
+// The payload of a log entry for one merge step. docs/internals/formats/command.md describes the
+// encoding.
 struct MergeCommand {
   enum class Kind : std::uint8_t {
     // In the source's log: freezes the source, which stops serving requests.

@@ -31,7 +31,7 @@ inline constexpr LogId kInitialLogId{Term(1), Index(1)};
 // members, and placement scatters them.
 inline constexpr std::size_t kMinChildrenToScatter = 16;
 
-// The payload of a split entry. docs/formats/command.md describes the encoding.
+// The payload of a split entry. docs/internals/formats/command.md describes the encoding.
 struct SplitCommand {
   struct Child {
     std::string end_key = {};  // A child starts where the previous one ends.

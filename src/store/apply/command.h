@@ -69,7 +69,7 @@ struct Command {
   std::size_t size_bytes() const;
 };
 
-// docs/formats/command.md describes the encoding.
+// docs/internals/formats/command.md describes the encoding.
 std::string EncodeCommand(const Command& command);
 Result<Command> DecodeCommand(std::string_view bytes);
 

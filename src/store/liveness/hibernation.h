@@ -16,7 +16,7 @@ namespace rutile::store {
 // A hibernated replica has no election timer, and is not notified when a store goes down. It
 // catches up with store liveness when a request or a message arrives, or when the Ticker wakes it.
 // If its leader's store is down by then, an election timeout has already passed, so it may campaign
-// immediately. docs/design/leases.md describes the mechanism.
+// immediately. docs/internals/leases.md describes the mechanism.
 //
 // Not thread-safe: owned by Replica and used on its executor.
 class Hibernation {

@@ -19,7 +19,7 @@ namespace rutile::store {
 // A lease relies on followers refusing votes for longer than it lasts. A follower with a shorter
 // timeout than the leader's makes a shorter promise. So for one election timeout after hearing from
 // such a peer, this transport decorator marks every incoming heartbeat reply as giving no lease.
-// Reads then use ReadIndex, for which the replies still count. docs/design/leases.md has the
+// Reads then use ReadIndex, for which the replies still count. docs/internals/leases.md has the
 // argument.
 //
 // Thread-safe.

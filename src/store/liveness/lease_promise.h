@@ -11,8 +11,8 @@
 namespace rutile::store {
 
 // A follower's promise to the leader of a term that it will not vote while its store supports the
-// leader's store in one support epoch. Both sides keep a copy. docs/design/leases.md has the proof
-// of safety.
+// leader's store in one support epoch. Both sides keep a copy. docs/internals/leases.md has the
+// proof of safety.
 struct LeasePromise {
   Term term = {};
   // The other side: the leader in the follower's copy, and the follower in the leader's.

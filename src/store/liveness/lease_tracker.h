@@ -19,8 +19,8 @@ namespace rutile::store {
 // A follower attaches a promise to its heartbeat replies: it will not vote while its store supports
 // the leader's store in the current epoch. With promises from a quorum, store heartbeats extend the
 // lease, and the region needs no heartbeats of its own. This class keeps the Raft core's
-// SetLeasePromised() and SetLeaseQuorum() in step with the promises. docs/design/leases.md has the
-// proof of safety.
+// SetLeasePromised() and SetLeaseQuorum() in step with the promises. docs/internals/leases.md has
+// the proof of safety.
 //
 // Not thread-safe: owned by Replica and used on its executor.
 class LeaseTracker {

@@ -7,7 +7,7 @@
 
 namespace rutile::store {
 
-// The liveness and support state between this store and one remote store. docs/design/leases.md
+// The liveness and support state between this store and one remote store. docs/internals/leases.md
 // explains support.
 //
 // Thread-safe: StoreLiveness writes it, and replicas and readers read it from any thread.

@@ -97,7 +97,7 @@ struct Region {
   friend bool operator==(const Region&, const Region&) = default;
 };
 
-// These convert a descriptor to and from its stored form (docs/formats/region.md).
+// These convert a descriptor to and from its stored form (docs/internals/formats/region.md).
 std::string EncodeRegion(const Region& region);
 Result<Region> DecodeRegion(std::string_view bytes);
 

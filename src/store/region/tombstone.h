@@ -11,7 +11,7 @@ namespace rutile::store {
 
 // The record that a store keeps of a region whose replica it has destroyed. It is durable before
 // any of the replica's state is deleted, and it is kept forever: a message that was delayed for any
-// length of time must not recreate a peer that has forgotten its votes (docs/design/store.md).
+// length of time must not recreate a peer that has forgotten its votes (docs/internals/store.md).
 struct Tombstone {
   // No peer of the region with an id up to this one may ever be created on this store again.
   PeerId peer = {};
@@ -22,7 +22,7 @@ struct Tombstone {
   friend bool operator==(const Tombstone&, const Tombstone&) = default;
 };
 
-// These convert a tombstone to and from its stored form (docs/formats/region.md).
+// These convert a tombstone to and from its stored form (docs/internals/formats/region.md).
 std::string EncodeTombstone(const Tombstone& tombstone);
 Result<Tombstone> DecodeTombstone(std::string_view bytes);
 

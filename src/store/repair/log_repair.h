@@ -7,7 +7,7 @@
 #include "wal/wal.h"
 
 // Repairs a region's Raft log when the disk has lost a known range of its entries
-// (wal::RegionLog::lost). docs/design/wal-recovery.md explains why this is safe.
+// (wal::RegionLog::lost). docs/internals/wal-recovery.md explains why this is safe.
 namespace rutile::store {
 
 // The plan for repairing one log.

@@ -12,7 +12,7 @@
 namespace rutile::store {
 namespace {
 
-constexpr std::uint8_t kFenceFormat = 1;  // See docs/formats/keys.md.
+constexpr std::uint8_t kFenceFormat = 1;  // See docs/internals/formats/keys.md.
 
 }  // namespace
 

@@ -23,9 +23,9 @@ class Replica;
 class ReplicaDestroyer;
 class ReplicaRegistry;
 
-// Carries out the steps of a recovery from the loss of a majority (docs/design/recovery.md). They
-// bypass Raft, so they are safe only for regions that can never elect a leader again. The caller
-// decides which regions those are.
+// Carries out the steps of a recovery from the loss of a majority (docs/internals/recovery.md).
+// They bypass Raft, so they are safe only for regions that can never elect a leader again. The
+// caller decides which regions those are.
 //
 // A replica is replaced by stopping it and giving its data, in place, to new regions whose only
 // member is on this store. One engine write holds the old tombstone and the new descriptors, so a

@@ -228,7 +228,7 @@ bool Replica::DeferSnapshot(StoreId from, raft::Message& message) {
 }
 
 // --- Merges. The two replicas may run on different executors, so the target waits for the source
-// to stop before it commits the merge. See docs/design/merge.md.
+// to stop before it commits the merge. See docs/internals/merge.md.
 
 void Replica::AcquireRange(RangeExpansion expansion) {
   // An earlier descriptor must be reported first, or it would shrink the key range again.

@@ -54,9 +54,9 @@ class SnapshotReader {
 };
 
 // The file in which a received snapshot waits to be installed, named
-// "snapshot/<region>-<index>-<term>" (docs/formats/snapshot.md). It is complete and durable from
-// the moment it has that name, and is kept until the engine has flushed its contents. The names of
-// its SSTs begin with its own.
+// "snapshot/<region>-<index>-<term>" (docs/internals/formats/snapshot.md). It is complete and
+// durable from the moment it has that name, and is kept until the engine has flushed its contents.
+// The names of its SSTs begin with its own.
 class SnapshotFile {
  public:
   SnapshotFile(FileSystem& files, RegionId region, LogId id);

@@ -15,7 +15,7 @@
 #include "transfer/copy/passes.h"
 #include "transfer/copy/state.h"
 
-// Copies keys between two clusters that speak TiKV's protocol. See docs/operations/copy.md.
+// Copies keys between two clusters that speak TiKV's protocol. See docs/migrate/copy.md.
 namespace rutile::copy {
 
 struct Options {

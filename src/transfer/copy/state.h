@@ -48,7 +48,7 @@ struct FollowState {
 };
 
 // What a copy remembers between runs. Its existence proves that the keys in the destination's range
-// were written by this copy. The format is described in docs/formats/copy-state.md.
+// were written by this copy. The format is described in docs/internals/formats/copy-state.md.
 struct State {
   std::string identity = {};  // One line that names both sides and the range.
   // The timestamp of the source's snapshot. For raw keys it is zero, unless their history is

@@ -8,7 +8,7 @@
 
 // Moves keys that an application is using to another cluster, with a short pause of its writers.
 // Each step is a run of a copy, so all of them share its state file and can be resumed. See
-// docs/operations/migration.md.
+// docs/migrate/keys.md.
 namespace rutile::migration {
 
 struct Options {

@@ -8,8 +8,8 @@
 
 namespace rutile::backup {
 
-// Encrypts and authenticates the files of a location; see docs/formats/backup.md. The first key
-// encrypts. Every file names its key by an id, so any of the keys can decrypt.
+// Encrypts and authenticates the files of a location; see docs/internals/formats/backup.md. The
+// first key encrypts. Every file names its key by an id, so any of the keys can decrypt.
 //
 // Immutable and thread-safe.
 class Cipher {

@@ -23,7 +23,7 @@ struct Segment {
 };
 
 // Reads and writes the files of one backup location, which holds the backups and the log backup of
-// one cluster; see docs/formats/backup.md. It handles naming, checksums, compression and
+// one cluster; see docs/internals/formats/backup.md. It handles naming, checksums, compression and
 // encryption. Everything that is read is verified, and kCorruption names the damaged file.
 //
 // Blocking and thread-safe.

@@ -17,7 +17,7 @@ namespace rutile::backup {
 
 // Restores rows as SSTs, which is several times faster than ordinary writes. It
 // stages the rows of one region on every replica, and then asks the leader to ingest them. See
-// docs/design/ingestion.md.
+// docs/internals/ingestion.md.
 //
 // It is only an optimization. When it does not work, for example because a node is down or has an
 // older version, it declines all rows for a while. The caller writes them in the ordinary way, and

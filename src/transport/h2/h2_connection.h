@@ -151,7 +151,7 @@ class H2Stream : public MessageReader::Sink, public std::enable_shared_from_this
 //
 // Rutile's clients and nodes recognize each other by a setting. A client then pings a silent node
 // often, and each side sends progress reports while it receives a large message; see
-// docs/design/timeouts.md.
+// docs/internals/timeouts.md.
 //
 // The connection keeps itself alive until it is lost or closed. The loop must outlive it.
 //

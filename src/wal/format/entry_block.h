@@ -10,7 +10,7 @@
 #include "base/log_slice.h"
 
 // Encodes and decodes payload blocks, which hold the entries of one item. See "Payload blocks" in
-// docs/formats/wal.md. format.h defines the rest of the on-disk format.
+// docs/internals/formats/wal.md. format.h defines the rest of the on-disk format.
 namespace rutile::wal {
 
 // Returns the entry type with this on-disk value, or nullopt if there is none.

@@ -11,7 +11,7 @@
 #include "base/small_vector.h"
 #include "base/status.h"
 
-// The on-disk format of the WAL, as described in docs/formats/wal.md. Only this file and
+// The on-disk format of the WAL, as described in docs/internals/formats/wal.md. Only this file and
 // entry_block.h know the byte layout.
 namespace rutile::wal {
 
@@ -95,7 +95,7 @@ struct Item {
   Term term = {};
   std::uint64_t epoch = 0;
   bool reset = false;
-  bool truncate = false;  // docs/formats/wal.md and `rutile wal dump` call this flag "cut".
+  bool truncate = false;  // The format's page and `rutile wal dump` call this flag "cut".
   bool clean = false;
   bool compact = false;
   // True if the entries are copies that a purge has rewritten from an old segment. Such an item

@@ -7,7 +7,7 @@ constexpr auto kAny = std::nullopt;
 constexpr bool kYes = true;
 constexpr bool kNo = false;
 
-// The rows are in the same order as in docs/design/wal-recovery.md.
+// The rows are in the same order as in docs/internals/wal-recovery.md.
 constexpr Row kTable[] = {
     // The columns are name, sealed, at_end, found, has_later_header, synced and decision.
     {"sealed-end", kYes, kYes, kAny, kAny, kAny, Decision::kEnd},

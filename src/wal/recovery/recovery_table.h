@@ -10,7 +10,7 @@
 #include "wal/format/format.h"
 
 // The decision table that tells recovery what to do at each position in a segment.
-// docs/design/wal-recovery.md justifies each row.
+// docs/internals/wal-recovery.md justifies each row.
 namespace rutile::wal {
 
 // The state of the position where the next batch would begin.

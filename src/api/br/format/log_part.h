@@ -9,8 +9,8 @@
 #include "proto/brpb.pb.h"
 #include "proto/import_sstpb.pb.h"
 
-// The parts of which the files of a log backup consist. See docs/formats/br.md. The key of an entry
-// is encoded, ends with a timestamp, and has no prefix 'z'.
+// The parts of which the files of a log backup consist. See docs/internals/formats/br.md. The key
+// of an entry is encoded, ends with a timestamp, and has no prefix 'z'.
 namespace rutile::br {
 
 // Collects the entries of one part. Not thread-safe.

@@ -9,7 +9,7 @@
 
 namespace rutile::br {
 
-// Converts between TiKV's stored raw pairs and plain ones. See docs/formats/br.md.
+// Converts between TiKV's stored raw pairs and plain ones. See docs/internals/formats/br.md.
 
 // TiKV's API versions, each of which stores raw pairs differently.
 enum class RawFormat : std::uint8_t { kV1, kV1Ttl, kV2 };

@@ -10,7 +10,7 @@
 
 namespace rutile::br {
 
-// Iterates forward over an SST that TiKV or SstWriter wrote. See docs/formats/br.md.
+// Iterates forward over an SST that TiKV or SstWriter wrote. See docs/internals/formats/br.md.
 //
 // The file is untrusted, so this class parses it without RocksDB, which asserts on some malformed
 // files and allocates whatever size a block claims. It verifies each block's checksum when it reads

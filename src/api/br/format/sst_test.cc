@@ -312,7 +312,7 @@ TEST(BrSst, ChecksRecordsAndSizesInsideValidBlocks) {
   EXPECT_THAT(SstError(patched(zstd, 0, "\xff\xff\xff\xff\x0f")), HasSubstr("exceeds the limit"));
 }
 
-// These tests read files that TiKV wrote. docs/formats/br.md says where to get them.
+// These tests read files that TiKV wrote. docs/internals/formats/br.md says where to get them.
 class TikvSsts : public ::testing::Test {
  protected:
   void SetUp() override {

@@ -25,7 +25,8 @@ struct SstOptions {
   int compression_level = 0;  // Zero selects the default. Only ZSTD has levels.
 };
 
-// Builds an SST in memory, in the form that TiKV ingests unchanged. See docs/formats/br.md.
+// Builds an SST in memory, in the form that TiKV ingests unchanged. See
+// docs/internals/formats/br.md.
 //
 // Not thread-safe.
 class SstWriter {

@@ -11,7 +11,7 @@ namespace rutile::br {
 
 // Collects the table properties from which TiKV estimates the sizes of regions, finds split keys,
 // and chooses SSTs for GC and for TTL compaction. TiKV ingests a backup's SST unchanged if its keys
-// need no rewriting, and does not compute them then. See docs/formats/br.md.
+// need no rewriting, and does not compute them then. See docs/internals/formats/br.md.
 //
 // Not thread-safe.
 class TikvProperties {

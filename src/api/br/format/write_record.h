@@ -10,8 +10,8 @@
 
 namespace rutile::br {
 
-// Converts between TiKV's and Rutile's records of the write CF. See docs/formats/br.md. All
-// functions are thread-safe. Those that append allocate only to grow `out`.
+// Converts between TiKV's and Rutile's records of the write CF. See docs/internals/formats/br.md.
+// All functions are thread-safe. Those that append allocate only to grow `out`.
 
 // A write record whose value points into the bytes that it was parsed from.
 struct WriteView {

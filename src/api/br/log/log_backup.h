@@ -15,7 +15,7 @@
 
 namespace rutile::br {
 
-// Runs this store's share of BR's log backup. See docs/design/br.md.
+// Runs this store's share of BR's log backup. See docs/internals/br.md.
 //
 // It polls the task in etcd, passes the rows of a LeaderFeed to a LogUploader, and publishes
 // checkpoints. A checkpoint promises that the storage has all earlier commits of its range, so it

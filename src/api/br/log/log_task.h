@@ -14,7 +14,7 @@
 namespace rutile::br {
 
 // The log backup task as of one revision of the etcd store, where BR, TiDB and the stores share its
-// state. docs/formats/br.md lists the keys.
+// state. docs/internals/formats/br.md lists the keys.
 class LogTask {
  public:
   // BR allows only one task.

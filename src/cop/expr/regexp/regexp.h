@@ -14,7 +14,7 @@
 namespace rutile::cop {
 
 // A compiled regular expression with the syntax and the matches of Rust's regex crate, which TiKV
-// uses. docs/design/coprocessor.md explains why no library does this.
+// uses. docs/internals/coprocessor.md explains why no library does this.
 //
 // A forward DFA finds the end of a match, a backward one its start, and the NFA its groups. All
 // their memory is reserved in the query's budget, and they stop at the request's time limit.

@@ -17,7 +17,8 @@ class TablePropertiesCollectorFactory;
 
 namespace rutile::engine {
 
-// What one SST keeps in blob files. It is stored as a table property; see docs/formats/blobs.md.
+// What one SST keeps in blob files. It is stored as a table property; see
+// docs/internals/formats/blobs.md.
 struct BlobReferences {
   struct Share {
     std::uint64_t bytes = 0;

@@ -9,7 +9,7 @@
 #include "transfer/copy/follow/cutover.h"
 #include "transfer/copy/follow/follow_status.h"
 
-// Keeps a destination current from the source's change feed. See docs/operations/copy.md.
+// Keeps a destination current from the source's change feed. See docs/migrate/copy.md.
 namespace rutile::copy {
 
 struct FollowOptions {
