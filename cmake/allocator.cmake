@@ -1,6 +1,5 @@
 # A store constantly allocates small objects on one thread and frees them on another. With jemalloc it needs a
-# quarter less CPU time than with the C library's allocator (docs/reference/benchmarks.md). Sanitizers use their own
-# allocators.
+# quarter less CPU time than with the C library's allocator. Sanitizers use their own allocators.
 if(NOT RUTILE_SANITIZE)
   find_library(JEMALLOC jemalloc REQUIRED)
 endif()

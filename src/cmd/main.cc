@@ -14,6 +14,7 @@
 #include "cmd/help/help_text.h"
 #include "cmd/help/invocation.h"
 #include "cmd/options.h"
+#include "env/posix/memory_limit.h"
 #include "job/posix/signals.h"
 
 namespace rutile::cmd {
@@ -114,6 +115,7 @@ int ParseAndRun(CLI::App& app, const CommandInfo& root, const std::vector<std::s
 
 int Main(std::vector<std::string> words) {
   ReserveStandardStreams();
+  posix::ShrinkStacksIfLimited();
   job::ExitOnSignals();
   // Data directories, backups, audit logs and debug bundles hold users' data. The umask also covers
   // the files that RocksDB and child processes create.

@@ -30,7 +30,8 @@ set(extended_cases
     test_kept.Kept.test_by_a_node_whose_disk_is_filled_while_it_starts
     test_large_rows.Large
     test_large_rows.Mixed
-    test_memory_limit
+    test_memory_limit.MemoryLimit.test_half_a_gibibyte
+    test_memory_limit.MemoryLimit.test_limited_data
     test_migrate.FromTikv
     test_recover.Recover.test_one_of_three_goes_on_and_gets_company
     test_replace.Replace.test_a_dead_node_is_replaced_by_one_with_another_name_and_address
@@ -50,6 +51,8 @@ set(soak_cases
     test_kept.Kept.test_on_a_disk_that_it_fills_by_itself
     test_large_rows.Largest
     test_links.AllFaults
+    test_memory_limit.MemoryLimit.test_four_gibibytes
+    test_memory_limit.MemoryLimit.test_limited_address_space
     test_pods.Accidents
     test_pods.Adoption
     test_pods.Options
@@ -138,7 +141,7 @@ endforeach()
 set_tests_properties(cluster_join_soak features_cluster_join PROPERTIES RUN_SERIAL ON)
 
 # These keep both CPUs busy, which would starve their neighbors.
-set_tests_properties(cluster_memory_limit_extended features_cluster_memory_limit
+set_tests_properties(cluster_memory_limit_extended cluster_memory_limit_soak features_cluster_memory_limit
                      PROPERTIES RUN_SERIAL ON)
 
 # Rows of 120 MiB take several GiB of memory. These tests also forbid elections, which their neighbors could cause.

@@ -1,20 +1,28 @@
 """A node stays within its memory limit while clients ask for much more."""
 import base64
+import itertools
+import os
+import pathlib
 import random
 import resource
 import subprocess
 import time
+from unittest import mock
 
 import harness
+import protos
 import wire
 from features import without
-from harness import ClusterTest, await_ingestion, run, wait_until
+from harness import await_ingestion, run, wait_until
 from streams import Connection, framed
-from test_query_memory import ALL_ROWS, SELECT, TableQueries, projection
+from test_br_backup import files_of
+from test_br_calls import IMPORT, RestoreTest
+from test_query_memory import ALL_ROWS, SELECT, TABLE, TableQueries, projection
 
 MIB = 1 << 20
 PAIRS = ('--keys', '10000', '--value-bytes', '2000')
 SECONDS = 15
+RESIDENT = 'resident memory'
 
 
 def peak_bytes(node):
@@ -28,20 +36,39 @@ def has_keys(node):
 
 # It builds API V1 requests by hand, for one region.
 @without('keyspaces', 'tiny-regions')
-class MemoryLimit(TableQueries, ClusterTest):
+class MemoryLimit(TableQueries, RestoreTest):
     needs_disk = True
 
-    def start_with_limit(self, limit, name, *flags):
-        """The node reads its limit when it starts. The limit is lifted afterwards, so that a peak can be seen."""
+    def setUp(self):
+        super().setUp()
+        self.folder = pathlib.Path(self.path('br'))
+        self.folder.mkdir()
+
+    def start_with_limit(self, kind, limit, name, *flags):
         with open(harness.binary, 'rb') as program:
             start = program.read(4 * MIB)
         if b'__asan_init' in start or b'__tsan_init' in start:
             self.skipTest('a sanitizer cannot run under a memory limit')
-        node = self.node(name, '--processors', '2', '--region-bytes', str(2**32), *flags, name=name)
-        node.before_exec = lambda: resource.setrlimit(resource.RLIMIT_DATA, (limit, resource.RLIM_INFINITY))
-        node.start().await_listening()
+        node = self.node(name, '--processors', '2', '--region-bytes', str(2**32),
+                         '--external-storage', str(self.folder), *flags, name=name)
+        if kind != RESIDENT:
+            node.before_exec = lambda: resource.setrlimit(kind, (limit, limit))
+            return node.start()
+        # The node gets the budget and the allocator that it would have in a cgroup, which only root could create.
+        node.before_exec = lambda: resource.setrlimit(resource.RLIMIT_DATA, (limit * 4 // 3, resource.RLIM_INFINITY))
+        with mock.patch.dict(os.environ, MALLOC_CONF='retain:true,narenas:8'):
+            node.start().await_listening()
         resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (resource.RLIM_INFINITY,) * 2)
         return node
+
+    def begin_br_downloads(self, files):
+        """Downloads 16 copies of the table at once."""
+        region, = self.regions()
+        for number, file in itertools.product(range(16), files):
+            rule = {'old_key_prefix': TABLE, 'new_key_prefix': b'u%02d' % number}
+            request = protos.encode('import_sstpb.DownloadRequest', self.download_request(file, region, rule))
+            connection = self.enterContext(Connection(self.at))
+            yield connection, connection.begin(IMPORT + 'Download', framed(request))
 
     def spawn(self, *words, stdin=None):
         process = self.enterContext(subprocess.Popen(harness.command(*words, '--endpoint', self.at), stdin=stdin,
@@ -61,30 +88,45 @@ class MemoryLimit(TableQueries, ClusterTest):
             self.spawn('txn', stdin=self.enterContext(open(self.file(f'txn{number}', f'begin\n{rows}commit\n'))))
         self.spawn('backup', 'restore', self.path('backup'), '--keys', 'raw', '--overwrite')
 
-    def assert_peak_is_below(self, limit):
-        nodes = [self.start_with_limit(limit, 'n1').await_serving()]
+    def assert_peak_is_below(self, kind, limit):
+        self.nodes = nodes = [self.start_with_limit(kind, limit, 'n1').await_listening().await_serving()]
         await_ingestion(nodes)
         self.create_table(nodes[0].address)
         self.assert_ok(run('bench', *PAIRS, '--preload', '--warmup', '0', '--duration', '0.1', at=self.at))
         self.assert_ok(run('backup', 'create', self.path('backup'), '--keys', 'raw', at=self.at))
         queries = [framed(wire.message((1, wire.message((1, 2))), (2, SELECT), (3, projection(copies)),
                                        (7, self.now()), ALL_ROWS)) for copies in (1, 2, 20)]
+        files = files_of(self.back_up([(TABLE, TABLE + b'\xff')], end_version=self.now()))
         self.start_loads()
+        downloads = list(self.begin_br_downloads(files))
         # The new nodes get their replicas by snapshots.
-        nodes += [self.start_with_limit(limit, name, '--join', self.at) for name in ('n2', 'n3')]
+        nodes += [self.start_with_limit(kind, limit, name, '--join', self.at).await_listening() for name in ('n2', 'n3')]
         scan = framed(wire.message((1, wire.message((1, 2))), (2, b'0'), (3, 10_000)))
         for number in range(4 * SECONDS):  # These clients never read their responses.
             self.enterContext(Connection(self.at)).begin('/tikvpb.Tikv/RawScan', scan)
             self.enterContext(Connection(self.at)).begin('/tikvpb.Tikv/Coprocessor', queries[number % len(queries)])
             time.sleep(0.25)
+        self.assertEqual({connection.reply(stream).status for connection, stream in downloads}, {0})
         wait_until('the snapshots', lambda: all(map(has_keys, nodes)))
         self.assert_ok(run('txn', at=self.at, stdin='begin\nrollback\n'))
+        self.assertEqual([node.output()[-500:] for node in nodes if not node.running()], [])
         peak = max(map(peak_bytes, nodes))
         print(f'peak memory: {peak // MIB} of {limit // MIB} MiB')
         self.assertLess(peak, limit)
 
     def test_half_a_gibibyte(self):
-        self.assert_peak_is_below(512 * MIB)
+        self.assert_peak_is_below(RESIDENT, 512 * MIB)
+
+    def test_limited_data(self):
+        self.assert_peak_is_below(resource.RLIMIT_DATA, 512 * MIB)
+
+    def test_limited_address_space(self):
+        self.assert_peak_is_below(resource.RLIMIT_AS, (512 + 96) * MIB)
 
     def test_four_gibibytes(self):
-        self.assert_peak_is_below(4096 * MIB)
+        self.assert_peak_is_below(RESIDENT, 4096 * MIB)
+
+    def test_a_limit_without_room_for_the_stacks_is_refused(self):
+        node = self.start_with_limit(resource.RLIMIT_DATA, 256 * MIB, 'n1')
+        self.assertEqual(node.process.wait(60), 1)
+        self.assertIn('leaves 64 MiB for stacks', node.output())

@@ -13,8 +13,7 @@ from wire import fields, message
 
 MIB = 1 << 20
 QUERY_BYTES = 256 * MIB
-# The cap also counts thread stacks and address space that the allocator has freed but keeps mapped. It only
-# stops a runaway node; the test checks the resident memory.
+# The cap only stops a runaway node; the test checks the resident memory.
 MEMORY_BYTES = 3072 * MIB
 ROWS, VALUE_BYTES = 40, 500_000
 TABLE = b't\x80\0\0\0\0\0\0\7_r'

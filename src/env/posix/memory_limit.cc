@@ -1,14 +1,40 @@
 #include "env/posix/memory_limit.h"
 
+#include <fmt/core.h>
+#include <pthread.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <fstream>
 
 #include "env/posix/cgroups.h"
 
 namespace rutile::posix {
+namespace {
+
+// The deepest expression of a query needs up to 1 MiB, and a regular expression in it half as much.
+constexpr std::uint64_t kLimitedStackBytes = std::uint64_t{2} << 20;
+constexpr std::uint64_t kMaxReservedStacks = 1024;
+constexpr std::uint64_t kMappedFileBytes = std::uint64_t{96}
+                                           << 20;  // The binary and its libraries.
+
+// Returns the writable memory that the resource limits allow, or RLIM_INFINITY.
+std::uint64_t MappingLimit() {
+  rlimit data{RLIM_INFINITY, RLIM_INFINITY};
+  rlimit all = data;
+  ::getrlimit(RLIMIT_DATA, &data);
+  ::getrlimit(RLIMIT_AS, &all);
+  if (all.rlim_cur != RLIM_INFINITY) all.rlim_cur -= std::min(all.rlim_cur / 2, kMappedFileBytes);
+  return std::min(data.rlim_cur, all.rlim_cur);
+}
+
+std::uint64_t StackReserve() {
+  return std::min(MappingLimit() / 4, kMaxReservedStacks * kLimitedStackBytes);
+}
+
+}  // namespace
 
 std::uint64_t CgroupMemoryLimit(const std::string& groups, const std::string& root) {
   return MinCgroupLimit(groups, root, "memory", [](const std::string& directory, bool is_v1) {
@@ -22,12 +48,29 @@ std::uint64_t MemoryLimit() {
   const std::uint64_t machine = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
                                 static_cast<std::uint64_t>(::sysconf(_SC_PAGE_SIZE));
   const std::uint64_t limit = CgroupMemoryLimit(ReadOwnCgroups(), kCgroupRoot);
-  std::uint64_t memory = limit == 0 ? machine : std::min(machine, limit);
-  for (const auto resource : {RLIMIT_DATA, RLIMIT_AS}) {
-    rlimit own{};
-    if (::getrlimit(resource, &own) == 0) memory = std::min<std::uint64_t>(memory, own.rlim_cur);
-  }
-  return memory;
+  return std::min({machine, limit == 0 ? machine : limit, MappingLimit() - StackReserve()});
+}
+
+void ShrinkStacksIfLimited() {
+  pthread_attr_t attributes;
+  if (MappingLimit() == RLIM_INFINITY || ::pthread_getattr_default_np(&attributes) != 0) return;
+  ::pthread_attr_setstacksize(&attributes, kLimitedStackBytes);
+  ::pthread_setattr_default_np(&attributes);
+  ::pthread_attr_destroy(&attributes);
+}
+
+Status CheckStacksFit() {
+  if (MappingLimit() == RLIM_INFINITY) return {};
+  std::error_code ignored;
+  const auto threads = static_cast<std::uint64_t>(
+      std::distance(std::filesystem::directory_iterator("/proc/self/task", ignored), {}));
+  if (threads * kLimitedStackBytes <= StackReserve()) return {};
+  return Status(
+      Code::kFailedPrecondition,
+      fmt::format(
+          "`ulimit -d` or `ulimit -v` leaves {} MiB for stacks, but the node's {} threads need {} "
+          "MiB; raise that limit, lower --processors, or limit the memory with a cgroup",
+          StackReserve() >> 20, threads, threads * kLimitedStackBytes >> 20));
 }
 
 }  // namespace rutile::posix
