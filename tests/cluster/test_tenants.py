@@ -30,13 +30,15 @@ class Limits(ClusterTest):
         nodes = self.serving_cluster('--api-version', 'v2')
         self.at = endpoints(nodes)
         self.administer('keyspace', 'create', 'shop')
-        self.administer('limit', 'set', '--keyspace', 'shop', '--rate', str(RATE), '--priority', 'low')
+        self.administer('limit', 'set', '--keyspace', 'shop', '--rate', str(RATE))
+        self.administer('limit', 'set', '--keyspace', 'shop', '--priority', 'low')
         self.assertEqual(json.loads(self.administer('limit', 'list', '--json')),
                          {'limits': [{'kind': 'keyspace', 'name': 'shop', 'rate': RATE, 'priority': 'low'}]})
         self.assert_limited('--keyspace', 'shop')
         self.administer('limit', 'remove', '--keyspace', 'shop')
         self.assertEqual(self.administer('limit', 'list'), '')
-        self.assert_error(run('limit', 'remove', '--keyspace', 'shop', '--dry-run', at=self.at), 2, 'has no limit')
+        for flags in ((), ('--dry-run',)):
+            self.assert_error(run('limit', 'remove', '--keyspace', 'shop', *flags, at=self.at), 1, 'has no limit')
         self.seconds_for(50 * RATE, '--keyspace', 'shop')  # With the limit, the command would time out.
 
     def test_a_user_is_held_to_its_rate_and_the_metrics_say_so(self):

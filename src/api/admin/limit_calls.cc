@@ -76,9 +76,8 @@ Result<std::pair<std::string, std::optional<std::string>>> PlanLimit(node::Node&
                                                              std::nullopt);
   if (limit == admission::Limit()) {
     if (state.settings->Find(setting.first)) return setting;
-    return Status(Code::kInvalidArgument,
-                  "this " + std::string(ToString(tenant.kind)) +
-                      " has no limit; `rutile limit list` shows the limits");
+    return Status(Code::kNotFound, "this " + std::string(ToString(tenant.kind)) +
+                                       " has no limit; `rutile limit list` shows the limits");
   }
   if (request.has_user())
     RUTILE_RETURN_IF_ERROR(CheckLimitedUser(request.user(), state, knows_users));

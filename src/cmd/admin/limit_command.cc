@@ -55,14 +55,19 @@ Result<GetLimitsResponse> FetchLimits(ClientSession& session) {
   return Status(Code::kInternal, "the node's response is malformed");
 }
 
-Status PreviewRemoval(const TenantLimit& removed, bool as_json, ClientSession& session) {
+Result<std::optional<TenantLimit>> FindLimit(const TenantLimit& tenant, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const GetLimitsResponse response, FetchLimits(session));
-  const std::string tenant = TenantText(removed);
   for (const TenantLimit& limit : response.limits()) {
-    if (TenantText(limit) == tenant) return PrintDryRun("remove the limit of " + tenant, as_json);
+    if (TenantText(limit) == TenantText(tenant)) return std::optional(limit);
   }
-  return Status(Code::kInvalidArgument,
-                tenant + " has no limit; `rutile limit list` shows the limits");
+  return std::optional<TenantLimit>();
+}
+
+Status PreviewRemoval(const TenantLimit& removed, bool as_json, ClientSession& session) {
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<TenantLimit> limit, FindLimit(removed, session));
+  const std::string tenant = TenantText(removed);
+  if (limit) return PrintDryRun("remove the limit of " + tenant, as_json);
+  return Status(Code::kNotFound, tenant + " has no limit; `rutile limit list` shows the limits");
 }
 
 Status ListLimits(const LimitFlags& flags, ClientSession& session) {
@@ -86,6 +91,10 @@ Status ChangeLimit(const LimitFlags& flags, ClientSession& session) {
   limit.set_rate(flags.rate);
   limit.set_priority(flags.priority);
   if (flags.is_dry_run) return PreviewRemoval(limit, flags.as_json, session);
+  if ((flags.rate == 0) != flags.priority.empty()) {  // The omitted one stays as it is.
+    RUTILE_ASSIGN_OR_RETURN(const std::optional<TenantLimit> old, FindLimit(limit, session));
+    if (old) flags.rate == 0 ? limit.set_rate(old->rate()) : limit.set_priority(old->priority());
+  }
   RUTILE_RETURN_IF_ERROR(
       session.CallAny("/rutile.Operator/SetLimit", limit, kHasNoLimits).status());
   flags.as_json ? PrintJson(LimitJson(limit)) : PrintLine(LimitText(limit));
@@ -110,7 +119,7 @@ void AddLimit(CLI::App& app, int* exit_code) {
   const auto flags = std::make_shared<LimitFlags>();
   AddSessionCommand(*limit, "list", "List the limits", flags, ListLimits, exit_code);
   CLI::App* set =
-      AddSessionCommand(*limit, "set", "Set or replace the limit of a user or a keyspace", flags,
+      AddSessionCommand(*limit, "set", "Set or change the limit of a user or a keyspace", flags,
                         AssignLimit, exit_code);
   AddTenantFlags(*set, flags.get());
   set->add_option("--rate", flags->rate,
