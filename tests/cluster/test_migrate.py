@@ -5,9 +5,11 @@ import pathlib
 import pty
 import re
 import signal
+from unittest import mock
 
 import test_copy_follow
 import test_from_tikv
+from features import without
 from followers import Background, Bank, destroy_range
 from harness import run, wait_until
 from test_br_backup import checksum
@@ -29,13 +31,17 @@ class MigrateTest(test_copy_follow.FollowTest):
         migration.await_line(f'"{phase}"')
         return migration
 
-    def switch(self, meanwhile, *flags):
-        """Cuts over on a terminal, and calls `meanwhile` when it is asked to stop the writers."""
+    def prompted(self, *flags):
+        """Starts a cutover on a terminal, and returns it and its keyboard once it asks to stop the writers."""
         keyboard, terminal = pty.openpty()
         for descriptor in (keyboard, terminal):
             self.addCleanup(os.close, descriptor)
         cutover = Background(self, *self.command('cutover', '--json', *flags), stdin=terminal)
         wait_until('the prompt', lambda: 'Stop all writers' in cutover.errors() or cutover.process.poll())
+        return cutover, keyboard
+
+    def switch(self, meanwhile, *flags):
+        cutover, keyboard = self.prompted(*flags)
         meanwhile()
         os.write(keyboard, b'stopped\n')
         report = json.loads(self.assert_ok(cutover.finish()).stdout.splitlines()[-1])
@@ -76,6 +82,31 @@ class FromRutile(MigrateTest):
         self.assertIn(f'switch now: start the application on {self.source}', result.stdout)
         self.assertEqual(self.read(self.source), self.read(self.destination))
         self.assertIn(b'new', self.read(self.source))
+        self.assertNotIn('the destination has keys', result.stdout)
+
+    def test_a_cutover_that_fails_does_not_go_on_asking_to_stop_the_writers(self):
+        self.start_pair()
+        self.write(self.source, {b'a': b'1'})
+        self.started()
+        cutover, _ = self.prompted()
+        Background(self, *self.arguments('--take-over', '--overwrite'))
+        self.assert_error(cutover.finish(), 1, 'do not switch')
+
+    @without('access', 'tls')
+    def test_the_check_finds_missing_rights(self):
+        secret = self.file('secret', 'the-secret-of-these-clusters\n')
+        self.enterContext(mock.patch.dict(os.environ, RUTILE_TOKEN_FILE=secret))
+        self.source, self.destination = (self.serving(name, '--access-control', 'on', '--secret-file', secret).address
+                                         for name in ('source', 'destination'))
+        self.write(self.source, {b'a': b'1'})
+        check = self.command('start', '--dry-run')
+        self.assert_ok(run(*check))
+        for side, at, right in (('from', self.source, "'admin'"), ('to', self.destination, "'write'")):
+            token = self.file(side, self.assert_ok(run('access', 'add-user', 'ada', '--token', at=at)).stdout)
+            self.assert_ok(run('access', 'grant', 'reader', 'read', at=at))
+            self.assert_ok(run('access', 'assign', 'ada', 'reader', at=at))
+            flag = f'--{side}-token-file='
+            self.assert_error(run(*(word.replace(flag + secret, flag + token) for word in check)), 1, right)
 
     def test_the_check_lists_what_stays_behind_and_refuses_tidb(self):
         self.start_pair()

@@ -204,7 +204,8 @@ class MigrateCommand {
 
   // Examines both sides, prints what it has found, and completes the plan.
   Status Survey() {
-    RUTILE_ASSIGN_OR_RETURN(const copy::Options options, CopyOptionsOf(plan_.flags));
+    RUTILE_ASSIGN_OR_RETURN(copy::Options options, CopyOptionsOf(plan_.flags));
+    options.overwrites |= plan_.is_way_back;  // The old cluster is expected to have keys.
     RUTILE_ASSIGN_OR_RETURN(const migration::Survey survey, migration::TakeSurvey(options));
     plan_.identity = survey.identity;
     plan_.has_feed = survey.has_feed;
@@ -239,7 +240,8 @@ class MigrateCommand {
     options.copy.state_path = StatePath();
     progress_.Attach(&options.copy.work);
     options.follow = {.buffer_bytes = plan_.flags.buffer_bytes,
-                      .on_status = FollowStatusPrinter(flags_.copy.as_json, progress_)};
+                      .on_status = FollowStatusPrinter(flags_.copy.as_json, progress_),
+                      .on_failure = [this] { has_copy_failed_ = true; }};
     options.on_pass = [this](const copy::Totals& totals, Duration time) {
       Print(fmt::format("pass: read {} pairs, wrote {}, deleted {} keys; a cutover would pause the "
                         "writers for up to about {:.1f} s",
@@ -297,6 +299,7 @@ class MigrateCommand {
     for (pollfd input = {.fd = STDIN_FILENO, .events = POLLIN, .revents = 0};
          ::poll(&input, 1, 100) <= 0;) {
       RUTILE_RETURN_IF_ERROR(process_.CheckStop());
+      if (has_copy_failed_) return Status(Code::kFailedPrecondition, "the copy has failed");
     }
     if (std::string answer; std::getline(std::cin, answer) && answer == "stopped") return {};
     return Status(Code::kFailedPrecondition, "the answer was not `stopped`");
@@ -324,6 +327,7 @@ class MigrateCommand {
   job::ProgressLine progress_;
   MigrationPlan plan_;
   bool has_run_ = false;
+  std::atomic<bool> has_copy_failed_ = false;
   bool has_asked_to_stop_ = flags_.have_writers_stopped;
 };
 

@@ -6,6 +6,7 @@
 
 #include "base/printable.h"
 #include "job/blocking_watch.h"
+#include "job/gc_barrier.h"
 #include "job/retry.h"
 #include "transfer/backup/cluster_calls.h"
 #include "transfer/copy/raw_side.h"
@@ -121,6 +122,25 @@ Status RecognizeApplication(const copy::Options& options, copy::Side& source, Su
   return {};
 }
 
+// These two make calls that change nothing, but need the same rights as the migration.
+Status CheckMayHoldGc(job::Cluster& source) {
+  job::GcBarrier absent(source, "migration-check", Duration(), job::IgnoreNote);
+  return absent.Remove(source.timeout()).WithContext("holding back the source's GC");
+}
+
+Status CheckMayWrite(const copy::ClusterSide& destination, const KeyRange& range) {
+  kvrpcpb::TxnHeartBeatRequest request;
+  request.set_start_version(1);  // No transaction has this timestamp.
+  request.set_primary_lock(destination.Encode(range).lower + '\0');
+  job::Cluster& cluster = destination.cluster();
+  const auto response = cluster.SendToRegion<kvrpcpb::TxnHeartBeatResponse>(
+      {.method = "/tikvpb.Tikv/KvTxnHeartBeat",
+       .key = cluster.ToRegionKey(/*is_raw=*/false, request.primary_lock())},
+      request);
+  if (!client::IsDenial(response.status())) return {};
+  return response.status().WithContext("the destination");
+}
+
 }  // namespace
 
 Result<Survey> TakeSurvey(copy::Options options) {
@@ -136,7 +156,7 @@ Result<Survey> TakeSurvey(copy::Options options) {
   RUTILE_RETURN_IF_ERROR(RecognizeApplication(options, source, &survey).WithContext("the source"));
   const Result<std::optional<std::string>> existing = destination.FirstKey(options.range);
   RUTILE_RETURN_IF_ERROR(existing.status().WithContext("the destination"));
-  if (existing.value()) {
+  if (existing.value() && !options.overwrites) {
     survey.warnings.push_back(
         "the destination has keys in the range, such as " + client::DisplayKey(*existing.value()) +
         "; unless they belong to this migration, it needs --overwrite to discard them");
@@ -145,6 +165,10 @@ Result<Survey> TakeSurvey(copy::Options options) {
   if (!is_from_tikv || !options.is_raw || !options.source.keyspace.empty()) {
     RUTILE_ASSIGN_OR_RETURN(survey.has_feed, HasFeed(options, source));
   }
+  // TiKV has no access control.
+  if (!is_from_tikv && (survey.has_feed || !options.is_raw))
+    RUTILE_RETURN_IF_ERROR(CheckMayHoldGc(source.cluster()));
+  if (!is_to_tikv) RUTILE_RETURN_IF_ERROR(CheckMayWrite(destination, options.range));
   NoteOtherKeys(options, source, &survey);
   NoteClusterState(source.cluster(), &survey);
   if (!options.is_raw) return survey;

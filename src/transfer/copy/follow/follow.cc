@@ -47,6 +47,7 @@ class Follower final : private Replicator::Host {
     auto recorder = process_.Every(kWriteInterval, [this] { RecordPhase(); });
     Status status = Attempt();
     while (!status.ok() && PrepareRetry(&status)) status = Attempt();
+    if (!status.ok()) follow_.on_failure();
     recorder = nullptr;
     RecordPhase();
     if (!state_ || !state_->follow || status.code() == Code::kOutOfRange) barrier_.Release();

@@ -17,6 +17,8 @@ struct FollowOptions {
   std::size_t buffer_bytes = std::size_t{256} << 20;
   // Is called each second, on another thread, even while the copy waits for a cluster.
   std::function<void(const FollowStatus&)> on_status = [](const FollowStatus&) {};
+  // Is called when the run has failed, before it waits for `on_status` to return.
+  std::function<void()> on_failure = [] {};
   CutoverOptions cutover = {};
   // If this is set, it decides when to cut over, and is asked several times a second. Such a
   // cutover ends the copy only if it needs stopped writers and succeeds. Otherwise a later run
