@@ -31,6 +31,7 @@ rutile_library(transfer
     copy/comparison.cc
     copy/copy.cc
     copy/expiry.cc
+    copy/fingerprints.cc
     copy/follow/cutover.cc
     copy/follow/follow.cc
     copy/follow/follow_status.cc
@@ -75,6 +76,7 @@ rutile_test(transfer
   SOURCES
     copy/comparison_test.cc
     copy/expiry_test.cc
+    copy/fingerprints_test.cc
     copy/follow/follow_status_test.cc
     copy/follow/replicator_test.cc
     copy/segments_test.cc

@@ -148,6 +148,23 @@ class Raw(CopyTest):
         self.assert_error(self.copy(), 1, '--overwrite')
         self.assertEqual(self.read(self.destination), {b'b': b'v'})
 
+    def test_writes_to_the_destination_are_kept_while_keys_expire(self):
+        self.start_pair()
+        changes = ({b'a/new': b'theirs'}, {b'b/lasting': b'theirs'}, {b'c/lasting': None})
+        for name in 'abc':
+            lines = f'{name}/lasting\tv\t0\n' + ''.join(f'{name}/brief{i}\tv\t4\n' for i in range(3))
+            self.assert_ok(run('batch-put', '--format', 'escaped', '--ttl', at=self.source, stdin=lines))
+            self.assert_ok(run(*self.arguments('--prefix', name, state=self.path(name))))
+        wait_until('the keys to expire', lambda: len(self.read(self.destination)) == 3)
+        for name, change in zip('abc', changes):
+            self.write(self.destination, change)
+            before, copy = self.read(self.destination), self.arguments('--prefix', name, state=self.path(name))
+            for _ in range(2):
+                self.assert_error(run(*copy), 1, 'something else has written', '--overwrite')
+            self.assertEqual(self.read(self.destination), before)
+            self.assert_ok(run(*copy, '--overwrite'))
+        self.assertEqual(self.read(self.destination), self.read(self.source))
+
     def test_an_empty_source_range_causes_a_warning(self):
         self.start_pair()
         self.assertIn('the source has no keys', self.assert_ok(self.copy('--prefix', 'mistyped')).stderr)

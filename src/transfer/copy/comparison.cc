@@ -36,6 +36,8 @@ void Step::Append(Step next) {
   std::ranges::move(next.changes.deletes, std::back_inserter(changes.deletes));
   std::ranges::move(next.changed_ranges, std::back_inserter(changed_ranges));
   if (!first_overwritten) first_overwritten = std::move(next.first_overwritten);
+  if (!first_foreign) first_foreign = std::move(next.first_foreign);
+  std::ranges::copy(next.fingerprints, std::back_inserter(fingerprints));
   source_pairs += next.source_pairs;
   source_bytes += next.source_bytes;
   min_ttl_seconds = std::min(min_ttl_seconds, next.min_ttl_seconds);
@@ -76,6 +78,17 @@ bool Comparison::IsIgnored(const Pair& pair) const {
   return expiring_ == Expiring::kIgnore && IsExpiring(pair.ttl, clock_.Now());
 }
 
+void Comparison::NoteOverwritten(const Pair& found, Step* step) const {
+  if (!step->first_overwritten) step->first_overwritten = found.key;
+  if (own_ != nullptr && !step->first_foreign && own_->Excludes(found))
+    step->first_foreign = found.key;
+}
+
+void Comparison::NoteMissing(const Pair& wanted, Step* step) const {
+  if (own_ != nullptr && !step->first_foreign && own_->Requires(wanted))
+    step->first_foreign = wanted.key;
+}
+
 Result<Step> Comparison::Advance() {
   RUTILE_RETURN_IF_ERROR(Refill(source_));
   RUTILE_RETURN_IF_ERROR(Refill(destination_));
@@ -94,7 +107,7 @@ Result<Step> Comparison::Advance() {
       ++destination_.taken;
       if (IsIgnored(*found)) continue;
       changed.OnChanged(found->key);
-      if (!step.first_overwritten) step.first_overwritten = found->key;
+      NoteOverwritten(*found, &step);
       step.changes.deletes.push_back(std::move(found->key));
       continue;
     }
@@ -102,6 +115,7 @@ Result<Step> Comparison::Advance() {
     ++source_.taken;
     if (found != nullptr) ++destination_.taken;
     ++step.source_pairs;
+    if (takes_fingerprints_) step.fingerprints.push_back(Fingerprints::Of(*wanted));
     step.source_bytes += wanted->key.size() + wanted->value.size();
     if (wanted->ttl.seconds != 0) {
       step.min_ttl_seconds = std::min(step.min_ttl_seconds, wanted->ttl.seconds);
@@ -113,7 +127,7 @@ Result<Step> Comparison::Advance() {
       continue;
     }
     changed.OnChanged(wanted->key);
-    if (found != nullptr && !step.first_overwritten) step.first_overwritten = found->key;
+    found != nullptr ? NoteOverwritten(*found, &step) : NoteMissing(*wanted, &step);
     step.changes.puts.push_back(std::move(*wanted));
   }
   step.changed_ranges = changed.Take();

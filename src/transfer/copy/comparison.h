@@ -10,6 +10,7 @@
 #include "base/status.h"
 #include "client/routing/page_size.h"
 #include "env/env.h"
+#include "transfer/copy/fingerprints.h"
 #include "transfer/copy/side.h"
 
 namespace rutile::copy {
@@ -24,6 +25,9 @@ struct Step {
   std::vector<KeyRange> changed_ranges = {};
   // The first key of the destination that the changes replace or delete.
   std::optional<std::string> first_overwritten = {};
+  // The first key that another writer has changed. See Comparison::Expect().
+  std::optional<std::string> first_foreign = {};
+  std::vector<std::uint64_t> fingerprints = {};  // See Comparison::TakeFingerprints().
   std::uint64_t source_pairs = 0;
   std::uint64_t source_bytes = 0;
   std::uint64_t min_ttl_seconds = kNoTtl;  // The shortest TTL among the source's keys.
@@ -42,6 +46,11 @@ class Comparison {
 
   Comparison(Side& source, Side& destination, const KeyRange& range, Expiring expiring,
              const Clock& clock);
+
+  // Reports the differences in which the destination contradicts `own`, which must outlive this.
+  void Expect(const Fingerprints& own) { own_ = &own; }
+  // Makes each step list the fingerprints of the source's pairs.
+  void TakeFingerprints() { takes_fingerprints_ = true; }
 
   // Compares the next stretch of keys. The caller may write the changes to the destination between
   // calls. REQUIRES: next() has a value.
@@ -65,6 +74,8 @@ class Comparison {
   // Reads the next page if `cursor` has no pair left.
   Status Refill(Cursor& cursor) const;
   bool IsIgnored(const Pair& pair) const;
+  void NoteOverwritten(const Pair& found, Step* step) const;
+  void NoteMissing(const Pair& wanted, Step* step) const;
 
   const std::string upper_;
   const Expiring expiring_;
@@ -72,6 +83,8 @@ class Comparison {
   Cursor source_;
   Cursor destination_;
   std::optional<std::string> next_;
+  const Fingerprints* own_ = nullptr;
+  bool takes_fingerprints_ = false;
 };
 
 // Appends `more` to `ranges`, both in order. If `ranges` has `max_ranges` elements, or if they

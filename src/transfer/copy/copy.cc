@@ -49,11 +49,15 @@ class Run {
     Status status = report_.is_resumed ? Status() : Begin(earlier);
     const bool is_resumable = status.ok() && file_ != nullptr;
     if (status.ok()) status = RunPasses();
-    if (is_resumable && status.code() == Code::kAlreadyExists) return status;
+    if (is_resumable && status.code() == Code::kAlreadyExists) {
+      static_cast<void>(SaveFingerprints(/*is_refused=*/true));
+      return status;
+    }
     if (!status.ok() && is_resumable && session_.ownership->lost().ok() &&
         !client::IsOtherCluster(status)) {
       if (!options_.overwrites && session_.RecordDestination(options_, &state_))
         static_cast<void>(Save());
+      static_cast<void>(SaveFingerprints());
       return Status(status.code(), std::string(status.message()) +
                                        "; run the same command again to resume the copy");
     }
@@ -206,6 +210,7 @@ class Run {
     if (!options_.is_raw && !report_.totals.mismatches.empty()) state_.destination = Checksum();
     state_.first_expiry = FirstExpiry();
     RUTILE_RETURN_IF_ERROR(Save());
+    RUTILE_RETURN_IF_ERROR(SaveFingerprints());
     session_.ownership->Finish();
     return session_.ownership->lost();
   }
@@ -223,6 +228,27 @@ class Run {
            static_cast<std::uint64_t>(ToMilliseconds(2 * kExpiryTolerance) / 1000);
   }
 
+  // Returns the destination's pairs that this run may replace, or null if it may replace any.
+  const Fingerprints* EarlierPairs() const {
+    if (session_.fingerprints) return &*session_.fingerprints;
+    const bool only_adds = state_.OnlyAdds(options_.is_raw) || (was_empty_ && plan_ == nullptr);
+    return only_adds ? &no_pairs_ : nullptr;
+  }
+
+  // REQUIRES: `state_` will not be saved again.
+  Status SaveFingerprints(bool is_refused = false) {
+    if (session_.fingerprint_file == nullptr) return {};
+    if (!options_.preserves_ttls) copied_.AllowAbsence();  // An earlier run may have set TTLs.
+    if (report_.is_resumed || !state_.segments.empty()) {
+      // This run has replaced only some of the earlier pairs.
+      if (EarlierPairs() == nullptr) return {};
+      copied_.Add(*EarlierPairs());
+      // A run that has met another writer's deletion must meet it again when it is repeated.
+      if (!is_refused) copied_.AllowAbsence();
+    }
+    return session_.fingerprint_file->Save(copied_.Encode(EncodeState(state_)));
+  }
+
   Status Transfer(Passes& passes) {
     if (safe_point_) {
       work_.on_note(fmt::format(
@@ -231,7 +257,8 @@ class Run {
           state_.timestamp, safe_point_->service(),
           ToMilliseconds(options_.safe_point_ttl) / 1000));
     }
-    if (state_.OnlyAdds(options_.is_raw)) passes.AllowOnlyNewKeys();
+    if (const Fingerprints* own = EarlierPairs()) passes.Expect(*own);
+    if (session_.fingerprint_file != nullptr) passes.RecordInto(&copied_);
     if (options_.ingests && (was_empty_ || state_.OnlyAdds(options_.is_raw))) {
       RUTILE_ASSIGN_OR_RETURN(const bool is_tikv, destination_->cluster().IsTikv());
       if (!is_tikv) passes.AllowIngestion();
@@ -272,6 +299,8 @@ class Run {
   const InitialCopy* plan_ = nullptr;         // It is null in a plain copy.
   std::optional<job::GcBarrier> safe_point_;  // Only a plain copy of transactional keys has one.
   bool was_empty_ = false;  // This run has found no key in the destination's range.
+  const Fingerprints no_pairs_;
+  Fingerprints copied_;
   State state_;
   Report report_;
 };

@@ -75,14 +75,19 @@ Status Passes::TransferSegment(std::size_t index, job::WorkRunner& runner) {
   if (!segment.next) return {};
   Comparison comparison(source_, destination_, {*segment.next, range.upper},
                         Comparison::Expiring::kReport, clock_);
+  if (own_ != nullptr) comparison.Expect(*own_);
+  if (copied_ != nullptr) comparison.TakeFingerprints();
   while (comparison.next()) {
     RUTILE_ASSIGN_OR_RETURN(Step step, NextBatch(comparison, runner));
-    if (only_adds_ && step.first_overwritten) {
-      return Status(
-          Code::kAlreadyExists,
-          "something else has written the destination's key " +
-              client::DisplayKey(*step.first_overwritten) +
-              " since the copy began, and it was kept. Pass --overwrite to discard such writes");
+    if (step.first_foreign) {
+      return Status(Code::kAlreadyExists, "something else has written the destination's key " +
+                                              client::DisplayKey(*step.first_foreign) +
+                                              " since the copy began, and that write was kept. "
+                                              "Pass --overwrite to discard such writes");
+    }
+    if (copied_ != nullptr) {
+      MutexLock lock(mutex_);
+      copied_->Add(step.fingerprints);
     }
     const std::size_t puts = step.changes.puts.size();
     const std::size_t deletes = step.changes.deletes.size();

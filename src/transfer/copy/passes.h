@@ -60,8 +60,11 @@ class Passes {
 
   Passes(ClusterSide& source, ClusterSide& destination, std::vector<Segment> segments);
 
-  // Makes Transfer() fail instead of replacing or deleting a key.
-  void AllowOnlyNewKeys() { only_adds_ = true; }
+  // Makes Transfer() fail with kAlreadyExists instead of undoing a write that `own` does not
+  // explain.
+  void Expect(const Fingerprints& own) { own_ = &own; }
+  // Makes Transfer() add each of the source's pairs to `*copied` before it writes that pair.
+  void RecordInto(Fingerprints* copied) { copied_ = copied; }
   // Makes Transfer() ingest new keys as SSTs. REQUIRES: the destination is Rutile.
   void AllowIngestion() { ingester_.emplace(destination_); }
   // Writes the differences in the parts of the segments that remain to be copied.
@@ -89,7 +92,8 @@ class Passes {
   const Clock& clock_ = source_.cluster();
   std::optional<Ingester> ingester_;
   bool is_dry_run_ = false;
-  bool only_adds_ = false;
+  const Fingerprints* own_ = nullptr;
+  Fingerprints* copied_ = nullptr;  // Jobs use it under `mutex_`.
   bool has_transferred_ = false;
   std::uint64_t max_compared_bytes_ = 0;
   // For each segment, the ranges that Verify() must compare. Only the segment's job uses them.

@@ -107,6 +107,15 @@ Status LoadEarlierRun(const Options& options, Session* session) {
                 "last ran; nothing was written. Pass --overwrite to discard those writes");
 }
 
+Status LoadFingerprints(const Options& options, Session* session) {
+  session->fingerprint_file =
+      std::make_unique<job::StateFile>(*options.work.process, session->state_path + ".pairs");
+  if (!session->earlier || options.overwrites) return {};
+  RUTILE_ASSIGN_OR_RETURN(const auto bytes, session->fingerprint_file->Load());
+  if (bytes) session->fingerprints = Fingerprints::Decode(*bytes, EncodeState(*session->earlier));
+  return {};
+}
+
 }  // namespace
 
 Result<Session> Session::Open(const Options& options, bool follows) {
@@ -134,6 +143,7 @@ Result<Session> Session::Open(const Options& options, bool follows) {
                                                        options.work.on_note);
   session.destination->GuardWrites([owner = session.ownership.get()] { return owner->Check(); });
   RUTILE_RETURN_IF_ERROR(LoadEarlierRun(options, &session));
+  if (options.is_raw && !follows) RUTILE_RETURN_IF_ERROR(LoadFingerprints(options, &session));
   const Status traced = session.TraceSources(options, Duration::max());
   session.reverses = traced.code() == Code::kAlreadyExists && options.takes_over;
   if (!session.reverses) RUTILE_RETURN_IF_ERROR(traced);
@@ -193,24 +203,21 @@ bool Session::RecordDestination(const Options& options, State* state) const {
 
 Status Session::CheckDestinationIsUnchanged(const Options& options, const State& state) const {
   if (options.overwrites || state.OnlyAdds(options.is_raw)) return {};
-  const auto warn = [&] {
-    options.work.on_note(
-        "warning: without checksums, this run cannot tell whether others have written to the "
-        "destination");
+  const auto warn = [&](const std::string& why) {
+    if (fingerprints) return Status();
+    options.work.on_note("warning: " + why +
+                         " this run cannot tell whether others have written to the destination");
     return Status();
   };
-  if (!state.destination) return warn();
+  if (!state.destination) return warn("without checksums,");
   RUTILE_ASSIGN_OR_RETURN(const auto ranges, destination->DivideAtRegions(options.range));
   RUTILE_ASSIGN_OR_RETURN(const auto now, destination->ComputeChecksum(ranges, options.work));
-  if (!now) return warn();
+  if (!now) return warn("without checksums,");
   const Checksum& then = *state.destination;
   if (now == then) return {};
   const std::uint64_t unix_now = options.work.process->WallMillis() / 1000;
   if (state.first_expiry != 0 && state.first_expiry <= unix_now && now->pairs < then.pairs) {
-    options.work.on_note(
-        "warning: keys may have expired, so this run cannot tell whether others have written to "
-        "the destination");
-    return {};
+    return warn("keys may have expired, so");
   }
   return Status(
       Code::kFailedPrecondition,

@@ -9,6 +9,7 @@
 #include "job/ownership.h"
 #include "transfer/copy/cluster_side.h"
 #include "transfer/copy/copy.h"
+#include "transfer/copy/fingerprints.h"
 #include "transfer/copy/state.h"
 
 namespace rutile::copy {
@@ -56,6 +57,9 @@ struct Session {
   bool reverses = false;  // It takes over from a copy in the opposite direction.
   std::unique_ptr<job::StateFile> file = {};
   std::optional<State> earlier = {};  // The state of the last run.
+  // Only a plain copy of raw keys has these. The fingerprints are those that belong to `earlier`.
+  std::unique_ptr<job::StateFile> fingerprint_file = {};
+  std::optional<Fingerprints> fingerprints = {};
   std::unique_ptr<job::Ownership> ownership = {};
 };
 
