@@ -140,7 +140,9 @@ class BrLog : public ::testing::TestWithParam<std::uint64_t> {
     };
     std::make_shared<br::LogBackup>(
         br::LogBackup::Options{.flush_interval = Seconds(2),
-                               .flush_bytes = std::size_t{1} << (8 + world_.random().Below(10))},
+                               .flush_bytes = std::size_t{1} << (8 + world_.random().Below(10)),
+                               .max_outage = max_outage_,
+                               .max_lag_seconds = 5},
         br::LogBackup::Deps{*cluster_.node(node), cluster_.machine(node).NewExecutor("br-log"),
                             metrics_.emplace_back(), open, publish})
         ->Start();
@@ -174,6 +176,20 @@ class BrLog : public ::testing::TestWithParam<std::uint64_t> {
     if (Put("checkpoint/t/central_global", value)) HoldGc();
   }
 
+  // Returns false if no node reports the problem within a minute.
+  bool AdvanceUntilProblem(std::string_view what) {
+    for (int round = 0; round < 60; ++round) {
+      Advance();
+      for (std::size_t node = 0; node < cluster_.size(); ++node) {
+        if (!cluster_.is_up(node)) continue;
+        for (const Problem& problem : cluster_.node(node)->problems().All()) {
+          if (problem.what.starts_with(what)) return true;
+        }
+      }
+    }
+    return false;
+  }
+
   void CheckVersion(const std::string& key, const StoredTransactions::Version& version) const {
     const auto logged = archive_.versions().find({key, version.commit});
     ASSERT_NE(logged, archive_.versions().end()) << key << " at " << version.commit;
@@ -194,6 +210,7 @@ class BrLog : public ::testing::TestWithParam<std::uint64_t> {
   std::set<std::pair<std::size_t, std::uint64_t>> started_;
   LogArchive archive_;
   std::uint64_t failure_percent_ = 0;
+  Duration max_outage_ = br::LogBackup::Options().max_outage;
   std::vector<Promise> promises_;
   std::uint64_t start_ts_ = 0;
   std::uint64_t checkpoint_ = 0;
@@ -227,6 +244,27 @@ TEST_P(BrLog, ACheckpointFollowsAllEarlierCommitsIntoTheStorage) {
   EXPECT_EQ(commits, std::ranges::count_if(archive_.versions(), [end_ts](const auto& logged) {
               return logged.first.second <= end_ts;
             }));
+}
+
+TEST_P(BrLog, ALongOutageCausesAWarningAndThenPausesTheTaskUntilItIsResumed) {
+  jobs_.Heal();
+  StartTask();
+  max_outage_ = Seconds(10);
+  failure_percent_ = 100;
+  ASSERT_TRUE(AdvanceUntilProblem("BR's log backup lags"));
+  ASSERT_TRUE(AdvanceUntilProblem("BR's log backup is paused"));
+  const auto holds_gc = [this] {
+    return cluster_.AnyPlacement()->View()->service_safe_points.contains("log-backup-pause-guard");
+  };
+  Advance();
+  EXPECT_TRUE(holds_gc());
+  failure_percent_ = 0;
+  for (int round = 0; archive_.checkpoint() <= start_ts_ || holds_gc(); ++round) {
+    ASSERT_LT(round, 120) << "the task has not resumed";
+    Put("pause/t", std::nullopt);
+    jobs_.ResolveSourceLocks();
+    Advance();
+  }
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, BrLog, ::testing::ValuesIn(JobWorld::Seeds()),

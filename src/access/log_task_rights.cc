@@ -13,16 +13,28 @@
 namespace rutile::access {
 namespace {
 
+constexpr std::string_view kLogBackupPrefix = "/tidb/br-stream/";
 // Any TiDB server takes part in the election of the advancer.
+constexpr std::string_view kAdvancerPrefix = "/tidb/br-stream/owner";
+
 bool IsLogTaskKey(std::string_view key) {
-  return key.starts_with("/tidb/br-stream/") && !key.starts_with("/tidb/br-stream/owner");
+  return key.starts_with(kLogBackupPrefix) && !key.starts_with(kAdvancerPrefix);
+}
+
+// Returns the part of an etcd request's range that has the prefix.
+KeyRange KeysWithPrefix(const auto& range, std::string_view prefix) {
+  KeyRange keys{range.key(), range.range_end().empty() ? range.key() + '\0' : range.range_end()};
+  if (range.range_end() == std::string(1, '\0')) keys.upper.clear();
+  return keys.Intersect(KeyRange::WithPrefix(prefix));
 }
 
 bool CoversLogTask(const auto& range) {
-  const KeyRange tasks = KeyRange::WithPrefix(codec::kLogBackupTaskPrefix);
-  const std::string& end = range.range_end();
-  if (end.empty()) return tasks.Contains(range.key());
-  return !tasks.Intersect({range.key(), end == std::string(1, '\0') ? "" : end}).empty();
+  return !KeysWithPrefix(range, codec::kLogBackupTaskPrefix).empty();
+}
+
+bool DeletesLogTaskKey(const auto& range) {
+  const KeyRange keys = KeysWithPrefix(range, kLogBackupPrefix);
+  return !keys.empty() && !KeyRange::WithPrefix(kAdvancerPrefix).Contains(keys);
 }
 
 template <class Type>
@@ -41,6 +53,12 @@ bool TouchesLogTask(const google::protobuf::Message& request) {
   if (const auto* put = AsRequest<meta_storagepb::PutRequest>(request)) {
     return IsLogTaskKey(put->key());
   }
+  if (const auto* range = AsRequest<etcdserverpb::DeleteRangeRequest>(request)) {
+    return DeletesLogTaskKey(*range);
+  }
+  if (const auto* range = AsRequest<meta_storagepb::DeleteRequest>(request)) {
+    return DeletesLogTaskKey(*range);
+  }
   if (const auto* range = AsRequest<RangeRequest>(request)) {
     return range->sort_target() == RangeRequest::VALUE && CoversLogTask(*range);
   }
@@ -56,7 +74,7 @@ bool TouchesLogTask(const google::protobuf::Message& request) {
   };
   const auto touches = [](const etcdserverpb::RequestOp& op) {
     return TouchesLogTask(op.request_put()) || TouchesLogTask(op.request_range()) ||
-           TouchesLogTask(op.request_txn());
+           TouchesLogTask(op.request_delete_range()) || TouchesLogTask(op.request_txn());
   };
   return std::ranges::any_of(txn->compare(), probes) ||
          std::ranges::any_of(txn->success(), touches) ||

@@ -6,7 +6,7 @@ class Message;
 
 namespace rutile::access {
 
-// Returns whether a request would create a task of BR's log backup, set its ranges or checkpoints,
+// Returns whether a request would change a task of BR's log backup, its ranges or its checkpoints,
 // or reveal its credentials by comparing or sorting values. Only administrators may do that.
 bool TouchesLogTask(const google::protobuf::Message& request);
 

@@ -282,6 +282,9 @@ class Tasks(LogTest):
         self.write({row(1): b'v'})
         wait_until('the warning', lambda: "cannot write BR's log backup" in run('status', at=self.at).stdout)
         self.nodes[0].await_log('BR log backup cannot upload')
+        self.nodes[0].kill()
+        self.nodes[0].start().await_serving()
+        wait_until('the same warning', lambda: "cannot write BR's log backup" in run('status', at=self.at).stdout)
         self.assertEqual(list((self.folder / 'log').rglob('*.log')), [])
         shutil.copytree(aside, self.folder / 'log', dirs_exist_ok=True)
         self.catch_up()
@@ -361,10 +364,13 @@ class Tasks(LogTest):
         for method, values in ((kv + 'Put', put), ('/meta_storagepb.MetaStorage/Put', put),
                                (kv + 'Txn', {'failure': [{'request_txn': {'success': [{'request_put': put}]}}]}),
                                (kv + 'Txn', {'compare': [{**wide, 'target': COMPARE_VALUE, 'value': b'guess'}]}),
+                               (kv + 'DeleteRange', wide), ('/meta_storagepb.MetaStorage/Delete', exact),
+                               (kv + 'Txn', {'success': [{'request_delete_range': {'key': self.task.key(b'pause')}}]}),
                                (kv + 'Range', {**wide, 'sort_target': SORT_BY_VALUE}),
                                ('/pdpb.PD/StoreGlobalConfig', {'config_path': ROOT, 'changes': [{'name': b'info/x'}]}),
                                ('/tikvpb.Tikv/RawBatchPut', {'cf': b'default', 'pairs': [schema]})):
             self.assertEqual(send(self.at, method, values).status, PERMISSION_DENIED, (method, values))
+        self.assertEqual(send(self.at, kv + 'DeleteRange', {'key': b'/tidb/br-stream/owner/1'}).status, OK)
         self.assertEqual(request(self.nodes[0], 'POST', '/config', '{"gc.ratio-threshold":"-1.0"}')[0], 403)
 
 

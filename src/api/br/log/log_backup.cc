@@ -17,7 +17,6 @@ constexpr char kPauseGuardService[] = "log-backup-pause-guard";
 constexpr std::uint64_t kPauseGuardSeconds = std::uint64_t{24} * 3600;
 constexpr char kOutageProblem[] = "br_log_failing";
 constexpr char kStalledProblem[] = "br_log_stalled";
-constexpr std::uint64_t kStalledLogSeconds = 600;
 constexpr std::size_t kMaxLogErrorBytes = 512;
 
 }  // namespace
@@ -215,7 +214,8 @@ void LogBackup::HoldGc(mvcc::Timestamp checkpoint, std::uint64_t seconds) {
 void LogBackup::ReportTask(const std::optional<LogTask>& task) {
   const std::uint64_t seconds = task ? mvcc::PhysicalMillis(task->GlobalCheckpoint()) / 1000 : 0;
   checkpoint_seconds_.Set(static_cast<std::int64_t>(seconds));
-  const bool is_late = deps_.node.cluster_clock().ExpirySeconds() > seconds + kStalledLogSeconds;
+  const bool is_late =
+      deps_.node.cluster_clock().ExpirySeconds() > seconds + options_.max_lag_seconds;
   if (!task || !deps_.node.placement().IsLeader() || !(is_late || task->is_paused())) {
     return deps_.node.problems().Clear(kStalledProblem);
   }

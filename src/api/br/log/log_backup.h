@@ -30,6 +30,7 @@ class LogBackup : public std::enable_shared_from_this<LogBackup> {
     Duration flush_interval = Seconds(5);
     std::size_t flush_bytes = std::size_t{64} << 20;  // A flush needs up to three times as much.
     Duration max_outage = Seconds(1800);  // The task is paused if uploads fail for longer.
+    std::uint64_t max_lag_seconds = 600;  // An older checkpoint causes a warning.
   };
   // What is referenced outlives the executor's tasks.
   struct Deps {

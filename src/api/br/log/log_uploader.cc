@@ -28,6 +28,10 @@ std::string RandomUuid() {
   return digits;
 }
 
+std::string CheckpointFileOf(StoreId store) {
+  return fmt::format("v1/global_checkpoint/{}.ts", store.value());
+}
+
 void CoverTimestamps(const auto& inner, auto* outer) {
   const bool is_first = outer->max_ts() == 0;
   outer->set_min_ts(is_first ? inner.min_ts() : std::min(outer->min_ts(), inner.min_ts()));
@@ -56,7 +60,9 @@ LogUploader::LogUploader(const LogTask& task, StoreId store,
       ranges_(task.Ranges()),
       compresses_(task.info().compression_type() == ::backup::ZSTD),
       cipher_(task.info().security_config().plaintext_data_key()),
-      storage_(std::move(storage)) {}
+      storage_(std::move(storage)),
+      has_saved_checkpoint_(task.SavedCheckpoint(store) > mvcc::Timestamp(task.info().start_ts())) {
+}
 
 bool LogUploader::Add(RegionId region, const feed::Row& row) {
   const auto after = std::ranges::upper_bound(ranges_, row.key, {}, &KeyRange::lower);
@@ -100,7 +106,11 @@ Status LogUploader::Flush(mvcc::Timestamp resolved_ts) {
 Status LogUploader::CheckLocation() {
   Status status = storage_->Get("backup.lock").status();
   has_seen_lock_ = has_seen_lock_ || status.ok();
-  if (!has_seen_lock_ && status.code() != Code::kUnavailable) return {};
+  if (!has_seen_lock_ && status.code() == Code::kNotFound && has_saved_checkpoint_) {
+    status = storage_->Get(CheckpointFileOf(store_)).status();
+  } else if (!has_seen_lock_ && status.code() != Code::kUnavailable) {
+    return {};
+  }
   return std::move(status).WithContext("looking for the earlier files of the log");
 }
 
@@ -155,7 +165,9 @@ Status LogUploader::SaveGlobalCheckpoint(mvcc::Timestamp checkpoint) {
   RUTILE_RETURN_IF_ERROR(CheckLocation());
   std::string bytes;
   codec::PutFixed64(&bytes, checkpoint.value());
-  return storage_->Put(fmt::format("v1/global_checkpoint/{}.ts", store_.value()), bytes);
+  RUTILE_RETURN_IF_ERROR(storage_->Put(CheckpointFileOf(store_), bytes));
+  has_saved_checkpoint_ = true;
+  return {};
 }
 
 }  // namespace rutile::br

@@ -55,7 +55,8 @@ class LogUploader {
   Status Seal(mvcc::Timestamp resolved_ts);
   Status SealFile(bool is_schema, ::backup::Metadata* metadata);
   Status UploadSealed();
-  // Fails if BR's lock file has disappeared, as when a shared directory is no longer mounted.
+  // Fails if BR's lock file or this store's checkpoint has disappeared, as when a shared directory
+  // is not mounted.
   Status CheckLocation();
 
   const StoreId store_;
@@ -66,6 +67,7 @@ class LogUploader {
   std::map<PartId, LogPartWriter> parts_;
   std::deque<File> sealed_;  // A metadata file comes after the files that it describes.
   std::size_t buffered_bytes_ = 0;
+  bool has_saved_checkpoint_;   // Earlier processes count too.
   bool has_seen_lock_ = false;  // A node may lack the right to read it.
   Status seal_error_;           // Rows are lost with such an error, so no later flush may succeed.
 };

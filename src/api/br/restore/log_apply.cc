@@ -104,6 +104,7 @@ Status LogApply::ApplyPart(const Part& part) {
           ? storage_->Get(meta.name())
           : storage_->GetRange(meta.name(), meta.range_offset(), meta.range_length()));
   fetched_bytes_ += stored.size();
+  busy_since_ = deps_->clock.Now();
   RUTILE_ASSIGN_OR_RETURN(const std::string entries,
                           OpenLogPart(std::move(stored), meta, request_.cipher_info()));
   return VisitLogEntries(entries, std::bind_front(&LogApply::ApplyEntry, this, part));
@@ -135,12 +136,15 @@ Status LogApply::ApplyEntry(const Part& part, std::string_view old_key, std::str
 Status LogApply::WriteRecords() {
   const std::vector<store::Mutation> mutations = records_.Take();
   if (mutations.empty()) return {};
+  // The DownloadQueue observes the pause.
+  deps_->node.regions().pacer().Charge(admission::Work::kDownload, busy_since_);
   const auto write = [&](auto done) {
     deps_->node.imports().WriteRecords(rpc::ToHeader(request_.context()), mutations,
                                        std::move(done));
   };
   for (Backoff backoff(Milliseconds(10), kMaxBusyPause);;) {
     RUTILE_ASSIGN_OR_RETURN(const auto outcome, Await<store::WriteOutcome>(write));
+    busy_since_ = deps_->clock.Now();
     const auto* error = std::get_if<store::RegionError>(&outcome);
     if (error == nullptr) return {};
     if (!std::holds_alternative<store::ServerIsBusy>(*error) || backoff.last() == kMaxBusyPause) {

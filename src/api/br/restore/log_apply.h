@@ -51,6 +51,7 @@ class LogApply {
   std::unique_ptr<external::Storage> storage_;
   LogRecords records_;
   std::uint64_t fetched_bytes_ = 0;
+  Instant busy_since_ = {};  // The end of the last wait for the storage or the region.
   std::optional<store::RegionError> region_error_;
 };
 
