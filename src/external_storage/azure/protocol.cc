@@ -6,6 +6,7 @@
 #include <ctime>
 #include <utility>
 
+#include "base/percent_decode.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "crypto/digest.h"
@@ -42,7 +43,7 @@ std::string StringToSign(const std::string& account, const HttpRequest& request)
   for (std::string_view query = request.url.query; !query.empty();) {
     std::string_view value = TakeField(&query, '&');
     const std::string_view name = TakeField(&value, '=');
-    text += fmt::format("\n{}:{}", name, DecodeSegment(value));
+    text += fmt::format("\n{}:{}", name, PercentDecode(value));
   }
   return text;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "base/percent_decode.h"
 #include "base/text.h"
 
 namespace rutile::external {
@@ -20,7 +21,7 @@ void RemoveCredentials(const Credentials& credentials, std::string* text) {
     const std::string_view field = TakeField(&query, '&');
     if (field.starts_with("sig=")) signature = field.substr(4);
   }
-  const std::string decoded = DecodeSegment(signature);
+  const std::string decoded = PercentDecode(signature);
   for (const std::string_view secret :
        std::initializer_list<std::string_view>{credentials.session_token, credentials.secret_key,
                                                credentials.access_key, signature, decoded}) {

@@ -160,16 +160,6 @@ std::string EncodePath(std::string_view key) { return PercentEncode(key, "-_.~/"
 
 std::string EncodeSegment(std::string_view text) { return PercentEncode(text); }
 
-std::string DecodeSegment(std::string_view text) {
-  std::string decoded(TakeField(&text, '%'));
-  while (!text.empty()) {
-    const std::string_view part = TakeField(&text, '%');
-    const std::string_view digits = part.substr(0, 2);
-    decoded.append(FromHex(digits).value_or("")).append(part.substr(digits.size()));
-  }
-  return decoded;
-}
-
 std::string Md5InBase64(std::string_view body) {
   crypto::Hasher hasher;
   const Result<std::string_view> md5 = hasher.Digest(crypto::HashAlgorithm::kMd5, body);

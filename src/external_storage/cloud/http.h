@@ -42,7 +42,6 @@ std::string EncodeQuery(const Fields& parameters);
 std::string EncodePath(std::string_view key);
 // The same, but it also encodes slashes.
 std::string EncodeSegment(std::string_view text);
-std::string DecodeSegment(std::string_view text);
 
 // Returns the value of a Content-MD5 header, or an empty string where OpenSSL has no MD5.
 std::string Md5InBase64(std::string_view body);

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/percent_decode.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/tikvpb.pb.h"
 #include "rpc/testing/server_testing.h"
@@ -370,9 +371,9 @@ TEST(Framing, StatusMessagesSurvivePercentEncoding) {
        {"", "plain", "50% of it", "two\nlines", "\xc3\xa4\xff\x01", "%zz%"}) {
     const std::string encoded = transport::PercentEncode(text);
     for (const char c : encoded) EXPECT_TRUE(c >= ' ' && c <= '~');
-    EXPECT_EQ(transport::PercentDecode(encoded), text);
+    EXPECT_EQ(PercentDecode(encoded), text);
   }
-  EXPECT_EQ(transport::PercentDecode("%zz%"), "%zz%");  // Invalid escapes are kept as they are.
+  EXPECT_EQ(PercentDecode("%zz%"), "%zz%");  // Invalid escapes are kept as they are.
 }
 
 TEST(Framing, StatusCodesRoundTrip) {

@@ -96,16 +96,6 @@ std::string PercentEncode(std::string_view text) {
   return encoded;
 }
 
-std::string PercentDecode(std::string_view text) {
-  std::string decoded;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const auto byte = text[i] == '%' ? FirstHexByte(text.substr(i + 1)) : std::nullopt;
-    decoded += byte.value_or(text[i]);
-    if (byte) i += 2;
-  }
-  return decoded;
-}
-
 std::string EncodeTimeout(Duration timeout) {
   static constexpr std::int64_t kMaxValue = 99'999'999;
   const std::int64_t millis = std::max<std::int64_t>(ToMilliseconds(timeout), 1);

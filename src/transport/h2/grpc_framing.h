@@ -34,9 +34,8 @@ int ToGrpcCode(Code code);
 // call.
 Status FromGrpcCode(int code, std::string_view message, std::string_view context);
 
-// Encode and decode the grpc-message header.
+// Encodes the grpc-message header.
 std::string PercentEncode(std::string_view text);
-std::string PercentDecode(std::string_view text);
 // Encode and decode the grpc-timeout header, which has at most eight digits. An invalid value
 // decodes as zero.
 std::string EncodeTimeout(Duration timeout);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/backoff.h"
+#include "base/percent_decode.h"
 #include "env/posix/posix_clock.h"
 #include "transport/h2/connector.h"
 #include "transport/h2/grpc_framing.h"
