@@ -94,10 +94,12 @@ void PrintPolicy(const OrderedJson& policy) {
   }
 }
 
+Result<AccessPolicy> FetchPolicy(ClientSession& session) {
+  return session.CallPlacement<AccessPolicy>("/rutile.Operator/GetAccess", GetAccessRequest());
+}
+
 Status ShowAccess(const AccessFlags& flags, ClientSession& session) {
-  RUTILE_ASSIGN_OR_RETURN(
-      const AccessPolicy policy,
-      session.CallPlacement<AccessPolicy>("/rutile.Operator/GetAccess", GetAccessRequest()));
+  RUTILE_ASSIGN_OR_RETURN(const AccessPolicy policy, FetchPolicy(session));
   const auto keyspaces = session.CallPlacement<keyspacepb::GetAllKeyspacesResponse>(
       "/keyspacepb.Keyspace/GetAllKeyspaces", keyspacepb::GetAllKeyspacesRequest());
   KeyspaceNames names;
@@ -121,8 +123,7 @@ Status FillGrant(const AccessFlags& flags, ClientSession& session, AccessGrant* 
 
 // Describes the removal of the user or the role that `flags` name.
 Status PreviewAccessRemoval(const AccessFlags& flags, ClientSession& session) {
-  RUTILE_ASSIGN_OR_RETURN(const auto policy, session.CallPlacement<AccessPolicy>(
-                                                 "/rutile.Operator/GetAccess", GetAccessRequest()));
+  RUTILE_ASSIGN_OR_RETURN(const auto policy, FetchPolicy(session));
   if (const auto user = policy.users().find(flags.user); user != policy.users().end()) {
     return PrintDryRun(
         fmt::format("remove user {} with {} roles", flags.user, user->second.roles_size()));
@@ -136,16 +137,12 @@ Status PreviewAccessRemoval(const AccessFlags& flags, ClientSession& session) {
 }
 
 // Adding a user again changes how that user authenticates, which locks out the current credentials.
-void WarnOfOtherAuthentication(const AccessFlags& flags, ClientSession& session) {
-  const auto policy =
-      session.CallPlacement<AccessPolicy>("/rutile.Operator/GetAccess", GetAccessRequest());
-  if (!policy.ok()) return;  // The change itself reports the error.
+bool ChangesAuthentication(const AccessFlags& flags, ClientSession& session) {
+  const Result<AccessPolicy> policy = FetchPolicy(session);
+  if (!policy.ok()) return false;  // The change itself reports the error.
   const auto user = policy.value().users().find(flags.user);
-  if (user != policy.value().users().end() &&
-      user->second.token_sha256().empty() == flags.wants_token) {
-    PrintWarning(fmt::format("user {} exists already, and can no longer authenticate by {}",
-                             flags.user, flags.wants_token ? "certificate" : "token"));
-  }
+  return user != policy.value().users().end() &&
+         user->second.token_sha256().empty() == flags.wants_token;
 }
 
 Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
@@ -158,7 +155,8 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
   if (kind == ChangeAccessRequest::GRANT || kind == ChangeAccessRequest::REVOKE) {
     RUTILE_RETURN_IF_ERROR(FillGrant(flags, session, request.mutable_grant()));
   }
-  if (kind == ChangeAccessRequest::ADD_USER) WarnOfOtherAuthentication(flags, session);
+  const bool locks_out =
+      kind == ChangeAccessRequest::ADD_USER && ChangesAuthentication(flags, session);
   // Only the hash of the token is sent to the cluster.
   const std::string token = ToHex(crypto::SecureRandomBytes(32));
   if (flags.wants_token) request.set_token_sha256(crypto::Sha256(token));
@@ -166,6 +164,10 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
       session
           .CallPlacement<OperatorDone>("/rutile.Operator/ChangeAccess", request, /*is_once=*/true)
           .status());
+  if (locks_out) {
+    PrintWarning(fmt::format("user {} exists already, and can no longer authenticate by {}",
+                             flags.user, flags.wants_token ? "certificate" : "token"));
+  }
   if (flags.as_json) {
     PrintJson(OrderedJson{{"user", flags.user},
                           {"token", flags.wants_token ? OrderedJson(token) : OrderedJson()}});

@@ -3,6 +3,8 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <nlohmann/json.hpp>
 #include <utility>
 
@@ -60,6 +62,13 @@ void AddForeignEndpoints(std::uint64_t cluster, const std::vector<std::string>& 
 
 }  // namespace
 
+bool IsUnreachable(const Status& error) {
+  for (const int number : {ECONNREFUSED, EHOSTUNREACH, ENETUNREACH, ETIMEDOUT}) {
+    if (error.message().find(std::strerror(number)) != std::string_view::npos) return true;
+  }
+  return error.code() == Code::kDeadlineExceeded;
+}
+
 std::vector<Result<std::string>> FetchNodeStatuses(ClientSession& session,
                                                    const std::vector<std::string>& addresses,
                                                    Duration timeout, node::StatusScope scope) {
@@ -96,8 +105,7 @@ Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session, 
   for (const Result<std::string>& first : brief) {
     if (!first.ok()) {
       // A node that is starting or denies access says more than one that is down.
-      const bool is_down = first.status().message().find("Connection refused") != std::string::npos;
-      if (!is_down || &first == &brief.front()) last = first.status();
+      if (!IsUnreachable(first.status()) || &first == &brief.front()) last = first.status();
       continue;
     }
     const nlohmann::json status = ParseJson<nlohmann::json>(first.value());

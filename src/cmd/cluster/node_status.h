@@ -46,4 +46,7 @@ Result<std::map<std::string, GetSettingsResponse>> FetchNodeSettings(ClientSessi
 // Returns the cluster's API version, "v1" or "v2". It is empty if the nodes do not report one.
 Result<std::string> FetchApiVersion(ClientSession& session);
 
+// Returns whether a call has failed without any answer from its node.
+bool IsUnreachable(const Status& error);
+
 }  // namespace rutile::cmd

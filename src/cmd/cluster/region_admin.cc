@@ -91,7 +91,9 @@ Result<RegionAdmin::View> RegionAdmin::FetchView() {
       if (!statuses[i].ok()) {
         // Another cluster ends the command, but only if no node of this one is left.
         const bool is_stray = has_any_responded && client::IsOtherCluster(statuses[i].status());
-        if (!is_stray && !client::IsOtherCluster(last)) last = statuses[i].status();
+        const bool hides_denial = client::IsDenial(last) && IsUnreachable(statuses[i].status());
+        if (!is_stray && !hides_denial && !client::IsOtherCluster(last))
+          last = statuses[i].status();
         all_responded = false;
         continue;
       }

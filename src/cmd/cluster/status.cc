@@ -377,11 +377,16 @@ void PrintStatusJson(const StatusFlags& flags, const std::vector<NodeResponse>& 
 Result<ClusterHealth> AwaitHealth(ClientSession& session, node::StatusScope scope, Duration wait) {
   constexpr Duration kHealthPollInterval = Milliseconds(500);
   const Instant deadline = session.Now() + wait;
+  const auto is_final = [](const Result<ClusterHealth>& cluster) {
+    return cluster.ok() ? cluster.value().health.healthy() : client::IsDenial(cluster.status());
+  };
   for (;; std::this_thread::sleep_for(kHealthPollInterval)) {
+    // Listing all replicas is too expensive to repeat.
+    if (!scope.is_brief && session.Now() < deadline &&
+        !is_final(FetchHealth(session, {.is_brief = true})))
+      continue;
     Result<ClusterHealth> cluster = FetchHealth(session, scope);
-    const bool is_final =
-        cluster.ok() ? cluster.value().health.healthy() : client::IsDenial(cluster.status());
-    if (is_final || session.Now() >= deadline) return cluster;
+    if (is_final(cluster) || session.Now() >= deadline) return cluster;
   }
 }
 
