@@ -14,6 +14,11 @@ REGIONS = 51
 
 
 class Views(ClusterTest):
+    def setUp(self):
+        super().setUp()
+        if len({'tls', 'access'} & harness.enabled.names) == 1:
+            self.skipTest('a browser without a certificate can log in only with both TLS and access control')
+
     def shell(self, at, *flags):
         process = self.enterContext(subprocess.Popen(
             harness.command('txn', '--endpoint', at, *flags), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
