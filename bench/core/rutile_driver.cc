@@ -1,6 +1,5 @@
 // Benchmarks Rutile's Raft core without I/O and prints one JSON line per result row.
-// etcd-raft/main.go and raft-rs/src/main.rs run the same workloads. docs/reference/benchmarks.md
-// describes them.
+// etcd-raft/main.go and raft-rs/src/main.rs run the same workloads.
 //
 //   rutile_core_driver [--milliseconds N]     runs every row for N ms (default 300)
 //   rutile_core_driver count ROW N            runs N operations of one row, for callgrind

@@ -8,7 +8,7 @@ namespace {
 
 // Estimates for the CPU time that cannot be measured per request, because the work is batched
 // across threads: network handling, and the whole write path. They approximate a leader's costs in
-// docs/reference/benchmarks.md.
+// bench/compare.
 constexpr Duration kReadCost = Microseconds(5);
 constexpr Duration kReadCostPerByte{2};
 constexpr Duration kWriteCost = Microseconds(15);

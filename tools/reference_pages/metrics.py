@@ -25,7 +25,9 @@ OPEN_LABELS_BY_METRIC = {
     'rutile_events_total': {'kind': 'an [event kind](events.md)',
                             'reason': 'the reason of an election, transfer, split, merge or move'},
     'rutile_grpc_msg_errors_total': {'type': 'a TiKV call'},
-    'rutile_health_problems': {'kind': 'a [problem kind](../operate/status.md)'},
+    'rutile_health_problems': {'kind': 'a [problem kind](status.md#problems)'},
+    'rutile_failure_domains': {'domain': '`node`, or a label such as `zone`'},
+    'rutile_survives_loss': {'domain': '`node`, or a label such as `zone`'},
     'tikv_grpc_msg_duration_seconds': {'type': 'a TiKV call, such as `raw_put` or `kv_prewrite`'},
     'tikv_grpc_msg_fail_total': {'type': 'a TiKV call'},
 }

@@ -1,6 +1,6 @@
 //! Makes entries durable with TiKV's raft-engine, in blocks, when told to; see
 //! ../../log/rutile_driver.cc, which does the same with Rutile's log and speaks the same way with
-//! bench/compare-logs. docs/reference/benchmarks.md says what is measured.
+//! bench/compare-logs.
 //!
 //!   raft_engine_driver DIRECTORY --regions R --bytes N --mode batch|writers
 //!                      [--config default|recycled|recycled-lz4]

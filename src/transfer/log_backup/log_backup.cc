@@ -117,8 +117,9 @@ Status LogBackup::End(bool is_dry_run) {
   if (had_checkpoint || services.contains(BarrierService())) {
     return is_dry_run ? Status() : barrier_.Remove(cluster_.timeout());
   }
-  const bool has_other = std::ranges::any_of(
-      services, [](const auto& service) { return service.first.starts_with("archive-"); });
+  const bool has_other = std::ranges::any_of(services, [](const auto& service) {
+    return service.first.starts_with(kLogBackupBarrierPrefix);
+  });
   return Status(Code::kNotFound,
                 "the cluster keeps no commits for a log backup to " + location +
                     (has_other ? ", but it does for another location; spell the location as the "

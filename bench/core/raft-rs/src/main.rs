@@ -1,5 +1,5 @@
 //! Drives raft-rs without I/O and prints one JSON line a row; see ../../rutile_driver.cc, which does
-//! the same to Rutile's core. docs/reference/benchmarks.md says what each row is.
+//! the same to Rutile's core.
 //!
 //!   raft_rs_driver [--milliseconds N]     all rows, each for N ms (default 300)
 
