@@ -536,6 +536,8 @@ Server::~Server() = default;
 
 Result<std::unique_ptr<Server>> Server::Start(const ServerOptions& options, Logger& logger,
                                               const Process& process) {
+  RUTILE_RETURN_IF_ERROR(
+      posix::CheckStacksFit(ServerThreads::EstimateTotal(ThreadCountsFor(options.cpus))));
   auto impl = std::make_unique<Impl>(options, logger);
   RUTILE_RETURN_IF_ERROR(impl->Start(process));
   return std::unique_ptr<Server>(new Server(std::move(impl)));

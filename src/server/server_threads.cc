@@ -59,6 +59,13 @@ ServerThreads::ServerThreads(const ThreadCounts& counts)
     thread->Post([] { posix::RunInBackground(kLowPriorityNice); });
 }
 
+std::size_t ServerThreads::EstimateTotal(const ThreadCounts& counts) {
+  constexpr std::size_t kFixedThreads = 32;
+  // The engine has about as many background jobs as there are client threads.
+  return kFixedThreads + 2 * counts.client + counts.region + counts.apply + 3 * counts.blocking +
+         2 * counts.query;
+}
+
 store::StoreExecutors ServerThreads::StartForStore(std::size_t log_streams) {
   log_ = NewPool<posix::ThreadExecutor>("log", log_streams);
   return {.regions = PointersTo<Executor>(region_loops_),

@@ -22,6 +22,8 @@ namespace rutile::server {
 class ServerThreads {
  public:
   explicit ServerThreads(const ThreadCounts& counts);
+  // Returns about how many threads a node has, including those of its engine and its ports.
+  static std::size_t EstimateTotal(const ThreadCounts& counts);
 
   // Starts one thread for each log stream, in place of those of an earlier call, and returns all
   // the executors that a store needs.

@@ -100,7 +100,8 @@ class MemoryLimit(TableQueries, RestoreTest):
         self.start_loads()
         downloads = list(self.begin_br_downloads(files))
         # The new nodes get their replicas by snapshots.
-        nodes += [self.start_with_limit(kind, limit, name, '--join', self.at).await_listening() for name in ('n2', 'n3')]
+        nodes += [self.start_with_limit(kind, limit, name, '--join', self.at).await_listening()
+                  for name in ('n2', 'n3')]
         scan = framed(wire.message((1, wire.message((1, 2))), (2, b'0'), (3, 10_000)))
         for number in range(4 * SECONDS):  # These clients never read their responses.
             self.enterContext(Connection(self.at)).begin('/tikvpb.Tikv/RawScan', scan)
@@ -127,6 +128,6 @@ class MemoryLimit(TableQueries, RestoreTest):
         self.assert_peak_is_below(RESIDENT, 4096 * MIB)
 
     def test_a_limit_without_room_for_the_stacks_is_refused(self):
-        node = self.start_with_limit(resource.RLIMIT_DATA, 256 * MIB, 'n1')
+        node = self.start_with_limit(resource.RLIMIT_DATA, 64 * MIB, 'n1')
         self.assertEqual(node.process.wait(60), 1)
-        self.assertIn('leaves 64 MiB for stacks', node.output())
+        self.assertIn('leaves 16 MiB for stacks', node.output())

@@ -22,7 +22,6 @@
 #include "cmd/serve/serve_flags.h"
 #include "cmd/serve/stale_access_control.h"
 #include "cmd/serve/stderr_log.h"
-#include "env/posix/memory_limit.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_files.h"
 #include "server/bootstrap/directory_check.h"
@@ -201,11 +200,6 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
     log.Flush();
     if (has_printed && was_stopped) return kExitOk;
     return Fail(server.status());
-  }
-  if (const Status stacks = posix::CheckStacksFit(); !stacks.ok()) {
-    server.value()->Stop();
-    log.Flush();
-    return Fail(stacks);
   }
   if (!has_printed) {
     PrintListening(server.value()->name(), server.value()->address(),

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <fstream>
 
 #include "env/posix/cgroups.h"
@@ -59,11 +58,7 @@ void ShrinkStacksIfLimited() {
   ::pthread_attr_destroy(&attributes);
 }
 
-Status CheckStacksFit() {
-  if (MappingLimit() == RLIM_INFINITY) return {};
-  std::error_code ignored;
-  const auto threads = static_cast<std::uint64_t>(
-      std::distance(std::filesystem::directory_iterator("/proc/self/task", ignored), {}));
+Status CheckStacksFit(std::uint64_t threads) {
   if (threads * kLimitedStackBytes <= StackReserve()) return {};
   return Status(
       Code::kFailedPrecondition,

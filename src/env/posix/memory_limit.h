@@ -14,8 +14,8 @@ std::uint64_t MemoryLimit();
 
 // Under a resource limit, gives smaller stacks to the threads that are started from now on.
 void ShrinkStacksIfLimited();
-// Fails if the stacks of the running threads exceed their part of a resource limit.
-Status CheckStacksFit();
+// Fails if the stacks of that many threads exceed their part of a resource limit.
+Status CheckStacksFit(std::uint64_t threads);
 
 // Returns the smallest cgroup memory limit in bytes, or zero if there is none. `groups` is the
 // contents of /proc/self/cgroup, and `root` is the cgroup mount point.
