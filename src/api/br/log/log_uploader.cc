@@ -61,8 +61,7 @@ LogUploader::LogUploader(const LogTask& task, StoreId store,
       compresses_(task.info().compression_type() == ::backup::ZSTD),
       cipher_(task.info().security_config().plaintext_data_key()),
       storage_(std::move(storage)),
-      has_saved_checkpoint_(task.SavedCheckpoint(store) > mvcc::Timestamp(task.info().start_ts())) {
-}
+      expects_files_(task.GlobalCheckpoint() > mvcc::Timestamp(task.info().start_ts())) {}
 
 bool LogUploader::Add(RegionId region, const feed::Row& row) {
   const auto after = std::ranges::upper_bound(ranges_, row.key, {}, &KeyRange::lower);
@@ -106,7 +105,7 @@ Status LogUploader::Flush(mvcc::Timestamp resolved_ts) {
 Status LogUploader::CheckLocation() {
   Status status = storage_->Get("backup.lock").status();
   has_seen_lock_ = has_seen_lock_ || status.ok();
-  if (!has_seen_lock_ && status.code() == Code::kNotFound && has_saved_checkpoint_) {
+  if (!has_seen_lock_ && status.code() == Code::kNotFound && expects_files_) {
     status = storage_->Get(CheckpointFileOf(store_)).status();
   } else if (!has_seen_lock_ && status.code() != Code::kUnavailable) {
     return {};
@@ -166,7 +165,7 @@ Status LogUploader::SaveGlobalCheckpoint(mvcc::Timestamp checkpoint) {
   std::string bytes;
   codec::PutFixed64(&bytes, checkpoint.value());
   RUTILE_RETURN_IF_ERROR(storage_->Put(CheckpointFileOf(store_), bytes));
-  has_saved_checkpoint_ = true;
+  expects_files_ = true;
   return {};
 }
 

@@ -67,7 +67,7 @@ class LogUploader {
   std::map<PartId, LogPartWriter> parts_;
   std::deque<File> sealed_;  // A metadata file comes after the files that it describes.
   std::size_t buffered_bytes_ = 0;
-  bool has_saved_checkpoint_;   // Earlier processes count too.
+  bool expects_files_;          // This store or another has written to the location.
   bool has_seen_lock_ = false;  // A node may lack the right to read it.
   Status seal_error_;           // Rows are lost with such an error, so no later flush may succeed.
 };
