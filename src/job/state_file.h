@@ -23,6 +23,7 @@ class StateFile {
   // Replaces the file atomically and durably. What `text` covers must be durable already.
   Status Save(const std::string& text);
   const std::string& path() const { return path_; }
+  FileSystem& directory() const { return *files_; }
 
  private:
   const std::string path_;

@@ -31,6 +31,7 @@ rutile_library(transfer
     copy/comparison.cc
     copy/copy.cc
     copy/expiry.cc
+    copy/fingerprint_files.cc
     copy/fingerprints.cc
     copy/follow/cutover.cc
     copy/follow/follow.cc

@@ -139,6 +139,14 @@ class Raw(CopyTest):
         self.copied(*SLOW)
         self.copied()
 
+    def test_a_run_without_ttls_remembers_that_keys_will_expire(self):
+        self.start_pair()
+        self.assert_ok(run('batch-put', '--format', 'escaped', '--ttl', at=self.source, stdin='a\tv\t0\nb\tv\t4\n'))
+        self.copied()
+        self.copy('--no-ttl')
+        wait_until('the key to expire', lambda: len(self.read(self.source)) == 1)
+        self.copied()
+
     def test_deletions_on_the_destination_are_not_mistaken_for_expiry(self):
         self.start_pair()
         lines = 'a\tv\t5000\nb\tv\t5000\n'
@@ -163,7 +171,22 @@ class Raw(CopyTest):
                 self.assert_error(run(*copy), 1, 'something else has written', '--overwrite')
             self.assertEqual(self.read(self.destination), before)
             self.assert_ok(run(*copy, '--overwrite'))
+            with open(self.path(name + '.pairs'), 'rb') as fingerprints:
+                self.assertIn(b'fingerprints', fingerprints.read())
         self.assertEqual(self.read(self.destination), self.read(self.source))
+
+    def test_after_a_kill_it_replaces_its_own_pairs_but_not_those_of_others(self):
+        self.start_pair()
+        self.write(self.source, rows(2000))
+        for seed, theirs in enumerate(({}, {b'zebra': b'theirs'}), 1):
+            process = self.suspended_copy()
+            process.kill()
+            process.wait()
+            self.write(self.source, rows(2000, seed))
+            self.write(self.destination, theirs)
+            self.copy()  # This only finishes the interrupted run.
+            self.assertEqual(self.copy().returncode, len(theirs))
+        self.assertIn(b'zebra', self.read(self.destination))
 
     def test_an_empty_source_range_causes_a_warning(self):
         self.start_pair()

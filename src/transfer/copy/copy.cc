@@ -50,14 +50,15 @@ class Run {
     const bool is_resumable = status.ok() && file_ != nullptr;
     if (status.ok()) status = RunPasses();
     if (is_resumable && status.code() == Code::kAlreadyExists) {
-      static_cast<void>(SaveFingerprints(/*is_refused=*/true));
+      // No range has this checksum, so the next run is refused too.
+      state_.destination = Checksum{.bytes = 1};
+      if (options_.is_raw) static_cast<void>(Save());
       return status;
     }
     if (!status.ok() && is_resumable && session_.ownership->lost().ok() &&
         !client::IsOtherCluster(status)) {
       if (!options_.overwrites && session_.RecordDestination(options_, &state_))
         static_cast<void>(Save());
-      static_cast<void>(SaveFingerprints());
       return Status(status.code(), std::string(status.message()) +
                                        "; run the same command again to resume the copy");
     }
@@ -210,13 +211,16 @@ class Run {
     if (!options_.is_raw && !report_.totals.mismatches.empty()) state_.destination = Checksum();
     state_.first_expiry = FirstExpiry();
     RUTILE_RETURN_IF_ERROR(Save());
-    RUTILE_RETURN_IF_ERROR(SaveFingerprints());
+    if (fingerprints_ != nullptr) {
+      RUTILE_RETURN_IF_ERROR(fingerprints_->EndRun(reads_all_keys_, options_.preserves_ttls));
+    }
     session_.ownership->Finish();
     return session_.ownership->lost();
   }
 
   // Returns a Unix time before which no key of the destination expires, or zero if none ever does.
   std::uint64_t FirstExpiry() const {
+    if (!options_.preserves_ttls && session_.earlier) return session_.earlier->first_expiry;
     // The keys of a mismatch may have a TTL that the source no longer shows.
     if (options_.is_raw && report_.is_resumed && !report_.totals.mismatches.empty()) {
       return started_at_;
@@ -235,20 +239,6 @@ class Run {
     return only_adds ? &no_pairs_ : nullptr;
   }
 
-  // REQUIRES: `state_` will not be saved again.
-  Status SaveFingerprints(bool is_refused = false) {
-    if (session_.fingerprint_file == nullptr) return {};
-    if (!options_.preserves_ttls) copied_.AllowAbsence();  // An earlier run may have set TTLs.
-    if (report_.is_resumed || !state_.segments.empty()) {
-      // This run has replaced only some of the earlier pairs.
-      if (EarlierPairs() == nullptr) return {};
-      copied_.Add(*EarlierPairs());
-      // A run that has met another writer's deletion must meet it again when it is repeated.
-      if (!is_refused) copied_.AllowAbsence();
-    }
-    return session_.fingerprint_file->Save(copied_.Encode(EncodeState(state_)));
-  }
-
   Status Transfer(Passes& passes) {
     if (safe_point_) {
       work_.on_note(fmt::format(
@@ -257,8 +247,13 @@ class Run {
           state_.timestamp, safe_point_->service(),
           ToMilliseconds(options_.safe_point_ttl) / 1000));
     }
+    reads_all_keys_ = std::ranges::all_of(
+        state_.segments, [](const Segment& one) { return one.next == one.range.lower; });
     if (const Fingerprints* own = EarlierPairs()) passes.Expect(*own);
-    if (session_.fingerprint_file != nullptr) passes.RecordInto(&copied_);
+    if (fingerprints_ != nullptr) {
+      RUTILE_RETURN_IF_ERROR(fingerprints_->BeginRun(EarlierPairs()));
+      passes.RecordInto(fingerprints_);
+    }
     if (options_.ingests && (was_empty_ || state_.OnlyAdds(options_.is_raw))) {
       RUTILE_ASSIGN_OR_RETURN(const bool is_tikv, destination_->cluster().IsTikv());
       if (!is_tikv) passes.AllowIngestion();
@@ -299,8 +294,10 @@ class Run {
   const InitialCopy* plan_ = nullptr;         // It is null in a plain copy.
   std::optional<job::GcBarrier> safe_point_;  // Only a plain copy of transactional keys has one.
   bool was_empty_ = false;  // This run has found no key in the destination's range.
+  bool reads_all_keys_ = false;
   const Fingerprints no_pairs_;
-  Fingerprints copied_;
+  FingerprintFiles* const fingerprints_ =
+      file_ == nullptr ? nullptr : session_.fingerprint_files.get();
   State state_;
   Report report_;
 };

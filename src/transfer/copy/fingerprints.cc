@@ -1,7 +1,5 @@
 #include "transfer/copy/fingerprints.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 
 #include "codec/crc64.h"
@@ -13,10 +11,7 @@ namespace {
 // This bit of a fingerprint is set if the pair must be present.
 constexpr std::uint64_t kRequiredBit = 1;
 constexpr std::size_t kFingerprintBytes = sizeof(std::uint64_t);
-
-std::string FingerprintsHeader(std::string_view state) {
-  return fmt::format("rutile copy fingerprints 1 {:016x}\n", codec::Crc64(state));
-}
+constexpr std::string_view kFingerprintsHeader = "rutile copy fingerprints 1\n";
 
 }  // namespace
 
@@ -50,18 +45,17 @@ void Fingerprints::Compact() {
   hashes_.erase(std::ranges::upper_bound(hashes_, max_hash_), hashes_.end());
 }
 
-std::string Fingerprints::Encode(std::string_view state) {
+std::string Fingerprints::Encode() {
   Compact();
-  std::string bytes = FingerprintsHeader(state);
+  std::string bytes(kFingerprintsHeader);
   codec::PutFixed64(&bytes, max_hash_);
   for (const std::uint64_t hash : hashes_) codec::PutFixed64(&bytes, hash);
   return bytes;
 }
 
-std::optional<Fingerprints> Fingerprints::Decode(std::string_view bytes, std::string_view state) {
-  const std::string header = FingerprintsHeader(state);
-  if (!bytes.starts_with(header)) return std::nullopt;
-  bytes.remove_prefix(header.size());
+std::optional<Fingerprints> Fingerprints::Decode(std::string_view bytes) {
+  if (!bytes.starts_with(kFingerprintsHeader)) return std::nullopt;
+  bytes.remove_prefix(kFingerprintsHeader.size());
   if (bytes.empty() || bytes.size() % kFingerprintBytes != 0) return std::nullopt;
   Fingerprints decoded;
   decoded.max_hash_ = codec::DecodeFixed64(bytes.data());
@@ -70,6 +64,27 @@ std::optional<Fingerprints> Fingerprints::Decode(std::string_view bytes, std::st
   }
   if (!std::ranges::is_sorted(decoded.hashes_)) return std::nullopt;
   return decoded;
+}
+
+std::string Fingerprints::EncodeForLog(std::span<const std::uint64_t> added) const {
+  std::string record;
+  for (const std::uint64_t hash : added) {
+    if (hash <= max_hash_) codec::PutFixed64(&record, hash & ~kRequiredBit);
+  }
+  if (is_sample()) codec::PutFixed64(&record, max_hash_);  // Only a bound has the lowest bit.
+  return record;
+}
+
+void Fingerprints::Replay(std::string_view log) {
+  for (; log.size() >= kFingerprintBytes; log.remove_prefix(kFingerprintBytes)) {
+    const std::uint64_t hash = codec::DecodeFixed64(log.data());
+    if ((hash & kRequiredBit) != 0) {
+      max_hash_ = std::min(max_hash_, hash);
+    } else {
+      Add({&hash, 1});
+    }
+  }
+  Compact();
 }
 
 bool Fingerprints::Excludes(const Pair& pair) const {

@@ -27,13 +27,17 @@ class Fingerprints {
   // Allows each pair that was added to be absent, even if it has no TTL.
   void AllowAbsence();
 
-  // The result is valid only beside the state file with the contents `state`.
-  std::string Encode(std::string_view state);
-  // Returns nullopt if `bytes` are malformed or belong to another state.
-  static std::optional<Fingerprints> Decode(std::string_view bytes, std::string_view state);
+  bool is_sample() const { return max_hash_ != UINT64_MAX; }
+
+  std::string Encode();
+  static std::optional<Fingerprints> Decode(std::string_view bytes);
+  // Encodes those of `added` that are in the sample. Replay() adds a series of such records, whose
+  // pairs may be absent. It tolerates holes and a torn end.
+  std::string EncodeForLog(std::span<const std::uint64_t> added) const;
+  void Replay(std::string_view log);
 
   // These return whether the destination must not have the pair, and whether it must.
-  // REQUIRES: nothing was added since the construction or Decode().
+  // REQUIRES: nothing was added since the construction, Decode() or Replay().
   bool Excludes(const Pair& pair) const;
   bool Requires(const Pair& pair) const;
 

@@ -8,7 +8,7 @@ namespace rutile::copy {
 namespace {
 
 Fingerprints Reloaded(Fingerprints fingerprints) {
-  return Fingerprints::Decode(fingerprints.Encode("state"), "state").value();
+  return Fingerprints::Decode(fingerprints.Encode()).value();
 }
 
 TEST(Fingerprints, TellOwnPairsFromOthersAndExpiryFromDeletion) {
@@ -26,24 +26,31 @@ TEST(Fingerprints, TellOwnPairsFromOthersAndExpiryFromDeletion) {
   EXPECT_FALSE(Reloaded(own).Requires(lasting));
 }
 
-TEST(Fingerprints, AreValidOnlyBesideTheirState) {
-  const std::string bytes = Fingerprints().Encode("state");
-  EXPECT_FALSE(Fingerprints::Decode(bytes, "later state"));
-  EXPECT_FALSE(Fingerprints::Decode(bytes + "x", "state"));
+TEST(Fingerprints, MalformedTablesAreIgnored) {
+  EXPECT_FALSE(Fingerprints::Decode(""));
+  EXPECT_FALSE(Fingerprints::Decode(Fingerprints().Encode() + "x"));
 }
 
 TEST(Fingerprints, ASampleIsBoundedAndNeverExcludesAnOwnPair) {
   constexpr int kPairs = 10'000;
   Fingerprints sample(/*capacity=*/kPairs / 10);
-  for (int i = 0; i < kPairs; ++i)
-    sample.Add(std::array{Fingerprints::Of({std::to_string(i), "own"})});
-  EXPECT_LT(sample.Encode("").size(), 8'100U);
+  std::string log;
+  for (int i = 0; i < kPairs; ++i) {
+    const std::array added{Fingerprints::Of({std::to_string(i), "own"})};
+    sample.Add(added);
+    log += sample.EncodeForLog(added);
+  }
+  Fingerprints replayed;
+  replayed.Replay(log + "torn");
+  EXPECT_LT(sample.Encode().size(), 8'100U);
   Fingerprints merged;
   merged.Add(sample);
   merged = Reloaded(merged);
   int noticed = 0;
   for (int i = 0; i < kPairs; ++i) {
     ASSERT_FALSE(merged.Excludes({std::to_string(i), "own"}));
+    ASSERT_FALSE(replayed.Excludes({std::to_string(i), "own"}));
+    ASSERT_FALSE(replayed.Requires({std::to_string(i), "own"}));
     noticed += merged.Excludes({std::to_string(i), "other"}) ? 1 : 0;
   }
   EXPECT_NEAR(noticed, 1000, 200);

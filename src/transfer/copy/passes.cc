@@ -86,8 +86,7 @@ Status Passes::TransferSegment(std::size_t index, job::WorkRunner& runner) {
                                               "Pass --overwrite to discard such writes");
     }
     if (copied_ != nullptr) {
-      MutexLock lock(mutex_);
-      copied_->Add(step.fingerprints);
+      RUTILE_RETURN_IF_ERROR(copied_->Record(step.fingerprints, !step.changes.puts.empty()));
     }
     const std::size_t puts = step.changes.puts.size();
     const std::size_t deletes = step.changes.deletes.size();

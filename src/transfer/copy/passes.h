@@ -14,6 +14,7 @@
 #include "job/work.h"
 #include "transfer/copy/cluster_side.h"
 #include "transfer/copy/comparison.h"
+#include "transfer/copy/fingerprint_files.h"
 #include "transfer/copy/ingester.h"
 #include "transfer/copy/state.h"
 
@@ -64,7 +65,7 @@ class Passes {
   // explain.
   void Expect(const Fingerprints& own) { own_ = &own; }
   // Makes Transfer() add each of the source's pairs to `*copied` before it writes that pair.
-  void RecordInto(Fingerprints* copied) { copied_ = copied; }
+  void RecordInto(FingerprintFiles* copied) { copied_ = copied; }
   // Makes Transfer() ingest new keys as SSTs. REQUIRES: the destination is Rutile.
   void AllowIngestion() { ingester_.emplace(destination_); }
   // Writes the differences in the parts of the segments that remain to be copied.
@@ -93,7 +94,7 @@ class Passes {
   std::optional<Ingester> ingester_;
   bool is_dry_run_ = false;
   const Fingerprints* own_ = nullptr;
-  Fingerprints* copied_ = nullptr;  // Jobs use it under `mutex_`.
+  FingerprintFiles* copied_ = nullptr;
   bool has_transferred_ = false;
   std::uint64_t max_compared_bytes_ = 0;
   // For each segment, the ranges that Verify() must compare. Only the segment's job uses them.

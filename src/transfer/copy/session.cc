@@ -108,11 +108,10 @@ Status LoadEarlierRun(const Options& options, Session* session) {
 }
 
 Status LoadFingerprints(const Options& options, Session* session) {
-  session->fingerprint_file =
-      std::make_unique<job::StateFile>(*options.work.process, session->state_path + ".pairs");
+  session->fingerprint_files =
+      std::make_unique<FingerprintFiles>(*options.work.process, session->state_path);
   if (!session->earlier || options.overwrites) return {};
-  RUTILE_ASSIGN_OR_RETURN(const auto bytes, session->fingerprint_file->Load());
-  if (bytes) session->fingerprints = Fingerprints::Decode(*bytes, EncodeState(*session->earlier));
+  RUTILE_ASSIGN_OR_RETURN(session->fingerprints, session->fingerprint_files->Load());
   return {};
 }
 
@@ -204,7 +203,7 @@ bool Session::RecordDestination(const Options& options, State* state) const {
 Status Session::CheckDestinationIsUnchanged(const Options& options, const State& state) const {
   if (options.overwrites || state.OnlyAdds(options.is_raw)) return {};
   const auto warn = [&](const std::string& why) {
-    if (fingerprints) return Status();
+    if (fingerprints && !fingerprints->is_sample()) return Status();
     options.work.on_note("warning: " + why +
                          " this run cannot tell whether others have written to the destination");
     return Status();

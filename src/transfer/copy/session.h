@@ -9,7 +9,7 @@
 #include "job/ownership.h"
 #include "transfer/copy/cluster_side.h"
 #include "transfer/copy/copy.h"
-#include "transfer/copy/fingerprints.h"
+#include "transfer/copy/fingerprint_files.h"
 #include "transfer/copy/state.h"
 
 namespace rutile::copy {
@@ -58,7 +58,7 @@ struct Session {
   std::unique_ptr<job::StateFile> file = {};
   std::optional<State> earlier = {};  // The state of the last run.
   // Only a plain copy of raw keys has these. The fingerprints are those that belong to `earlier`.
-  std::unique_ptr<job::StateFile> fingerprint_file = {};
+  std::unique_ptr<FingerprintFiles> fingerprint_files = {};
   std::optional<Fingerprints> fingerprints = {};
   std::unique_ptr<job::Ownership> ownership = {};
 };
