@@ -16,8 +16,8 @@ namespace {
 // The deepest expression of a query needs up to 1 MiB, and a regular expression in it half as much.
 constexpr std::uint64_t kLimitedStackBytes = std::uint64_t{2} << 20;
 constexpr std::uint64_t kMaxReservedStacks = 1024;
-constexpr std::uint64_t kMappedFileBytes = std::uint64_t{96}
-                                           << 20;  // The binary and its libraries.
+// The binary and its libraries map this much.
+constexpr std::uint64_t kMappedFileBytes = std::uint64_t{96} << 20;
 
 // Returns the writable memory that the resource limits allow, or RLIM_INFINITY.
 std::uint64_t MappingLimit() {
