@@ -1,6 +1,5 @@
 #include "env/posix/memory_limit.h"
 
-#include <fmt/core.h>
 #include <pthread.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -62,10 +61,10 @@ Status CheckStacksFit(std::uint64_t threads) {
   if (threads * kLimitedStackBytes <= StackReserve()) return {};
   return Status(
       Code::kFailedPrecondition,
-      fmt::format(
-          "`ulimit -d` or `ulimit -v` leaves {} MiB for stacks, but the node's {} threads need {} "
-          "MiB; raise that limit, lower --processors, or limit the memory with a cgroup",
-          StackReserve() >> 20, threads, threads * kLimitedStackBytes >> 20));
+      "`ulimit -d` or `ulimit -v` leaves " + std::to_string(StackReserve() >> 20) +
+          " MiB for stacks, but the node's threads need " +
+          std::to_string(threads * kLimitedStackBytes >> 20) +
+          " MiB; raise that limit, lower --processors, or limit the memory with a cgroup");
 }
 
 }  // namespace rutile::posix
