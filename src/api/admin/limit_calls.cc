@@ -58,11 +58,16 @@ Result<TenantName> TenantOfLimit(const TenantLimit& request, const placement::St
                                             "'; `rutile keyspace list` shows the keyspaces");
 }
 
-// Returns the name of the setting and its new value.
-Result<std::pair<std::string, std::optional<std::string>>> PlanLimit(node::Node& node,
-                                                                     const TenantLimit& request,
-                                                                     const placement::State& state,
-                                                                     bool knows_users) {
+admission::Limit CompleteLimit(admission::Limit change, const admission::Limit& old) {
+  if (change.rate == 0) change.rate = old.rate;
+  if (!change.level) change.level = old.level;
+  return change;
+}
+
+Result<std::pair<TenantName, admission::Limit>> PlanLimit(node::Node& node,
+                                                          const TenantLimit& request,
+                                                          const placement::State& state,
+                                                          bool knows_users) {
   const admission::Limit limit{request.rate(), admission::ParseLevel(request.priority())};
   if (!limit.level && !request.priority().empty()) {
     return Status(Code::kInvalidArgument, "the priority must be low, medium or high");
@@ -72,17 +77,14 @@ Result<std::pair<std::string, std::optional<std::string>>> PlanLimit(node::Node&
                   "the cluster uses API version v1, which has no keyspaces; limit a user instead");
   }
   RUTILE_ASSIGN_OR_RETURN(const TenantName tenant, TenantOfLimit(request, state));
-  std::pair<std::string, std::optional<std::string>> setting(admission::SettingNameOf(tenant),
-                                                             std::nullopt);
   if (limit == admission::Limit()) {
-    if (state.settings->Find(setting.first)) return setting;
+    if (state.settings->Find(admission::SettingNameOf(tenant))) return std::pair(tenant, limit);
     return Status(Code::kNotFound, "this " + std::string(ToString(tenant.kind)) +
                                        " has no limit; `rutile limit list` shows the limits");
   }
   if (request.has_user())
     RUTILE_RETURN_IF_ERROR(CheckLimitedUser(request.user(), state, knows_users));
-  setting.second = admission::EncodeLimit(limit);
-  return setting;
+  return std::pair(tenant, limit);
 }
 
 void SaveTenantLimit(node::Node& node, const TenantLimit& request, const placement::State& state,
@@ -90,20 +92,26 @@ void SaveTenantLimit(node::Node& node, const TenantLimit& request, const placeme
   const std::shared_ptr<const transport::Caller> caller = done.caller();
   const auto planned = PlanLimit(node, request, state, /*knows_users=*/caller != nullptr);
   if (!planned.ok()) return done(planned.status());
-  const std::optional<std::string> value = planned.value().second;
-  auto respond = [&node, &request, by = Guard::UserOf(caller.get()),
+  const auto limit = std::make_shared<admission::Limit>();
+  auto respond = [&node, &request, limit, by = Guard::UserOf(caller.get()),
                   done = std::move(done)](const Status& status) mutable {
     if (status.ok()) {
       RUTILE_EVENT(node.regions().logger(), kInfo, kSetting, "limit changed", "requested",
                    {"user", request.user()}, {"keyspace", request.keyspace()},
-                   {"rate", request.rate() == 0 ? "any" : std::to_string(request.rate())},
-                   {"priority", request.priority()}, {"by", by});
+                   {"rate", limit->rate == 0 ? "any" : std::to_string(limit->rate)},
+                   {"priority", std::string(limit->level ? ToString(*limit->level) : "")},
+                   {"by", by});
     }
     done(status);
   };
   placement::ChangeSetting(
-      node.placement(), planned.value().first,
-      [value](const placement::Settings&) -> Result<std::optional<std::string>> { return value; },
+      node.placement(), admission::SettingNameOf(planned.value().first),
+      [limit, plan = planned.value()](
+          const placement::Settings& current) -> Result<std::optional<std::string>> {
+        if (plan.second == admission::Limit()) return std::optional<std::string>();
+        *limit = CompleteLimit(plan.second, node::LimitsOf(current)[plan.first]);
+        return std::optional(admission::EncodeLimit(*limit));
+      },
       std::move(respond));
 }
 

@@ -91,12 +91,12 @@ Status ChangeLimit(const LimitFlags& flags, ClientSession& session) {
   limit.set_rate(flags.rate);
   limit.set_priority(flags.priority);
   if (flags.is_dry_run) return PreviewRemoval(limit, flags.as_json, session);
-  if ((flags.rate == 0) != flags.priority.empty()) {  // The omitted one stays as it is.
-    RUTILE_ASSIGN_OR_RETURN(const std::optional<TenantLimit> old, FindLimit(limit, session));
-    if (old) flags.rate == 0 ? limit.set_rate(old->rate()) : limit.set_priority(old->priority());
-  }
   RUTILE_RETURN_IF_ERROR(
       session.CallAny("/rutile.Operator/SetLimit", limit, kHasNoLimits).status());
+  if ((flags.rate == 0) != flags.priority.empty()) {  // The node has kept the omitted one.
+    RUTILE_ASSIGN_OR_RETURN(const std::optional<TenantLimit> whole, FindLimit(limit, session));
+    limit = whole.value_or(limit);
+  }
   flags.as_json ? PrintJson(LimitJson(limit)) : PrintLine(LimitText(limit));
   return {};
 }
