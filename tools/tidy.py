@@ -52,7 +52,7 @@ LAYERS = {
     'rpc': {'base', 'codec', 'env', 'crypto', 'access', 'proto', 'rpc_dispatch', 'transport', 'transport_h2',
             'transport_http'},
     'api': {'base', 'codec', 'env', 'engine', 'mvcc', 'txn', 'cop', 'store', 'kv', 'feed', 'placement', 'proto',
-            'admission', 'rpc_dispatch', 'transport'},
+            'admission', 'rpc_dispatch', 'transport', 'access'},
     'api_admin': SERVICES | PORTS | {'client', 'config', 'monitoring'},
     'api_br': SERVICES | {'external_storage'},
     'monitoring_status': SERVICES | PORTS | {'api_admin', 'client'},

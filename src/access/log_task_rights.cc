@@ -43,16 +43,36 @@ const Type* AsRequest(const google::protobuf::Message& request) {
   return static_cast<const Type*>(&request);
 }
 
+bool AnyOperation(const etcdserverpb::TxnRequest& txn,
+                  bool (*matches)(const google::protobuf::Message&)) {
+  const auto op_matches = [matches](const etcdserverpb::RequestOp& op) {
+    return matches(op.request_put()) || matches(op.request_range()) ||
+           matches(op.request_delete_range()) || matches(op.request_txn());
+  };
+  return std::ranges::any_of(txn.success(), op_matches) ||
+         std::ranges::any_of(txn.failure(), op_matches);
+}
+
 }  // namespace
 
-bool TouchesLogTask(const google::protobuf::Message& request) {
-  using etcdserverpb::Compare;
-  using etcdserverpb::RangeRequest;
+bool WritesLogTask(const google::protobuf::Message& request) {
   if (const auto* put = AsRequest<etcdserverpb::PutRequest>(request))
     return IsLogTaskKey(put->key());
   if (const auto* put = AsRequest<meta_storagepb::PutRequest>(request)) {
     return IsLogTaskKey(put->key());
   }
+  if (const auto* config = AsRequest<pdpb::StoreGlobalConfigRequest>(request)) {
+    return std::ranges::any_of(config->changes(), [config](const pdpb::GlobalConfigItem& item) {
+      return (config->config_path() + "/" + item.name()).find("/br-stream/") != std::string::npos;
+    });
+  }
+  const auto* txn = AsRequest<etcdserverpb::TxnRequest>(request);
+  return txn != nullptr && AnyOperation(*txn, WritesLogTask);
+}
+
+bool EndangersLogTask(const google::protobuf::Message& request) {
+  using etcdserverpb::Compare;
+  using etcdserverpb::RangeRequest;
   if (const auto* range = AsRequest<etcdserverpb::DeleteRangeRequest>(request)) {
     return DeletesLogTaskKey(*range);
   }
@@ -62,23 +82,12 @@ bool TouchesLogTask(const google::protobuf::Message& request) {
   if (const auto* range = AsRequest<RangeRequest>(request)) {
     return range->sort_target() == RangeRequest::VALUE && CoversLogTask(*range);
   }
-  if (const auto* config = AsRequest<pdpb::StoreGlobalConfigRequest>(request)) {
-    return std::ranges::any_of(config->changes(), [config](const pdpb::GlobalConfigItem& item) {
-      return (config->config_path() + "/" + item.name()).find("/br-stream/") != std::string::npos;
-    });
-  }
   const auto* txn = AsRequest<etcdserverpb::TxnRequest>(request);
   if (txn == nullptr) return false;
   const auto probes = [](const Compare& compare) {
     return compare.target() == Compare::VALUE && CoversLogTask(compare);
   };
-  const auto touches = [](const etcdserverpb::RequestOp& op) {
-    return TouchesLogTask(op.request_put()) || TouchesLogTask(op.request_range()) ||
-           TouchesLogTask(op.request_delete_range()) || TouchesLogTask(op.request_txn());
-  };
-  return std::ranges::any_of(txn->compare(), probes) ||
-         std::ranges::any_of(txn->success(), touches) ||
-         std::ranges::any_of(txn->failure(), touches);
+  return std::ranges::any_of(txn->compare(), probes) || AnyOperation(*txn, EndangersLogTask);
 }
 
 }  // namespace rutile::access

@@ -87,7 +87,7 @@ RequirementTable BuildRequirementTable() {
             "RawWrite", "Ingest", "MultiIngest"});
   // A restore makes these calls for each file and replica, which would flood the audit log.
   AddCalls(&table, "/import_sstpb.ImportSST/", {.always_audited = false}, {"Download", "Apply"});
-  // The last of these stands for reading the value of the task in etcd.
+  // The last of these stands for reading or deleting the task in etcd.
   AddCalls(&table, "/logbackup.LogBackup/", {.always_audited = false},
            {"GetLastFlushTSOfRegion", "SubscribeFlushEvent", "task"});
   AddCalls(&table, "/import_sstpb.ImportSST/", kReadAll, {"DuplicateDetect"});
@@ -211,7 +211,7 @@ Requirement RequirementFor(std::string_view method, const Message* request) {
       static_cast<const JoinRequest&>(*request).is_query()) {
     return {.kind = Kind::kNode, .always_audited = false};
   }
-  if (request != nullptr && !method.starts_with("/tikvpb.") && TouchesLogTask(*request)) {
+  if (request != nullptr && !method.starts_with("/tikvpb.") && WritesLogTask(*request)) {
     return {.always_audited = false};
   }
   // Such a batch bypasses transactions, and its keys are not those that rights refer to.

@@ -51,7 +51,8 @@ rutile_library(api
     txn/txn_requests.cc
     txn/txn_safe_point.cc
     txn/txn_service.cc
-  DEPS base codec env engine mvcc txn cop admission store kv feed placement proto rpc_dispatch transport)
+  DEPS access base codec env engine mvcc txn cop admission store kv feed placement proto rpc_dispatch
+    transport)
 
 # Rutile's own administrative calls, and PD's HTTP API.
 rutile_library(api_admin

@@ -26,7 +26,7 @@ from wire import memcomparable, message, split_at
 THREE = ('n1', 'n2', 'n3')
 TARGET = 250  # The ids that follow it differ from SOURCE in both groups of an encoded prefix.
 ACCOUNTS, BALANCE = 24, 100
-COMPARE_VALUE, SORT_BY_VALUE, PERMISSION_DENIED = 3, 4, 7
+COMPARE_VALUE, SORT_BY_VALUE, PERMISSION_DENIED, FAILED_PRECONDITION = 3, 4, 7, 9
 LONG = b'long value ' * 30
 
 
@@ -338,17 +338,29 @@ class Tasks(LogTest):
         token = self.assert_ok(run('access', 'add-user', 'ada', '--token', at=self.at)).stdout
         self.assert_ok(run('access', 'grant', 'writer', 'write', at=self.at))
         self.assert_ok(run('access', 'assign', 'ada', 'writer', at=self.at))
-        self.start_task(self.new_log(cipher=CIPHER))
         kv, watch = '/etcdserverpb.KV/', '/etcdserverpb.Watch/Watch'
-        exact, wide = {'key': self.task.key(b'info')}, {'key': b'/tidb/', 'range_end': b'/tidb0'}
+        wide = {'key': b'/tidb/', 'range_end': b'/tidb0'}
+        harmless_without_a_task = (
+            (kv + 'DeleteRange', wide), ('/meta_storagepb.MetaStorage/Delete', wide),
+            (kv + 'Txn', {'compare': [{**wide, 'target': COMPARE_VALUE, 'value': b'guess'}]}),
+            (kv + 'Txn', {'success': [{'request_delete_range': {'key': b'/tidb/br-stream/pause/any'}}]}),
+            (kv + 'Range', {**wide, 'sort_target': SORT_BY_VALUE}))
+        with mock.patch.dict(os.environ, RUTILE_TOKEN_FILE=self.file('ada', token)):
+            wait_until('the user', lambda: send(self.at, kv + 'Range', {'key': b'/tidb/other'}).status == OK)
+            for method, values in harmless_without_a_task:
+                self.assertEqual(send(self.at, method, values).status, OK, (method, values))
+
+        self.start_task(self.new_log(cipher=CIPHER))
+        exact = {'key': self.task.key(b'info')}
         revision = self.task.etcd('Range', **exact).kvs[0].mod_revision
         reads = [(kv + 'Range', exact), (kv + 'Range', wide), (kv + 'Range', {'key': b'\0', 'range_end': b'\0'}),
                  (kv + 'Txn', {'success': [{'request_range': exact}]})]
         for method, values in reads:
             self.assertIn(CIPHER['cipher_key'], send(self.at, method, values).head)
 
-        os.environ['RUTILE_TOKEN_FILE'] = self.file('ada', token)
-        wait_until('the user', lambda: send(self.at, kv + 'Range', {'key': b'/tidb/other'}).status == OK)
+        os.environ['RUTILE_TOKEN_FILE'] = self.path('ada')
+        for method, values in harmless_without_a_task:
+            self.assertEqual(send(self.at, method, values).status, FAILED_PRECONDITION, (method, values))
         with Connection(self.at) as connection:
             create = {'create_request': {**wide, 'start_revision': revision}}
             stream = connection.begin(watch, encode_call(watch, create), end=False)
@@ -363,10 +375,6 @@ class Tasks(LogTest):
         put, schema = {**exact, 'value': b'v'}, {'key': versioned(schema_key(1), 5), 'value': LONG}
         for method, values in ((kv + 'Put', put), ('/meta_storagepb.MetaStorage/Put', put),
                                (kv + 'Txn', {'failure': [{'request_txn': {'success': [{'request_put': put}]}}]}),
-                               (kv + 'Txn', {'compare': [{**wide, 'target': COMPARE_VALUE, 'value': b'guess'}]}),
-                               (kv + 'DeleteRange', wide), ('/meta_storagepb.MetaStorage/Delete', exact),
-                               (kv + 'Txn', {'success': [{'request_delete_range': {'key': self.task.key(b'pause')}}]}),
-                               (kv + 'Range', {**wide, 'sort_target': SORT_BY_VALUE}),
                                ('/pdpb.PD/StoreGlobalConfig', {'config_path': ROOT, 'changes': [{'name': b'info/x'}]}),
                                ('/tikvpb.Tikv/RawBatchPut', {'cf': b'default', 'pairs': [schema]})):
             self.assertEqual(send(self.at, method, values).status, PERMISSION_DENIED, (method, values))

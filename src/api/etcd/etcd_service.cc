@@ -66,6 +66,12 @@ void Range(Placement& placement, const etcd::RangeRequest& request, etcd::RangeR
               [&request, response](const auto& result) { FillRange(request, result, response); });
 }
 
+void DeleteEtcdRange(Placement& placement, const etcd::DeleteRangeRequest& request,
+                     etcd::DeleteRangeResponse* response, Done done) {
+  RunSingleOp(placement, ToDeleteOp(request), response, std::move(done),
+              [response](const auto& result) { FillDelete(result, response); });
+}
+
 void Txn(Placement& placement, const etcd::TxnRequest& request, etcd::TxnResponse* response,
          Done done) {
   Result<placement::EtcdTxn> txn = ToTxn(request);
@@ -90,18 +96,17 @@ void Compact(Placement& placement, const etcd::CompactionRequest& request,
 
 void RegisterEtcdCalls(Placement& placement, const Clock& clock, const std::string& scheme,
                        Methods* methods) {
-  methods->HandleWith("/etcdserverpb.KV/Range", Range, placement);
+  methods->Handle<etcd::RangeRequest, etcd::RangeResponse>("/etcdserverpb.KV/Range",
+                                                           ProtectLogTask(placement, Range));
   methods->Handle<etcd::PutRequest, etcd::PutResponse>(
       "/etcdserverpb.KV/Put", [&placement](const auto& request, auto* response, Done done) {
         RunSingleOp(placement, ToPutOp(request), response, std::move(done),
                     [response](const auto& result) { FillPut(result, response); });
       });
   methods->Handle<etcd::DeleteRangeRequest, etcd::DeleteRangeResponse>(
-      "/etcdserverpb.KV/DeleteRange", [&placement](const auto& request, auto* response, Done done) {
-        RunSingleOp(placement, ToDeleteOp(request), response, std::move(done),
-                    [response](const auto& result) { FillDelete(result, response); });
-      });
-  methods->HandleWith("/etcdserverpb.KV/Txn", Txn, placement);
+      "/etcdserverpb.KV/DeleteRange", ProtectLogTask(placement, DeleteEtcdRange));
+  methods->Handle<etcd::TxnRequest, etcd::TxnResponse>("/etcdserverpb.KV/Txn",
+                                                       ProtectLogTask(placement, Txn));
   methods->HandleWith("/etcdserverpb.KV/Compact", Compact, placement);
   RegisterEtcdLeases(placement, methods);
   RegisterEtcdWatches(placement, clock, methods);

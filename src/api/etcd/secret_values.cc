@@ -5,6 +5,11 @@
 #include "proto/etcd_mvcc.pb.h"
 
 namespace rutile::rpc {
+namespace {
+
+constexpr char kLogTaskAccess[] = "/logbackup.LogBackup/task";
+
+}  // namespace
 
 void HideSecretValues(const transport::Caller* caller, transport::Message* response) {
   if (caller == nullptr) return;
@@ -12,7 +17,7 @@ void HideSecretValues(const transport::Caller* caller, transport::Message* respo
   if (message.GetDescriptor() == mvccpb::KeyValue::descriptor()) {
     auto& pair = static_cast<mvccpb::KeyValue&>(message);
     if (pair.key().starts_with(codec::kLogBackupTaskPrefix) &&
-        caller->Admit("/logbackup.LogBackup/task", nullptr)) {
+        caller->Admit(kLogTaskAccess, nullptr)) {
       pair.clear_value();
     }
     return;
@@ -30,6 +35,19 @@ void HideSecretValues(const transport::Caller* caller, transport::Message* respo
       HideSecretValues(caller, reflection.MutableRepeatedMessage(&message, field, i));
     }
   }
+}
+
+Status CheckMayEndangerLogTask(const transport::Caller& caller, const placement::EtcdStore& etcd) {
+  Status status;
+  etcd.Visit(placement::EtcdKeyRange::WithPrefix(codec::kLogBackupTaskPrefix),
+             placement::EtcdStore::kNewest, [&](const placement::EtcdKeyValuePtr& /*task*/) {
+               if (const auto denial = caller.Admit(kLogTaskAccess, nullptr)) {
+                 status = Status(Code::kFailedPrecondition,
+                                 denial->why + ", or leave out the keys of BR's log task");
+               }
+               return false;
+             });
+  return status;
 }
 
 }  // namespace rutile::rpc

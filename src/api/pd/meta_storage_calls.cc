@@ -121,6 +121,17 @@ class MetaWatch final : public WatchSender {
   std::optional<placement::WatchFeed> feed_ GUARDED_BY(mutex_);
 };
 
+void DeleteMetaKeys(placement::Placement& placement, const meta::DeleteRequest& request,
+                    meta::DeleteResponse* response, Done done) {
+  Write(placement, request,
+        placement::EtcdDeleteOp{.keys = {.key = request.key(), .end = request.range_end()},
+                                .prev_kv = request.prev_kv()},
+        response, std::move(done), [response](const placement::EtcdOpResult& result) {
+          response->set_deleted(result.count);
+          for (const auto& pair : result.kvs) FillPair(*pair, response->add_prev_kvs());
+        });
+}
+
 }  // namespace
 
 void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
@@ -137,16 +148,8 @@ void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
                 for (const auto& pair : result.kvs) FillPair(*pair, response->mutable_prev_kv());
               });
       });
-  pd.Handle<meta::DeleteRequest, meta::DeleteResponse>(
-      "Delete", [&placement](const auto& request, auto* response, Done done) {
-        Write(placement, request,
-              placement::EtcdDeleteOp{.keys = {.key = request.key(), .end = request.range_end()},
-                                      .prev_kv = request.prev_kv()},
-              response, std::move(done), [response](const placement::EtcdOpResult& result) {
-                response->set_deleted(result.count);
-                for (const auto& pair : result.kvs) FillPair(*pair, response->add_prev_kvs());
-              });
-      });
+  pd.Handle<meta::DeleteRequest, meta::DeleteResponse>("Delete",
+                                                       ProtectLogTask(placement, DeleteMetaKeys));
   methods->HandleStreamWith<meta::WatchRequest, WatchStream<meta::WatchRequest, MetaWatch>>(
       pd.service + "Watch", std::ref(placement));
 }
