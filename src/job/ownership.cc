@@ -84,8 +84,13 @@ Status Ownership::Inspect(bool takes_over) {
     const Stored* undecided = nullptr;
     for (const Stored& one : found_) {
       const JobRecord& other = one.record;
-      const bool may_run = other.state() == JobRecord::RUNNING &&
-                           ProcessOf(other).GetState() != ProcessId::State::kExited;
+      const ProcessId::State process = ProcessOf(other).GetState();
+      // An earlier run in this process may have ended while the cluster could not record that.
+      const bool is_own = other.name() == initial_.name() &&
+                          process == ProcessId::State::kRunning &&
+                          ProcessOf(other) == cluster_.process().id();
+      const bool may_run =
+          other.state() == JobRecord::RUNNING && process != ProcessId::State::kExited && !is_own;
       const bool follows =
           other.follows() && one.is_unfinished() && other.name() != initial_.name();
       if (follows && !takes_over) return OwnedBy(other);

@@ -92,6 +92,19 @@ class FromRutile(MigrateTest):
         Background(self, *self.arguments('--take-over', '--overwrite'))
         self.assert_error(cutover.finish(), 1, 'do not switch')
 
+    @without('keyspaces')  # Their raw keys have a feed.
+    def test_passes_go_on_at_once_after_a_crash_of_the_destination(self):
+        self.keys = 'raw'
+        self.start_pair()
+        self.write(self.source, {b'%d' % n: bytes(10000) for n in range(300)})
+        migration = Background(self, *self.command('start', '--json', '--rate-mib', '1', '--timeout', '2s'))
+        wait_until('the claim', lambda: os.path.exists(self.path('migration/copy.state')))
+        self.nodes[1].kill()
+        wait_until('the pass to fail', lambda: 'retrying' in migration.errors())
+        self.nodes[1].start()
+        migration.await_line('"pass"')
+        self.assertNotIn('waiting to see', migration.errors())
+
     @without('access', 'tls')
     def test_the_check_finds_missing_rights(self):
         secret = self.file('secret', 'the-secret-of-these-clusters\n')
@@ -107,6 +120,10 @@ class FromRutile(MigrateTest):
             self.assert_ok(run('access', 'assign', 'ada', 'reader', at=at))
             flag = f'--{side}-token-file='
             self.assert_error(run(*(word.replace(flag + secret, flag + token) for word in check)), 1, right)
+        self.assert_ok(run('access', 'grant', 'reader', 'write', '--prefix', 'a', at=self.destination))
+        as_ada = [word.replace(flag + secret, flag + token) for word in check]
+        wait_until('the grant', lambda: run(*as_ada, '--prefix', 'a').returncode == 0)
+        self.assert_error(run(*as_ada, '--start', 'a'), 1, "'write'")
 
     def test_the_check_lists_what_stays_behind_and_refuses_tidb(self):
         self.start_pair()

@@ -187,7 +187,8 @@ class Run {
     return Status(
         Code::kFailedPrecondition,
         fmt::format("the destination already has keys in the range, such as {}, and there is no "
-                    "{} from an earlier run; nothing was written. Pass that run's --state, or "
+                    "{} from an earlier run; nothing was written. Pass that run's --state (for a "
+                    "migration, its --dir), or "
                     "--overwrite to replace these keys and delete those that the source lacks",
                     client::DisplayKey(*key.value()), report_.state_path));
   }

@@ -30,6 +30,7 @@ Status FingerprintFiles::Record(std::span<const std::uint64_t> fingerprints, boo
   {
     MutexLock lock(mutex_);
     copied_.Add(fingerprints);
+    if (!earlier_) return {};  // Load() ignores a log without a table.
     record = copied_.EncodeForLog(fingerprints);
     offset = std::exchange(log_bytes_, log_bytes_ + record.size());
   }

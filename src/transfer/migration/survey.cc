@@ -128,17 +128,26 @@ Status CheckMayHoldGc(job::Cluster& source) {
   return absent.Remove(source.timeout()).WithContext("holding back the source's GC");
 }
 
-Status CheckMayWrite(const copy::ClusterSide& destination, const KeyRange& range) {
+Status CheckMayWrite(job::Cluster& cluster, const std::string& key) {
   kvrpcpb::TxnHeartBeatRequest request;
   request.set_start_version(1);  // No transaction has this timestamp.
-  request.set_primary_lock(destination.Encode(range).lower + '\0');
-  job::Cluster& cluster = destination.cluster();
+  request.set_primary_lock(key);
   const auto response = cluster.SendToRegion<kvrpcpb::TxnHeartBeatResponse>(
       {.method = "/tikvpb.Tikv/KvTxnHeartBeat",
        .key = cluster.ToRegionKey(/*is_raw=*/false, request.primary_lock())},
       request);
   if (!client::IsDenial(response.status())) return {};
   return response.status().WithContext("the destination");
+}
+
+// No harmless call needs the right to write a whole range, so this tries a key at each end.
+Status CheckMayWriteEnds(job::Cluster& cluster, const KeyRange& range) {
+  RUTILE_RETURN_IF_ERROR(CheckMayWrite(cluster, range.lower + '\0'));
+  std::string last = range.upper;
+  while (last.ends_with('\0')) last.pop_back();
+  if (!last.empty()) --last.back();
+  last.append(sizeof(std::uint64_t), '\xff');
+  return range.Contains(last) ? CheckMayWrite(cluster, last) : Status();
 }
 
 }  // namespace
@@ -168,7 +177,9 @@ Result<Survey> TakeSurvey(copy::Options options) {
   // TiKV has no access control.
   if (!is_from_tikv && (survey.has_feed || !options.is_raw))
     RUTILE_RETURN_IF_ERROR(CheckMayHoldGc(source.cluster()));
-  if (!is_to_tikv) RUTILE_RETURN_IF_ERROR(CheckMayWrite(destination, options.range));
+  if (!is_to_tikv)
+    RUTILE_RETURN_IF_ERROR(
+        CheckMayWriteEnds(destination.cluster(), destination.Encode(options.range)));
   NoteOtherKeys(options, source, &survey);
   NoteClusterState(source.cluster(), &survey);
   if (!options.is_raw) return survey;
