@@ -277,6 +277,21 @@ class Scaling(PodTest):
             self.assertEqual(len(self.stores()), 5)
         self.assertEqual(len(self.rutile('scan', '--prefix=k').splitlines()), 2000)
 
+    @in_namespace(Bridge.SETUP)
+    def test_pods_that_start_during_an_outage_find_out_later_whether_they_are_members(self):
+        self.start_kubernetes()
+        self.install('replicas=5')
+        self.rutile('node', 'remove', 'rutile-4')
+        self.take_down(*range(5))
+        self.recreate(3, 4)
+        wait_until('the pods to stop asking', lambda: self.pod(3).log() and self.pod(4).log())
+        self.recreate(0, 1, 2)
+        self.await_rollout()
+        self.assertEqual(len(self.stores()), 5)
+        self.rutile('node', 'remove', 'rutile-3')
+        wait_until('the container to stay out', lambda: self.pod(3).exit_codes[-2:] == [1, 1])
+        self.assertEqual(len(self.stores()), 4)
+
 
 class Accidents(PodTest):
     @in_namespace(Bridge.SETUP)
