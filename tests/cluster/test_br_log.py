@@ -13,7 +13,7 @@ from br_log import (DEFAULT, DELETE, PUT, ROOT, SOURCE, WRITE, Advancer, Folder,
                     table_prefix, versioned)
 from change_feed import Client
 from features import without
-from harness import endpoints, run, wait_until
+from harness import endpoints, free_port, page, run, wait_until
 from s3_mock import MockAws
 from streams import Connection
 from test_br_backup import AES128_CTR, SIZES, files_of
@@ -503,3 +503,23 @@ class Restores(LogTest):
         self.assertRaises(Refused, restore.apply, [puts])
         wait_until('GC to resume', lambda: node.status()['garbage']['records_removed'] and not self.shows_the_pause())
         self.assertEqual(self.snapshot(TARGET), {row(2): LONG})
+
+    @without('tiny-regions')  # With its many processors, the background's share exceeds one thread.
+    def test_a_restore_gives_way_to_clients(self):
+        self.start('--processors', '1')
+        node = self.nodes[0]
+        node.stop()
+        node.status_port = free_port()
+        node.start().await_serving()
+        log, ts = self.new_log(), self.now()
+        log.add_flush((WRITE, PUT, [record(row(n), ts, b'P', b'v') for n in range(1000)]))
+        restore = Restore(self.client, log, ts, ts, TARGET)
+        set_gc_ratio(self.nodes, '-1.0')
+
+        def has_paused():
+            self.assert_ok(run('bench', '--workload', 'get', '--warmup', '0', '--duration', '0.2', at=self.at))
+            restore.apply(restore.parts)
+            metrics = page(node.status_port, '/metrics').decode()
+            return float(re.search(r'background_pause_seconds_total\{work="download"\} (\S+)', metrics)[1]) > 0
+
+        wait_until('a pause', has_paused)

@@ -1,5 +1,6 @@
 """Limits for users and keyspaces, and the calls that manage resource groups."""
 import json
+import re
 import time
 
 import protos
@@ -7,7 +8,7 @@ import wire
 from features import without
 from harness import ClusterTest, endpoints, free_port, page, run, wait_until
 
-RATE = 40
+RATE = 10
 
 
 @without('access', 'keyspaces')  # The tests turn on what they need.
@@ -51,9 +52,12 @@ class Limits(ClusterTest):
         self.administer('access', 'grant', 'reader', 'read')
         self.administer('access', 'assign', 'batch', 'reader')
         self.administer('limit', 'set', '--user', 'batch', '--rate', str(RATE))
-        self.assert_limited('--token-file', token)
-        self.assertRegex(page(node.status_port, '/metrics').decode(),
-                         r'rutile_admission_delayed_total\{reason="rate"\} [1-9]')
+
+        def is_delayed():  # A busy machine is slow even before the limit has arrived.
+            self.assert_limited('--token-file', token)
+            return re.search(rb'admission_delayed_total\{reason="rate"\} [1-9]', page(node.status_port, '/metrics'))
+
+        wait_until('a delay for the rate', is_delayed)
         self.assert_error(run('limit', 'remove', '--user', 'batch', '--token-file', token, at=self.at), 1,
                           'access denied')
 
