@@ -13,6 +13,7 @@
 
 namespace rutile::client {
 
+// What a watch delivers, from when, and with which resources.
 struct WatchOptions {
   KeyRange range = {};  // See KeyRange::WithPrefix().
   bool is_raw = false;
@@ -41,6 +42,7 @@ struct WatchOptions {
   bool is_since_a_time = false;
 };
 
+// A change of one key or of a key range.
 struct Change {
   enum class Kind : std::uint8_t {
     kPut,
@@ -67,6 +69,7 @@ struct Change {
   std::uint64_t expires_at = 0;  // For a raw key, in Unix seconds. Zero means never.
 };
 
+// The changes that a watch delivers at once, and how far it has come with them.
 struct WatchBatch {
   // Whole transactions, sorted by commit_ts, start_ts and key. It may be empty.
   std::vector<Change> changes = {};
