@@ -49,7 +49,8 @@ EndReason NoRawHistory(mvcc::Timestamp position, mvcc::Timestamp since) {
   } else {
     refused.message = fmt::format(
         "the checkpoint {} is below {}, where the history of raw keys begins, because the cluster "
-        "setting raw-history was off; copy the current state and start from its timestamp",
+        "setting raw-history was off or keys were deleted on a full disk; copy the current state "
+        "and start from its timestamp",
         position.value(), since.value());
   }
   return refused;

@@ -253,10 +253,10 @@ void LogBackup::ReportRawCoverage(bool is_covered) {
   const std::optional<bool> was_covered = std::exchange(covers_raw_, is_covered);
   if (was_covered.value_or(true) == is_covered) return;
   options_.work.on_note(
-      is_covered
-          ? "the log backup now includes raw keys; they can be restored to any time after a "
-            "backup that was taken with raw-history on"
-          : "the log backup leaves out raw keys while the cluster setting raw-history is off");
+      is_covered ? "the log backup now includes raw keys; they can be restored to any time after a "
+                   "backup that was taken with raw-history on"
+                 : "the log backup leaves out raw keys while the cluster setting raw-history is "
+                   "off or keys are deleted on a full disk");
 }
 
 }  // namespace rutile::backup

@@ -106,7 +106,8 @@ std::string DescribeKeys(const BackupRange& range) {
 
 std::string DescribeGap(const BackupBulkChange& gap) {
   if (gap.kind() == BackupBulkChange::NO_RAW_HISTORY) {
-    return "raw keys had no history, because the setting raw-history was off";
+    return "raw keys had no history, because the setting raw-history was off or keys were deleted "
+           "on a full disk";
   }
   return "an import, or more range deletions than a region remembers, changed " +
          DescribeKeys(gap.range());

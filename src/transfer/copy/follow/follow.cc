@@ -213,6 +213,11 @@ class Follower final : private Replicator::Host {
           Code::kFailedPrecondition,
           "the source no longer keeps raw history; turn its setting raw-history on again");
     }
+    // The barrier is about to leave the checkpoint, so the next run must not start from there.
+    if (must_compare_ && !options_.overwrites) {
+      state_->timestamp = 0;
+      RUTILE_RETURN_IF_ERROR(Save(*state_));
+    }
     if (timestamp == 0) {
       barrier_.Release();
       options_.work.on_note(
@@ -307,7 +312,7 @@ class Follower final : private Replicator::Host {
                         "--follow and with --overwrite to get past that transaction");
     }
     if (options_.is_raw && error.code() == Code::kFailedPrecondition && !job::EndsJob(error)) {
-      must_compare_ = true;  // The source has turned its raw history off.
+      must_compare_ = true;  // The source's raw history has a gap.
       return Status(Code::kUnavailable, error.message());
     }
     return batch;
