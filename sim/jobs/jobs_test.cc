@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "job/ownership.h"
 #include "sim/jobs/testing/job_world.h"
 #include "transfer/backup/cluster_calls.h"
 #include "transfer/backup/create.h"
@@ -91,17 +92,25 @@ class Jobs : public ::testing::TestWithParam<std::uint64_t> {
   void RestoreAndCheck(const Point& point) {
     jobs_.StopWriters();
     bool has_run = false;
+    backup::RestoreSelection selection;
     const auto restore = [&](const Connection& cluster, auto& repository, const auto& work) {
-      Status status =
-          backup::Restore(cluster, repository,
-                          {.at = backup::RestorePoint::At(point.timestamp), .work = work})
-              .status();
+      Status status = backup::Restore(cluster, repository,
+                                      {.at = backup::RestorePoint::At(point.timestamp),
+                                       .selection = selection,
+                                       .work = work})
+                          .status();
+      // A deletion on a full disk interrupts the raw history.
+      if (jobs_.HadFullSourceDisk() &&
+          status.message().find("raw keys had no history") != std::string::npos) {
+        selection.has_raw = false;
+      }
       // A run that was killed at its very end has finished, as the checks below must show.
       return std::exchange(has_run, true) && status.code() == Code::kAlreadyExists ? Status()
                                                                                    : status;
     };
     jobs_.RunToEnd(OnBucket("destination", restore), kDisturbances);
-    for (const bool is_raw : {false, true}) Check(is_raw, point);
+    Check(/*is_raw=*/false, point);
+    if (selection.has_raw) Check(/*is_raw=*/true, point);
   }
 
   void Check(bool is_raw, const Point& point) {
@@ -243,6 +252,30 @@ TEST_P(Jobs, AMigrationSwitchesToAnEqualDestination) {
 
 INSTANTIATE_TEST_SUITE_P(Seeds, Jobs, ::testing::ValuesIn(JobWorld::Seeds()),
                          ::testing::PrintToStringParamName());
+
+TEST(JobRuns, ADelayedRenewalOfTheRunBeforeLastDoesNotHideTheLastRun) {
+  JobWorld jobs(1);
+  jobs.Heal();
+  jobs.RunToEnd([](SimProcess& process) {
+    RUTILE_ASSIGN_OR_RETURN(const auto cluster,
+                            job::Cluster::Open(process, JobWorld::Endpoint("destination")));
+    JobRecord record;
+    *record.add_ranges() = backup::RangeOf(/*is_raw=*/true, {});
+    job::Cluster::Metadata delayed;
+    for (const bool finishes : {true, false}) {
+      job::Ownership run(*cluster, record, job::IgnoreNote);
+      RUTILE_RETURN_IF_ERROR(run.Inspect(/*takes_over=*/false));
+      if (!finishes) delayed = run.found().at(0).metadata;
+      RUTILE_RETURN_IF_ERROR(run.Claim(cluster->id()));
+      if (finishes) run.Finish();
+    }
+    RUTILE_RETURN_IF_ERROR(cluster->PutMetadata(delayed.key(), delayed.value()).status());
+    job::Ownership next(*cluster, record, job::IgnoreNote);
+    RUTILE_RETURN_IF_ERROR(next.Inspect(/*takes_over=*/false));
+    EXPECT_EQ(next.earlier()->state(), JobRecord::INTERRUPTED);
+    return Status();
+  });
+}
 
 TEST(JobRuns, DependOnlyOnTheSeed) {
   const auto run = [] {

@@ -30,6 +30,8 @@ bool Overlap(const JobRecord& one, const JobRecord& other) {
   return std::ranges::find_first_of(one.ranges(), other.ranges(), overlap) != one.ranges().end();
 }
 
+std::int64_t CreationOf(const Ownership::Stored& one) { return one.metadata.create_revision(); }
+
 ProcessId ProcessOf(const JobRecord& record) {
   if (record.process_size() != 4) return {};
   return {record.process(0), record.process(1), record.process(2), record.process(3)};
@@ -112,12 +114,15 @@ Status Ownership::Inspect(bool takes_over) {
   }
 }
 
+// A run deletes the records before it writes. So if there are several, the later ones are from runs
+// that wrote nothing, or from delayed renewals that have brought a deleted record back.
 const JobRecord* Ownership::earlier() const {
-  const JobRecord* last = nullptr;
+  const Stored* first = nullptr;
   for (const Stored& one : found_) {
-    if (one.record.name() == initial_.name()) last = &one.record;
+    if (one.record.name() != initial_.name()) continue;
+    if (first == nullptr || CreationOf(one) < CreationOf(*first)) first = &one;
   }
-  return last;
+  return first == nullptr ? nullptr : &first->record;
 }
 
 // Of two jobs that claim a range at once, the later one sees the other's record and withdraws.
@@ -151,7 +156,9 @@ Status Ownership::Claim(std::uint64_t source_cluster) {
       RUTILE_RETURN_IF_ERROR(cluster_.DeleteMetadata(metadata.key()).status());
     }
   }
-  for (const Stored& other : found_) RUTILE_RETURN_IF_ERROR(Replace(other));
+  std::vector<Stored> replaced = found_;
+  std::ranges::sort(replaced, std::greater(), CreationOf);  // The one that counts goes last.
+  for (const Stored& other : replaced) RUTILE_RETURN_IF_ERROR(Replace(other));
   if (source_cluster != cluster_.id()) {
     RUTILE_RETURN_IF_ERROR(cluster_.PutMetadata(std::string(codec::kForeignDataKey), "1").status());
   }

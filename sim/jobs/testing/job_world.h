@@ -35,6 +35,7 @@ class JobWorld {
   job::WorkOptions WorkOf(SimProcess& process);
   World& world() { return world_; }
   Cluster& source() { return source_.cluster; }
+  bool HadFullSourceDisk() const { return source_.nemesis.count(Fault::kDiskFull) > 0; }
   void Heal();
   void StopWriters();
 
