@@ -101,10 +101,11 @@ Result<Checksum> TxnSide::ChecksumRegion(const KeyRange& range, RegionPart* part
                             SendToFirstRegion<coprocessor::Response>(
                                 "/tikvpb.Tikv/Coprocessor", range, request, part, set_bounds));
     if (response.has_locked()) return Locks{response.locked()};
-    if (!response.other_error().empty()) {
-      return Status(client::ExceedsRegion(response.other_error()) ? Code::kUnimplemented
-                                                                  : Code::kFailedPrecondition,
-                    response.other_error());
+    if (const std::string& error = response.other_error(); !error.empty()) {
+      // Releases before cluster version 6 have no checksums in API V2.
+      const bool is_unsupported = client::ExceedsRegion(error) ||
+                                  error.find("not supported in keyspaces") != std::string::npos;
+      return Status(is_unsupported ? Code::kUnimplemented : Code::kFailedPrecondition, error);
     }
     if (sums.ParseFromString(response.data())) return Locks();
     return Status(Code::kInternal, "cannot parse the coprocessor's response");
