@@ -7,9 +7,10 @@ import re
 import signal
 from unittest import mock
 
+import harness
 import test_copy_follow
 import test_from_tikv
-from features import without
+from features import keyspace_flags, without
 from followers import Background, Bank, destroy_range
 from harness import run, wait_until
 from test_br_backup import checksum
@@ -120,7 +121,8 @@ class FromRutile(MigrateTest):
             self.assert_ok(run('access', 'assign', 'ada', 'reader', at=at))
             flag = f'--{side}-token-file='
             self.assert_error(run(*(word.replace(flag + secret, flag + token) for word in check)), 1, right)
-        self.assert_ok(run('access', 'grant', 'reader', 'write', '--prefix', 'a', at=self.destination))
+        keyspace = keyspace_flags(harness.enabled.names)
+        self.assert_ok(run('access', 'grant', 'reader', 'write', '--prefix', 'a', *keyspace, at=self.destination))
         as_ada = [word.replace(flag + secret, flag + token) for word in check]
         wait_until('the grant', lambda: run(*as_ada, '--prefix', 'a').returncode == 0)
         self.assert_error(run(*as_ada, '--start', 'a'), 1, "'write'")

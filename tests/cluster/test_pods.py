@@ -339,7 +339,10 @@ class Accidents(PodTest):
         self.await_rollout()
         wait_until('an eviction', lambda: self.evict(0))
 
-        self.assert_ok(run_tool(self, 'helm', 'uninstall', 'rutile', '--wait', '--cascade=foreground', TIMEOUT))
+        # Helm's own --wait sometimes gives up on a terminating resource long before its timeout.
+        self.assert_ok(run_tool(self, 'helm', 'uninstall', 'rutile', '--cascade=foreground', TIMEOUT))
+        kinds = 'statefulsets,services,poddisruptionbudgets,configmaps,serviceaccounts,cronjobs'
+        wait_until('the deletions', lambda: 'deletionTimestamp' not in self.kubectl('get', kinds, '-ojson').stdout)
         self.assertEqual(len(self.api.get(f'{CORE}/persistentvolumeclaims')['items']), 4)
         self.install()
         self.assertEqual(self.stores(), stores)
