@@ -30,6 +30,7 @@ FATAL_LOG_PORT = 14172  # A cluster is known by its address.
 TIKV, PD, ETCD, META = '/tikvpb.Tikv/', '/pdpb.PD/', '/etcdserverpb.KV/', '/meta_storagepb.MetaStorage/'
 BATCH = TIKV + 'BatchCommands'
 WATCHES = ('/etcdserverpb.Watch/Watch', META + 'Watch', PD + 'WatchGlobalConfig')  # These never end by themselves.
+FLUSHES = '/logbackup.LogBackup/SubscribeFlushEvent'  # It is silent without a task, but a second request ends it.
 
 KEY, KEYS, RANGE = {'key': b'k'}, {'keys': b'k'}, {'start_key': b'x', 'end_key': b'y'}
 LOCK = {'mutations': {'key': b'k'}, 'primary_lock': b'k', 'start_version': 10, 'lock_ttl': 1}
@@ -92,7 +93,7 @@ METHODS = {
                                       'storage_backend': {'local': {'path': b'/backups'}}},
     '/import_sstpb.ImportSST/ClearFiles': {},
     '/logbackup.LogBackup/GetLastFlushTSOfRegion': {},
-    '/logbackup.LogBackup/SubscribeFlushEvent': {},
+    FLUSHES: {},
     '/logbackup.LogBackup/FlushNow': {},
     '/import_sstpb.ImportSST/DuplicateDetect': {},
     '/import_sstpb.ImportSST/Ingest': {},
@@ -218,7 +219,7 @@ class CappedNodeTest(ClusterTest):
     def send(self, method, request):
         try:
             with Connection(self.server.address) as connection:
-                stream = connection.accept_responses().begin(method, framed(request))
+                stream = connection.accept_responses().begin(method, framed(request) * (2 if method == FLUSHES else 1))
                 return connection.reply(stream, first_bytes=method in WATCHES)
         except OSError as error:
             raise AssertionError(f'{method}: {error}\n{self.server.output()[-2000:]}') from error
