@@ -32,6 +32,11 @@ bool SetsReplicaCount(std::string_view command) {
                           : std::holds_alternative<SetReplicas>(decoded.value());
 }
 
+bool AddsStore(std::string_view command) {
+  const Result<Command> decoded = DecodeCommand(command);
+  return decoded.ok() && std::holds_alternative<AddStore>(decoded.value());
+}
+
 }  // namespace
 
 void Proposer::Execute(const Command& command, Done done) {
@@ -125,6 +130,11 @@ bool Proposer::ExcludeRemovedStore(std::string_view command) {
 }
 
 void Proposer::Replicate(std::string command, LeaderRelay::Done done, Term term) {
+  // Only the initial members know the count. As the leader, a new node would store the default.
+  if (group_.View()->replicas == 0 && AddsStore(command)) {
+    return done({.outcome = Outcome::kRetryable,
+                 .body = "the cluster has not stored its replica count yet; try again"});
+  }
   const bool is_first_count = group_.View()->replicas == 0 && SetsReplicaCount(command);
   if (is_first_count && is_first_count_in_flight_.exchange(true)) {
     return done({.outcome = Outcome::kRetryable,
