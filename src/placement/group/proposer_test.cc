@@ -61,6 +61,17 @@ TEST_F(ProposerTest, TheDefaultReplicaCountCanBeProposedAgainAfterAFailure) {
   EXPECT_EQ(group_.View()->replicas, 3U);
 }
 
+TEST_F(ProposerTest, NoStoreJoinsBeforeTheReplicaCountIsStored) {
+  group_.Apply(RaiseClusterVersion{cluster_version::kMoves});
+  proposer_.ExecuteInTerm(Term(7), AddStore{InfoOf(4)}, Record());
+  EXPECT_TRUE(group_.proposals().empty());
+  ASSERT_TRUE(status_);
+  EXPECT_EQ(status_->code(), Code::kUnavailable);
+  group_.Apply(SetReplicas{5});
+  proposer_.ExecuteInTerm(Term(7), AddStore{InfoOf(4)}, Record());
+  EXPECT_EQ(group_.proposals().size(), 1U);
+}
+
 TEST_F(ProposerTest, OldStoreBlocksNewCommandsButNotItsOwnRemoval) {
   Report(3, cluster_version::kFirst);
   proposer_.Execute(SetReplicas{5}, Record());
