@@ -273,6 +273,9 @@ TEST(JobRuns, ADelayedRenewalOfTheRunBeforeLastDoesNotHideTheLastRun) {
     job::Ownership next(*cluster, record, job::IgnoreNote);
     RUTILE_RETURN_IF_ERROR(next.Inspect(/*takes_over=*/false));
     EXPECT_EQ(next.earlier()->state(), JobRecord::INTERRUPTED);
+    RUTILE_ASSIGN_OR_RETURN(const auto listed, next.List());
+    EXPECT_EQ(listed.size(), 1U);
+    EXPECT_TRUE(listed.at(0).is_unfinished());
     return Status();
   });
 }

@@ -32,6 +32,17 @@ bool Overlap(const JobRecord& one, const JobRecord& other) {
 
 std::int64_t CreationOf(const Ownership::Stored& one) { return one.metadata.create_revision(); }
 
+// A run deletes the records before it writes. So if there are several, the later ones are from runs
+// that wrote nothing, or from delayed renewals that have brought a deleted record back.
+const JobRecord* FindLastRun(const std::vector<Ownership::Stored>& records, std::string_view job) {
+  const Ownership::Stored* first = nullptr;
+  for (const Ownership::Stored& one : records) {
+    if (one.record.name() != job) continue;
+    if (first == nullptr || CreationOf(one) < CreationOf(*first)) first = &one;
+  }
+  return first == nullptr ? nullptr : &first->record;
+}
+
 ProcessId ProcessOf(const JobRecord& record) {
   if (record.process_size() != 4) return {};
   return {record.process(0), record.process(1), record.process(2), record.process(3)};
@@ -65,6 +76,15 @@ Ownership::Ownership(Cluster& cluster, JobRecord record, OnNote on_note)
 }
 
 Result<std::vector<Ownership::Stored>> Ownership::List(Duration limit) {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<Stored> all, ListAll(limit));
+  std::vector<Stored> records;
+  for (const Stored& one : all) {
+    if (FindLastRun(all, one.record.name()) == &one.record) records.push_back(one);
+  }
+  return records;
+}
+
+Result<std::vector<Ownership::Stored>> Ownership::ListAll(Duration limit) {
   std::vector<Stored> records;
   const auto all = cluster_.ListMetadata(kRecordPrefix, limit);
   if (LacksRecords(all.status())) return records;
@@ -78,7 +98,7 @@ Result<std::vector<Ownership::Stored>> Ownership::List(Duration limit) {
 }
 
 Status Ownership::Inspect(bool takes_over) {
-  RUTILE_ASSIGN_OR_RETURN(found_, List());
+  RUTILE_ASSIGN_OR_RETURN(found_, ListAll());
   std::int64_t revision = 0;
   Instant deadline = {};
   // A single renewal may be the late request of a dead process.
@@ -110,20 +130,11 @@ Status Ownership::Inspect(bool takes_over) {
     if (round == 1)
       on_note_("waiting to see whether " + Describe(undecided->record) + " is still running");
     RUTILE_RETURN_IF_ERROR(cluster_.process().Sleep(kRenewalInterval / 4));
-    RUTILE_ASSIGN_OR_RETURN(found_, List());
+    RUTILE_ASSIGN_OR_RETURN(found_, ListAll());
   }
 }
 
-// A run deletes the records before it writes. So if there are several, the later ones are from runs
-// that wrote nothing, or from delayed renewals that have brought a deleted record back.
-const JobRecord* Ownership::earlier() const {
-  const Stored* first = nullptr;
-  for (const Stored& one : found_) {
-    if (one.record.name() != initial_.name()) continue;
-    if (first == nullptr || CreationOf(one) < CreationOf(*first)) first = &one;
-  }
-  return first == nullptr ? nullptr : &first->record;
-}
+const JobRecord* Ownership::earlier() const { return FindLastRun(found_, initial_.name()); }
 
 // Of two jobs that claim a range at once, the later one sees the other's record and withdraws.
 Status Ownership::Claim(std::uint64_t source_cluster) {

@@ -35,7 +35,7 @@ class Ownership {
     JobRecord record = {};
     bool is_unfinished() const { return record.state() <= JobRecord::INTERRUPTED; }
   };
-  // Returns the other records that overlap this job's ranges, the newest last.
+  // Returns the record of the last run of each job that overlaps this job's ranges.
   Result<std::vector<Stored>> List(Duration limit = Duration::max());
 
   // Fails if the ranges have another owner, unless this job `takes_over`. It writes nothing.
@@ -61,6 +61,7 @@ class Ownership {
   void Finish() { End(JobRecord::FINISHED); }
 
  private:
+  Result<std::vector<Stored>> ListAll(Duration limit = Duration::max());
   Status Replace(const Stored& other);
   Status Renew(Duration limit);
   void End(JobRecord::State state);
