@@ -359,7 +359,7 @@ class Tasks(LogTest):
             self.assertIn(CIPHER['cipher_key'], send(self.at, method, values).head)
 
         os.environ['RUTILE_TOKEN_FILE'] = self.path('ada')
-        for method, values in harmless_without_a_task:
+        for method, values in (*harmless_without_a_task, ('/meta_storagepb.MetaStorage/Delete', exact)):
             self.assertEqual(send(self.at, method, values).status, FAILED_PRECONDITION, (method, values))
         with Connection(self.at) as connection:
             create = {'create_request': {**wide, 'start_revision': revision}}

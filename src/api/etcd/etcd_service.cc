@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "api/etcd/etcd_convert.h"
+#include "api/etcd/protect_log_task.h"
 #include "placement/etcd/apply.h"
 #include "proto/etcd.pb.h"
 

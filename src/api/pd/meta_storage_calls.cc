@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "api/etcd/etcd_convert.h"
+#include "api/etcd/protect_log_task.h"
 #include "api/etcd/watch_sender.h"
 #include "api/pd/placement_call.h"
 #include "api/pd/placement_service.h"
