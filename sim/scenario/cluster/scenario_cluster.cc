@@ -138,8 +138,8 @@ Status ClusterLevel::Elect(std::size_t node, RegionId region) {
     if (world_->Now() > limit) return Failure(NameOf(node) + " is not elected");
     for (std::size_t other : AllNodes()) {
       if (!IsLeader(other, region) || other == node) continue;
-      const auto self = cluster_->node(node - 1)->store().GetLeaseState(region)->self;
-      cluster_->node(other - 1)->store().TransferLeadership(region, self);
+      const auto replica = cluster_->node(node - 1)->store().GetLeaseState(region);
+      if (replica) cluster_->node(other - 1)->store().TransferLeadership(region, replica->self);
     }
     world_->RunUntil([&] { return IsLeader(node, region) || !cluster_->is_up(node - 1); },
                      Milliseconds(500));
