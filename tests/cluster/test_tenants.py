@@ -2,6 +2,7 @@
 import json
 import re
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import protos
 import wire
@@ -41,6 +42,16 @@ class Limits(ClusterTest):
         for flags in ((), ('--dry-run',)):
             self.assert_error(run('limit', 'remove', '--keyspace', 'shop', *flags, at=self.at), 1, 'has no limit')
         self.seconds_for(50 * RATE, '--keyspace', 'shop')  # With the limit, the command would time out.
+
+    def test_concurrent_changes_of_a_limit_are_both_kept(self):
+        self.at = self.node('data', '--api-version', 'v2').start().await_serving().address
+        self.administer('keyspace', 'create', 'shop')
+        for rate, priority in enumerate(('low', 'high') * 4, start=1):
+            with ThreadPoolExecutor() as pool:
+                list(pool.map(lambda flags: self.administer('limit', 'set', '--keyspace', 'shop', *flags),
+                              (('--rate', str(rate)), ('--priority', priority))))
+            limit, = json.loads(self.administer('limit', 'list', '--json'))['limits']
+            self.assertEqual((limit['rate'], limit['priority']), (rate, priority))
 
     def test_a_user_is_held_to_its_rate_and_the_metrics_say_so(self):
         secret = self.file('secret', 'the-secret-of-this-cluster\n')
