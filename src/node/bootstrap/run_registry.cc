@@ -117,9 +117,12 @@ Status RunRegistry::Admit(StoreId store, std::string_view introduction) {
   const auto known = record_.peers.find(store);
   if (known != record_.peers.end() && !history.Covers(known->second)) {
     const RunMark& seen = known->second;
-    if (history.latest().run == seen.run &&
-        history.latest().sequence + kMaxReordering >= seen.sequence) {
-      return {};
+    if (history.latest().run == seen.run) {
+      if (history.latest().sequence + kMaxReordering >= seen.sequence) return {};
+      return Status(Code::kFailedPrecondition,
+                    "a message of store " + ToString(store) +
+                        " is several seconds late: a node or the network is overloaded, or that "
+                        "store's machine was rolled back, in which case it exits");
     }
     return Status(Code::kFailedPrecondition,
                   "store " + ToString(store) +

@@ -92,7 +92,9 @@ TEST(RunRegistry, AnOvertakenIntroductionIsAdmittedButARolledBackProcessIsNot) {
   EXPECT_TRUE(peer.registry->Admit(StoreId(1), first).ok());
   store.Advance(10);
   ASSERT_TRUE(peer.Meet(store).ok());
-  EXPECT_EQ(peer.registry->Admit(StoreId(1), first).code(), Code::kFailedPrecondition);
+  const Status late = peer.registry->Admit(StoreId(1), first);
+  EXPECT_EQ(late.code(), Code::kFailedPrecondition);
+  EXPECT_NE(late.message().find("overloaded"), std::string::npos);
   EXPECT_EQ(peer.registry->Admit(StoreId(1), first.substr(0, 4)).code(), Code::kInvalidArgument);
 }
 
