@@ -23,6 +23,13 @@ bool IsSuperseded(const store::ReplicaStatus& replica,
   return newer.HasRemoved(replica.self);
 }
 
+// Returns whether the replica has become a voter by an entry that it has not applied yet.
+bool WasPromoted(const store::ReplicaStatus& replica,
+                 const std::optional<placement::Route>& route) {
+  return route && route->region.epoch.conf_version > replica.region.epoch.conf_version &&
+         route->region.id == replica.region.id && WillVote(route->region.FindPeer(replica.self));
+}
+
 }  // namespace
 
 RegionLayout RegionLayout::Of(const store::Region& region, StoreId leader) {
@@ -54,7 +61,8 @@ void RegionSurvey::AddReplica(const store::ReplicaStatus& replica, bool has_cons
   const store::Peer* peer = replica.region.FindPeer(replica.self);
   if (peer == nullptr) return;
   const bool is_leader = replica.role == raft::Role::kLeader;
-  if (!is_placement && !is_leader && (!WillVote(peer) || IsSuperseded(replica, route))) return;
+  const bool votes = WillVote(peer) || WasPromoted(replica, route);
+  if (!is_placement && !is_leader && (!votes || IsSuperseded(replica, route))) return;
 
   if (replica.leader.IsZero()) return AddDefect(Kind::kNoLeader, self_, id, now, now);
   if (!has_consistent_data) return AddDefect(Kind::kBehind, self_, id, now, now);

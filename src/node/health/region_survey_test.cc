@@ -129,6 +129,16 @@ TEST_F(RegionSurveyTest, AReplicaThatDoesNotApplyIsBehind) {
   EXPECT_EQ(FindingsAfterGrace(), Overdue(Kind::kBehind, 1));
 }
 
+TEST_F(RegionSurveyTest, AVoterThatHasNotAppliedItsPromotionIsBehind) {
+  replica_.role = raft::Role::kFollower;
+  replica_.applied = Index(50);
+  replica_.region.peers[0].role = store::PeerRole::kLearner;
+  routes_[0].leader = replica_.region.peers[1];
+  EXPECT_TRUE(FindingsAfterGrace().empty());
+  ++routes_[0].region.epoch.conf_version;
+  EXPECT_EQ(FindingsAfterGrace(), Overdue(Kind::kBehind, 1));
+}
+
 TEST_F(RegionSurveyTest, ARoutedVoterWithoutAReplicaIsMissing) {
   has_replica_ = false;
   EXPECT_EQ(FindingsAfterGrace(), Overdue(Kind::kMissing, 1));
