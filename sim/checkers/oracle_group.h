@@ -86,6 +86,8 @@ class GroupOracle final : public raft::Observer {
     // Entries that were durable and that the disk has lost since.
     std::set<LogId> lost = {};
     Index lost_base = {};  // All entries up to this index were lost too.
+    // The log before that loss, until a later write has made its repair durable.
+    std::optional<ReferenceLog> unrepaired = {};
     raft::HardState disk_state = {};
     bool has_written = false;  // Whether any of its state is, or may be, durable.
     raft::HardState submitted_state = {};

@@ -32,6 +32,7 @@ void GroupOracle::Register(PeerId peer, LogId before, const ReferenceEntry& item
 
 void GroupOracle::Persist(Replica& replica, const PendingWrite& pending) {
   replica.has_written = true;
+  replica.unrepaired.reset();
   if (pending.reset) replica.disk.Reset(pending.after);
   if (pending.after.index >= replica.disk.base().index)
     replica.disk.TruncateAfter(pending.after.index);

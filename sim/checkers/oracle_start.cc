@@ -1,6 +1,7 @@
 // The part of GroupOracle that checks what a replica recovers when it restarts.
 
 #include <algorithm>
+#include <utility>
 
 #include "base/diagnostics/probe.h"
 #include "sim/checkers/oracle_group.h"
@@ -153,6 +154,7 @@ bool GroupOracle::MatchesDiskAfterLoss(Replica& replica, const raft::CoreView& v
     if (const ReferenceEntry* item = replica.disk.Find(i)) replica.lost.insert(item->entry.id);
   }
   if (is_empty) replica.lost_base = std::max(replica.lost_base, replica.disk.base().index);
+  if (!is_empty && !replica.unrepaired) replica.unrepaired = replica.disk;
   RUTILE_SOMETIMES(true, "sim: a replica restarts after its disk has lost entries");
   return true;
 }
@@ -166,6 +168,11 @@ void GroupOracle::CheckRestart(Replica& replica, const raft::CoreView& view,
            MatchesDiskAfterLoss(replica, view, hard_state);
   };
   bool recovers = found();
+  if (!recovers && replica.unrepaired) {  // The damage may have been temporary.
+    ReferenceLog repaired = std::exchange(replica.disk, *replica.unrepaired);
+    recovers = found();
+    if (!recovers) replica.disk = std::move(repaired);
+  }
   while (!recovers && !replica.pending_writes.empty()) {
     Persist(replica, replica.pending_writes.front());
     replica.pending_writes.pop_front();
