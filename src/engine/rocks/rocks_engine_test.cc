@@ -15,12 +15,12 @@
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
-#include <thread>
 
 #include "base/random.h"
 #include "codec/integers.h"
 #include "engine/read_meter.h"
 #include "engine/rocks/damage/rocks_health.h"
+#include "engine/rocks/rocks_testing.h"
 #include "engine/testing/engines.h"
 #include "engine/testing/model.h"
 
@@ -77,10 +77,7 @@ TEST(RocksReclaimer, TombstonesInARangeThatIsNoLongerWrittenAreCompacted) {
   ASSERT_TRUE(engine->Compact(ColumnFamily::kDefault, {}).ok());
   ASSERT_TRUE(engine->Write(deletes).ok() && engine->Flush().ok());
   const auto is_small = [&] { return StatisticOf(*engine, "table_file_bytes") < 100'000; };
-  for (int i = 0; i < 3000 && !is_small(); ++i) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  }
-  EXPECT_TRUE(is_small());
+  EXPECT_TRUE(testing::Eventually(is_small));
   EXPECT_TRUE(engine->Get(ColumnFamily::kDefault, "0").value());
 }
 

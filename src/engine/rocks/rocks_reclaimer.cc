@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "base/backoff.h"
+#include "engine/rocks/damage/rocks_orphans.h"
 #include "env/posix/thread_priority.h"
 
 namespace rutile::engine {
@@ -22,12 +23,6 @@ constexpr int kMaxReclaimPause = 60;
 // RocksDB holds its mutex while it lists the files, so a large database is listed less often.
 constexpr std::size_t kListedFilesPerInterval = 500;
 constexpr int kIntervalsPerOrphanScan = 60;
-
-// A failed compaction deletes its outputs only if no older job is running. RocksDB would find them
-// six hours later, but it also scans the directory whenever deletions are enabled.
-void DeleteOrphanedFiles(rocksdb::DB& db) {
-  if (db.DisableFileDeletions().ok()) db.EnableFileDeletions().PermitUncheckedError();
-}
 
 // Describes the SSTs that overlap one, without that one.
 struct SstOverlap {
@@ -124,7 +119,7 @@ void RocksReclaimer::Run() {
   for (std::chrono::nanoseconds pause = interval_; thread_.WaitUnlessStopped(pause);) {
     const auto began = std::chrono::steady_clock::now();
     if (began - last_orphan_scan >= kIntervalsPerOrphanScan * interval_) {
-      DeleteOrphanedFiles(families_.db);
+      RemoveOrphanedFiles(families_.db);
       last_orphan_scan = began;
     }
     bool has_failed = false;

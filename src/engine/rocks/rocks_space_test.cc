@@ -23,6 +23,7 @@
 #include "engine/rocks/rocks_engine.h"
 #include "engine/rocks/rocks_log.h"
 #include "engine/rocks/rocks_status.h"
+#include "engine/rocks/rocks_testing.h"
 #include "engine/testing/engines.h"
 
 namespace rutile::engine {
@@ -114,7 +115,12 @@ class FullDisk : public ::testing::Test {
   // Returns once a flush is waiting for space or for a descriptor.
   void AwaitBlockedFlush() const {
     const int before = space_->attempts;
-    while (space_->attempts < before + 2) std::this_thread::yield();
+    ASSERT_TRUE(testing::Eventually([&] { return space_->attempts >= before + 2; }));
+  }
+  bool DeletesOrphan(const std::string& name) const {
+    const std::string orphan = directory_.path() + name;
+    std::ofstream(orphan) << "torn";
+    return testing::Eventually([&] { return !std::filesystem::exists(orphan); });
   }
   bool WasLogged(const std::string& text) const {
     return ::testing::Value(lines_.lines(), Contains(HasSubstr(text)));
@@ -184,14 +190,14 @@ TEST_F(FullDisk, ACompactionFailsBeforeUsingTheReserveAndIsRetried) {
     Write("z", 1000);
     ASSERT_TRUE(engine_->Flush().ok());
   }
-  while (!WasLogged("No space")) std::this_thread::yield();
+  ASSERT_TRUE(testing::Eventually([&] { return WasLogged("No space"); }));
   Write("a");
   EXPECT_TRUE(engine_->Flush().ok());
   EXPECT_GE(Statistic("default_level0_files"), 4u);
   EXPECT_EQ(Statistic("failed"), 0u);
 
   space_->bytes = kPlenty;
-  while (Statistic("default_level0_files") > 0) std::this_thread::yield();
+  ASSERT_TRUE(testing::Eventually([&] { return Statistic("default_level0_files") == 0; }));
   EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, "a").value()->size(), 10u);
 }
 
@@ -217,7 +223,8 @@ TEST_F(FullDisk, ClosingDoesNotWait) {
 TEST_F(FullDisk, StartFlushEventuallyMakesWritesDurable) {
   Write("key");
   engine_->StartFlush();
-  while (engine_->DurableSequence() < engine_->WrittenSequence()) std::this_thread::yield();
+  ASSERT_TRUE(testing::Eventually(
+      [&] { return engine_->DurableSequence() >= engine_->WrittenSequence(); }));
 }
 
 TEST_F(FullDisk, RocksDbWritesNoLogFile) {
@@ -263,7 +270,7 @@ class BlobsOnAFullDisk : public FullDisk {
     ASSERT_TRUE(engine_->Compact(ColumnFamily::kDefault, {}).ok());
     space_->bytes = kReserve + kMinBlobBytes / 2;
     DeleteRange("b", "h");
-    while (!WasLogged(".blob") && CountBlobFiles() > 1) std::this_thread::yield();
+    ASSERT_TRUE(testing::Eventually([&] { return WasLogged(".blob") || CountBlobFiles() <= 1; }));
     ASSERT_TRUE(WasLogged("No space")) << "the GC has used the reserve";
     EXPECT_EQ(Statistic("failed"), 0u);
     EXPECT_TRUE(Has("ah"));
@@ -279,6 +286,7 @@ TEST_F(BlobsOnAFullDisk, AFlushWaitsUntilItsBlobFileFits) {
   AwaitBlockedFlush();
   EXPECT_LT(engine_->DurableSequence(), engine_->WrittenSequence());
   EXPECT_TRUE(Has("ab"));
+  EXPECT_TRUE(DeletesOrphan("/000002.blob"));  // That scan must spare the flush's incomplete file.
   space_->bytes = kPlenty;
   flusher.join();
   Reopen();
@@ -290,7 +298,7 @@ TEST_F(BlobsOnAFullDisk, AFlushWaitsUntilItsBlobFileFits) {
 TEST_F(BlobsOnAFullDisk, TheGcFailsBeforeUsingTheReserveAndIsRetried) {
   ASSERT_NO_FATAL_FAILURE(FailGc());
   space_->bytes = kPlenty;
-  while (CountBlobFiles() > 1) std::this_thread::yield();
+  ASSERT_TRUE(testing::Eventually([&] { return CountBlobFiles() <= 1; }));
   Reopen();
   EXPECT_TRUE(Has("ah"));
   EXPECT_TRUE(engine_->FindDamage().empty());
@@ -302,20 +310,13 @@ TEST_F(BlobsOnAFullDisk, DeletingAllValuesFreesTheirFilesWithoutSpaceForACompact
   Reopen();
   EXPECT_TRUE(Has("ah"));
   DeleteRange("a", "z");
-  while (CountBlobFiles() > 0) std::this_thread::yield();
+  ASSERT_TRUE(testing::Eventually([&] { return CountBlobFiles() == 0; }));
   EXPECT_EQ(Statistic("failed"), 0u);
 }
 
 TEST_F(FullDisk, FilesThatFailedCompactionsLeaveAreDeleted) {
-  for (const char* name : {"/000001.sst", "/000002.blob"}) {
-    const std::string orphan = directory_.path() + name;
-    std::ofstream(orphan) << "torn";
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-    while (std::filesystem::exists(orphan) && std::chrono::steady_clock::now() < deadline) {
-      std::this_thread::yield();
-    }
-    EXPECT_FALSE(std::filesystem::exists(orphan)) << name;
-  }
+  EXPECT_TRUE(DeletesOrphan("/000001.sst"));
+  EXPECT_TRUE(DeletesOrphan("/000002.blob"));
 }
 
 TEST(RocksSpace, ReservedBlocksDoNotCountAsFreeSpace) {

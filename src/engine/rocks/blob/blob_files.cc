@@ -16,6 +16,16 @@
 namespace rutile::engine {
 namespace {
 
+constexpr std::size_t kBlobFooterBytes = 32;
+
+std::uint32_t MaskCrc(std::uint32_t crc) { return std::rotr(crc, 15) + 0xa282ead8; }
+
+bool IsBlobFooter(std::string_view bytes) {
+  codec::Reader footer(bytes);
+  const std::uint32_t crc = codec::Crc32c(footer.Raw(kBlobFooterBytes - sizeof(std::uint32_t)));
+  return footer.Fixed32() == MaskCrc(crc);
+}
+
 // Verifies one file in the format of RocksDB's db/blob/blob_log_format.h. Not thread-safe.
 class BlobVerifier {
  public:
@@ -24,9 +34,7 @@ class BlobVerifier {
   rocksdb::Status Verify(const BlobFile& blob) {
     Expect(Read(kHeaderBytes) == HeaderOf(blob), "bad header");
     for (std::uint64_t done = 0; status_.ok() && done < blob.record_bytes;) done += VerifyRecord();
-    codec::Reader footer(Read(kFooterBytes));
-    const std::uint32_t crc = codec::Crc32c(footer.Raw(kFooterBytes - sizeof(std::uint32_t)));
-    Expect(footer.Fixed32() == Mask(crc), "bad footer");
+    Expect(IsBlobFooter(Read(kBlobFooterBytes)), "bad footer");
     Expect(Read(1).empty(), "data after the footer");
     return status_;
   }
@@ -34,10 +42,7 @@ class BlobVerifier {
  private:
   static constexpr std::uint32_t kMagicNumber = 0x00248f37;
   static constexpr std::size_t kHeaderBytes = 30;
-  static constexpr std::size_t kFooterBytes = 32;
   static constexpr std::size_t kReadBytes = std::size_t{256} << 10;
-
-  static std::uint32_t Mask(std::uint32_t crc) { return std::rotr(crc, 15) + 0xa282ead8; }
 
   // The header has no checksum, but all its fields are known.
   static std::string HeaderOf(const BlobFile& blob) {
@@ -55,7 +60,7 @@ class BlobVerifier {
   std::uint64_t VerifyRecord() {
     codec::Reader header(Read(kBlobRecordHeaderBytes));
     codec::Reader fields(header.Raw(3 * sizeof(std::uint64_t)));
-    Expect(header.Fixed32() == Mask(codec::Crc32c(fields.rest())), "bad record header");
+    Expect(header.Fixed32() == MaskCrc(codec::Crc32c(fields.rest())), "bad record header");
     const std::uint32_t expected = header.Fixed32();
     const std::uint64_t key_bytes = fields.Fixed64();
     const std::uint64_t bytes = key_bytes + fields.Fixed64();
@@ -63,7 +68,7 @@ class BlobVerifier {
     for (std::uint64_t done = 0; status_.ok() && done < bytes; done += kReadBytes) {
       crc = codec::Crc32c(Read(std::min<std::uint64_t>(kReadBytes, bytes - done)), crc);
     }
-    Expect(Mask(crc) == expected, "checksum mismatch");
+    Expect(MaskCrc(crc) == expected, "checksum mismatch");
     return kBlobRecordHeaderBytes + bytes;
   }
 
@@ -164,6 +169,20 @@ rocksdb::Status VerifyBlobFile(rocksdb::Env& env, const BlobFile& blob) {
   std::unique_ptr<rocksdb::SequentialFile> file;
   const rocksdb::Status opened = env.NewSequentialFile(blob.path, &file, rocksdb::EnvOptions());
   return opened.ok() ? BlobVerifier(*file).Verify(blob) : opened;
+}
+
+bool LacksBlobFooter(rocksdb::Env& env, const std::string& path) {
+  std::unique_ptr<rocksdb::SequentialFile> file;
+  std::uint64_t size = 0;
+  if (!env.NewSequentialFile(path, &file, {}).ok() || !env.GetFileSize(path, &size).ok()) {
+    return false;
+  }
+  if (size < kBlobFooterBytes) return true;
+  std::string buffer(kBlobFooterBytes, '\0');
+  rocksdb::Slice footer;
+  return file->Skip(size - kBlobFooterBytes).ok() &&
+         file->Read(kBlobFooterBytes, &footer, buffer.data()).ok() &&
+         !IsBlobFooter(footer.ToStringView());
 }
 
 std::shared_ptr<rocksdb::FileSystem> NewBlobFileSystem(

@@ -26,6 +26,9 @@ struct BlobFile {
 // Reads `blob` from disk and verifies every byte. RocksDB has no call that does this for one file.
 rocksdb::Status VerifyBlobFile(rocksdb::Env& env, const BlobFile& blob);
 
+// Returns whether the file at `path` is readable and does not end with a valid footer.
+bool LacksBlobFooter(rocksdb::Env& env, const std::string& path);
+
 // Wraps `base` in a file system that closes a blob file when it is deleted. RocksDB 7.8 leaves the
 // file open in its table cache, so its space would not be freed.
 std::shared_ptr<rocksdb::FileSystem> NewBlobFileSystem(

@@ -7,12 +7,12 @@
 #include <filesystem>
 #include <fstream>
 #include <set>
-#include <thread>
 
 #include "base/random.h"
 #include "codec/integers.h"
 #include "engine/read_meter.h"
 #include "engine/rocks/damage/rocks_orphans.h"
+#include "engine/rocks/rocks_testing.h"
 #include "engine/testing/engines.h"
 #include "env/posix/posix_files.h"
 
@@ -84,7 +84,7 @@ class Blobs : public ::testing::TestWithParam<bool> {
     return paths;
   }
   void AwaitFiles(std::size_t count) const {
-    while (Files().size() != count) std::this_thread::yield();
+    ASSERT_TRUE(testing::Eventually([&] { return Files().size() == count; }));
   }
 
   static void Flip(const std::string& path, std::streamoff at) {
@@ -179,7 +179,7 @@ TEST_P(Blobs, AnOldFileIsRewrittenWithTheNewestKey) {
   Reopen();
   std::filesystem::last_write_time(old,
                                    std::filesystem::last_write_time(old) - std::chrono::days(31));
-  while (std::filesystem::exists(old)) std::this_thread::yield();
+  ASSERT_TRUE(testing::Eventually([&] { return !std::filesystem::exists(old); }));
   Reopen();
   EXPECT_EQ(Scan(), "a");
   std::string header(crypto::Keyring::kHeaderBytes, '\0');
@@ -251,11 +251,33 @@ TEST_P(Blobs, ADamagedAndAMissingFileAreRepairedLikeSsts) {
   ASSERT_EQ(found.size(), 2u);
   for (const Damage& sst : found) {
     EXPECT_NE(sst.what.find(".blob"), std::string::npos) << sst.what;
-    while (engine_->DropDamaged(sst).code() == Code::kUnavailable) std::this_thread::yield();
+    ASSERT_TRUE(testing::Eventually(
+        [&] { return engine_->DropDamaged(sst).code() != Code::kUnavailable; }));
     ASSERT_TRUE(engine_->Discard(kFamily, sst.first, sst.last + '\0').ok());
   }
   EXPECT_TRUE(engine_->FindDamage().empty());
   EXPECT_EQ(Scan(), "mn");
+}
+
+TEST_P(Blobs, AnOpenEngineDeletesATornFileButNoneThatIsInUse) {
+  Put("a");
+  const std::string obsolete = *Files().begin();
+  const auto snapshot = engine_->GetSnapshot();
+  const auto iterator = snapshot->NewIterator(kFamily, {});
+  Compact();
+  ASSERT_TRUE(engine_->DropFiles(kFamily, "", "").ok());
+  Put("b");
+  Compact();
+  Flip(*Files().rbegin(), -9);
+  const std::set<std::string> in_use = Files();
+  ASSERT_EQ(in_use.size(), 2u);
+  for (int scan = 0; scan < 2; ++scan) {  // The second scan shows that the first one has ended.
+    const std::string torn = directory_.path() + "/torn";
+    std::filesystem::copy_file(obsolete, torn);
+    std::filesystem::resize_file(torn, kMinBlobBytes / 2);
+    std::filesystem::rename(torn, directory_.path() + "/000001.blob");
+    ASSERT_TRUE(testing::Eventually([&] { return Files() == in_use; }));
+  }
 }
 
 TEST_P(Blobs, OnlyOrphanedFilesAreRemoved) {

@@ -16,6 +16,7 @@
 
 #include "engine/rocks/rocks_compat.h"
 #include "engine/rocks/rocks_engine.h"
+#include "engine/rocks/rocks_testing.h"
 #include "engine/testing/engines.h"
 #include "engine/testing/model.h"
 
@@ -492,7 +493,7 @@ TEST(RocksRangeTombstones, AreHonoredAndThenRemoved) {
       }
       return true;
     };
-    while (may_have_some()) std::this_thread::yield();
+    ASSERT_TRUE(testing::Eventually([&] { return !may_have_some(); }));
     EXPECT_EQ(ReadCheck(*engine, model).wrong, "");
   }
   EXPECT_EQ(LegacyDatabase(directory.path()).RangeDeletions(), 0u);

@@ -6,10 +6,13 @@
 #include <rocksdb/metadata.h>
 #include <rocksdb/options.h>
 
+#include <cstdlib>
+#include <map>
 #include <memory>
 #include <set>
 #include <vector>
 
+#include "engine/rocks/blob/blob_files.h"
 #include "engine/rocks/rocks_compat.h"
 #include "engine/rocks/rocks_log.h"
 #include "engine/rocks/rocks_status.h"
@@ -43,7 +46,40 @@ rocksdb::Status ListLiveFiles(const rocksdb::Options& options, const std::string
   return status;
 }
 
+// RocksDB 11.8 never deletes a blob file without a footer, since a direct write may be filling it.
+void RemoveIncompleteBlobFiles(rocksdb::DB& db) {
+  // The order matters: the job of a listed file is still running, or has installed it or failed.
+  std::vector<std::string> names;
+  std::uint64_t first_pending = 0;
+  if (!db.GetEnv()->GetChildren(db.GetName(), &names).ok() ||
+      !db.GetIntProperty(rocksdb::DB::Properties::kMinObsoleteSstNumberToKeep, &first_pending)) {
+    return;
+  }
+  std::map<std::uint64_t, std::string> unused;
+  for (const std::string& name : names) {
+    const std::uint64_t number = std::strtoull(name.c_str(), nullptr, 10);
+    if (number < first_pending && name == fmt::format("{:06}.blob", number)) {
+      unused[number] = db.GetName() + "/" + name;
+    }
+  }
+  if (unused.empty()) return;
+  rocksdb::ColumnFamilyMetaData current;
+  db.GetColumnFamilyMetaData(&current);
+  for (const rocksdb::BlobMetaData& file : current.blob_files) unused.erase(file.blob_file_number);
+  for (const auto& [number, path] : unused) {
+    if (!LacksBlobFooter(*db.GetEnv(), path)) continue;
+    // An old iterator may be reading a damaged file, which the database's Env would close.
+    rocksdb::Env::Default()->DeleteFile(path).PermitUncheckedError();
+  }
+}
+
 }  // namespace
+
+void RemoveOrphanedFiles(rocksdb::DB& db) {
+  // RocksDB scans the directory every six hours, and whenever deletions are enabled.
+  if (db.DisableFileDeletions().ok()) db.EnableFileDeletions().PermitUncheckedError();
+  RemoveIncompleteBlobFiles(db);
+}
 
 Result<std::uint64_t> RemoveOrphanedSsts(const std::string& directory, rocksdb::Env* env) {
   rocksdb::Options options;

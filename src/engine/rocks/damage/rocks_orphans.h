@@ -6,8 +6,9 @@
 #include "base/status.h"
 
 namespace rocksdb {
+class DB;
 class Env;
-}
+}  // namespace rocksdb
 
 namespace rutile::engine {
 
@@ -18,5 +19,9 @@ namespace rutile::engine {
 // The engine must not be open. Nothing is deleted if the directory has no database or a damaged
 // one. `env` has the same meaning as in RocksOptions.
 Result<std::uint64_t> RemoveOrphanedSsts(const std::string& directory, rocksdb::Env* env = nullptr);
+
+// Does the same for an open database, except for the files that readers or running jobs may use. A
+// failed compaction deletes its own outputs only if no older job is running.
+void RemoveOrphanedFiles(rocksdb::DB& db);
 
 }  // namespace rutile::engine
