@@ -453,7 +453,8 @@ Result<ScenarioCondition> ClusterLevel::CompileCondition(ScenarioWords& words) {
   if (words.Accept("lease")) {
     return on_node([this, negated](std::size_t node) -> std::string {
       if (!cluster_->is_up(node - 1)) return NameOf(node) + " is down";
-      const auto until = cluster_->node(node - 1)->store().GetLeaseState(kRegion)->lease_until;
+      const auto state = cluster_->node(node - 1)->store().GetLeaseState(kRegion);
+      const auto until = state ? state->lease_until : std::nullopt;
       const bool actual = until && cluster_->machine(node - 1).clock().Now() < *until;
       return actual == !negated ? "" : NameOf(node) + (actual ? " has a lease" : " has no lease");
     });
