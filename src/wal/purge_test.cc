@@ -1,3 +1,6 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
 #include "wal/recovery/recovery.h"
 #include "wal/testing/rig.h"
 #include "wal/wal.h"
@@ -49,6 +52,23 @@ class PurgeTest : public ::testing::Test {
   LogModel model;
   Churn churn{rig, model};
 };
+
+TEST_F(PurgeTest, TheLogOutlivesTheDeletionOfAllItsFiles) {
+  Append(MakeAppend(1, {}, 1, 3));
+  // The first round has no spare. The second one has a spare, and so discards its segments.
+  for (int round = 0; round < 2; ++round) {
+    churn.Segments(6);
+    if (round == 1) {
+      ASSERT_TRUE(rig.opened.wal->Prefill().ok());
+    }
+    for (const auto& [path, contents] : rig.Files()) ASSERT_TRUE(rig.files.Remove(path).ok());
+    ASSERT_NO_FATAL_FAILURE(Purge());
+  }
+  churn.Segments(6);
+  Purge();
+  ASSERT_TRUE(rig.CutPower(sim::Loss::kAll).ok());
+  EXPECT_EQ(rig.opened.regions.at(RegionId(1)).last, Id(3, 1));
+}
 
 TEST_F(PurgeTest, UnreferencedSegmentsAreRecycled) {
   churn.Segments(6);

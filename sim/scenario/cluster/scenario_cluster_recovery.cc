@@ -27,6 +27,15 @@ std::string NameOfOutcome(KeyOutcome announced) {
                                                : "intact";
 }
 
+Status DeleteFilesIn(FileSystem& disk, const std::string& directory) {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, disk.List(directory));
+  const std::string prefix = directory + "/";
+  for (const std::string& name : names) {
+    if (!disk.List(prefix + name).ok()) RUTILE_RETURN_IF_ERROR(disk.Remove(prefix + name));
+  }
+  return {};
+}
+
 }  // namespace
 
 void ClusterLevel::AddRecoveryVerbs() {
@@ -34,6 +43,13 @@ void ClusterLevel::AddRecoveryVerbs() {
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::set<std::size_t> lost, ReadLostNodes(words));
             return MakeAction([=, this] { Lose(lost); });
+          });
+  AddVerb("delete-log", "NODE", "deletes the files of the node's Raft log, as `rm wal/*` does",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+            return MakeAction([=, this] {
+              return DeleteFilesIn(cluster_->machine(node - 1).disk(), options_.wal.directory);
+            });
           });
   AddVerb("recover", "NODE... [stop-after N | refused]",
           "runs `rutile recover NODE... --yes`, which must succeed. With `stop-after` it is killed "

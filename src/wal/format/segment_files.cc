@@ -25,6 +25,12 @@ constexpr std::uint64_t kAveragedBatches = 16;
 // Without preallocation, a file that is not filled would be sparse and could run out of space.
 bool SupportsReserving(File& file) { return file.Reserve(1).code() != Code::kUnimplemented; }
 
+// Ignores the deletion of a file that the log no longer needs. Whatever deleted it may have deleted
+// the live segments too, and then the node could not restart if it stopped.
+Status UnlessDeleted(const Status& status) {
+  return status.code() == Code::kNotFound ? Status() : status;
+}
+
 }  // namespace
 
 Status SegmentFiles::Adopt(const std::string& name) {
@@ -48,9 +54,9 @@ Status SegmentFiles::Retire(std::uint64_t segment, std::uint64_t bytes) {
     return Status();
   }
   const std::string spare = FileName(segment, kSpareSuffix);
-  RUTILE_RETURN_IF_ERROR(files_.Rename(Path(log), Path(spare)));
-  spares_.push_back({.name = spare, .bytes = bytes});
-  return Status();
+  const Status renamed = files_.Rename(Path(log), Path(spare));
+  if (renamed.ok()) spares_.push_back({.name = spare, .bytes = bytes});
+  return UnlessDeleted(renamed);
 }
 
 Status SegmentFiles::Discard(std::uint64_t bytes) {
@@ -59,10 +65,11 @@ Status SegmentFiles::Discard(std::uint64_t bytes) {
     const std::string path = Path(file.name);
     if (file.bytes > bytes) {
       file.bytes -= bytes;
-      RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<File> opened, files_.Open(path));
-      return opened->Truncate(file.bytes).WithContext("truncating " + path);
+      const Result<std::unique_ptr<File>> opened = files_.Open(path);
+      if (!opened.ok()) return UnlessDeleted(opened.status());
+      return opened.value()->Truncate(file.bytes).WithContext("truncating " + path);
     }
-    RUTILE_RETURN_IF_ERROR(files_.Remove(path));
+    RUTILE_RETURN_IF_ERROR(UnlessDeleted(files_.Remove(path)));
     bytes -= file.bytes;
     discards_.pop_front();
   }
@@ -198,6 +205,9 @@ Status SegmentFiles::FillAhead(const Segment& active, std::uint64_t end) {
 }
 
 Status SegmentFiles::Prepare(std::uint64_t bytes) {
+  // An operator may have deleted the prepared files.
+  std::erase_if(spares_, [this](const Spare& spare) { return !files_.Exists(Path(spare.name)); });
+  if (filling_ && !files_.Exists(Path(filling_->name))) AbandonFilling();
   if (HasSpare(bytes)) return Status();
   const bool is_short = RUTILE_BUGGIFY("buggify wal: a segment for one batch");
   if (!is_short) bytes = std::max(bytes, std::min(kMinSegmentBytes, options_.segment_bytes));
