@@ -83,7 +83,13 @@ class Health(ClusterTest):
             wait_until('the deleted file to be noticed', lambda: kinds(node.address) == {'files_deleted'})
             self.assertEqual(exit_codes(node.address), {4})
             wait_until('the node not to be ready', lambda: not is_ready(node))
+            self.assertIn('cannot restart', run('node', 'can-stop', node.address, at=node.address).stderr)
         self.await_healthy(nodes[-1].address)
+
+    def test_a_node_that_waits_for_the_other_founders_says_so_from_any_endpoint(self):
+        nodes = self.cluster()
+        nodes[1].start()
+        wait_until('the reason', lambda: 'Node n1 does not answer' in run('status', at=endpoints(nodes)).stderr)
 
     def test_too_few_replicas_and_dead_nodes(self):
         nodes = self.start(self.cluster())

@@ -449,6 +449,15 @@ void PrintOutage(const Json& outage) {
   }
 }
 
+// Such a node may still be stopped, because that is the first step in replacing its disk.
+void WarnIfUnableToRestart(const node::Health& health, const std::set<std::string>& stopped) {
+  for (const auto& [problem, node] : health.problems) {
+    const bool is_final =
+        problem.kind == "files_deleted" || problem.kind == "encryption_key_missing";
+    if (is_final && stopped.contains(node)) PrintWarning(problem.what + "; " + problem.action);
+  }
+}
+
 Result<int> CanStop(const NodeFlags& flags) {
   if (flags.nodes.empty() && flags.zones.empty() && flags.labels.empty()) {
     return Status(Code::kInvalidArgument, "name the nodes to stop, or give --zone or --label");
@@ -462,6 +471,7 @@ Result<int> CanStop(const NodeFlags& flags) {
     const bool can_stop = outage["can_stop"];
     if (!can_stop && (session->Now() - started_at) / Seconds(1) < flags.wait_seconds.value_or(0))
       continue;
+    WarnIfUnableToRestart(health.value().health, outage["nodes"].get<std::set<std::string>>());
     flags.as_json ? PrintLine(DumpJson(outage)) : PrintOutage(outage);
     return can_stop ? kExitOk : kExitUnhealthy;
   }

@@ -63,8 +63,9 @@ void AddForeignEndpoints(std::uint64_t cluster, const std::vector<std::string>& 
 }  // namespace
 
 bool IsUnreachable(const Status& error) {
+  // The answer of a node that waits for its peers quotes their errors, but does not end with one.
   for (const int number : {ECONNREFUSED, EHOSTUNREACH, ENETUNREACH, ETIMEDOUT}) {
-    if (error.message().find(std::strerror(number)) != std::string_view::npos) return true;
+    if (error.message().ends_with(std::strerror(number))) return true;
   }
   return error.code() == Code::kDeadlineExceeded;
 }

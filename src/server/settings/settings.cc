@@ -189,6 +189,11 @@ Status CheckSet(GivenSettings given, placement::Settings cluster, const std::str
   // Settings that are already ignored without this one do not count against it.
   const Result<ResolvedSettings> before = Resolve(given, cluster);
   cluster.values[NameInCluster(name)] = value;
+  if (name == "access-control" && LacksSecretForStoredAccessControl(given, cluster)) {
+    return Status(Code::kInvalidArgument,
+                  "access control needs a secret, with which nodes authenticate each other; first "
+                  "restart each node with the same --secret-file");
+  }
   RUTILE_ASSIGN_OR_RETURN(const ResolvedSettings after, Resolve(given, cluster));
   for (const auto& [other, why] : after.ignored) {
     if (before.ok() && before.value().ignored.contains(other)) continue;

@@ -30,6 +30,8 @@ TEST(ServerSettings, StoredAccessControlIsNotIgnoredForLackOfASecret) {
   const placement::Settings cluster = Stored({{"access-control", "on"}});
   EXPECT_EQ(Resolve({}, cluster).status().code(), Code::kInvalidArgument);
   EXPECT_TRUE(Resolve({.file = {{"secret-file", "path"}}}, cluster).ok());
+  EXPECT_THAT(CheckSet({}, Stored({}), "access-control", "on").ToString(),
+              ::testing::HasSubstr("first restart each node"));
 }
 
 TEST(ServerSettings, BadValueIsRejectedEvenIfAFlagHidesIt) {
