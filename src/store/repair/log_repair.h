@@ -29,7 +29,7 @@ struct LogRepair {
 //  - If none were applied, the log is truncated before them.
 //
 // In the last two cases, the hard state records the former end of the log, and the replica does not
-// vote until its log reaches that point again.
+// campaign until its log reaches that point again.
 LogRepair PlanLogRepair(RegionId region, LogId applied, wal::RegionLog* log);
 
 // Returns an error if the region has no other voter that could restore the lost entries. `raft` is
