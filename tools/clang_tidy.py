@@ -11,6 +11,8 @@ there is a finding, or if no target builds a file.
 The files of one target are checked as one unity unit, because most of the time goes into their common headers. The
 library headers that --precompile names are parsed only once for all units.
 
+A file that predates a check is exempt from it if .clang-tidy-exempt has a line with its path and the check's name.
+
 Only clean results are cached. The key is a digest of clang-tidy's version, arguments and configuration, the compiler
 command, and the contents of every file that the preprocessor opens for the unit, including the system's headers.
 """
@@ -55,6 +57,16 @@ def unit_command(entry):
     words = shlex.split(entry['command'])
     output = words.index('-o')
     return re.search(r'([^/]+)\.dir/', words[output + 1])[1], tuple(words[:output])
+
+
+def drop_exempt(output: str, root: pathlib.Path, exempt: list[str]) -> str:
+    """Returns clang-tidy's output without the exempt findings and their notes."""
+    def is_exempt(finding: str) -> bool:
+        head = re.match(r'(.+?):\d+:\d+: (?:error|warning): .*\[([\w.-]+)(,-warnings-as-errors)?\]\n', finding)
+        return head is not None and f'{os.path.relpath(head[1], root)} {head[2]}' in exempt
+
+    findings = re.split(r'(?m)^(?=(?:\S.*: )?(?:fatal error|error|warning): )', output)
+    return ''.join(finding for finding in findings if not is_exempt(finding))
 
 
 class Files:
@@ -107,8 +119,10 @@ class Linter:
         if not deep:
             self.arguments += ['--extra-arg=' + argument for argument in SHALLOW]
         self.files = Files()
+        exempt = root / '.clang-tidy-exempt'
+        self.exempt = exempt.read_text().splitlines() if exempt.exists() else []
         self.constants = [self._relative(' '.join(self.arguments)), self._version(), *precompile,
-                          *self._configurations()]
+                          *self._configurations(), *self.exempt]
         cache.mkdir(parents=True, exist_ok=True)
 
     def make_units(self, paths):
@@ -185,12 +199,13 @@ class Linter:
             return '', False
         done = subprocess.run([LINTER, *self.arguments, *self.precompiled.linter_arguments(), path],
                               capture_output=True, text=True)
-        if done.returncode == 0 and not done.stdout.strip():
+        found = drop_exempt(done.stdout, self.root, self.exempt)
+        if not found.strip() and done.returncode in ((0,) if found == done.stdout else (0, 1)):
             # The same digest after the run as before it: nobody edited what was read meanwhile.
             if marker and self.key(path, Files()) == key:
                 marker.touch()
             return '', True
-        return done.stdout + ('' if done.stdout.strip() else done.stderr), True
+        return found if found.strip() else f'{path}: exit code {done.returncode}\n{done.stderr}', True
 
     def prune(self):
         oldest = time.time() - KEPT_DAYS * 86400

@@ -88,6 +88,15 @@ class ClangTidyTest(unittest.TestCase):
         self.assertRegex(said, r'src/b.cc:1:.*clang-analyzer-core.NullDereference')
         self.assertNotIn('exempt', said)
 
+    def test_an_exemption_covers_one_check_in_one_file(self):
+        clang_tidy.COMPILER, clang_tidy.LINTER = REAL_TOOLS
+        self.plant('.clang-tidy', (clang_tidy.ROOT / '.clang-tidy').read_text())
+        null = 'int* A() { return 0; }\n'
+        for file, source, bad in (('a', null, 0), ('b', null, 1), ('a', null + 'int b;', 1), ('a', null + '}', 1)):
+            self.plant('.clang-tidy-exempt', f'src/{file}.cc modernize-use-nullptr\n')
+            self.plant('src/a.cc', source)
+            self.assertEqual(self.run_on()[:2], (bad, 1), (file, source))
+
     def test_what_was_good_is_not_looked_at_again(self):
         self.assert_looks(1)
         self.assert_looks(0)

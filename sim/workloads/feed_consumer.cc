@@ -144,7 +144,7 @@ void FeedConsumer::StartWatch() {
                                                  .executor = network_.executor(),
                                                  .create_temporary_file = create_file});
   RequestBatch();
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function owns the closure.
 
 void FeedConsumer::RequestBatch() {
   watch_->Next([this, generation = generation_](Result<client::WatchBatch> result) {

@@ -35,7 +35,7 @@ void LockSweeper::Sweep(std::vector<KeyRange> ranges) {
     self->max_start_ts_ = std::max(now.value().value(), kMinSweptAge) - kMinSweptAge;
     self->ScanPage();
   });
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function owns the closure.
 
 void LockSweeper::ScanPage() {
   const KeyRange& range = ranges_.back();
