@@ -1,5 +1,7 @@
 #include "bench/load/h2_client.h"
 
+#include <gtest/gtest.h>
+
 #include <optional>
 
 #include "proto/kvrpcpb.pb.h"

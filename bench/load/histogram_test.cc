@@ -1,5 +1,7 @@
 #include "bench/load/histogram.h"
 
+#include <gtest/gtest.h>
+
 #include <algorithm>
 #include <cmath>
 

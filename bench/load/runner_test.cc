@@ -1,5 +1,7 @@
 #include "bench/load/runner.h"
 
+#include <gtest/gtest.h>
+
 #include <mutex>
 
 #include "proto/etcd.pb.h"

@@ -1,5 +1,7 @@
 #include "bench/load/workload.h"
 
+#include <gtest/gtest.h>
+
 #include <cmath>
 #include <set>
 

@@ -1,5 +1,6 @@
 #include "sim/checkers/linearizability.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,5 +1,7 @@
 #include "base/rare.h"
 
+#include <gtest/gtest.h>
+
 #include <string>
 #include <utility>
 

@@ -1,6 +1,7 @@
 // Tests the FileSystem contract on every implementation, and that the simulated file system behaves
 // like the real one.
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "base/random.h"

@@ -1,5 +1,7 @@
 #include "raft/ring_queue.h"
 
+#include <gtest/gtest.h>
+
 #include <deque>
 #include <memory>
 #include <string>

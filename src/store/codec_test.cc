@@ -1,6 +1,8 @@
 // Tests the encodings that stores write to disk and send to each other: round trips, golden bytes,
 // and truncated input.
 
+#include <gtest/gtest.h>
+
 #include "base/random.h"
 #include "kv/raw/raw_value.h"
 #include "store/apply/apply_queue.h"

@@ -1,5 +1,8 @@
 #include "wal/region_copy.h"
 
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
 #include "wal/testing/rig.h"
 
 namespace rutile::wal {

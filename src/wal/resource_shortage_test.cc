@@ -1,6 +1,9 @@
 // Tests that the WAL resumes after a temporary shortage of disk space, file descriptors or memory,
 // and that a permanent failure never looks like such a shortage.
 
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
 #include "env/sim/sim_clock.h"
 #include "env/sim/sim_executor.h"
 #include "wal/testing/rig.h"

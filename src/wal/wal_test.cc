@@ -1,5 +1,8 @@
 #include "wal/wal.h"
 
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
 #include "wal/format/format.h"
 #include "wal/testing/rig.h"
 

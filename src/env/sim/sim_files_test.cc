@@ -1,5 +1,6 @@
 #include "env/sim/sim_files.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>

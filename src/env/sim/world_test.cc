@@ -1,5 +1,6 @@
 #include "env/sim/world.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "env/sim/machine.h"

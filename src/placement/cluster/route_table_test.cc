@@ -1,5 +1,7 @@
 #include "placement/cluster/route_table.h"
 
+#include <gtest/gtest.h>
+
 #include "base/random.h"
 
 namespace rutile::placement {

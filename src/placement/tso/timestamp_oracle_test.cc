@@ -1,5 +1,7 @@
 #include "placement/tso/timestamp_oracle.h"
 
+#include <gtest/gtest.h>
+
 #include <algorithm>
 
 #include "base/random.h"

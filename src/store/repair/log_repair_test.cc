@@ -1,5 +1,7 @@
 #include "store/repair/log_repair.h"
 
+#include <gmock/gmock.h>
+
 #include <algorithm>
 #include <map>
 #include <string>

@@ -1,5 +1,7 @@
 #include "wal/format/entry_block.h"
 
+#include <gtest/gtest.h>
+
 #include <algorithm>
 
 #include "base/random.h"

@@ -1,5 +1,8 @@
 #include "wal/format/format.h"
 
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
 #include "codec/crc32c.h"
 #include "codec/integers.h"
 #include "wal/testing/rig.h"

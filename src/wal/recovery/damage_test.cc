@@ -1,3 +1,6 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
 #include "wal/format/format.h"
 #include "wal/testing/rig.h"
 #include "wal/wal.h"

@@ -1,5 +1,7 @@
 #include "wal/recovery/recovery_table.h"
 
+#include <gtest/gtest.h>
+
 #include <set>
 
 namespace rutile::wal {
