@@ -68,11 +68,12 @@ add_subdirectory(tests/tikv)
 include(cmake/package.cmake)
 include(cmake/program.cmake)
 
-foreach(tool tidy tidy_test clang_tidy_test limits_test script_arguments_test soak_test test_report_test)
+foreach(tool tidy tidy_test clang_tidy_test compile_alone_test limits_test script_arguments_test soak_test
+             test_report_test)
   add_test(NAME ${tool} COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/${tool}.py
            WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 endforeach()
-set_tests_properties(clang_tidy_test PROPERTIES SKIP_RETURN_CODE 77 LABELS extended)
+set_tests_properties(clang_tidy_test compile_alone_test PROPERTIES SKIP_RETURN_CODE 77 LABELS extended)
 add_test(NAME install_deps COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/portability/install_deps_test.py)
 add_test(NAME fan_out COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/fan_out.py ${PROJECT_BINARY_DIR})
 add_test(NAME reference
