@@ -26,6 +26,11 @@ struct SortedMap::Node {
   bool Outranks(const Node& other) const {
     return priority != other.priority ? priority > other.priority : key() < other.key();
   }
+  void ForEach(const std::function<void(const Record&)>& visit) const {
+    if (left) left->ForEach(visit);
+    visit(*record);
+    if (right) right->ForEach(visit);
+  }
   void UpdateTotals() {
     size = 1 + (left ? left->size : 0) + (right ? right->size : 0);
     bytes = own_bytes() + (left ? left->bytes : 0) + (right ? right->bytes : 0);
@@ -218,6 +223,10 @@ std::optional<std::string> SortedMap::Get(std::string_view key) const {
 
 std::unique_ptr<Iterator> SortedMap::NewIterator(Bounds bounds) const {
   return std::make_unique<SortedMapIterator>(*this, std::move(bounds));
+}
+
+void SortedMap::ForEach(const std::function<void(const Record&)>& visit) const {
+  if (root_) root_->ForEach(visit);
 }
 
 const SortedMap::Record* SortedMap::Find(std::string_view key) const {

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,7 +15,7 @@ namespace rutile::engine {
 
 // A copy-on-write ordered map of byte strings. Copying costs one reference, so a snapshot is a
 // copy. A modification copies the nodes on its path that other maps share, and changes the rest in
-// place. Every operation takes O(log n) expected time.
+// place. Lookups and modifications take O(log n) expected time.
 //
 // It is a treap (Seidel and Aragon: "Randomized search trees", 1996) whose priorities are hashes of
 // the keys. Its shape therefore depends only on its contents, not on the order of insertion.
@@ -39,6 +40,8 @@ class SortedMap {
   std::optional<std::string> Get(std::string_view key) const;
   // Returns an iterator over a copy of the map.
   std::unique_ptr<Iterator> NewIterator(Bounds bounds) const;
+  // Visits all records in order, in linear time. `visit` must not change the map.
+  void ForEach(const std::function<void(const Record&)>& visit) const;
 
   // These return null if there is no such record. A record lives as long as any map that holds it.
   const Record* Find(std::string_view key) const;

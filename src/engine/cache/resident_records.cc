@@ -70,20 +70,15 @@ void ResidentRecords::Apply(const WriteBatch& batch) {
 }
 
 WriteBatch ResidentRecords::WriteBackBatch(const SortedMap& stored_locks) const {
-  const auto for_each = [](const SortedMap& map, const auto& visit) {
-    for (const auto* one = map.FirstAtLeast({}); one != nullptr; one = map.FirstAbove(one->key)) {
-      visit(*one);
-    }
-  };
   WriteBatch batch;
-  for_each(applied_, [&](const SortedMap::Record& position) {
+  applied_.ForEach([&](const SortedMap::Record& position) {
     batch.Put(ColumnFamily::kMeta, position.key, position.value);
   });
   if (!locks_) return batch;
-  for_each(stored_locks, [&](const SortedMap::Record& lock) {
+  stored_locks.ForEach([&](const SortedMap::Record& lock) {
     if (locks_->Find(lock.key) == nullptr) batch.Delete(ColumnFamily::kLock, lock.key);
   });
-  for_each(*locks_, [&](const SortedMap::Record& lock) {
+  locks_->ForEach([&](const SortedMap::Record& lock) {
     // The maps share the records that have not changed.
     if (stored_locks.Find(lock.key) != &lock) batch.Put(ColumnFamily::kLock, lock.key, lock.value);
   });

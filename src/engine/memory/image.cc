@@ -14,11 +14,10 @@ constexpr std::size_t kChecksumBytes = 8;
 
 void AppendColumnFamily(std::string* out, const SortedMap& map) {
   codec::PutVarint(out, map.size());
-  for (const auto* record = map.FirstAtLeast({}); record != nullptr;
-       record = map.FirstAbove(record->key)) {
-    codec::PutBytes(out, record->key);
-    codec::PutBytes(out, record->value);
-  }
+  map.ForEach([out](const SortedMap::Record& record) {
+    codec::PutBytes(out, record.key);
+    codec::PutBytes(out, record.value);
+  });
 }
 
 }  // namespace

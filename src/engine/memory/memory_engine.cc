@@ -332,10 +332,7 @@ class MemoryEngine final : public BackingEngine {
 
  private:
   static void AddRecords(const SortedMap& sst, SortedMap* family) {
-    for (const auto* record = sst.FirstAtLeast({}); record != nullptr;
-         record = sst.FirstAbove(record->key)) {
-      family->Put(record->key, record->value);
-    }
+    sst.ForEach([&](const SortedMap::Record& record) { family->Put(record.key, record.value); });
   }
 
   // Replaces the image on disk. After an error, every later write fails.
