@@ -56,6 +56,11 @@ std::string DescribeImbalance(const schedule::ClusterInfo& cluster_info) {
   return fmt::format("nodes have from {} to {} replicas", min_replicas, max_replicas);
 }
 
+std::string DescribeRoute(const placement::Route& route) {
+  return fmt::format("{} (term {}, leader on store {})", ToString(route.region), route.term.value(),
+                     route.leader ? ToString(route.leader->store) : "none");
+}
+
 }  // namespace
 
 void ClusterLevel::AddScaleVerbs() {
@@ -150,8 +155,11 @@ Status ClusterLevel::CheckStable(Duration span) {
     return a.region == b.region && a.term == b.term;
   };
   const std::vector<placement::Route> after = ClusterInfoAtLeader(*cluster_).regions;
-  const auto changed = std::ranges::mismatch(before, after, is_same).in1;
-  if (changed != before.end()) return Failure(ToString(changed->region) + " has changed");
+  const auto [was, is] = std::ranges::mismatch(before, after, is_same);
+  if (was != before.end()) {
+    return Failure(DescribeRoute(*was) + " has become " +
+                   (is == after.end() ? "unknown" : DescribeRoute(*is)));
+  }
   std::set<RegionId> awake;
   for (const std::size_t node : AllNodes()) {
     for (const store::ReplicaStatus& status : StatusesOf(node)) {
