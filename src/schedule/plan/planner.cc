@@ -23,6 +23,7 @@ constexpr double kMinRegionMib = 16;
 constexpr double kToleranceRegions = 3;
 constexpr double kToleranceRatio = 0.02;
 constexpr double kToleranceLeaders = 2;
+constexpr double kCapacityNoiseRatio = 0.01;
 // This much CPU time, in milliseconds per second, weighs as much as leading one idle region.
 constexpr double kCpuMillisPerLeader = 20;
 
@@ -52,6 +53,23 @@ class FruitlessLayouts {
   using Layout = std::tuple<std::uint32_t, bool, int, int, decltype(ClusterView::Region::stores)>;
   std::set<Layout> layouts_;
 };
+
+// Returns the stores' capacities, each moved toward the median by up to the noise. They are derived
+// from the free space, so they drift with the Raft log. Balancing stops right at its tolerance,
+// where the smallest drift between equal disks would start another move.
+std::vector<double> DenoisedCapacities(const std::vector<ClusterView::Store>& stores) {
+  if (stores.empty()) return {};
+  std::vector<double> capacities;
+  capacities.reserve(stores.size());
+  for (const auto& store : stores) capacities.push_back(static_cast<double>(store.capacity_mib));
+  std::vector<double> sorted = capacities;
+  std::ranges::sort(sorted);
+  const double median = sorted[sorted.size() / 2];
+  for (double& own : capacities) {
+    own = std::clamp(median, own * (1 - kCapacityNoiseRatio), own * (1 + kCapacityNoiseRatio));
+  }
+  return capacities;
+}
 
 double SumOfSquares(const std::vector<double>& values) {
   double sum = 0;
@@ -104,17 +122,17 @@ void Planner::WeighStores() {
   // The bounds keep all levels finite.
   const auto bounded = [](double weight) { return std::clamp(weight, 1e-6, 1e6); };
   const auto count = static_cast<double>(loads_.size());
-  double capacity = 0, leader_weights = 0, region_weights = 0;
+  const std::vector<double> capacities = DenoisedCapacities(view_.stores);
+  const double capacity = std::accumulate(capacities.begin(), capacities.end(), 0.0);
+  double leader_weights = 0, region_weights = 0;
   for (const ClusterView::Store& store : view_.stores) {
-    capacity += static_cast<double>(store.capacity_mib);
     leader_weights += bounded(store.leader_weight);
     region_weights += bounded(store.region_weight);
     has_weights_ |= store.leader_weight != 1 || store.region_weight != 1;
   }
   for (std::size_t i = 0; i < loads_.size(); ++i) {
     const ClusterView::Store& store = view_.stores[i];
-    const auto own = static_cast<double>(store.capacity_mib);
-    loads_[i].weight = own > 0 ? own / (capacity / count) : 1;
+    loads_[i].weight = capacities[i] > 0 ? capacities[i] / (capacity / count) : 1;
     loads_[i].weight *= bounded(store.region_weight) * count / region_weights;
     loads_[i].leader_share = bounded(store.leader_weight) * count / leader_weights;
   }
@@ -209,15 +227,16 @@ void Planner::RecordInfluence(const Operator& op) {
       !view_.stores[op.from].Stays() ||
       fitter_.Score(region).voters < fitter_.DemandOf(region.policy).wanted_voters;
   ++(is_repair ? repairs_ : moves_);
+  // ScanRegions() has already counted the steps that have finished, such as adding the learner.
   if (op.from != ClusterView::kNoStore) {
     ++loads_[op.from].removed;
     if (op.to == ClusterView::kNoStore) ++removals_;
-    if (op.kind != Kind::kDemote) loads_[op.from].mib -= SizeOf(region);
+    if (op.kind != Kind::kDemote && region.IsOn(op.from)) loads_[op.from].mib -= SizeOf(region);
     if (op.kind == Kind::kReplace) loads_[op.from].mib_out += SizeOf(region);
   }
   if (op.to != ClusterView::kNoStore) {
     ++loads_[op.to].added;
-    loads_[op.to].mib += SizeOf(region);
+    if (!region.IsOn(op.to)) loads_[op.to].mib += SizeOf(region);
     loads_[op.to].mib_in += SizeOf(region);
   }
   SortTargets();

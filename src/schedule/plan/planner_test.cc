@@ -282,6 +282,40 @@ TEST(Planner, MissingVoterIsAddedBeforeADecommission) {
       << "two voters survive no loss, and store 3 has the data";
 }
 
+// Returns two equal stores with the given numbers of unreplicated regions.
+ClusterView TwoEqualStores(std::size_t on_first, std::size_t on_second) {
+  ClusterView view{.voters = 1};
+  view.stores.assign(2, {.capacity_mib = 1'000'000, .free_mib = 900'000});
+  view.regions.assign(on_first, {.count = 1, .voters = 1, .stores = {0}});
+  view.regions.resize(on_first + on_second, {.count = 1, .voters = 1, .stores = {1}});
+  return view;
+}
+
+TEST(Planner, AMoveCountsOnceAtEachOfItsSteps) {
+  ClusterView view = TwoEqualStores(20, 0);
+  std::vector<Operator> moves;
+  moves.reserve(10);
+  for (std::uint32_t i = 0; i < 10; ++i) {
+    moves.push_back({.kind = Operator::Kind::kReplace, .region = i, .from = 0, .to = 1});
+  }
+  for (const ClusterView::Region& step : {ClusterView::Region{.count = 1, .voters = 1},
+                                          {.count = 2, .voters = 1, .stores = {0, 1}},
+                                          {.count = 1, .voters = 1, .stores = {1}}}) {
+    std::fill_n(view.regions.begin(), moves.size(), step);
+    EXPECT_EQ(Planner(view, moves).ReplicaPotential(), 0);
+  }
+}
+
+TEST(Planner, DriftingFreeSpaceStartsNoMoveAtTheTolerance) {
+  ClusterView view = TwoEqualStores(26, 20);
+  ASSERT_EQ(Planner(view, {}).BalanceReplicas().size(), 1U);
+  view = TwoEqualStores(25, 20);
+  view.stores[0].capacity_mib -= 1000;
+  EXPECT_THAT(Planner(view, {}).BalanceReplicas(), IsEmpty());
+  view.stores[0].capacity_mib -= 50'000;
+  EXPECT_EQ(Planner(view, {}).BalanceReplicas().size(), 1U);
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, PlannerTest, ::testing::Values(1, 2, 3));
 
 }  // namespace
