@@ -82,6 +82,7 @@ class Encryption(ClusterTest):
             wait_until(f'status to say {why}', lambda: why in self.status_text(node))
             self.assertRegex(node.output(), f'ERROR.*could not restart.*{why}')
             self.assertEqual(run('status', at=node.address).returncode, 4)
+            self.assertIn('could not restart', run('node', 'can-stop', node.address, at=node.address).stderr)
         self.assert_error(run('config', 'check', '--data', node.directory, *self.key), 1, 'another key')
         self.file('key', FIRST)
         wait_until('health', lambda: run('status', at=node.address).returncode == 0)
