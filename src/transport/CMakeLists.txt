@@ -59,7 +59,7 @@ rutile_library(transport_http
     http/server.cc
     http/worker_pool.cc
   DEPS base env transport_h2
-  LIBS Boost::headers nlohmann_json::nlohmann_json ZLIB::ZLIB)
+  LIBS Boost::headers fmt::fmt nlohmann_json::nlohmann_json ZLIB::ZLIB)
 set_source_files_properties(http/http1_codec.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 rutile_test(http
