@@ -277,6 +277,13 @@ void PessimisticLocks::OnRegionChanged(RegionId region) {
   const LeaderState leader_state = LeaderStateOf(region);
   scheduler_.memory_locks().DropBefore(region, leader_state.term);
   if (!leader_state.is_leader) scheduler_.memory_locks().Drop(region);
+  // A split does not wait for every lock to be written. If a merge brought such a key back, its
+  // lock would hide the locks and commits that the other region has written since.
+  if (const std::optional<store::LeaseState> current = store_.GetLeaseState(region)) {
+    scheduler_.memory_locks().DropIf(region, [&](const std::string& key) {
+      return KeyOutside(*current->region, key).has_value();
+    });
+  }
   std::vector<PendingPtr> affected;
   {
     MutexLock lock(mutex_);

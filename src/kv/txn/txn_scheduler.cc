@@ -231,6 +231,11 @@ bool TxnScheduler::StaysInMemory(const Command& command, const mvcc::Reader& rea
       !reader.found_stored_lock() && memory_locks_.Apply(header.region, header.term, plan.changes);
   ++(stays ? in_memory_ : in_log_);
   RUTILE_SOMETIMES(stays, "store: a pessimistic lock is taken in memory");
+  // A split since the snapshot may already have dropped the locks of the keys that it took away.
+  const std::optional<store::LeaseState> current = store_.GetLeaseState(header.region);
+  if (stays && current && current->region->epoch.version != header.epoch->version) {
+    memory_locks_.Drop(header.region);
+  }
   return stays;
 }
 
