@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "codec/memcomparable.h"
 #include "kv/testing/lock_clients.h"
 
 namespace rutile::kv {
@@ -65,6 +66,19 @@ class MemoryLocksTest : public testing::LockClients {
     return Must(Await(&TxnKv::Prewrite, std::move(prewrite)));
   }
 };
+
+TEST_F(MemoryLocksTest, ASplitDropsOnlyTheLocksOfTheKeysThatLeave) {
+  EXPECT_EQ("locked, absent", TryLock("a", Now()));
+  EXPECT_EQ("locked, absent", TryLock("z", Now()));
+  store(leader_).Split({.region = kRegion}, {.keys = {codec::EncodeMemcomparable(Key("m"))},
+                                             .first_id = 1000,
+                                             .ids = 10,
+                                             .done = [](const auto&...) {}});
+  world_.RunFor(Seconds(1));
+  const Term term = store(leader_).GetLeaseState(kRegion)->term;
+  EXPECT_THAT(scheduler().memory_locks().Scan(kRegion, term, {}),
+              ElementsAre(::testing::Key(Key("z"))));
+}
 
 TEST_F(MemoryLocksTest, LockingAndUnlockingWriteNoLogEntry) {
   Write({Key("a")}, "1");
