@@ -10,7 +10,7 @@ namespace rutile::store {
 class StoreWatcher {
  public:
   virtual ~StoreWatcher() = default;
-  // A replica's leader, term or members have changed, or it has stopped.
+  // A replica's leader, term, range or members have changed, or it has stopped.
   virtual void OnRegionChanged(RegionId region) = 0;
   // A datagram has arrived. Every watcher gets the datagrams of all channels.
   virtual void OnDatagram(StoreId /*from*/, const Datagram& /*datagram*/) {}
