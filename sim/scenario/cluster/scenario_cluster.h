@@ -123,8 +123,10 @@ class ClusterLevel final : public ScenarioLevel {
   struct TxnSession;
   void AddTransactionVerbs();
   Status RaiseSafePoint();
-  Status CommitInOnePhase(std::size_t node, const std::vector<std::string>& keys,
-                          const std::string& name);
+  // An optimistic transaction commits immediately. A pessimistic one waits for CommitLocked().
+  Status BeginTransaction(std::size_t node, const std::vector<std::string>& keys,
+                          const std::string& name, bool is_pessimistic);
+  Status CommitLocked(const std::string& name);
 
   // --- Adding and removing nodes (scenario_cluster_nodes.cc).
   Status Join(std::size_t node);
@@ -186,6 +188,7 @@ class ClusterLevel final : public ScenarioLevel {
   std::vector<std::shared_ptr<void>> clients_;  // They must outlive the world's events.
   std::set<std::size_t> lost_;                  // Counted from 0.
   std::unique_ptr<RecoveryOperator> recovery_;
+  std::map<std::string, TxnSession*> uncommitted_;  // The pessimistic transactions in clients_.
 };
 
 }  // namespace rutile::sim

@@ -7,6 +7,18 @@
 #include "sim/workloads/gc_workload.h"
 
 namespace rutile::sim {
+namespace {
+
+// Returns the Call::outcome for a result of the client library.
+template <class TxnResult>
+std::string TxnOutcomeOf(const TxnResult& result) {
+  const auto* error = std::get_if<client::TxnError>(&result);
+  if (error == nullptr) return "ok";
+  const bool is_unknown = error->code == client::TxnCode::kUndetermined;
+  return (is_unknown ? "unknown: " : "refused: ") + ToString(*error);
+}
+
+}  // namespace
 
 // A client with one transaction.
 struct ClusterLevel::TxnSession {
@@ -23,18 +35,27 @@ struct ClusterLevel::TxnSession {
 };
 
 void ClusterLevel::AddTransactionVerbs() {
-  AddVerb(
-      "commit-1pc", "NODE \"KEY\"... as NAME",
-      "makes a client of the node write the keys in a transaction that tries 1PC, without waiting",
-      [this](ScenarioWords& words) -> Result<ScenarioAction> {
-        RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-        std::vector<std::string> keys;
-        do {
-          RUTILE_ASSIGN_OR_RETURN(keys.emplace_back(), words.QuotedString());
-        } while (!words.Accept("as"));
-        RUTILE_ASSIGN_OR_RETURN(const std::string name, words.Word("a name"));
-        return MakeAction([=, this] { return CommitInOnePhase(node, keys, name); });
-      });
+  for (const bool locks : {false, true}) {
+    AddVerb(locks ? "lock" : "commit-1pc", "NODE \"KEY\"... as NAME",
+            locks ? "makes a client of the node begin a pessimistic transaction and lock the keys, "
+                    "without waiting"
+                  : "makes a client of the node write the keys in a transaction that tries 1PC, "
+                    "without waiting",
+            [this, locks](ScenarioWords& words) -> Result<ScenarioAction> {
+              RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+              std::vector<std::string> keys;
+              do {
+                RUTILE_ASSIGN_OR_RETURN(keys.emplace_back(), words.QuotedString());
+              } while (!words.Accept("as"));
+              RUTILE_ASSIGN_OR_RETURN(const std::string name, words.Word("a name"));
+              return MakeAction([=, this] { return BeginTransaction(node, keys, name, locks); });
+            });
+  }
+  AddVerb("commit", "NAME", "writes the keys that `lock` has locked, without waiting",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::string name, words.Word("a name"));
+            return MakeAction([=, this] { return CommitLocked(name); });
+          });
   AddVerb("gc", "", "raises the GC safe point to the present",
           [this](ScenarioWords&) -> Result<ScenarioAction> {
             return MakeAction([this] { return RaiseSafePoint(); });
@@ -52,28 +73,44 @@ Status ClusterLevel::RaiseSafePoint() {
   return is_raised ? Status() : Status(Code::kUnavailable, "no round of GC has finished");
 }
 
-Status ClusterLevel::CommitInOnePhase(std::size_t node, const std::vector<std::string>& keys,
-                                      const std::string& name) {
+Status ClusterLevel::BeginTransaction(std::size_t node, const std::vector<std::string>& keys,
+                                      const std::string& name, bool is_pessimistic) {
   RUTILE_ASSIGN_OR_RETURN(
       const std::size_t index,
       RecordCall(node, "transaction " + name, {.kind = RegisterCall::Kind::kPut, .value = name}));
   named_calls_[name] = index;
   const auto complete = [this, index](const auto& result) {
-    const auto* error = std::get_if<client::TxnError>(&result);
-    if (error == nullptr) return CompleteCall(index, "ok", std::nullopt);
-    const bool is_unknown = error->code == client::TxnCode::kUndetermined;
-    CompleteCall(index, (is_unknown ? "unknown: " : "refused: ") + ToString(*error), std::nullopt);
+    CompleteCall(index, TxnOutcomeOf(result), std::nullopt);
   };
   const auto owner = std::make_shared<TxnSession>(*world_, *cluster_, node);
   clients_.push_back(owner);
   TxnSession* const session = owner.get();
+  if (is_pessimistic) uncommitted_[name] = session;
+  const client::TransactionOptions options{.is_pessimistic = is_pessimistic,
+                                           .use_async_commit = false};
   session->network.executor().Post([=] {
-    session->txn_client.Begin({.use_async_commit = false}, [=](const auto& begun) {
+    session->txn_client.Begin(options, [=](const auto& begun) {
       if (begun.index() != 0) return complete(begun);
       session->transaction = std::get<0>(begun);
       for (const std::string& key : keys) session->transaction->Put(key, name);
+      if (is_pessimistic) return session->transaction->Lock(keys, {}, complete);
       session->transaction->Commit(complete);
     });
+  });
+  return {};
+}
+
+Status ClusterLevel::CommitLocked(const std::string& name) {
+  const auto entry = uncommitted_.extract(name);
+  if (entry.empty() || calls_[named_calls_[name]]->outcome != "ok") {
+    return Failure("no transaction named " + name + " holds locks");
+  }
+  const std::size_t index = named_calls_[name];
+  calls_[index]->outcome = "waits";
+  TxnSession* const session = entry.mapped();
+  session->network.executor().Post([=, this] {
+    session->transaction->Commit(
+        [=, this](const auto& result) { CompleteCall(index, TxnOutcomeOf(result), std::nullopt); });
   });
   return {};
 }

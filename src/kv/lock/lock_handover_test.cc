@@ -7,6 +7,8 @@
 
 #include "codec/memcomparable.h"
 #include "kv/testing/lock_clients.h"
+#include "mvcc/keys.h"
+#include "mvcc/records.h"
 
 namespace rutile::kv {
 namespace {
@@ -59,6 +61,14 @@ class MemoryLocksTest : public testing::LockClients {
     leader_ = AwaitLeaderOf(0);
     EXPECT_EQ(next, leader_);
   }
+  // Splits the region without persisting its in-memory locks.
+  void SplitAt(const std::string& key) {
+    store(leader_).Split({.region = kRegion}, {.keys = {codec::EncodeMemcomparable(Key(key))},
+                                               .first_id = 1000,
+                                               .ids = 10,
+                                               .done = [](const auto&...) {}});
+    world_.RunFor(Seconds(1));
+  }
   txn::PrewriteOutcome Prewrite(const std::string& key, Timestamp start) {
     txn::PrewriteRequest prewrite = Puts({Key(key)}, "new", start);
     prewrite.for_update_ts = start;
@@ -70,14 +80,33 @@ class MemoryLocksTest : public testing::LockClients {
 TEST_F(MemoryLocksTest, ASplitDropsOnlyTheLocksOfTheKeysThatLeave) {
   EXPECT_EQ("locked, absent", TryLock("a", Now()));
   EXPECT_EQ("locked, absent", TryLock("z", Now()));
-  store(leader_).Split({.region = kRegion}, {.keys = {codec::EncodeMemcomparable(Key("m"))},
-                                             .first_id = 1000,
-                                             .ids = 10,
-                                             .done = [](const auto&...) {}});
-  world_.RunFor(Seconds(1));
+  SplitAt("m");
   const Term term = store(leader_).GetLeaseState(kRegion)->term;
   EXPECT_THAT(scheduler().memory_locks().Scan(kRegion, term, {}),
               ElementsAre(::testing::Key(Key("z"))));
+}
+
+TEST_F(MemoryLocksTest, ALockIsDroppedIfTheRegionHasSplitSinceItsSnapshot) {
+  Write({Key("z")}, "1");  // This renews the lease, so the action runs outside the world's events.
+  const mvcc::Lock lock{.kind = mvcc::Lock::Kind::kPessimistic,
+                        .primary = Key("a"),
+                        .start_ts = Now(),
+                        .for_update_ts = Now()};
+  bool is_finished = false;
+  scheduler().Run(
+      {.region = kRegion}, {Key("a")},
+      [&](mvcc::Reader&) -> Result<TxnScheduler::Plan> {
+        SplitAt("m");
+        TxnScheduler::Plan plan{.may_stay_in_memory = true};
+        plan.changes.Put(engine::ColumnFamily::kLock, mvcc::LockKey(Key("a")),
+                         mvcc::EncodeLock(lock));
+        return plan;
+      },
+      [&](const TxnScheduler::Completion& completion) {
+        is_finished = std::holds_alternative<TxnScheduler::Finished>(completion);
+      });
+  EXPECT_TRUE(is_finished);
+  EXPECT_EQ(0U, held());
 }
 
 TEST_F(MemoryLocksTest, LockingAndUnlockingWriteNoLogEntry) {
