@@ -35,6 +35,20 @@ bool MaxTimestampSync::IsSynced(const store::LeaseState& lease_state) const {
          found->second.is_synced;
 }
 
+void MaxTimestampSync::Sync(RegionId region, UniqueFunction<void(Status)> done) {
+  if (!source_) return done(Status(Code::kUnavailable, "this store has no TSO to sync max_ts"));
+  const std::optional<store::LeaseState> lease_state = store_.GetLeaseState(region);
+  if (!lease_state || !lease_state->is_leader || EnsureSynced(*lease_state)) return done({});
+  source_([this, region, leadership = LeadershipOf(*lease_state),
+           done = std::move(done)](const Result<mvcc::Timestamp>& timestamp) mutable {
+    OnTimestamp(region, leadership, timestamp);
+    if (timestamp.ok()) return done({});
+    done(Status(Code::kUnavailable,
+                "the leader of region " + ToString(region) +
+                    " cannot sync max_ts with the TSO: " + timestamp.status().ToString()));
+  });
+}
+
 MaxTimestampSync::Leadership MaxTimestampSync::LeadershipOf(const store::LeaseState& lease_state) {
   return {lease_state.term, lease_state.region->merges};
 }
@@ -47,7 +61,7 @@ void MaxTimestampSync::OnTimestamp(RegionId region, Leadership leadership,
   if (state.leadership != leadership) return;
   // After a failure, the next call of EnsureSynced() retries.
   state.is_in_flight = false;
-  state.is_synced = timestamp.ok();
+  if (timestamp.ok()) state.is_synced = true;
 }
 
 }  // namespace rutile::kv

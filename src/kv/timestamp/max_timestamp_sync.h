@@ -43,6 +43,8 @@ class MaxTimestampSync final : public store::StoreWatcher {
   bool EnsureSynced(const store::LeaseState& lease_state);
   // Like EnsureSynced(), but it does not start a sync.
   bool IsSynced(const store::LeaseState& lease_state) const;
+  // Syncs the region if this store leads it. `done` gets kUnavailable if the TSO does not respond.
+  void Sync(RegionId region, UniqueFunction<void(Status)> done);
 
  private:
   // The term and the region's merge count. A change of either requires a new sync.

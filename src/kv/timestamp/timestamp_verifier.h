@@ -47,9 +47,16 @@ class TimestampVerifier {
   template <class T, class Handler, class Call, class... Args>
   void VerifyAndRetry(mvcc::Timestamp timestamp, TxnDone<T> done, Handler* handler, Call call,
                       const store::RequestHeader& header, Args... args) {
-    limit_.Verify(timestamp, [this, handler, call, retry = store::RequestHeader(header),
-                              deadline = DeadlineOf(header, clock_), done = std::move(done),
-                              ... args = std::move(args)](Status status) mutable {
+    limit_.Verify(timestamp, MakeRetry(std::move(done), handler, call, header, std::move(args)...));
+  }
+
+  // Returns the callback of VerifyAndRetry(), which takes the Status of a wait for the oracle.
+  template <class T, class Handler, class Call, class... Args>
+  auto MakeRetry(TxnDone<T> done, Handler* handler, Call call, const store::RequestHeader& header,
+                 Args... args) {
+    return [this, handler, call, retry = store::RequestHeader(header),
+            deadline = DeadlineOf(header, clock_), done = std::move(done),
+            ... args = std::move(args)](Status status) mutable {
       if (status.code() == Code::kUnavailable) {
         return done(store::RegionError(store::ServerIsBusy{.reason = std::string(status.message()),
                                                            .backoff = store::kBusyBackoff}));
@@ -62,7 +69,7 @@ class TimestampVerifier {
         }
       }
       (handler->*call)(retry, std::move(args)..., std::move(done));
-    });
+    };
   }
 
  private:

@@ -168,15 +168,15 @@ TEST_F(TxnAsyncTest, AFailureOrFallbackLeavesNoLockInMemory) {
 }
 
 // The new leader does not know which reads the previous one has served.
-TEST_F(TxnAsyncTest, ALeaderWithoutAFreshTimestampTakesTwoPhases) {
+TEST_F(TxnAsyncTest, ANewLeaderWaitsForAFreshTimestampAndNeverFallsBack) {
+  const auto is_busy = ::testing::VariantWith<store::RegionError>(
+      ::testing::VariantWith<store::ServerIsBusy>(::testing::_));
   has_oracle_ = false;
   Lead((leader_ + 1) % kStores);
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("a")}, "1"))).one_pc_commit_ts);
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, Async({Key("b")}, "1"))).min_commit_ts);
+  EXPECT_THAT(Await(&TxnKv::Prewrite, OnePhase({Key("a")}, "1")), is_busy);
+  EXPECT_THAT(Await(&TxnKv::Prewrite, Async({Key("b")}, "1")), is_busy);
+  Write({Key("a"), Key("b")}, "2");  // They left no locks, and 2PC needs no sync.
   has_oracle_ = true;
-  // The next prewrite starts the sync, and those after its completion can use 1PC.
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("c")}, "1"))).one_pc_commit_ts);
-  world_.RunFor(Milliseconds(50));
   EXPECT_NE(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("d")}, "1"))).one_pc_commit_ts);
   // A retry of an existing async-commit lock returns the same min_commit_ts, even on a new leader.
   const txn::PrewriteRequest async = Async({Key("e")}, "1");
@@ -192,17 +192,13 @@ TEST_F(TxnAsyncTest, ALeaderWithoutAFreshTimestampTakesTwoPhases) {
   has_oracle_ = false;
   Lead(second);
   EXPECT_LT(kv().concurrency().max_ts(), read);
-  EXPECT_EQ(returned, Must(Await(&TxnKv::Prewrite, async)).min_commit_ts);
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("g")}, "1"))).one_pc_commit_ts);
   has_oracle_ = true;
-  // The first prewrite that needs the sync starts it.
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("i")}, "1"))).one_pc_commit_ts);
-  world_.RunFor(Milliseconds(50));
   EXPECT_GT(Must(Await(&TxnKv::Prewrite, old)).one_pc_commit_ts, read);
+  EXPECT_EQ(returned, Must(Await(&TxnKv::Prewrite, async)).min_commit_ts);
   // Every term needs its own sync.
   has_oracle_ = false;
   Lead(first);
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("h")}, "1"))).one_pc_commit_ts);
+  EXPECT_THAT(Await(&TxnKv::Prewrite, OnePhase({Key("h")}, "1")), is_busy);
 }
 
 // Runs readers and writers of all commit protocols on two regions. Clients die at any step, while

@@ -32,20 +32,16 @@ std::vector<std::string> KeysOf(const Request& request) {
   }
 }
 
-// Wraps `done` to reply Undetermined if `*may_be_collected` is set, which means that GC may have
-// removed the records of an earlier attempt. The client must not conclude that this attempt failed.
+// Replaces `reply` with Undetermined if GC may have removed the records of an earlier attempt. The
+// client must not conclude that this attempt failed.
 template <class T>
-TxnDone<T> UndeterminedIfCollected(const char* what, std::shared_ptr<const bool> may_be_collected,
-                                   TxnDone<T> done) {
-  return [what, may_be_collected = std::move(may_be_collected),
-          done = std::move(done)](TxnReply<T> reply) mutable {
-    RUTILE_SOMETIMES(*may_be_collected,
-                     "store: GC has made the outcome of a retried command undetermined");
-    if (!*may_be_collected) return done(std::move(reply));
-    done(store::RegionError(store::Undetermined{
-        .reason = std::string(what) + " may have been attempted before, and GC may have removed "
-                                      "its records because they are below the safe point"}));
-  };
+TxnReply<T> UndeterminedIfCollected(const char* what, bool may_be_collected, TxnReply<T> reply) {
+  RUTILE_SOMETIMES(may_be_collected,
+                   "store: GC has made the outcome of a retried command undetermined");
+  if (!may_be_collected) return reply;
+  return store::RegionError(store::Undetermined{
+      .reason = std::string(what) + " may have been attempted before, and GC may have removed "
+                                    "its records because they are below the safe point"});
 }
 
 }  // namespace
@@ -130,29 +126,48 @@ void TxnCommands::Prewrite(const store::RequestHeader& header, txn::PrewriteRequ
   const bool chooses_commit = request.use_async_commit || request.try_one_pc;
   // With async commit or 1PC, an earlier attempt may have committed the transaction. See Commit().
   const bool may_be_committed = chooses_commit && header.is_retry;
-  const auto may_be_collected = std::make_shared<bool>(false);
+  struct Attempt {
+    store::RequestHeader header;
+    bool may_be_collected = false;
+    std::unique_ptr<txn::PrewriteRequest> postponed = {};  // Set if max_ts is not synced yet.
+  };
+  const auto attempt = std::make_shared<Attempt>(Attempt{.header = header});
   Schedule<txn::PrewriteOutcome>(
       header, std::move(request),
-      [this, chooses_commit, may_be_committed, may_be_collected, region = header.region](
-          mvcc::Reader& reader, const txn::PrewriteRequest& original, txn::KeyLocks* locks) {
-        *may_be_collected =
+      [this, chooses_commit, may_be_committed, attempt](
+          mvcc::Reader& reader, const txn::PrewriteRequest& original,
+          txn::KeyLocks* locks) -> Result<txn::PrewriteOutcome> {
+        // A fallback to 2PC would be safe, but TiKV has none here, and its Rust client would report
+        // the unfinished transaction as committed.
+        if (chooses_commit && !CanChooseCommitTs(attempt->header.region)) {
+          attempt->postponed = std::make_unique<txn::PrewriteRequest>(original);
+          return txn::PrewriteOutcome();
+        }
+        attempt->may_be_collected =
             may_be_committed && !mvcc::CheckSafePoint(original.start_ts, reader.safe_point()).ok();
         Result<txn::PrewriteOutcome> result =
-            chooses_commit && CanChooseCommitTs(region)
-                ? PrewriteAboveMaxTs(concurrency_, reader, original, locks)
-                : txn::Prewrite(reader, original);
+            chooses_commit ? PrewriteAboveMaxTs(concurrency_, reader, original, locks)
+                           : txn::Prewrite(reader, original);
         // The latches still keep writers out, so max_ts may be raised after the read.
         if (result.ok() && result.value().has_read) concurrency_.RaiseMaxTs(original.start_ts);
         return result;
       },
-      UndeterminedIfCollected("the prewrite", may_be_collected, std::move(done)));
+      [this, attempt, done = std::move(done)](TxnReply<txn::PrewriteOutcome> reply) mutable {
+        if (!attempt->postponed) {
+          return done(
+              UndeterminedIfCollected("the prewrite", attempt->may_be_collected, std::move(reply)));
+        }
+        sync_->Sync(attempt->header.region,
+                    verifier_.MakeRetry(std::move(done), this, &TxnCommands::Prewrite,
+                                        attempt->header, std::move(*attempt->postponed)));
+      });
 }
 
 bool TxnCommands::CanChooseCommitTs(RegionId region) {
   // If the term has changed since the command took its snapshot, the command proposes nothing.
   const std::optional<store::LeaseState> lease_state = store_.GetLeaseState(region);
   const bool is_synced = lease_state && lease_state->is_leader && sync_->EnsureSynced(*lease_state);
-  RUTILE_SOMETIMES(!is_synced, "store: a new leader falls back to 2PC until max_ts is synced");
+  RUTILE_SOMETIMES(!is_synced, "store: a prewrite on a new leader waits until max_ts is synced");
   return is_synced;
 }
 
@@ -197,7 +212,9 @@ void TxnCommands::Commit(const store::RequestHeader& header, txn::CommitRequest 
                             });
         return outcome;
       },
-      UndeterminedIfCollected("the commit", may_be_collected, std::move(done)));
+      [may_be_collected, done = std::move(done)](TxnReply<txn::Outcome> reply) mutable {
+        done(UndeterminedIfCollected("the commit", *may_be_collected, std::move(reply)));
+      });
 }
 
 void TxnCommands::Rollback(const store::RequestHeader& header, txn::RollbackRequest request,

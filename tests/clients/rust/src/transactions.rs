@@ -118,21 +118,8 @@ pub async fn scans(client: TransactionClient) -> Check {
     txn.rollback().await.map_err(say)
 }
 
-/// Commits without a second phase. A store that has just begun to lead has two for all. This client
-/// takes that for a failure, or does not look, so the store is given a moment.
+/// Commits without a second phase.
 pub async fn short_commits(client: TransactionClient) -> Check {
-    let start = Instant::now();
-    for i in 0.. {
-        let options = TransactionOptions::new_optimistic().try_one_pc();
-        let options = options.drop_check(CheckLevel::None);
-        let mut txn = client.begin_with_options(options).await.map_err(say)?;
-        txn.put(key("short", &format!("first{i}")), value("1")).await.map_err(say)?;
-        match txn.commit().await {
-            Ok(_) => break,
-            Err(why) => expect(&say(why), start.elapsed() < Duration::from_secs(10))?,
-        }
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
     let options = [
         TransactionOptions::new_optimistic().use_async_commit(),
         TransactionOptions::new_optimistic().try_one_pc(),
