@@ -36,8 +36,8 @@ namespace rutile::kv {
 // outcome in a reply no longer contains the changes. A transaction that started below the region's
 // GC safe point cannot take locks.
 //
-// The leader chooses the commit timestamp of async-commit and 1PC transactions. A new leader falls
-// back to 2PC until its max_ts covers the reads of earlier leaders (see MaxTimestampSync).
+// The leader chooses the commit timestamp of async-commit and 1PC transactions. A new leader makes
+// them wait until its max_ts covers the reads of earlier leaders (see MaxTimestampSync).
 //
 // A command is rejected if a timestamp that would raise max_ts, or become a commit timestamp, is
 // too far ahead of the oracle (see MaxTsLimit). Rollback, PessimisticRollback and Resolve accept

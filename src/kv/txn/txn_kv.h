@@ -54,7 +54,7 @@ class TxnKv : private TxnSharedState, public TxnCommands, public TxnReads, publi
   using Items = TxnItems;
 
   // The store and the executor outlive the object. Neither they nor `timestamps` call back after it
-  // is destroyed. Without `timestamps`, all transactions use 2PC and max_ts is not limited.
+  // is destroyed. Without `timestamps`, async commit and 1PC fail, and max_ts is not limited.
   // Without `timestamped_writes`, change feeds do not learn of range deletions.
   TxnKv(store::RegionAccess& store, Executor& executor, const TxnLimits& limits,
         TimestampSource timestamps = {}, TimestampedWrites* timestamped_writes = nullptr);
