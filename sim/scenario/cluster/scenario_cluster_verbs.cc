@@ -354,7 +354,7 @@ std::vector<std::string> ClusterLevel::conditions() const {
       "frozen NODE \"KEY\" | open NODE \"KEY\"   (the node's region with the key has prepared a "
       "merge, or has not)",
       "lease NODE | no lease NODE",
-      "call NAME ok|waits|refused|unknown",
+      "call NAME ok|waits|refused|unknown [\"WHY\"]",
       "order NAME ok|waits|refused   (the outcome of a split)",
       "same states",
   };
@@ -472,11 +472,17 @@ Result<ScenarioCondition> ClusterLevel::CompileCondition(ScenarioWords& words) {
     RUTILE_ASSIGN_OR_RETURN(const std::string name, words.Word("the name of a call"));
     RUTILE_ASSIGN_OR_RETURN(const std::string expected,
                             words.Word("ok, waits, refused or unknown"));
+    std::string reason;
+    if (words.PeekIsString()) {
+      RUTILE_ASSIGN_OR_RETURN(reason, words.QuotedString());
+    }
     return ScenarioCondition([=, this]() -> std::string {
       const auto it = named_calls_.find(name);
       if (it == named_calls_.end()) return "there is no call named " + name;
       const std::string& actual = calls_[it->second]->outcome;
-      return actual.substr(0, actual.find(':')) == expected ? "" : "call " + name + " " + actual;
+      const bool matches = actual.substr(0, actual.find(':')) == expected &&
+                           actual.find(reason) != std::string::npos;
+      return matches ? "" : "call " + name + " " + actual;
     });
   }
   if (words.Accept("same")) {

@@ -219,7 +219,11 @@ void Replica::OnRangeNeeded(RangeExpansion expansion) {
 std::optional<RegionError> Replica::CheckRequest(const std::optional<RegionEpoch>& epoch,
                                                  PeerId peer) const {
   if (teardown_.is_stopped() || region().IsUninitialized()) return RegionNotFound{region_id()};
-  if (region().pending_merge) return Merging{region_id()};
+  if (region().pending_merge) {
+    // Clients retry Merging at the same replica, and only a leader is sure to see the merge end.
+    if (!raft_.is_leader()) return members_.NotLeaderError(raft_.leader());
+    return Merging{region_id()};
+  }
   if (!peer.IsZero() && peer != self()) return MismatchPeerId{.requested = peer, .actual = self()};
   if (epoch && *epoch != region().epoch)
     return EpochNotMatch{host_.RegionsSplitSince(*epoch, region())};
