@@ -45,6 +45,7 @@ rutile_library(store
     read/read_admission.cc
     read/read_queue.cc
     read/read_scheduler.cc
+    redirection.cc
     region/peer_addresses.cc
     region/region.cc
     region/region_boundaries.cc

@@ -5,6 +5,7 @@
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
 #include "store/busy_backoff.h"
+#include "store/redirection.h"
 
 namespace rutile::kv {
 
@@ -23,9 +24,10 @@ void TimestampedWrites::Write(const store::RequestHeader& header, store::Command
   Pending write{.header = header, .command = std::move(command), .done = std::move(done)};
   deps_.refresh_version([this, write = std::move(write)](const Status& status) mutable {
     if (!status.ok()) {
-      return write.done(store::RegionError(store::ServerIsBusy{
-          .reason = "the write needs the cluster version: " + std::string(status.message()),
-          .backoff = store::kBusyBackoff}));
+      const RegionId region = write.header.region;
+      return write.done(store::BusyOrRedirection(
+          region, deps_.store.GetLeaseState(region),
+          "the write needs the cluster version: " + std::string(status.message())));
     }
     deps_.executor.Dispatch([this, write = std::move(write)]() mutable {
       WriteWithTimestamp(deps_.store, is_supported() ? this : nullptr, write.header,

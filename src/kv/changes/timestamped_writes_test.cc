@@ -252,6 +252,16 @@ TEST_F(TimestampedWritesTest, ALeaderThatHasMissedTheClusterVersionStillRecordsA
   EXPECT_EQ(Metadata().bulk_changes.size(), 1u);
 }
 
+TEST_F(TimestampedWritesTest, AFollowerThatCannotLearnTheVersionRedirects) {
+  is_supported_ = false;
+  refresh_ = [] { return Status(Code::kUnavailable, "no placement"); };
+  std::string error;
+  writes_[(leader_ + 1) % kStores]->Write(Header(), {}, [&](const store::WriteOutcome& outcome) {
+    error = ToString(std::get<store::RegionError>(outcome));
+  });
+  EXPECT_THAT(error, HasSubstr("not the leader"));
+}
+
 TEST_F(TimestampedWritesTest, WriteWithoutHistoryRestartsIt) {
   MustPut("a", "1");
   EXPECT_EQ(Metadata().raw_since, mvcc::Timestamp(101));

@@ -7,13 +7,13 @@
 #include <utility>
 
 #include "base/status.h"
-#include "env/env.h"
 #include "kv/timestamp/max_ts_limit.h"
 #include "kv/txn/txn_scheduler.h"
 #include "kv/txn/txn_types.h"
 #include "mvcc/types.h"
-#include "store/busy_backoff.h"
+#include "store/redirection.h"
 #include "store/region/region_error.h"
+#include "store/region_access.h"
 
 namespace rutile::kv {
 
@@ -32,18 +32,19 @@ inline mvcc::Timestamp HighestTimestamp(std::initializer_list<mvcc::Timestamp> t
 // arguments to VerifyAndRetry(), which runs it again from the start once the timestamp oracle has
 // confirmed the timestamp. The wait counts against the request's time limit.
 //
-// Thread-safe. The clock and the limit outlive the object, and the limit does not call back after
+// Thread-safe. The store and the limit outlive the object, and the limit does not call back after
 // the object is destroyed.
 class TimestampVerifier {
  public:
-  TimestampVerifier(const Clock& clock, MaxTsLimit& limit) : clock_(clock), limit_(limit) {}
+  TimestampVerifier(const store::RegionAccess& store, MaxTsLimit& limit)
+      : store_(store), limit_(limit) {}
 
   // Returns whether `timestamp` is known to be within the limit. It does not block.
   bool Allows(mvcc::Timestamp timestamp) { return limit_.Allows(timestamp); }
 
   // Runs `(handler->*call)(header, args..., done)` once `timestamp` is confirmed. Otherwise `done`
-  // gets a Status if the timestamp is too far ahead, ServerIsBusy if that cannot be decided now, or
-  // DeadlineExceededError if the request has no time left.
+  // gets a Status if the timestamp is too far ahead, BusyOrRedirection() if that cannot be decided
+  // now, or DeadlineExceededError if the request has no time left.
   template <class T, class Handler, class Call, class... Args>
   void VerifyAndRetry(mvcc::Timestamp timestamp, TxnDone<T> done, Handler* handler, Call call,
                       const store::RequestHeader& header, Args... args) {
@@ -55,15 +56,16 @@ class TimestampVerifier {
   auto MakeRetry(TxnDone<T> done, Handler* handler, Call call, const store::RequestHeader& header,
                  Args... args) {
     return [this, handler, call, retry = store::RequestHeader(header),
-            deadline = DeadlineOf(header, clock_), done = std::move(done),
+            deadline = DeadlineOf(header, store_.clock()), done = std::move(done),
             ... args = std::move(args)](Status status) mutable {
       if (status.code() == Code::kUnavailable) {
-        return done(store::RegionError(store::ServerIsBusy{.reason = std::string(status.message()),
-                                                           .backoff = store::kBusyBackoff}));
+        return done(store::BusyOrRedirection(retry.region, store_.GetLeaseState(retry.region),
+                                             std::string(status.message()),
+                                             retry.from_follower || retry.stale));
       }
       if (!status.ok()) return done(std::move(status));
       if (deadline) {
-        retry.time_limit = *deadline - clock_.Now();
+        retry.time_limit = *deadline - store_.clock().Now();
         if (retry.time_limit <= Duration::zero()) {
           return done(store::RegionError(store::DeadlineExceededError()));
         }
@@ -73,7 +75,7 @@ class TimestampVerifier {
   }
 
  private:
-  const Clock& clock_;
+  const store::RegionAccess& store_;
   MaxTsLimit& limit_;
 };
 

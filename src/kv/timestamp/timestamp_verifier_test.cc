@@ -4,11 +4,11 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <memory>
 #include <variant>
 
-#include "env/sim/sim_clock.h"
-#include "env/sim/sim_executor.h"
-#include "env/sim/world.h"
+#include "store/busy_backoff.h"
+#include "store/testing/simulated_stores.h"
 
 namespace rutile::kv {
 namespace {
@@ -16,17 +16,33 @@ namespace {
 using mvcc::Timestamp;
 
 // The test plays both the oracle and the call that is retried.
-class TimestampVerifierTest : public ::testing::Test {
+class TimestampVerifierTest : public store::testing::SimulatedStores {
  protected:
   static constexpr Timestamp kAhead{std::uint64_t{1} << 60};
 
+  void SetUp() override {
+    SimulatedStores::SetUp();
+    if (IsSkipped()) return;
+    Begin(1);
+    ServeAt(AwaitLeaderOf(0));
+  }
+  void ServeAt(std::size_t i) {
+    limit_ = std::make_unique<MaxTsLimit>(
+        store(i).clock(), processes_[i].machine->NewExecutor("verifier"),
+        [this](TimestampDone done) { oracle_request_ = std::move(done); }, MaxTsLimit::Options());
+    verifier_ = std::make_unique<TimestampVerifier>(store(i), *limit_);
+  }
+  store::RegionError CallWithoutOracle() {
+    return std::get<store::RegionError>(Call(Seconds(5), Status(Code::kUnavailable, "no leader")));
+  }
   // Starts a call at kAhead and lets the oracle answer with `fresh` one second later.
   TxnReply<Duration> Call(Duration time_limit, Result<Timestamp> fresh) {
-    EXPECT_FALSE(verifier_.Allows(kAhead));
+    EXPECT_FALSE(verifier_->Allows(kAhead));
+    header_.time_limit = time_limit;
     std::optional<TxnReply<Duration>> reply;
-    verifier_.VerifyAndRetry<Duration>(
+    verifier_->VerifyAndRetry<Duration>(
         kAhead, [&](TxnReply<Duration> got) { reply = std::move(got); }, this,
-        &TimestampVerifierTest::ReplyWithTimeLimit, {.time_limit = time_limit});
+        &TimestampVerifierTest::ReplyWithTimeLimit, header_);
     world_.RunFor(Seconds(1));
     EXPECT_FALSE(reply);
     oracle_request_(std::move(fresh));
@@ -37,20 +53,17 @@ class TimestampVerifierTest : public ::testing::Test {
     done(header.time_limit);
   }
 
-  sim::World world_{1};
-  sim::SimClock clock_{world_, {}};
-  sim::SimExecutor executor_{world_, clock_, "verifier"};
+  store::RequestHeader header_{.region = RegionOf(0)};
   TimestampDone oracle_request_;
-  MaxTsLimit limit_{
-      clock_, executor_, [this](TimestampDone done) { oracle_request_ = std::move(done); }, {}};
-  TimestampVerifier verifier_{clock_, limit_};
+  std::unique_ptr<MaxTsLimit> limit_;
+  std::unique_ptr<TimestampVerifier> verifier_;
 };
 
 TEST_F(TimestampVerifierTest, AConfirmedCallIsRetriedWithItsRemainingTime) {
   const Duration left = std::get<Duration>(Call(Seconds(5), kAhead));
   EXPECT_LE(left, Seconds(4));
   EXPECT_GT(left, Seconds(3));
-  EXPECT_TRUE(verifier_.Allows(kAhead));
+  EXPECT_TRUE(verifier_->Allows(kAhead));
 }
 
 TEST_F(TimestampVerifierTest, ACallWithoutATimeLimitDoesNotGetOne) {
@@ -67,9 +80,17 @@ TEST_F(TimestampVerifierTest, ATimestampAheadOfTheOracleIsRejected) {
 }
 
 TEST_F(TimestampVerifierTest, AnUnreachableOracleMakesTheClientRetry) {
-  const auto error =
-      std::get<store::RegionError>(Call(Seconds(5), Status(Code::kUnavailable, "no leader")));
-  EXPECT_EQ(std::get<store::ServerIsBusy>(error).backoff, store::kBusyBackoff);
+  EXPECT_EQ(std::get<store::ServerIsBusy>(CallWithoutOracle()).backoff, store::kBusyBackoff);
+}
+
+TEST_F(TimestampVerifierTest, AStoreWithoutAnOracleRedirectsTheCallsThatItCouldNotServeAnyway) {
+  const std::size_t leader = AwaitLeaderOf(0);
+  ServeAt((leader + 1) % kStores);
+  EXPECT_EQ(std::get<store::NotLeader>(CallWithoutOracle()).leader.value().id, PeerOf(0, leader));
+  header_.from_follower = true;
+  EXPECT_TRUE(std::holds_alternative<store::ServerIsBusy>(CallWithoutOracle()));
+  header_.region = RegionOf(1);
+  EXPECT_TRUE(std::holds_alternative<store::RegionNotFound>(CallWithoutOracle()));
 }
 
 TEST(HighestTimestamp, TheMaximumIsSkipped) {

@@ -20,7 +20,7 @@ RangeCommands::RangeCommands(const Deps& deps)
       scheduler_(deps.scheduler),
       locks_(deps.locks),
       timestamped_writes_(deps.timestamped_writes),
-      verifier_(deps.store.clock(), deps.ts_limit) {}
+      verifier_(deps.store, deps.ts_limit) {}
 
 void RangeCommands::DeleteRange(const store::RequestHeader& header, std::string_view start,
                                 std::string_view end, bool notify_only,

@@ -51,7 +51,7 @@ TxnCommands::TxnCommands(const Deps& deps, const TxnScheduler::Options& schedule
     : store_(deps.store),
       validator_(deps.validator),
       concurrency_(deps.concurrency),
-      verifier_(deps.store.clock(), deps.ts_limit),
+      verifier_(deps.store, deps.ts_limit),
       sync_(std::make_shared<MaxTimestampSync>(deps.store, deps.concurrency,
                                                deps.ts_limit.ObservedSource())),
       scheduler_(deps.store, deps.executor, scheduler_options),

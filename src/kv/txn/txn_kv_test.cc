@@ -306,6 +306,14 @@ TEST_F(TxnKvTest, RejectsInvalidRequests) {
   EXPECT_EQ("absent", Read(Key("a"), Now()));
 }
 
+TEST_F(TxnKvTest, AFollowerWithTooManyCommandsRedirects) {
+  limits_.scheduler.max_commands = 0;
+  leader_ = (leader_ + 1) % kStores;
+  Serve(leader_);
+  const auto reply = Await(&TxnKv::Prewrite, Puts({Key("a")}, "x", Now()));
+  EXPECT_TRUE(std::holds_alternative<store::NotLeader>(std::get<store::RegionError>(reply)));
+}
+
 TEST_F(TxnKvTest, AStoreWithTooManyCommandsIsBusy) {
   limits_.scheduler.max_commands = 2;
   Serve(leader_);

@@ -74,7 +74,7 @@ TxnReads::TxnReads(const Deps& deps, const mvcc::InspectLimits& inspect_limits)
       concurrency_(deps.concurrency),
       pessimistic_locks_(deps.pessimistic_locks),
       inspect_limits_(inspect_limits),
-      verifier_(deps.store.clock(), deps.ts_limit),
+      verifier_(deps.store, deps.ts_limit),
       resolved_(deps.store, deps.concurrency, deps.ts_limit.ObservedSource()),
       admission_(std::make_shared<TxnReadAdmission>(deps.concurrency, deps.ts_limit)) {
   store_.SetReadAdmission(admission_);

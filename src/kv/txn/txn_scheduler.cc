@@ -15,7 +15,7 @@
 #include "kv/txn/metered_snapshot.h"
 #include "mvcc/last_change.h"
 #include "store/apply/command.h"
-#include "store/busy_backoff.h"
+#include "store/redirection.h"
 
 namespace rutile::kv {
 namespace {
@@ -71,8 +71,8 @@ void TxnScheduler::Run(const store::RequestHeader& header, std::vector<std::stri
   if (header.trace) header.trace->Enter(RequestTrace::Stage::kLatch, store_.clock().Now());
   const Result<Admitted> admitted = Admit(command);
   if (!admitted.ok()) {
-    return command.done(store::RegionError(store::ServerIsBusy{
-        .reason = std::string(admitted.status().message()), .backoff = store::kBusyBackoff}));
+    return command.done(store::BusyOrRedirection(header.region, store_.GetLeaseState(header.region),
+                                                 std::string(admitted.status().message())));
   }
   RUTILE_SOMETIMES(!admitted.value().has_latches,
                    "store: a transactional command waits for a latch");

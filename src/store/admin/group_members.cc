@@ -6,6 +6,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "base/random.h"
+#include "store/redirection.h"
 
 namespace rutile::store {
 
@@ -32,12 +33,8 @@ std::vector<Peer> GroupMembers::RemovedSince(const Region& before) const {
   return removed;
 }
 
-NotLeader GroupMembers::NotLeaderIn(const Region& region, PeerId leader) const {
-  NotLeader error{.region = region_id_, .leader = {}};
-  if (!leader.IsZero() && leader != self_) {
-    if (const Peer* peer = region.FindPeer(leader)) error.leader = *peer;
-  }
-  return error;
+NotLeader GroupMembers::NotLeaderError(PeerId leader) const {
+  return NotLeaderIn(*region_, self_, leader);
 }
 
 bool GroupMembers::Accepts(const raft::Message& message) const {

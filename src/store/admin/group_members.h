@@ -20,8 +20,8 @@ namespace rutile::store {
 // The descriptor lags behind the Raft configuration, which takes effect when it is appended. So
 // addresses are also learned from log entries and from the senders of messages.
 //
-// Not thread-safe: owned by Replica and used on its executor. Only region_id(), self() and
-// NotLeaderIn() may be called from any thread.
+// Not thread-safe: owned by Replica and used on its executor. Only region_id() and self() may be
+// called from any thread.
 class GroupMembers {
  public:
   // `unapplied` are the log entries after the position at which `region` was applied.
@@ -41,10 +41,9 @@ class GroupMembers {
   void Learn(const Peer& peer) { addresses_.Learn(peer.id, peer.store); }
   std::optional<Peer> Find(PeerId peer) const { return addresses_.Find(peer); }
   std::vector<StoreId> Stores() const { return addresses_.Stores(); }
-  // Both return the NotLeader error for a client. It includes `leader` as a hint if that is another
+  // Returns the NotLeader error for a client. It includes `leader` as a hint if that is another
   // known member.
-  NotLeader NotLeaderError(PeerId leader) const { return NotLeaderIn(*region_, leader); }
-  NotLeader NotLeaderIn(const Region& region, PeerId leader) const;
+  NotLeader NotLeaderError(PeerId leader) const;
 
   // --- Messages.
 

@@ -6,6 +6,7 @@
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
 #include "store/busy_backoff.h"
+#include "store/redirection.h"
 #include "store/replica/replica.h"
 
 namespace rutile::store {
@@ -62,15 +63,6 @@ Reader WithTraffic(Reader reader, ReplicaRegistry& registry, Replica& replica,
   };
 }
 
-// Gives the same answers as Replica::CheckRequest(), which explains them.
-RegionError MergeSourceError(const LeaseState& state) {
-  const Region& region = *state.region;
-  if (state.is_retired) return RegionNotFound{region.id};
-  if (state.is_leader) return Merging{region.id};
-  const Peer* leader = region.FindPeer(state.leader);
-  return NotLeader{region.id, leader == nullptr ? std::nullopt : std::optional(*leader)};
-}
-
 }  // namespace
 
 // A read whose read index has been confirmed and applied.
@@ -88,7 +80,7 @@ LocalReader::LocalReader(const Deps& deps)
 std::optional<RegionError> LocalReader::CheckHeader(const RequestHeader& header,
                                                     const LeaseState& state) const {
   if (state.region->IsUninitialized()) return RegionNotFound{header.region};
-  if (state.region->pending_merge) return MergeSourceError(state);
+  if (state.region->pending_merge) return RedirectionFrom(state).value_or(Merging{header.region});
   if (header.peer != PeerId() && header.peer != state.self) {
     return MismatchPeerId{.requested = header.peer, .actual = state.self};
   }

@@ -15,6 +15,7 @@
 #include "store/busy_backoff.h"
 #include "store/peer_message.h"
 #include "store/read/read_admission.h"
+#include "store/redirection.h"
 #include "store/snapshot/snapshot_file.h"
 
 namespace rutile::store {
@@ -237,13 +238,7 @@ void Replica::Write(WriteRequest request) {
   if (RUTILE_BUGGIFY("buggify store: a write is refused")) admitted.reset();
   if (!admitted) {
     // The undecided proposals of a partitioned former leader can use up the quota for a long time.
-    // Redirecting the client helps it more than asking it to wait.
-    const LeaseState state = lease_state();
-    if (!state.is_leader) {
-      return request.done(RegionError(members_.NotLeaderIn(*state.region, state.leader)));
-    }
-    return request.done(
-        RegionError(ServerIsBusy{.reason = std::move(reason), .backoff = kBusyBackoff}));
+    return request.done(BusyOrRedirection(region_id(), lease_state(), std::move(reason)));
   }
   request.admitted = std::move(*admitted);
   Enqueue(std::move(request));
@@ -340,7 +335,7 @@ void Replica::Read(ReadRequest request) {
   if (RUTILE_BUGGIFY("buggify store: a read is refused")) admitted.reset();
   if (!admitted) {
     return request.Reject(
-        RegionError(ServerIsBusy{.reason = std::move(reason), .backoff = kBusyBackoff}));
+        BusyOrRedirection(region_id(), lease_state(), std::move(reason), request.from_follower));
   }
   request.admitted = std::move(*admitted);
   Enqueue(std::move(request));
