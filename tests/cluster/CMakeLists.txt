@@ -25,6 +25,7 @@ set(extended_cases
     test_join.Join.test_a_node_on_its_own_becomes_a_cluster
     test_join.Join.test_a_rolling_restart_shows_clients_no_error
     test_join.Together.test_a_node_follows_a_placement_leader_that_joined_after_it
+    test_juicefs.Mounts
     test_pd_ctl.Requests.test_no_merge_or_transfer_waits_for_a_silent_store
     test_pd_ctl.Requests.test_strict_labels_store_limits_and_tombstones
     test_kept.Kept.test_by_a_node_whose_disk_is_filled_while_it_starts
@@ -48,6 +49,8 @@ set(soak_cases
     test_job_contract.Replacement
     test_join.Together.test_eighteen_named_nodes_join_one
     test_join.Together.test_eighteen_nodes_join_three
+    test_juicefs.Faults
+    test_juicefs.Operations
     test_kept.Kept.test_on_a_disk_that_it_fills_by_itself
     test_large_rows.Largest
     test_links.AllFaults
@@ -150,6 +153,10 @@ set_tests_properties(cluster_large_rows_extended cluster_large_rows_soak feature
 
 # scripts/test asan and tsan run this test beside the unit tests.
 set_property(TEST cluster_combined APPEND PROPERTY LABELS sanitized)
+
+# The demo's cluster holds this repository on a JuiceFS volume while it loses a node.
+add_test(NAME cluster_juicefs_demo COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/juicefs_demo.py $<TARGET_FILE:rutile>)
+set_tests_properties(cluster_juicefs_demo PROPERTIES SKIP_RETURN_CODE 77 LABELS soak)
 
 # Data directories that earlier releases wrote.
 add_test(NAME earlier_versions
