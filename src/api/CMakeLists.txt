@@ -156,6 +156,7 @@ rutile_test(api
     tikv/pair_sinks_test.cc
     tikv/raw_service_test.cc
     tikv/store_service_test.cc
+    txn/client_requests_test.cc
     txn/dead_transaction_test.cc
     txn/read_responses_test.cc
     txn/shared_lock_test.cc

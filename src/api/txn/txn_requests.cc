@@ -3,6 +3,11 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <functional>
+#include <map>
+#include <set>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "api/common/convert.h"
@@ -26,11 +31,17 @@ std::optional<txn::Mutation::Kind> KindOf(kvrpcpb::Op op) {
   }
 }
 
-// Sets the conflict check and the expected for_update_ts of each mutation. Clients send a
-// pessimistic action for every mutation or for none.
+// Sets the conflict check and the expected for_update_ts of each mutation of a pessimistic
+// transaction.
+//
+// As in TiKV, surplus actions are ignored. The Rust and Python clients send the actions of the
+// whole transaction with each batch; all of them are equal, so it does not matter that they are not
+// aligned with its mutations. With too few actions, TiKV would drop the remaining mutations.
 Status SetChecks(const kvrpcpb::PrewriteRequest& request, txn::PrewriteRequest* out) {
   using Check = txn::Mutation::Check;
-  const int count = request.mutations_size(), actions = request.pessimistic_actions_size();
+  if (request.for_update_ts() == 0) return {};
+  const int count = request.mutations_size();
+  const int actions = std::min(count, request.pessimistic_actions_size());
   if (actions != 0 && actions != count) {
     return Status(Code::kInvalidArgument,
                   fmt::format("{} pessimistic actions for {} mutations; give one for each, or none",
@@ -104,7 +115,41 @@ Result<std::vector<txn::Mutation>> ToMutations(
   return out;
 }
 
+// Merges the entries of `keys` that have the same key into the strictest of them. Returns the new
+// index of each entry, or nothing if no key was repeated.
+std::vector<std::size_t> MergeRepeatedKeys(std::vector<txn::PessimisticLockRequest::Key>* keys) {
+  using Key = txn::PessimisticLockRequest::Key;
+  if (std::ranges::adjacent_find(*keys, std::greater_equal<>(), &Key::key) == keys->end())
+    return {};
+  std::map<std::string_view, std::size_t> indexes;
+  std::vector<Key> merged;
+  std::vector<std::size_t> positions;
+  positions.reserve(keys->size());
+  for (const Key& key : *keys) {
+    const auto [found, is_new] = indexes.try_emplace(key.key, merged.size());
+    if (is_new) merged.push_back(key);
+    Key& first = merged[found->second];
+    first.must_not_exist = first.must_not_exist || key.must_not_exist;
+    first.is_shared = first.is_shared && key.is_shared;
+    positions.push_back(found->second);
+  }
+  if (merged.size() == keys->size()) return {};
+  *keys = std::move(merged);
+  return positions;
+}
+
 }  // namespace
+
+std::vector<std::string> DistinctKeys(std::vector<std::string> keys) {
+  // Clients usually send their keys in ascending order.
+  if (std::ranges::adjacent_find(keys, std::greater_equal<>()) == keys.end()) return keys;
+  std::set<std::string_view> seen;
+  std::vector<std::string> distinct;
+  for (const std::string& key : keys) {
+    if (seen.insert(key).second) distinct.push_back(key);
+  }
+  return distinct;
+}
 
 Result<mvcc::View> ToView(const kvrpcpb::Context& context, std::uint64_t version,
                           bool needs_commit_ts) {
@@ -172,7 +217,8 @@ Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::FlushRequest& request) {
   return out;
 }
 
-Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& request) {
+Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& request,
+                                      std::vector<std::size_t>* positions) {
   RUTILE_RETURN_IF_ERROR(CheckPrimaryCopies(request.primary_lock(), request.mutations_size()));
   kv::LockRequest out{
       .lock = {.primary = request.primary_lock(),
@@ -203,6 +249,7 @@ Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& req
                              .must_not_exist = mutation.assertion() == kvrpcpb::NotExist,
                              .is_shared = is_shared});
   }
+  *positions = MergeRepeatedKeys(&out.lock.keys);
   return out;
 }
 

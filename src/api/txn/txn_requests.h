@@ -1,8 +1,10 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "kv/lock/pessimistic_locks.h"
@@ -29,7 +31,13 @@ Result<mvcc::View> ToView(const kvrpcpb::Context& context, std::uint64_t version
                           bool needs_commit_ts);
 Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::PrewriteRequest& request);
 Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::FlushRequest& request);
-Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& request);
+// The result names each key once. If the request repeats a key, `positions` receives the index in
+// the result of each mutation's key. Otherwise it stays empty.
+Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& request,
+                                      std::vector<std::size_t>* positions);
+// Returns `keys` without repetitions, in the order of their first occurrences. The Rust, Python and
+// Java clients pass on the keys that an application repeats.
+std::vector<std::string> DistinctKeys(std::vector<std::string> keys);
 // Returns the commit_ts of each transaction to resolve, by start_ts. Zero means that it was rolled
 // back.
 kv::TxnStatuses ToTxnStatuses(const kvrpcpb::ResolveLockRequest& request);

@@ -125,6 +125,27 @@ void FillStatus(const std::string& primary, txn::StatusOutcome result,
           out->mutable_lock_info());
 }
 
+// Gives each mutation of a lock request its own result, because clients match them by position. See
+// ToLockRequest() for `positions`.
+Status RepeatResults(const std::vector<std::size_t>& positions, std::vector<txn::LockedKey>* keys) {
+  if (positions.empty() || keys->empty()) return {};
+  constexpr std::size_t kMaxCopiedBytes = std::size_t{64} << 20;
+  const auto bytes_of = [](const txn::LockedKey& key) { return key.value ? key.value->size() : 0; };
+  std::size_t copied = 0;
+  for (const std::size_t position : positions) copied += bytes_of((*keys)[position]);
+  for (const txn::LockedKey& key : *keys) copied -= bytes_of(key);
+  if (copied > kMaxCopiedBytes) {
+    return Status(Code::kInvalidArgument,
+                  "the values of the keys that the lock request repeats take more than 64 MiB; the "
+                  "keys are locked, so request each of them once or roll back");
+  }
+  std::vector<txn::LockedKey> repeated;
+  repeated.reserve(positions.size());
+  for (const std::size_t position : positions) repeated.push_back((*keys)[position]);
+  *keys = std::move(repeated);
+  return {};
+}
+
 // Puts values and existence flags into the fields that the request's wake-up mode uses.
 void FillLockResponse(const kvrpcpb::PessimisticLockRequest& request,
                       txn::PessimisticLockOutcome outcome, kvrpcpb::PessimisticLockResponse* out) {
@@ -384,7 +405,7 @@ void TxnService::Commit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitRe
     };
   }
   txn_.Commit(header,
-              {.keys = ToVector(request.keys()),
+              {.keys = DistinctKeys(ToVector(request.keys())),
                .start_ts = Timestamp(request.start_version()),
                .commit_ts = Timestamp(request.commit_version())},
               TxnCallback<txn::Outcome>(
@@ -417,7 +438,8 @@ void TxnService::BatchRollback(const kvrpcpb::BatchRollbackRequest& request,
                                kvrpcpb::BatchRollbackResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   txn_.Rollback(ToHeader(request.context()),
-                {.keys = ToVector(request.keys()), .start_ts = Timestamp(request.start_version())},
+                {.keys = DistinctKeys(ToVector(request.keys())),
+                 .start_ts = Timestamp(request.start_version())},
                 OutcomeCallback(response, std::move(done)));
 }
 
@@ -443,7 +465,7 @@ void TxnService::ResolveLock(const kvrpcpb::ResolveLockRequest& request,
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   if (request.keys_size() > 0) {
     return txn_.Resolve(ToHeader(request.context()),
-                        {.keys = ToVector(request.keys()),
+                        {.keys = DistinctKeys(ToVector(request.keys())),
                          .start_ts = Timestamp(request.start_version()),
                          .commit_ts = Timestamp(request.commit_version()),
                          .has_named_keys = true},
@@ -476,7 +498,8 @@ void TxnService::CheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
 void TxnService::PessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
                                  kvrpcpb::PessimisticLockResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  Result<kv::LockRequest> lock = ToLockRequest(request);
+  std::vector<std::size_t> positions;
+  Result<kv::LockRequest> lock = ToLockRequest(request, &positions);
   if (RejectIfFailed(lock, response, done)) return;
   // Copy the fields that shape the response, because the request may be destroyed before the
   // callback runs.
@@ -484,13 +507,17 @@ void TxnService::PessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
   mode.set_wake_up_mode(request.wake_up_mode());
   mode.set_return_values(request.return_values());
   mode.set_check_existence(request.check_existence());
-  txn_.PessimisticLock(
-      ToHeader(request.context()), std::move(lock).value(),
-      TxnCallback<txn::PessimisticLockOutcome>(
-          response, std::move(done),
-          [mode = std::move(mode)](txn::PessimisticLockOutcome outcome, auto* out) {
-            FillLockResponse(mode, std::move(outcome), out);
-          }));
+  txn_.PessimisticLock(ToHeader(request.context()), std::move(lock).value(),
+                       TxnCallback<txn::PessimisticLockOutcome>(
+                           response, std::move(done),
+                           [mode = std::move(mode), positions = std::move(positions)](
+                               txn::PessimisticLockOutcome outcome, auto* out) {
+                             if (Status status = RepeatResults(positions, &outcome.keys);
+                                 !status.ok()) {
+                               return SetTxnError(status, out);
+                             }
+                             FillLockResponse(mode, std::move(outcome), out);
+                           }));
 }
 
 void TxnService::PessimisticRollback(const kvrpcpb::PessimisticRollbackRequest& request,
@@ -504,7 +531,7 @@ void TxnService::PessimisticRollback(const kvrpcpb::PessimisticRollbackRequest& 
         KeyFilterOf(std::move(caller)));
   }
   txn_.PessimisticRollback(ToHeader(request.context()),
-                           {.keys = ToVector(request.keys()),
+                           {.keys = DistinctKeys(ToVector(request.keys())),
                             .start_ts = Timestamp(request.start_version()),
                             .for_update_ts = Timestamp(request.for_update_ts())},
                            OutcomeCallback(response, std::move(done)));
