@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "node/health/health_monitor.h"
 #include "schedule/plan/scheduling_rules.h"
 #include "sim/scenario/cluster/scenario_cluster.h"
 #include "sim/scenario/scenario_words.h"
@@ -112,6 +113,28 @@ Result<std::optional<ScenarioCondition>> ClusterLevel::CompileNodeCondition(Scen
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
     return Compiled([=, this]() -> std::string {
       return cluster_->was_removed(node - 1) ? "" : NameOf(node) + " is still in the cluster";
+    });
+  }
+  for (const bool healthy : {true, false}) {
+    if (!words.Accept(healthy ? "healthy" : "unhealthy")) continue;
+    RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+    return Compiled([=, this]() -> std::string {
+      if (!cluster_->is_up(node - 1)) return NameOf(node) + " is down";
+      const node::Health health = cluster_->node(node - 1)->health().Evaluate();
+      if (health.healthy() == healthy) return "";
+      return NameOf(node) + " reports " +
+             (healthy ? health.problems.front().problem.what : "a healthy cluster");
+    });
+  }
+  if (words.Accept("punctual")) {
+    RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+    return Compiled([=, this]() -> std::string {
+      if (!cluster_->is_up(node - 1)) return NameOf(node) + " is down";
+      const Clock& clock = cluster_->node(node - 1)->cluster_clock();
+      const bool is_late =
+          clock.IsWallTimeKnown() &&
+          clock.WallMillis() + 5000 < cluster_->machine(node - 1).clock().WallMillis();
+      return is_late ? "the cluster time of " + NameOf(node) + " is behind" : "";
     });
   }
   if (!words.Accept("voters")) return Compiled();

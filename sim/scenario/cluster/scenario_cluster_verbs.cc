@@ -173,29 +173,35 @@ void ClusterLevel::AddNetworkVerbs() {
               }
             });
           });
-  const auto on_links = [this](const ScenarioLinks& links, bool cut) {
-    for (std::size_t from : AllNodes()) {
-      for (std::size_t to : AllNodes()) {
-        if (from == to || !links.Match(from, to)) continue;
-        if (cut) {
-          cluster_->network().Cut(StoreOf(from), StoreOf(to));
-        } else {
-          cluster_->network().Heal(StoreOf(from), StoreOf(to));
+  const auto on_links = [this](void (SimNetwork::*change)(StoreId, StoreId)) {
+    return [=, this](ScenarioWords& words) -> Result<ScenarioAction> {
+      RUTILE_ASSIGN_OR_RETURN(const ScenarioLinks links, words.Links());
+      return MakeAction([=, this] {
+        for (std::size_t from : AllNodes()) {
+          for (std::size_t to : AllNodes()) {
+            if (from == to || !links.Match(from, to)) continue;
+            (cluster_->network().*change)(StoreOf(from), StoreOf(to));
+          }
         }
-      }
-    }
+      });
+    };
   };
   AddVerb("cut", "A-B | A->B",
           "drops all messages on the link from now on, in both directions or in one",
-          [=](ScenarioWords& words) -> Result<ScenarioAction> {
-            RUTILE_ASSIGN_OR_RETURN(const ScenarioLinks links, words.Links());
-            return MakeAction([=] { on_links(links, true); });
-          });
+          on_links(&SimNetwork::Cut));
   AddVerb("heal", "[A-B | A->B]", "restores one link, or all links",
           [=, this](ScenarioWords& words) -> Result<ScenarioAction> {
             if (words.done()) return MakeAction([this] { cluster_->network().HealAll(); });
-            RUTILE_ASSIGN_OR_RETURN(const ScenarioLinks links, words.Links());
-            return MakeAction([=] { on_links(links, false); });
+            return on_links(&SimNetwork::Heal)(words);
+          });
+  AddVerb("hold", "A-B | A->B", "delays all messages on the link until `release`",
+          on_links(&SimNetwork::Hold));
+  AddVerb("release", "A-B | A->B",
+          "delivers the held messages in one burst, even to a process that has started since",
+          on_links(&SimNetwork::Release));
+  AddVerb("reorder", "", "makes messages overtake each other on all links from now on",
+          [this](ScenarioWords&) -> Result<ScenarioAction> {
+            return MakeAction([this] { cluster_->network().SetAllLinks({.in_order = false}); });
           });
 }
 
@@ -350,6 +356,8 @@ std::vector<std::string> ClusterLevel::conditions() const {
       "voters \"KEY\" NODE...   (the exact voters of the region with the key)",
       "announced \"KEY\" lost|salvaged|intact   (the key's status in the last `recover`)",
       "gone NODE   (the node was removed from the cluster)",
+      "healthy NODE | unhealthy NODE   (what the node reports about the cluster)",
+      "punctual NODE   (its cluster time is unknown, or at most 5 s behind its wall clock)",
       "led \"KEY\"   (the region with the key has a leader)",
       "frozen NODE \"KEY\" | open NODE \"KEY\"   (the node's region with the key has prepared a "
       "merge, or has not)",
@@ -493,7 +501,7 @@ Result<ScenarioCondition> ClusterLevel::CompileCondition(ScenarioWords& words) {
   }
   return words.Expected(
       "a condition (NODE.FIELD, leader, led, no leader, up, down, lease, no lease, call, order, "
-      "voters, gone or same states)");
+      "voters, gone, healthy, unhealthy, punctual or same states)");
 }
 
 }  // namespace rutile::sim
