@@ -6,6 +6,7 @@
 
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
+#include "base/entry_limits.h"
 
 namespace rutile::store {
 namespace {
@@ -71,27 +72,50 @@ void SnapshotReceiver::OnChunk(StoreId from, const SnapshotChunk& chunk, bool is
   const auto found = FindOrBegin(from, chunk);
   if (found == transfers_.end()) return;
   Transfer& transfer = found->second;
-  if (chunk.number != transfer.next_chunk) return Reply(from, chunk, transfer.next_chunk, false);
-  if (!HasSpaceFor(chunk, transfer.bytes)) {
-    Drop(found);
-    return Reply(from, chunk, 0, true);
+  if (chunk.number != transfer.next_chunk) {
+    if (chunk.number > transfer.next_chunk) HoldEarly(transfer, chunk);
+    return Reply(from, chunk, transfer.next_chunk, false);
   }
-  if (Status status = Accept(transfer, chunk); !status.ok()) {
-    RUTILE_SOMETIMES(status.code() != Code::kFailedPrecondition,
-                     "store: writing an incoming snapshot fails");
-    Drop(found);
-    return Reply(from, chunk, 0, true);
+  decltype(transfer.early)::node_type held;
+  for (const SnapshotChunk* next = &chunk; next != nullptr;) {
+    if (!HasSpaceFor(*next, transfer.bytes)) {
+      Drop(found);
+      return Reply(from, chunk, 0, true);
+    }
+    if (Status status = Accept(transfer, *next); !status.ok()) {
+      RUTILE_SOMETIMES(status.code() != Code::kFailedPrecondition,
+                       "store: writing an incoming snapshot fails");
+      Drop(found);
+      return Reply(from, chunk, 0, true);
+    }
+    if (next->last) {
+      Reply(from, chunk, transfer.next_chunk, false);
+      return Complete(found, *next);
+    }
+    held = transfer.early.extract(transfer.next_chunk);
+    next = held.empty() ? nullptr : &held.mapped();
   }
   Reply(from, chunk, transfer.next_chunk, false);
-  if (!chunk.last) return;
-  transfers_.erase(found);
-  if (space_rejections_.erase(chunk.region) > 0) {
+}
+
+void SnapshotReceiver::HoldEarly(Transfer& transfer, const SnapshotChunk& chunk) const {
+  RUTILE_SOMETIMES(true, "store: a snapshot chunk overtakes its predecessor");
+  std::size_t bytes = chunk.data.size();
+  for (const auto& [number, held] : transfer.early) bytes += held.data.size();
+  if (chunk.number - transfer.next_chunk >= options_.snapshot_window || bytes > kLargeEntryBytes)
+    return;
+  transfer.early.try_emplace(chunk.number, chunk);
+}
+
+void SnapshotReceiver::Complete(Transfers::iterator transfer, const SnapshotChunk& last) {
+  transfers_.erase(transfer);
+  if (space_rejections_.erase(last.region) > 0) {
     RUTILE_LOG(logger_, kInfo,
                "received a snapshot that was earlier rejected for lack of disk space",
-               {"region", ToString(chunk.region)}, {"from", ToString(chunk.from)});
+               {"region", ToString(last.region)}, {"from", ToString(last.from)});
   }
-  completed_[chunk.region] = identity;
-  on_complete_(chunk);
+  completed_[last.region] = {last.from, last.transfer};
+  on_complete_(last);
 }
 
 SnapshotReceiver::Transfers::iterator SnapshotReceiver::FindOrBegin(StoreId from,

@@ -24,6 +24,9 @@ namespace rutile::store {
 // Receives snapshots. It writes chunks to a file as they arrive, and passes the snapshot to its
 // replica once the file is complete and durable. Each region has at most one transfer at a time.
 //
+// A chunk that overtakes its predecessor waits in memory. If it were dropped, every reordering
+// would stall the transfer until the sender's resend timer fires.
+//
 // A snapshot needs disk space before the data that it replaces are deleted. One that would use the
 // disk's reserve is rejected, and its partial files are removed. The sender retries until there is
 // enough free space.
@@ -60,6 +63,8 @@ class SnapshotReceiver {
     std::uint64_t bytes = 0;  // Received so far.
     std::unique_ptr<SnapshotFileWriter> writer = {};
     Instant last_progress = {};
+    // The chunks after `next_chunk` that have arrived, by number. They fit the sender's window.
+    std::map<std::uint64_t, SnapshotChunk> early = {};
   };
 
   // Remembers a snapshot that did not fit on the disk. A snapshot's size is unknown until it has
@@ -73,7 +78,10 @@ class SnapshotReceiver {
   // Returns the chunk's transfer, which may be a new one. Returns end() if it has already replied
   // to the chunk.
   Transfers::iterator FindOrBegin(StoreId from, const SnapshotChunk& chunk);
+  void HoldEarly(Transfer& transfer, const SnapshotChunk& chunk) const;
+  // Writes the transfer's next chunk. The transfer must be dropped if this fails.
   Status Accept(Transfer& transfer, const SnapshotChunk& chunk);
+  void Complete(Transfers::iterator transfer, const SnapshotChunk& last);
   // `received` is the number of bytes of the snapshot that arrived before this chunk.
   bool HasSpaceFor(const SnapshotChunk& chunk, std::uint64_t received);
   void Drop(Transfers::iterator transfer);

@@ -396,8 +396,7 @@ TEST_F(SnapshotTest, ChunksAreAcceptedOnceAndInOrder) {
   EXPECT_EQ(Deliver(MakeChunk(5, 0, false)).next, 1u);
   EXPECT_EQ(Deliver(MakeChunk(5, 2, true)).next, 1u) << "out of order";
   EXPECT_THAT(complete_, IsEmpty());
-  EXPECT_EQ(Deliver(MakeChunk(5, 1, false)).next, 2u);
-  EXPECT_EQ(Deliver(MakeChunk(5, 2, true)).next, 3u);
+  EXPECT_EQ(Deliver(MakeChunk(5, 1, false)).next, 3u) << "the last chunk has waited";
   EXPECT_THAT(complete_, SizeIs(1));
   // The last chunk is acknowledged again, because the first reply may have been lost.
   const SnapshotChunkReply again = Deliver(MakeChunk(5, 2, true));
@@ -405,6 +404,24 @@ TEST_F(SnapshotTest, ChunksAreAcceptedOnceAndInOrder) {
   EXPECT_FALSE(again.refused);
   EXPECT_THAT(complete_, SizeIs(1));
   EXPECT_THAT(Received(), SizeIs(6));
+}
+
+TEST_F(SnapshotTest, AtMostAWindowOfEarlyChunksIsHeld) {
+  Connect();
+  Deliver(MakeChunk(5, 0, false));
+  for (std::uint64_t number = 20; number > 1; --number) Deliver(MakeChunk(5, number, false));
+  EXPECT_EQ(Deliver(MakeChunk(5, 1, false)).next, 1 + options_.snapshot_window);
+}
+
+TEST_F(SnapshotTest, ReorderedChunksAreNotSentAgain) {
+  Connect();
+  Fill(300);
+  network_.SetAllLinks({.max_delay = Milliseconds(5), .in_order = false});
+  Start();
+  ASSERT_TRUE(RunUntilEnd());
+  EXPECT_EQ(Received(), data_);
+  ASSERT_THAT(complete_, SizeIs(1));
+  EXPECT_EQ(chunks_sent_, complete_[0].number + 1);
 }
 
 TEST_F(SnapshotTest, ALaterChunkIsRejectedOnlyIfAcknowledgedChunksWereLost) {
