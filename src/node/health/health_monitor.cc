@@ -38,6 +38,13 @@ std::vector<StoreId> VotersAfter(const placement::Move& move, std::vector<StoreI
   return voters;
 }
 
+// A replica that has yet to apply a split still has the start key of a child region.
+std::optional<placement::Route> RouteOf(const store::Region& region,
+                                        const placement::RegionDirectory& directory) {
+  std::optional<placement::Route> route = directory.FindRoute(region.id);
+  return route ? route : directory.FindRoute(region.start_key);
+}
+
 NodeHealthView& OwnView(HealthInput& input) {
   return *std::ranges::find(input.nodes, input.self,
                             [](const NodeHealthView& node) { return node.status.info.id; });
@@ -112,7 +119,7 @@ void HealthMonitor::SurveyPage(const Page& page) {
     cursor_->data_bytes += deps_.placement.regions().BytesOf(page.leases[i].region->id);
     const store::ReplicaStatus& replica = *page.replicas[i];
     survey_.AddReplica(replica, page.leases[i].has_consistent_data,
-                       deps_.placement.regions().FindRoute(replica.region.start_key), now);
+                       RouteOf(replica.region, deps_.placement.regions()), now);
   }
   cursor_->replicas_after.reset();
   if (page.leases.size() == page.limit) cursor_->replicas_after = page.leases.back().region->id;

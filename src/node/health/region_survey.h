@@ -56,8 +56,8 @@ class RegionSurvey {
 
   explicit RegionSurvey(StoreId self) : self_(self) {}
 
-  // `route` is the route of the replica's start key. `has_consistent_data` comes from the replica's
-  // LeaseState.
+  // `route` is the route of the replica's region, or of its start key if the region has none.
+  // `has_consistent_data` comes from the replica's LeaseState.
   void AddReplica(const store::ReplicaStatus& replica, bool has_consistent_data,
                   const std::optional<placement::Route>& route, Instant now);
   // Routes must be added in key order. `lease` is the lease state of the route's region on this
