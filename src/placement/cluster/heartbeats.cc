@@ -8,6 +8,12 @@ namespace {
 
 // The whole message that notifies a store of its removal.
 constexpr std::string_view kRemovalNotice = "\x04";
+// A starting node takes no time from an answer that has needed longer than this.
+constexpr std::uint64_t kMaxEchoDelayMs = 5000;
+
+std::uint64_t MonotonicMillis(Instant now) {
+  return static_cast<std::uint64_t>(ToMilliseconds(now.time_since_epoch()));
+}
 
 }  // namespace
 
@@ -106,7 +112,8 @@ StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
                            .labels = options_.labels,
                            .replicas = deps_.store.CountReplicas(),
                            .is_encrypted = options_.is_encrypted,
-                           .accepts_fenced_steps = true};
+                           .accepts_fenced_steps = true,
+                           .monotonic_ms = MonotonicMillis(deps_.clock.Now())};
   deps_.store.DescribeDisk(&heartbeat);
   {
     MutexLock lock(mutex_);
@@ -189,12 +196,31 @@ void Heartbeats::OnReport(std::string_view payload) {
 void Heartbeats::HandleStoreHeartbeat(const StoreHeartbeat& heartbeat) {
   const Instant now = deps_.clock.Now();
   const bool is_own = heartbeat.store == self().id;
-  deps_.clock_sync.OnHeartbeat(heartbeat, is_own, now);
+  HandleTimes(heartbeat, now);
   const bool has_missed_reports = deps_.stores.OnStoreHeartbeat(heartbeat, now);
   RegisterLabels(heartbeat);
   if (has_missed_reports && !is_own) {
     deps_.executor.Post([this, store = heartbeat.store] { SendFullReport(store); });
   }
+}
+
+// A node that has the cluster time never steps back to a delayed heartbeat. A starting node cannot
+// recognize one by its times, and the keys that it then wrote would expire early by that delay.
+void Heartbeats::HandleTimes(const StoreHeartbeat& heartbeat, Instant now) {
+  const bool is_own = heartbeat.store == self().id;
+  const std::optional<StoreHeartbeat::Echo>& echo = heartbeat.echo;
+  const bool is_timely = echo && echo->process == process_ &&
+                         MonotonicMillis(now) - echo->monotonic_ms <= kMaxEchoDelayMs;
+  if (is_own || is_timely || !heartbeat.monotonic_ms || deps_.clock_sync.is_established()) {
+    deps_.clock_sync.OnHeartbeat(heartbeat, is_own, now);
+  }
+  if (is_own || echo || !heartbeat.monotonic_ms || heartbeat.cluster_ms != 0) return;
+  const StoreHeartbeat::Echo query{heartbeat.process, *heartbeat.monotonic_ms};
+  deps_.executor.Post([this, store = heartbeat.store, query] {
+    StoreHeartbeat answer = NextStoreHeartbeat();
+    answer.echo = query;
+    deps_.store.Send(store, Encode(answer));
+  });
 }
 
 bool Heartbeats::HandleStats(std::string_view payload) {

@@ -112,6 +112,8 @@ class Heartbeats {
   void SendToOthers(const std::string& payload);
 
   void HandleStoreHeartbeat(const StoreHeartbeat& heartbeat);
+  // Passes the heartbeat's times to ClockSync, and answers a node that lacks the cluster time.
+  void HandleTimes(const StoreHeartbeat& heartbeat, Instant now);
   // Returns false if `payload` is another kind of message.
   bool HandleStats(std::string_view payload);
   void HandleRegionReport(std::string_view payload);

@@ -66,6 +66,38 @@ TEST_F(HeartbeatsTest, BurstOfChangesCausesOneRound) {
   EXPECT_EQ(TakeSent(), "2:2 3:2 2:1 3:1");
 }
 
+TEST_F(HeartbeatsTest, StartingNodeTakesTheTimeOnlyFromAPromptAnswer) {
+  heartbeats_.Broadcast();
+  const StoreHeartbeat query = DecodeStoreHeartbeat(store_.sent.at(0).second).value();
+  const auto receive = [this](std::optional<StoreHeartbeat::Echo> echo) {
+    heartbeats_.OnReport(Encode(
+        StoreHeartbeat{.store = StoreId(3), .cluster_ms = 1234, .monotonic_ms = 1, .echo = echo}));
+    return clock_sync_.is_established();
+  };
+  EXPECT_FALSE(receive({})) << "it may have been delayed";
+  EXPECT_FALSE(receive({{query.process + 1, *query.monotonic_ms}})) << "an earlier process asked";
+  EXPECT_FALSE(receive({{query.process, *query.monotonic_ms - 6000}})) << "it is late";
+  EXPECT_TRUE(receive({{query.process, *query.monotonic_ms}}));
+  EXPECT_EQ(clock_.WallMillis(), 1234U);
+}
+
+TEST_F(HeartbeatsTest, StartingNodeTakesTheTimeFromAnEarlierRelease) {
+  heartbeats_.OnReport(Encode(StoreHeartbeat{.store = StoreId(3), .cluster_ms = 1234}));
+  EXPECT_TRUE(clock_sync_.is_established());
+}
+
+TEST_F(HeartbeatsTest, NodeWithoutTheTimeIsAnsweredButAnAnswerIsNot) {
+  StoreHeartbeat heartbeat{.store = StoreId(3), .process = 8, .monotonic_ms = 77};
+  heartbeats_.OnReport(Encode(heartbeat));
+  executor_.RunAll();
+  EXPECT_EQ(DecodeStoreHeartbeat(store_.sent.at(0).second)->echo, (StoreHeartbeat::Echo{8, 77}));
+  TakeSent();
+  heartbeat.echo.emplace();
+  heartbeats_.OnReport(Encode(heartbeat));
+  executor_.RunAll();
+  EXPECT_EQ(TakeSent(), "");
+}
+
 TEST_F(HeartbeatsTest, RestartedNodeGetsOneFullReport) {
   const std::string heartbeat = Encode(StoreHeartbeat{.store = StoreId(3), .process = 8});
   heartbeats_.OnReport(heartbeat);

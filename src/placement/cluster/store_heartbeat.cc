@@ -38,6 +38,8 @@ enum HeartbeatField : std::uint64_t {
   kLabel = 37,
   kClusterMs = 39,
   kDeployPath = 40,
+  kMonotonicMs = 41,
+  kEcho = 42,
 };
 
 // A condition that only a later release knows counts as the worst.
@@ -92,6 +94,10 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
   }
   if (heartbeat.cluster_ms != 0)
     PutField(kClusterMs, codec::EncodeFields(heartbeat.cluster_ms), &out);
+  if (heartbeat.monotonic_ms)
+    PutField(kMonotonicMs, codec::EncodeFields(*heartbeat.monotonic_ms), &out);
+  if (const std::optional<StoreHeartbeat::Echo>& echo = heartbeat.echo)
+    PutField(kEcho, codec::EncodeFields(echo->process, echo->monotonic_ms), &out);
   if (heartbeat.leader_time) {
     PutField(kLeaderTerm, codec::EncodeFields(heartbeat.leader_time->term), &out);
     PutField(kLeaderMs, codec::EncodeFields(heartbeat.leader_time->ms), &out);
@@ -122,6 +128,8 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kStatusAddress: heartbeat.status_address = Printable(value, kMaxAddressBytes); break;
       case kWallMs: heartbeat.wall_ms = number.Varint(); break;
       case kClusterMs: heartbeat.cluster_ms = number.Varint(); break;
+      case kMonotonicMs: heartbeat.monotonic_ms = number.Varint(); break;
+      case kEcho: heartbeat.echo = {number.Varint(), number.Varint()}; break;
       case kLeaderTerm: leader.term = Term(number.Varint()); break;
       case kLeaderMs: leader.ms = number.Varint(); break;
       case kClusterVersionField: heartbeat.cluster_version = number.Varint(); break;

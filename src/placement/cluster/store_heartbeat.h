@@ -55,6 +55,13 @@ struct StoreHeartbeat {
     friend bool operator==(const LeaderTime&, const LeaderTime&) = default;
   };
 
+  // Identifies the heartbeat that another one answers.
+  struct Echo {
+    std::uint64_t process = 0;
+    std::uint64_t monotonic_ms = 0;
+    friend bool operator==(const Echo&, const Echo&) = default;
+  };
+
   StoreId store = {};
   std::string status_address = {};  // The host:port of the HTTP status port, if there is one.
   std::uint64_t wall_ms = 0;        // The machine's wall clock, in ms since the Unix epoch.
@@ -84,6 +91,11 @@ struct StoreHeartbeat {
   // The node's copy of the cluster time. It is zero until that is established, and in earlier
   // releases.
   std::uint64_t cluster_ms = 0;
+  // The sender's monotonic clock. Earlier releases send neither this nor echoes.
+  std::optional<std::uint64_t> monotonic_ms = {};
+  // A heartbeat without `cluster_ms` is answered at once, so that its sender can tell how old the
+  // times in the answer are.
+  std::optional<Echo> echo = {};
 
   // Returns the address that PD reports as the store's status address.
   const std::string& config_address() const {

@@ -30,7 +30,8 @@ class ClockSync {
   // Sets the nodes whose clocks count, and codec::ClockErrors::is_held. It is called every second.
   void SetCluster(std::vector<StoreId> nodes, bool is_held);
 
-  // Records the times in a store heartbeat that arrived at `now`.
+  // Records the times in a store heartbeat that arrived at `now`. Until the time is established,
+  // the caller must leave out heartbeats that may have been delayed.
   void OnHeartbeat(const StoreHeartbeat& heartbeat, bool is_own, Instant now);
 
   ClockReadings Read() const;
