@@ -190,10 +190,11 @@ std::optional<std::string> TraceChecker::Group::CheckRecoveredState(const TraceE
   if (before == nullptr) return std::nullopt;
   TraceDurable promised =
       before->durable.value_or(TraceDurable{before->term, before->vote, before->log.last()});
-  // A region created by a split has written nothing yet, so it may vanish if a crash undoes the
-  // split.
+  // A founding peer or the child of a split begins after entry 1 of term 1, which only its engine
+  // records. Until its first log write is durable, it has sent no vote and no acknowledgment, so it
+  // may vanish with its engine or its split, whatever it has appended in memory.
   const bool was_never_written = promised.term <= Term(1) && promised.vote.IsZero() &&
-                                 promised.log <= Index(1) && before->log.terms.empty();
+                                 promised.log <= std::min(Index(1), before->log.base.index);
   if (was_never_written && event.term.IsZero() && log.last().IsZero()) return std::nullopt;
   if (event.term < promised.term) {
     return "starts in term " + ToString(event.term) + ", but its durable term was " +

@@ -494,6 +494,25 @@ TEST_F(TraceMutation, ARestartThatHasForgottenItsTerm) {
   ExpectRejected(at, "starts in term 0, but its durable term was 1");
 }
 
+TEST(TraceRestart, AFoundingPeerMayVanishOnlyUntilItsFirstWriteIsDurable) {
+  for (const bool has_written : {false, true}) {
+    std::vector<TraceEvent> events;
+    TraceRecorder recorder(RegionId(2), [&](const TraceEvent& event) { events.push_back(event); });
+    raft::testing::TestCluster::Setup setup{.initial_base = {Term(1), Index(1)}};
+    setup.options.observer = &recorder;
+    raft::testing::TestCluster cluster(setup);
+    cluster.PauseWriter(3, !has_written);
+    cluster.Elect(1);
+    ASSERT_EQ(cluster.raft(3).tail().last().index, Index(2));
+    events.push_back({.group = RegionId(2),
+                      .node = PeerId(3),
+                      .conf = std::make_shared<TraceConf>(),
+                      .durable = TraceDurable(),
+                      .found = TraceLog()});
+    EXPECT_EQ(FindViolation(events).empty(), !has_written) << FindViolation(events);
+  }
+}
+
 TEST_F(TraceMutation, ARestartThatHasLostEntries) {
   const std::size_t at = FindLast(Named(TraceName::kInitState, 3));
   events_[at].log = Index(1);
