@@ -157,7 +157,8 @@ void Store::CreateComponents(std::shared_ptr<RegionBoundaries> boundaries) {
   destroyer_ = std::make_unique<ReplicaDestroyer>(ReplicaDestroyer::Deps{
       options_, deps_, *logs_, *registry_, *snapshots_, *repair_, on_failure});
   membership_ = std::make_unique<MembershipExchange>(options_.id, deps_.transport, *registry_,
-                                                     observer_.known_stores);
+                                                     observer_.known_stores,
+                                                     raft::ReadId(deps_.random.Next()));
   creator_ = std::make_unique<ReplicaCreator>(
       ReplicaCreator::Deps{options_, deps_.logger, *liveness_, *runtime_, *registry_, *destroyer_,
                            *membership_, on_failure});

@@ -218,7 +218,8 @@ Effects Raft::Core::ReadIndex(Instant now, ReadId id, Rare<std::string> context)
 }
 
 void Raft::Core::HandleReadIndex(Message& message) {
-  if (leadership_) {
+  // A removed peer gets no read index, because its log would never reach it.
+  if (leadership_ && leadership_->followers().Find(message.from) != nullptr) {
     return leadership_->Read(
         self_, {.from = message.from, .id = message.read, .context = std::move(message.context)});
   }

@@ -123,6 +123,20 @@ TEST(RaftRead, FollowerAsksTheLeader) {
       << "the same round carries the commit index";
 }
 
+TEST(RaftRead, OnlyAMemberGetsAReadIndex) {
+  TestCluster cluster({.spares = 1});
+  cluster.Elect(1);
+  const Message read{.type = MessageType::kReadIndex,
+                     .from = PeerId(4),
+                     .to = PeerId(1),
+                     .term = cluster.raft(1).term(),
+                     .read = ReadId(7)};
+  const Effects effects = cluster.raft(1).Step(cluster.now(), Message(read));
+  ASSERT_EQ(1u, effects.messages.size());
+  EXPECT_EQ(MessageType::kReadIndexReply, effects.messages[0].type);
+  EXPECT_EQ(Index(0), effects.messages[0].read_index);
+}
+
 // All reads that arrive while a round is in flight share the next round.
 TEST(RaftRead, ReadsAreBatchedInRounds) {
   TestCluster cluster({.options = WithoutLease()});

@@ -32,4 +32,19 @@ void MembershipExchange::SendDescriptor(StoreId to, PeerId peer, const Region& d
   transport_.Send(to, Encode(MembershipUpdate{.to = peer, .region = descriptor}));
 }
 
+void MembershipExchange::RequestProof(StoreId store, RegionId region,
+                                      const raft::Message& from_leader) {
+  const raft::Message read{.type = raft::MessageType::kReadIndex,
+                           .from = from_leader.to,
+                           .to = from_leader.from,
+                           .term = from_leader.term,
+                           .read = proof_id_};
+  transport_.Send(store, Encode(region, read, /*promise_epoch=*/0));
+}
+
+bool MembershipExchange::IsProof(const raft::Message& message) const {
+  return message.type == raft::MessageType::kReadIndexReply && message.read == proof_id_ &&
+         !message.read_index.IsZero();
+}
+
 }  // namespace rutile::store

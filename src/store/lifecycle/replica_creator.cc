@@ -35,7 +35,8 @@ void ReplicaCreator::OnMessageForAbsentPeer(StoreId from, Replica* current, Raft
   const RegionId region = envelope.region;
   const raft::MessageType type = envelope.message.type;
   const PeerId sender = envelope.message.from;
-  if (!MayCreatePeer(type) || envelope.message.to.IsZero()) return;
+  const bool is_proof = deps_.membership.IsProof(envelope.message);
+  if (!(MayCreatePeer(type) || is_proof) || envelope.message.to.IsZero()) return;
   if (current != nullptr) {
     if (envelope.message.to < current->self()) {
       RUTILE_SOMETIMES(true, "store: a message arrives for a peer that a later one has replaced");
@@ -48,9 +49,15 @@ void ReplicaCreator::OnMessageForAbsentPeer(StoreId from, Replica* current, Raft
     RUTILE_SOMETIMES(true, "store: a message for a later peer retires the current one");
     return current->Retire();
   }
-  // The peer may have been removed, and its tombstone lost with the engine. Its vote could then
-  // give a stale member a majority. Only a message from a leader proves that the peer is a member.
-  if (deps_.options.engine_history != EngineHistory::kComplete && IsVoteRequest(type)) return;
+  // The peer may have been destroyed, and its tombstone lost with the engine. It would come back
+  // without its term and its vote, and could give a stale member or a deposed leader a majority.
+  if (deps_.options.engine_history != EngineHistory::kComplete && !is_proof) {
+    if (IsVoteRequest(type)) return;
+    if (!deps_.registry.KnowsAbsentPeer(region, envelope.message.to)) {
+      RUTILE_SOMETIMES(true, "store: a store without tombstones asks whether a peer is a member");
+      return deps_.membership.RequestProof(from, region, envelope.message);
+    }
+  }
   switch (deps_.registry.HoldMessage(from, std::move(envelope))) {
     case ReplicaRegistry::Delivery::kDropped: return;
     case ReplicaRegistry::Delivery::kTombstoned:

@@ -247,6 +247,11 @@ ReplicaRegistry::Delivery ReplicaRegistry::HoldMessage(StoreId from, RaftEnvelop
   return Delivery::kHeld;
 }
 
+bool ReplicaRegistry::KnowsAbsentPeer(RegionId region, PeerId peer) const {
+  MutexLock lock(mutex_);
+  return IsTombstoned(region, peer) || uninitialized_.Covers(region, peer);
+}
+
 bool ReplicaRegistry::LearnDescriptor(Region descriptor) {
   MutexLock lock(mutex_);
   return uninitialized_.OnDescriptor(std::move(descriptor));

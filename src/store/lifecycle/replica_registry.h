@@ -123,6 +123,8 @@ class ReplicaRegistry {
     kHeld,        // The caller should call DecideUninitialized().
   };
   Delivery HoldMessage(StoreId from, RaftEnvelope envelope);
+  // Returns whether a peer without a replica has a tombstone, or is an uninitialized peer already.
+  bool KnowsAbsentPeer(RegionId region, PeerId peer) const;
   bool LearnDescriptor(Region descriptor);
   UninitializedPeers::Decision DecideUninitialized(RegionId region, bool may_query);
   // Forgets idle peers, and returns those that have a log and still wait for their data.

@@ -33,6 +33,11 @@ void UninitializedPeers::OnMessage(RegionId region, StoreId from, raft::Message 
   }
 }
 
+bool UninitializedPeers::Covers(RegionId region, PeerId peer) const {
+  const auto found = peers_.find(region);
+  return found != peers_.end() && (found->second.recovered || peer <= found->second.self);
+}
+
 bool UninitializedPeers::OnDescriptor(Region descriptor) {
   const auto found = peers_.find(descriptor.id);
   if (found == peers_.end() || !IsNewer(descriptor, found->second.known)) return false;

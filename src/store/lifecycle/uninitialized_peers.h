@@ -69,6 +69,8 @@ class UninitializedPeers {
   void Add(RegionId region, UninitializedPeer peer) { peers_[region] = std::move(peer); }
   // Records a message for a peer of `region`, and adds the peer if it is unknown.
   void OnMessage(RegionId region, StoreId from, raft::Message message);
+  // Returns whether a message for `peer` would leave the region's waiting peer as it is.
+  bool Covers(RegionId region, PeerId peer) const;
   // Records a descriptor that a member has reported. Returns false if no peer waits for it, or if
   // it is older than the known one.
   bool OnDescriptor(Region descriptor);
