@@ -10,6 +10,7 @@
 #include <utility>
 #include <variant>
 
+#include "api/txn/txn_safe_point.h"
 #include "placement/command.h"
 #include "placement/tso/timekeeper.h"
 #include "sim/cluster/cluster.h"
@@ -333,13 +334,61 @@ TEST_F(WrongClock, SingleNodeHoldsItsTimeUntilAJumpIsAccepted) {
     if (std::abs(jump) == kHour) Settle();  // The other jumps happen while the node is down.
     Restart();
     EXPECT_EQ(Get(), "v");
-    EXPECT_THAT(TimestampError(), Near(0, 65'000));
+    // Only a jump ahead while the node is down looks like downtime.
+    EXPECT_THAT(TimestampError(), Near(jump == 72 * kHour ? jump : 0, 65'000));
     EXPECT_TRUE(AsksToAccept());
     ASSERT_TRUE(Accept().ok());
     Restart();
     EXPECT_THAT(Error(0), Near(jump));
     EXPECT_FALSE(AsksToAccept());
   }
+}
+
+TEST_F(WrongClock, SingleNodesTimestampsFollowItsClockAfterEachDowntimeOfUpTo30Days) {
+  Build(1);
+  Restart();
+  ASSERT_TRUE(Put(3600));
+  for (const std::int64_t downtime : {48 * kHour, kHour / 60, 720 * kHour}) {
+    Restart(1, Milliseconds(downtime));
+    EXPECT_THAT(TimestampError(), Near(0));
+    world_->RunFor(Seconds(100));
+    EXPECT_THAT(TimestampError(), Near(0));
+    EXPECT_EQ(Get(), "v");
+    EXPECT_TRUE(AsksToAccept());
+    EXPECT_THAT(Record().periods, ::testing::IsEmpty());
+  }
+  ASSERT_TRUE(Accept().ok());
+  Settle();
+  EXPECT_EQ(Get(), "expired");
+  EXPECT_THAT(TimestampError(), Near(0));
+}
+
+TEST_F(WrongClock, SingleNodeHoldsItsTimestampsAfterALongerDowntime) {
+  Build(1);
+  Restart();
+  Restart(1, Milliseconds(721 * kHour));
+  EXPECT_THAT(TimestampError(), Near(-721 * kHour, 65'000));
+}
+
+TEST_F(WrongClock, GcKeepsItsLifeTimeAcrossAJumpThatLookedLikeDowntime) {
+  Build(1);
+  Restart();
+  Jump(0, 72 * kHour);
+  Restart();
+  const auto gc_age = [this](std::int64_t life_ms) {
+    const auto target_ms = TrueTime() + static_cast<std::uint64_t>(TimestampError() - life_ms);
+    const auto move = Await<Result<rpc::TxnSafePointMove>>([&](const auto& done) {
+      rpc::AdvanceTxnSafePoint(Placement(), target_ms << 18, TrueTime() / 1000, done);
+    });
+    return static_cast<std::int64_t>(TrueTime() - (move.value().after >> 18));
+  };
+  EXPECT_THAT(gc_age(2 * kHour), Near(2 * kHour, 65'000));
+  Jump(0, -72 * kHour);
+  Settle();
+  EXPECT_THAT(gc_age(kHour), Near(kHour, 65'000));
+  const std::int64_t lead = TimestampError();
+  world_->RunFor(Seconds(100));
+  EXPECT_THAT(TimestampError(), Near(lead - 5000)) << "the lead shrinks";
 }
 
 TEST_F(WrongClock, SingleNodeBelievesANightOfDowntime) {

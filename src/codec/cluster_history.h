@@ -9,4 +9,8 @@ inline constexpr char kHistoryStartKey[] = "/rutile/history/start";
 // It is "1" once data of another cluster has been restored or copied into this one.
 inline constexpr char kForeignDataKey[] = "/rutile/history/foreign_data";
 
+// PD's GetAllStores dates the heartbeats by the cluster time for a caller that gives this as its
+// component, even while timestamps follow the wall clock.
+inline constexpr char kClusterTimeCaller[] = "rutile-expiry-clock";
+
 }  // namespace rutile::codec

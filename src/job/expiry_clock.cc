@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "codec/cluster_history.h"
 #include "proto/pdpb.pb.h"
 
 namespace rutile::job {
@@ -9,9 +10,10 @@ namespace rutile::job {
 Status ExpiryClock::Refresh() {
   if (read_ms_ != 0 && Now() - read_at_ < Seconds(1)) return {};
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster_.GetTimestamp());
-  RUTILE_ASSIGN_OR_RETURN(const auto all,
-                          cluster_.CallPlacementLeader<pdpb::GetAllStoresResponse>(
-                              "/pdpb.PD/GetAllStores", pdpb::GetAllStoresRequest()));
+  pdpb::GetAllStoresRequest request;
+  request.mutable_header()->set_caller_component(codec::kClusterTimeCaller);
+  RUTILE_ASSIGN_OR_RETURN(const auto all, cluster_.CallPlacementLeader<pdpb::GetAllStoresResponse>(
+                                              "/pdpb.PD/GetAllStores", request));
   std::int64_t heartbeat_ns = 0;
   for (const metapb::Store& store : all.stores()) {
     heartbeat_ns = std::max(heartbeat_ns, store.last_heartbeat());

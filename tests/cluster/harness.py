@@ -23,7 +23,7 @@ import features
 # Of anything that must happen: no test asserts how fast a machine is.
 PATIENCE_SECONDS = 120
 
-NEWEST_VERSION = 7  # The cluster version that a new cluster reaches.
+NEWEST_VERSION = 8  # The cluster version that a new cluster reaches.
 
 binary = os.environ.get('RUTILE', 'build/release/src/cmd/rutile')
 

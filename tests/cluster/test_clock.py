@@ -1,6 +1,8 @@
 """A real node whose wall clock is wrong. sim/system_tests/wrong_clock_test.cc has the cases with several nodes."""
 import datetime
 import glob
+import re
+import time
 
 from harness import NEWEST_VERSION, run, wait_until
 from test_backup import BackupTest
@@ -17,6 +19,7 @@ class WrongClock(BackupTest):
         wait_until('the cluster version', lambda: (node.status() or {}).get('cluster_version') == NEWEST_VERSION)
         self.assert_ok(run('put', 'lease', 'v', '--ttl', '3600', at=at))
         self.commit(at, 'put k v\n')
+        self.assert_ok(self.backup('create', at=at))
 
         def restart(environment):
             node.stop()
@@ -29,6 +32,11 @@ class WrongClock(BackupTest):
                  'DONT_FAKE_MONOTONIC': '1', 'FAKETIME_FORCE_MONOTONIC_FIX': '0'})
         self.assertIn('behind the wall clock', self.assert_ok(run('node', 'accept-clock', '--dry-run', at=at)).stdout)
         self.assert_ok(run('get', 'lease', at=at), 'v\n')
+        # Timestamps follow the clock, and a restore still counts the TTL from the held time.
+        begun = re.search(r'begun at (\d+)', run('txn', stdin='begin\nrollback\n', at=at).stdout)
+        self.assertAlmostEqual((int(begun[1]) >> 18) / 1000, time.time() + 36 * 3600, delta=600)
+        self.assert_ok(self.backup('restore', '--to-prefix', 'held/', at=at))
+        self.assert_ok(run('get', 'held/lease', at=at), 'v\n')
         self.assert_ok(run('node', 'accept-clock', at=at))
         self.assertEqual(run('get', 'lease', at=at).returncode, 1)
 

@@ -14,6 +14,7 @@
 #include "api/etcd/etcd_service.h"
 #include "api/pd/placement_call.h"
 #include "api/pd/tso_stream.h"
+#include "codec/cluster_history.h"
 #include "placement/pd_settings.h"
 #include "placement/tso/timestamp_lead.h"
 #include "proto/pdpb.pb.h"
@@ -40,13 +41,17 @@ void FillMember(const placement::Member& member, const std::string& scheme,
 // Returns the time from which the stores' last heartbeats are counted back. BR skips a store whose
 // last heartbeat seems old by its own clock, and a held cluster time may lag. So this node's wall
 // clock counts if it is ahead, except while the TSO has a lead: job::ExpiryClock then needs the
-// cluster time itself.
-std::uint64_t HeartbeatClockMillis(const std::vector<placement::StoreStatus>& stores,
+// cluster time itself. It says so in the header, which matters only if the lead is steady, because
+// BR must keep working after a downtime.
+std::uint64_t HeartbeatClockMillis(const pdpb::RequestHeader& header,
+                                   const std::vector<placement::StoreStatus>& stores,
                                    const placement::Placement& placement,
                                    const Clock& cluster_clock) {
   std::uint64_t now_ms = cluster_clock.WallMillis();
-  if (placement::ReadTimestampLead(*placement.View()->settings).ToPhysical(now_ms) > now_ms)
-    return now_ms;
+  const placement::TimestampLead lead = placement::ReadTimestampLead(*placement.View()->settings);
+  const bool needs_cluster_time =
+      !lead.is_steady || header.caller_component() == codec::kClusterTimeCaller;
+  if (lead.ToPhysical(now_ms) > now_ms && needs_cluster_time) return now_ms;
   for (const placement::StoreStatus& store : stores) {
     if (store.info.id != placement.self() || store.clock_skew) continue;
     now_ms = std::max(now_ms, store.heartbeat.wall_ms);
@@ -305,7 +310,7 @@ void RegisterStores(const PlacementCalls& pd, const Clock& clock) {
             ListedStores(*placement.View(), placement.Stores(/*with_tombstones=*/true));
         for (const placement::StoreStatus& store : stores) {
           if (store.info.id.value() != request.store_id()) continue;
-          FillStore(store, HeartbeatClockMillis(stores, placement, clock),
+          FillStore(store, HeartbeatClockMillis(request.header(), stores, placement, clock),
                     response->mutable_store());
           FillStoreStats(store, response->mutable_stats());
           return done();
@@ -319,7 +324,8 @@ void RegisterStores(const PlacementCalls& pd, const Clock& clock) {
       "GetAllStores", [&placement, &clock](const auto& request, auto* response) {
         const bool with_tombstones = !request.exclude_tombstone_stores();
         const auto stores = ListedStores(*placement.View(), placement.Stores(with_tombstones));
-        const std::uint64_t now_ms = HeartbeatClockMillis(stores, placement, clock);
+        const std::uint64_t now_ms =
+            HeartbeatClockMillis(request.header(), stores, placement, clock);
         for (const placement::StoreStatus& store : stores) {
           FillStore(store, now_ms, response->add_stores());
         }

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/hex.h"
+#include "placement/tso/timestamp_lead.h"
 
 namespace rutile::rpc {
 namespace {
@@ -158,9 +159,20 @@ std::optional<Blocker> FindBarrier(const std::map<std::string, ServiceSafePoint>
   return lowest;
 }
 
+std::optional<Blocker> OrDowntime(std::optional<Blocker> lowest, const State& state,
+                                  std::uint64_t target) {
+  const std::uint64_t allowed = placement::GcTargetWithoutDowntime(*state.settings, target);
+  if (allowed >= (lowest ? lowest->point.safe_point : target)) return lowest;
+  return Blocker{
+      .name = "downtime",
+      .point = {.safe_point = allowed, .expires_at = ServiceSafePoint::kNever},
+      .description = "the node's downtime, which does not count toward the GC life time"};
+}
+
 std::optional<Blocker> FindBlocker(const State& state, std::uint64_t target,
                                    std::uint64_t now_seconds) {
-  std::optional<Blocker> lowest = FindBarrier(state.service_safe_points, target, now_seconds);
+  std::optional<Blocker> lowest =
+      OrDowntime(FindBarrier(state.service_safe_points, target, now_seconds), state, target);
   const auto consider = [&](const placement::EtcdKeyValuePtr& pair) {
     const std::uint64_t start = ParseUintOrZero(pair->value);
     if (start == 0 || start >= (lowest ? lowest->point.safe_point : target)) return true;

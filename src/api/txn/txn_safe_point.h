@@ -23,8 +23,8 @@ std::uint64_t ParseUintOrZero(std::string_view text);
 // point.
 std::uint64_t TxnSafePoint(const placement::State& state);
 
-// Something that holds back the txn safe point: a GC barrier (also called a service safe point), or
-// a TiDB server that has published the start_ts of its oldest transaction in etcd.
+// Something that holds back the txn safe point: a GC barrier (also called a service safe point), a
+// TiDB server that has published the start_ts of its oldest transaction in etcd, or a downtime.
 struct Blocker {
   std::string name = {};
   placement::ServiceSafePoint point = {};
@@ -41,7 +41,10 @@ bool IsGcManagedByTidb(const placement::State& state);
 std::optional<Blocker> FindBarrier(
     const std::map<std::string, placement::ServiceSafePoint>& barriers, std::uint64_t target,
     std::uint64_t now_seconds);
-// Returns the lowest barrier or TiDB min start_ts below `target`, if there is one.
+// Returns `lowest`, unless a long downtime of a single node holds `target` back further.
+std::optional<Blocker> OrDowntime(std::optional<Blocker> lowest, const placement::State& state,
+                                  std::uint64_t target);
+// Returns the lowest barrier, TiDB min start_ts or downtime below `target`, if there is one.
 std::optional<Blocker> FindBlocker(const placement::State& state, std::uint64_t target,
                                    std::uint64_t now_seconds);
 

@@ -47,6 +47,8 @@ inline constexpr std::uint64_t kExpiredKeyRemoval = 7;
 inline constexpr std::uint64_t kTenantLimits = 7;
 // The same version adds BR's log backup, and the pause of GC that its restore needs.
 inline constexpr std::uint64_t kBrLog = 7;
-inline constexpr std::uint64_t kNewest = kVersionGuard;
+// Adds the record of a single node's downtime, which lets its timestamps follow its clock.
+inline constexpr std::uint64_t kDowntimeRecord = 8;
+inline constexpr std::uint64_t kNewest = kDowntimeRecord;
 
 }  // namespace rutile::placement::cluster_version

@@ -8,9 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "placement/command.h"
 #include "placement/tso/time_leap.h"
-#include "placement/tso/timestamp_lead.h"
 
 namespace rutile::placement {
 namespace {
@@ -19,6 +17,10 @@ namespace {
 constexpr std::int64_t kMaxHeldStepMs = 10'000;
 // A time that is at most this far ahead slews back, so that no expired key reappears.
 constexpr std::int64_t kMaxSlewedMs = 60'000;
+// A held time follows a restart of at most this length.
+constexpr std::int64_t kMaxHeldRestartMs = 120'000;
+// A single node's timestamps follow its clock over a downtime of at most 30 days.
+constexpr std::uint64_t kMaxFollowedDowntimeMs = std::uint64_t{30} * 86'400'000;
 // A step needs this many consecutive ticks that call for it.
 constexpr int kTicksBeforeStep = 5;
 
@@ -45,13 +47,31 @@ bool CanStepBack(const State& state) {
   return state.cluster_version >= cluster_version::kIngestion;
 }
 
-Problem TimeOffProblem(std::int64_t ahead_ms, bool is_held) {
+// Returns the lead with which timestamps follow a single node's clock, if the cluster time is about
+// to start at `start_ms` and would leave them behind.
+std::optional<TimestampLead> LeadForDowntime(const State& state, std::uint64_t start_ms,
+                                             std::uint64_t wall_ms) {
+  if (state.cluster_version < cluster_version::kDowntimeRecord) return std::nullopt;
+  // A restart must not turn a jump that was refused before it into downtime.
+  const std::vector<codec::ClockError> periods = ReadClockErrors(state).periods;
+  if (!periods.empty() && periods.back().to_ms == codec::ClockError::kOpen &&
+      periods.back().ahead_ms < -kMaxHeldRestartMs) {
+    return std::nullopt;
+  }
+  const std::uint64_t physical_ms = ReadTimestampLead(*state.settings).ToPhysical(start_ms);
+  // The last replicated time can be a minute older than the stop.
+  const std::uint64_t latest_ms = physical_ms + kMaxFollowedDowntimeMs + kMaxHeldRestartMs;
+  if (wall_ms <= physical_ms || wall_ms > latest_ms) return std::nullopt;
+  return TimestampLead{.reset_at_ms = start_ms, .physical_ms = wall_ms, .is_steady = true};
+}
+
+Problem TimeOffProblem(std::int64_t ahead_ms, bool is_held, bool has_steady_lead) {
   return {
       .kind = kTimeOff,
       .severity = Problem::Severity::kWarning,
-      .what = fmt::format(
-          "the cluster time, which TTLs, GC and timestamps follow, is {} the wall clock",
-          codec::DescribeClockOffset(ahead_ms)),
+      .what = fmt::format("the cluster time, which {} follow, is {} the wall clock",
+                          has_steady_lead ? "TTLs and GC" : "TTLs, GC and timestamps",
+                          codec::DescribeClockOffset(ahead_ms)),
       .action =
           is_held
               ? "if the wall clock is right, run `rutile node accept-clock`; otherwise correct it"
@@ -66,7 +86,7 @@ std::uint64_t ChooseStartTime(const ClockReadings& clocks, std::uint64_t saved_m
   if (majority && majority->IsPrecise()) return majority->earliest_ms;
   // One clock cannot tell downtime from a jump, so it is believed only up to a limit. A restart
   // must not accept a jump that was refused before it.
-  const std::uint64_t max_downtime_ms = is_held ? 120'000 : 86'400'000;
+  const std::uint64_t max_downtime_ms = is_held ? kMaxHeldRestartMs : 86'400'000;
   const std::uint64_t confirmed_ms = majority ? majority->earliest_ms : 0;
   for (const std::uint64_t ms : clocks.wall_ms) {
     if (ms < confirmed_ms || ms + kMaxSlewedMs < saved_ms) continue;
@@ -148,13 +168,14 @@ void Timekeeper::Lead() {
   const std::shared_ptr<const State> state = deps_.group.View();
   const ClockReadings clocks = deps_.sync.Read();
   if (!deps_.sync.is_established() && !Establish(*state, clocks)) return;
-  if (const std::optional<MajorityTime> majority = clocks.Majority()) {
+  const std::optional<MajorityTime> majority = clocks.Majority();
+  if (majority) {
     if (deps_.sync.IsTrusted()) ObserveError(*state, *majority);
     Steer(*state, *majority, /*is_alone=*/clocks.nodes == 1);
   } else {
     tenure_.step_ticks = 0;
   }
-  if (deps_.sync.IsTrusted()) Replicate(*state);
+  if (deps_.sync.IsTrusted()) Replicate(*state, majority);
   HandOverIfSkewed();
 }
 
@@ -168,8 +189,18 @@ bool Timekeeper::Establish(const State& state, const ClockReadings& clocks) {
   if (!is_agreed && clocks.wall_ms.size() < clocks.nodes && !has_waited) return false;
   // A later step forward would cut short the TTLs that are written in the meantime.
   bool& is_held = tenure_.errors.is_held;
-  if (deps_.sync.Establish(ChooseStartTime(clocks, saved_ms, is_held)) && !is_agreed)
-    is_held = true;
+  std::uint64_t start_ms = ChooseStartTime(clocks, saved_ms, is_held);
+  if (clocks.nodes == 1 && !tenure_.downtime)
+    tenure_.downtime = LeadForDowntime(state, start_ms, clocks.wall_ms.front());
+  if (tenure_.downtime) {
+    // No timestamp may be granted without the lead, or it would belong to the time of the stop.
+    if (ReadDowntimeLead(*state.settings) != tenure_.downtime) {
+      ProposeLead(state, *tenure_.downtime);
+      return false;
+    }
+    start_ms = tenure_.downtime->ToClusterTime(clocks.wall_ms.front());
+  }
+  if (deps_.sync.Establish(start_ms) && !is_agreed) is_held = true;
   deps_.announce();
   return true;
 }
@@ -206,7 +237,8 @@ void Timekeeper::Steer(const State& state, const MajorityTime& majority, bool is
   bool& is_held = tenure_.errors.is_held;
   if (majority.IsPrecise()) is_held = is_far && (is_held || is_alone);
   if (std::abs(ahead_ms) > codec::ClockErrors::kToleranceMs) {
-    problems_.Set(kTimeOff, TimeOffProblem(ahead_ms, is_held));
+    problems_.Set(kTimeOff,
+                  TimeOffProblem(ahead_ms, is_held, ReadTimestampLead(*state.settings).is_steady));
   } else {
     problems_.Clear(kTimeOff);
   }
@@ -223,27 +255,36 @@ void Timekeeper::Steer(const State& state, const MajorityTime& majority, bool is
   deps_.announce();
 }
 
-// If a proposal fails, the next tick repeats it.
-void Timekeeper::Replicate(const State& state) {
-  const auto propose = [this](const Command& command) {
-    deps_.group.Propose(tenure_.term, EncodeCommand(command), [](const store::WriteOutcome&) {},
-                        {});
-  };
+void Timekeeper::Propose(const Command& command) {
+  deps_.group.Propose(tenure_.term, EncodeCommand(command), [](const store::WriteOutcome&) {}, {});
+}
+
+void Timekeeper::ProposeLead(const State& state, const TimestampLead& lead) {
+  const std::string_view name =
+      lead.is_steady ? TimestampLead::kDowntimeSettingName : TimestampLead::kSettingName;
+  Propose(PutSetting{.revision = state.settings->revision,
+                     .name = std::string(name),
+                     .value = EncodeTimestampLead(lead)});
+}
+
+void Timekeeper::Replicate(const State& state, const std::optional<MajorityTime>& majority) {
   if (state.cluster_version >= cluster_version::kClockErrors &&
       tenure_.errors != ReadClockErrors(state)) {
-    propose(PutValue{.key = codec::ClockErrors::kKey, .value = tenure_.errors.Encode()});
+    Propose(PutValue{.key = codec::ClockErrors::kKey, .value = tenure_.errors.Encode()});
   }
   if (const std::optional<PutValue> leap = RecordOfLeap(state, deps_.clock.WallMillis());
       leap && state.cluster_version >= cluster_version::kExpiredKeyRemoval) {
-    propose(*leap);
+    Propose(*leap);
   }
   const TimestampLead stored = ReadTimestampLead(*state.settings);
-  const TimestampLead lead = stored.Rebased(state.timestamp_bound_ms, deps_.clock.WallMillis());
+  const std::uint64_t now_ms = deps_.clock.WallMillis();
+  TimestampLead lead = stored.Rebased(state.timestamp_bound_ms, now_ms);
+  // If the clock is corrected, the downtime was a jump after all, and the lead must shrink.
+  if (lead.is_steady && majority && majority->Excess(lead.ToPhysical(now_ms)) > kMaxHeldStepMs)
+    lead = {.reset_at_ms = now_ms, .physical_ms = lead.ToPhysical(now_ms)};
   if (lead == stored) return deps_.tso.Checkpoint(tenure_.term);
   if (!CanStepBack(state)) return deps_.sync.StepTo(lead.physical_ms);
-  propose(PutSetting{.revision = state.settings->revision,
-                     .name = std::string(TimestampLead::kSettingName),
-                     .value = EncodeTimestampLead(lead)});
+  ProposeLead(state, lead);
 }
 
 void Timekeeper::HandOverIfSkewed() {

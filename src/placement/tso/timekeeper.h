@@ -8,7 +8,9 @@
 #include "base/diagnostics/problem.h"
 #include "codec/clock_errors.h"
 #include "placement/cluster/store_tracker.h"
+#include "placement/command.h"
 #include "placement/tso/clock_sync.h"
+#include "placement/tso/timestamp_lead.h"
 #include "placement/tso/tso.h"
 
 namespace rutile::placement {
@@ -42,9 +44,10 @@ class TrustedClock final : public Clock {
 //
 // It establishes the time when all nodes have restarted, and then steers it toward the
 // MajorityTime. A single node has no second witness, and neither has a time that was chosen among
-// disagreeing clocks. Such a time is held: it makes a large step only through Accept(). The
-// timekeeper also replicates the codec::ClockErrors, and gives up the leadership if this node's
-// clock is wrong.
+// disagreeing clocks. Such a time is held: it makes a large step only through Accept(). If a
+// single node's time is held because of a long downtime, a steady TimestampLead keeps timestamps
+// with its clock. The timekeeper also replicates the codec::ClockErrors, and gives up the
+// leadership if this node's clock is wrong.
 //
 // Tick() runs on the executor. The other methods are thread-safe.
 class Timekeeper {
@@ -90,19 +93,24 @@ class Timekeeper {
     // These count the consecutive ticks at which a step, or a leader transfer, was called for.
     int step_ticks = 0;
     int skewed_ticks = 0;
+    // The lead that must be replicated before the time is established.
+    std::optional<TimestampLead> downtime = {};
   };
 
   void OnTimer();
   bool IsLeading() const { return deps_.group.LeaderTerm() == tenure_.term; }
   void BeginTenure();
   void Lead();
-  // Returns false if it waits for more clocks.
+  // Returns false if it waits for more clocks, or for the record of a downtime.
   bool Establish(const State& state, const ClockReadings& clocks);
   // Returns how far `ms` is ahead of the majority, not counting what network delay may explain.
   std::int64_t ErrorOf(std::uint64_t ms, const MajorityTime& majority) const;
   void ObserveError(const State& state, const MajorityTime& majority);
   void Steer(const State& state, const MajorityTime& majority, bool is_alone);
-  void Replicate(const State& state);
+  // If a proposal fails, the next tick repeats it.
+  void Propose(const Command& command);
+  void ProposeLead(const State& state, const TimestampLead& lead);
+  void Replicate(const State& state, const std::optional<MajorityTime>& majority);
   void HandOverIfSkewed();
   Status AcceptNow();
 

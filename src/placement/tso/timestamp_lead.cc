@@ -12,16 +12,26 @@ namespace {
 // The lead shrinks by one millisecond in this many.
 constexpr std::uint64_t kLeadDecayMs = 20;
 
+std::optional<TimestampLead> ReadLead(const Settings& settings, std::string_view name) {
+  const auto found = settings.values.find(name);
+  if (found == settings.values.end()) return std::nullopt;
+  codec::Reader reader(found->second);
+  const TimestampLead lead{.reset_at_ms = reader.Varint(),
+                           .physical_ms = reader.Varint(),
+                           .is_steady = name == TimestampLead::kDowntimeSettingName};
+  return reader.Done() ? std::optional(lead) : std::nullopt;
+}
+
 }  // namespace
 
 std::uint64_t TimestampLead::ToPhysical(std::uint64_t cluster_ms) const {
   const std::uint64_t elapsed = cluster_ms - std::min(cluster_ms, reset_at_ms);
-  return std::max(cluster_ms, physical_ms + elapsed - elapsed / kLeadDecayMs);
+  return std::max(cluster_ms, physical_ms + elapsed - (is_steady ? 0 : elapsed / kLeadDecayMs));
 }
 
 std::uint64_t TimestampLead::ToClusterTime(std::uint64_t ms) const {
   const std::uint64_t advanced = ms - std::min(ms, physical_ms);
-  return std::min(ms, reset_at_ms + advanced + advanced / (kLeadDecayMs - 1));
+  return std::min(ms, reset_at_ms + advanced + (is_steady ? 0 : advanced / (kLeadDecayMs - 1)));
 }
 
 std::uint64_t TimestampLead::BoundInClusterTime(std::uint64_t bound_ms) const {
@@ -47,11 +57,21 @@ std::string EncodeTimestampLead(const TimestampLead& lead) {
 }
 
 TimestampLead ReadTimestampLead(const Settings& settings) {
-  const auto found = settings.values.find(TimestampLead::kSettingName);
-  if (found == settings.values.end()) return {};
-  codec::Reader reader(found->second);
-  const TimestampLead lead{.reset_at_ms = reader.Varint(), .physical_ms = reader.Varint()};
-  return reader.Done() ? lead : TimestampLead();
+  const TimestampLead lead =
+      ReadLead(settings, TimestampLead::kSettingName).value_or(TimestampLead());
+  const std::optional<TimestampLead> downtime = ReadDowntimeLead(settings);
+  return downtime && downtime->physical_ms > lead.physical_ms ? *downtime : lead;
+}
+
+std::optional<TimestampLead> ReadDowntimeLead(const Settings& settings) {
+  return ReadLead(settings, TimestampLead::kDowntimeSettingName);
+}
+
+std::uint64_t GcTargetWithoutDowntime(const Settings& settings, std::uint64_t target) {
+  const std::optional<TimestampLead> lead = ReadDowntimeLead(settings);
+  if (!lead || target >= Timestamp{.physical_ms = lead->physical_ms}.Compose()) return target;
+  const Timestamp skipped{.physical_ms = lead->physical_ms - lead->reset_at_ms};
+  return target - std::min(target, skipped.Compose());
 }
 
 }  // namespace rutile::placement

@@ -17,6 +17,25 @@ TEST(TimestampLead, HasGoldenBytes) {
   EXPECT_EQ(ReadTimestampLead({}), TimestampLead());
 }
 
+TEST(TimestampLead, OfADowntimeIsSteadyUntilALaterOneReplacesIt) {
+  Settings settings{.values = {{"downtime-lead", EncodeTimestampLead(kExampleLead)}}};
+  EXPECT_EQ(ReadTimestampLead(settings).ToPhysical(10'100), 10'300U);
+  EXPECT_EQ(ReadTimestampLead(settings).ToClusterTime(10'300), 10'100U);
+  settings.values["timestamp-lead"] = EncodeTimestampLead({.reset_at_ms = 50, .physical_ms = 60});
+  EXPECT_TRUE(ReadTimestampLead(settings).is_steady);
+  settings.values["timestamp-lead"] = EncodeTimestampLead(kExampleLead);
+  EXPECT_EQ(ReadTimestampLead(settings), kExampleLead);
+}
+
+TEST(TimestampLead, ADowntimeDoesNotCountTowardTheGcLifeTime) {
+  const Settings settings{.values = {{"downtime-lead", EncodeTimestampLead(kExampleLead)}}};
+  constexpr std::uint64_t kMs = 1U << 18U;
+  EXPECT_EQ(GcTargetWithoutDowntime(settings, 290 * kMs), 90 * kMs);
+  EXPECT_EQ(GcTargetWithoutDowntime(settings, 150 * kMs), 0U);
+  EXPECT_EQ(GcTargetWithoutDowntime(settings, 300 * kMs), 300 * kMs);
+  EXPECT_EQ(GcTargetWithoutDowntime({}, 290 * kMs), 290 * kMs);
+}
+
 TEST(TimestampLead, ShrinksToNothingAndCanBeSubtracted) {
   EXPECT_EQ(kExampleLead.ToPhysical(0), 300U);
   EXPECT_EQ(kExampleLead.ToPhysical(1100), 1250U);
