@@ -11,6 +11,7 @@ rutile_library(base
     exceptions.cc
     hex.cc
     host_port.cc
+    idle_memory.cc
     log_slice.cc
     printable.cc
     status.cc
@@ -30,6 +31,7 @@ rutile_test(base
     hex_test.cc
     host_port_test.cc
     id_index_test.cc
+    idle_memory_test.cc
     json_test.cc
     key_range_test.cc
     printable_test.cc

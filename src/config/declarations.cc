@@ -260,7 +260,7 @@ std::vector<Setting> ExperimentalSettings(ServerOptions& o, std::uint64_t memory
       {.name = "query-memory-bytes", .field = Default(&o.query_memory_bytes, o.memory.queries),
        .range = MemoryRange(16 * kMiB, memory),
        .help = "Memory limit for all coprocessor queries (default: up to a quarter of the "
-               "memory)"},
+               "memory, and idle memory beyond that)"},
       {.name = "processors", .alias = "cpus", .field = Default(&o.cpus, posix::CpuLimit()),
        .range = Range{.min = 1, .max = 4096},
        .help = "Number of CPUs to size the thread pools for (default: those of the machine or "

@@ -6,6 +6,7 @@ namespace rutile::config {
 
 // Divides a node's memory among its quotas, so that they fit even if all are used up at once. Each
 // field is a limit in bytes. The table in docs/reference/limits.md lists the rules.
+// At run time, IdleMemory moves unused parts of some quotas to requests that need more.
 struct MemoryBudget {
   static MemoryBudget For(std::uint64_t memory);
 

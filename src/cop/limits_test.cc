@@ -36,6 +36,22 @@ TEST(MemoryBudgets, DistinguishATooLargeQueryFromABusyNode) {
   EXPECT_FALSE(held.Grow(1)) << "a rejection is final";
 }
 
+TEST(MemoryBudgets, BorrowIdleMemoryBeyondTheirShare) {
+  const auto node = std::make_shared<MemoryQuota>(4 * kMiB);
+  IdleMemory idle(/*cache_bytes=*/8 * kMiB, [](std::size_t /*bytes*/) {});
+  MemoryBudget first(3 * kMiB, /*max_bytes=*/100 * kMiB, node, &idle);
+  MemoryBudget second(3 * kMiB, /*max_bytes=*/100 * kMiB, node, &idle);
+  Reservation held(first);
+  ASSERT_TRUE(held.Grow(kMiB));
+  ASSERT_TRUE(held.Grow(6 * kMiB));
+  Reservation rest(second);
+  EXPECT_TRUE(rest.Grow(kMiB)) << "a large query leaves room for others";
+  EXPECT_FALSE(rest.Grow(1));
+  EXPECT_TRUE(second.is_busy());
+  EXPECT_FALSE(held.Grow(1));
+  EXPECT_THAT(first.status().ToString(), HasSubstr("more than 7 MiB"));
+}
+
 TEST(RequestParsers, ReserveAtLeastWhatTheMessageTakes) {
   // These are empty executors, packed numbers, and unknown fields of two wire types.
   for (const std::string& field : {std::string("\x12\0", 2), std::string("\x2a\3\1\1\1"),

@@ -9,15 +9,17 @@ namespace rutile::cop {
 
 bool MemoryBudget::Acquire(std::size_t bytes) {
   constexpr std::size_t kMinStepBytes = std::size_t{32} << 10;
-  if (bytes > max_bytes_ - used_bytes_) {
+  const auto fits = [&](std::size_t max) {
+    return used_bytes_ <= max && bytes <= max - used_bytes_;
+  };
+  const std::size_t limit = fits(share_bytes_) ? share_bytes_ : Limit();
+  if (!fits(limit)) {
     rejection_ = Rejection::kTooLarge;
     return false;
   }
   const std::size_t missing = used_bytes_ + bytes - acquired_bytes_;
-  const std::size_t step = std::min(std::max(missing, kMinStepBytes), max_bytes_ - acquired_bytes_);
-  for (std::size_t i = 0; i < quotas_.size(); ++i) {
-    if (quotas_[i]->TryAcquire(step)) continue;
-    while (i > 0) quotas_[--i]->Release(step);
+  const std::size_t step = std::min(std::max(missing, kMinStepBytes), limit - acquired_bytes_);
+  if (!AcquireFromQuotas(step)) {
     rejection_ = Rejection::kBusy;
     return false;
   }
@@ -25,15 +27,33 @@ bool MemoryBudget::Acquire(std::size_t bytes) {
   return true;
 }
 
+bool MemoryBudget::AcquireFromQuotas(std::size_t bytes) {
+  if (elastic_) return elastic_->TryGrow(bytes);
+  for (std::size_t i = 0; i < quotas_.size(); ++i) {
+    if (quotas_[i]->TryAcquire(bytes)) continue;
+    while (i > 0) quotas_[--i]->Release(bytes);
+    return false;
+  }
+  return true;
+}
+
+std::size_t MemoryBudget::Limit() const {
+  return std::min(max_bytes_, share_bytes_ + (elastic_ ? elastic_->MaxBorrowedBytes() : 0));
+}
+
 void MemoryBudget::Trim() {
   const std::size_t unused = acquired_bytes_ - used_bytes_;
   if (unused == 0) return;
-  for (const auto& quota : quotas_) quota->Release(unused);
+  if (elastic_) {
+    elastic_->Shrink(unused);
+  } else {
+    for (const auto& quota : quotas_) quota->Release(unused);
+  }
   acquired_bytes_ = used_bytes_;
 }
 
 bool MemoryBudget::IsTight() const {
-  return used_bytes_ > max_bytes_ / 2 || std::ranges::any_of(quotas_, [](const auto& quota) {
+  return used_bytes_ > share_bytes_ / 2 || std::ranges::any_of(quotas_, [](const auto& quota) {
            return quota->used_bytes() > quota->limit_bytes() / 2;
          });
 }
@@ -48,8 +68,9 @@ Status MemoryBudget::status() const {
   return Status(
       Code::kResourceExhausted,
       fmt::format("the query needs more than {} MiB of coprocessor memory for one region; select "
-                  "fewer rows or columns, or raise the node's query-memory-bytes",
-                  max_bytes_ >> 20));
+                  "fewer rows or columns, lower the sample rate of ANALYZE, or raise the node's "
+                  "query-memory-bytes",
+                  Limit() >> 20));
 }
 
 }  // namespace rutile::cop

@@ -3,9 +3,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
+#include "base/idle_memory.h"
 #include "base/quota.h"
 #include "base/status.h"
 
@@ -16,7 +18,7 @@ namespace rutile::cop {
 //
 // The budget takes its bytes, in increments, from quotas that it shares with other queries, so most
 // reservations only compare two numbers. The first rejection is final: all later reservations fail
-// too, and status() says why.
+// too, and status() says why. A budget may also borrow idle memory once its quota is full.
 //
 // Not thread-safe: one thread uses it at a time.
 class MemoryBudget {
@@ -25,13 +27,22 @@ class MemoryBudget {
 
   // REQUIRES: no quota has a lower limit than `max_bytes`.
   explicit MemoryBudget(std::size_t max_bytes, Quotas quotas = {})
-      : max_bytes_(max_bytes), quotas_(std::move(quotas)) {}
+      : share_bytes_(max_bytes), max_bytes_(max_bytes), quotas_(std::move(quotas)) {}
+  // The query may use `share_bytes` plus what `idle` can lend, but at most `max_bytes`. `idle` may
+  // be null. REQUIRES: `share_bytes` exceeds neither `max_bytes` nor the limit of `quota`.
+  MemoryBudget(std::size_t share_bytes, std::size_t max_bytes,
+               const std::shared_ptr<MemoryQuota>& quota, IdleMemory* idle)
+      : share_bytes_(share_bytes),
+        max_bytes_(max_bytes),
+        quotas_{quota},
+        elastic_(std::in_place, *quota, idle) {}
   MemoryBudget(const MemoryBudget&) = delete;
   MemoryBudget& operator=(const MemoryBudget&) = delete;
   // REQUIRES: all its reservations are destroyed.
   ~MemoryBudget() { Trim(); }
 
-  std::size_t max_bytes() const { return max_bytes_; }
+  // Returns what the query may use without borrowing. Its batches and pages are sized by this.
+  std::size_t share_bytes() const { return share_bytes_; }
   std::size_t used_bytes() const { return used_bytes_; }
   // Returns the bytes that no reservation holds to the quotas.
   void Trim();
@@ -56,9 +67,14 @@ class MemoryBudget {
   }
   // Takes enough from the quotas for a reservation of `bytes`.
   bool Acquire(std::size_t bytes);
+  bool AcquireFromQuotas(std::size_t bytes);
+  // Returns the most that the query could use on an idle node.
+  std::size_t Limit() const;
 
+  const std::size_t share_bytes_;
   const std::size_t max_bytes_;
   const Quotas quotas_;
+  std::optional<ElasticCharge> elastic_;  // If it is set, it holds the bytes of the only quota.
   // Invariant: used_bytes_ <= acquired_bytes_ <= max_bytes_.
   std::size_t used_bytes_ = 0;
   std::size_t acquired_bytes_ = 0;

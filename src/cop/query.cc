@@ -239,7 +239,7 @@ void Query::EndScan(bool is_last) {
 
 std::size_t Query::MaxResponseBytes() const {
   const MemoryBudget& budget = reader_memory_.budget();
-  return budget.IsTight() ? kSmallPageBytes : std::min(kPageBytes, budget.max_bytes() / 8);
+  return budget.IsTight() ? kSmallPageBytes : std::min(kPageBytes, budget.share_bytes() / 8);
 }
 
 bool Query::IsPageFull(const mvcc::ReadStats& reads) const {

@@ -61,7 +61,7 @@ constexpr Duration kWatchInterval = Seconds(1);
 constexpr char kLargeRowsFile[] = "LARGE_ROWS";
 
 // Leaves the cluster and the identity empty.
-node::Node::Options NodeOptionsOf(const ServerOptions& options) {
+node::Node::Options NodeOptionsOf(const ServerOptions& options, IdleMemory& idle_memory) {
   const config::MemoryBudget& memory = options.memory;
   // A node that accepts large rows must be able to return one.
   const std::size_t long_read_bytes =
@@ -74,7 +74,7 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options) {
               .max_scan_limit = options.raw.max_scan_limit,
               .scheduler = {.memory_locks = {.max_region_bytes = options.memory_locks_bytes,
                                              .max_bytes = memory.memory_locks}}},
-      .imports = {.max_bytes = memory.imports},
+      .imports = {.max_bytes = memory.imports, .idle_memory = &idle_memory},
       .gc = {.safe_point_delay = GcSafePointDelay(options.gc_life_time)},
       .split = {.region_bytes = options.region_bytes},
       .balance = {.max_down_time = options.replace_after, .merge_after = options.merge_after},
@@ -83,9 +83,7 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options) {
       .is_encrypted = !options.encryption_key_file.empty(),
       .wal = options.log,
       .feed_memory_bytes = options.feed_memory_bytes,
-      .long_reads = {.max_response_bytes =
-                         std::min(store::LongReads::Options().max_response_bytes, long_read_bytes),
-                     .max_bytes = long_read_bytes},
+      .long_reads = {.max_bytes = long_read_bytes, .idle_memory = &idle_memory},
       .admission_bytes = std::min(node::Node::Options().admission_bytes, memory.queued_requests)};
 }
 
@@ -146,6 +144,8 @@ class Server::Impl {
   std::unique_ptr<Security> security_;
   Telemetry telemetry_{logger_, clock_};
   Storage storage_{directory_, options_.block_cache_bytes, logger_};
+  IdleMemory idle_memory_{options_.block_cache_bytes,
+                          [this](std::size_t bytes) { storage_.ResizeBlockCache(bytes); }};
   std::unique_ptr<NodeSettings> settings_;
   std::unique_ptr<Membership> membership_;
 
@@ -296,7 +296,7 @@ void Server::Impl::CreatePeerNetwork() {
 
 Status Server::Impl::OpenNode(const Process& process, std::size_t max_engine_files) {
   const engine::RocksOptions engine_options = storage_.EngineOptions(options_, max_engine_files);
-  node::Node::Options node_options = NodeOptionsOf(options_);
+  node::Node::Options node_options = NodeOptionsOf(options_, idle_memory_);
   node_options.cluster = membership_->initial_cluster();
   node_options.identity = membership_->identity();
   node_options.consistency_checker.has_unique_cluster_id = [this] {
@@ -350,6 +350,7 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
   const PortDeps deps{.node = *node_,
                       .security = *security_,
                       .telemetry = telemetry_,
+                      .idle_memory = idle_memory_,
                       .connect = ClientConnect(),
                       .is_serving = is_serving_,
                       .settings = [this] { return PublicSettings(); },
@@ -476,8 +477,8 @@ void Server::Impl::Reconfigure(const ServerOptions& next) {
   logger_.SetLevel(next.log_level);
   telemetry_.slow_requests().SetThreshold(next.slow_request);
   security_->guard().SetMode(next.access_control);
-  storage_.ResizeBlockCache(next.block_cache_bytes);
-  node_->Reconfigure(NodeOptionsOf(next));
+  idle_memory_.SetCacheBytes(next.block_cache_bytes);
+  node_->Reconfigure(NodeOptionsOf(next, idle_memory_));
   gc_->Reschedule(GcScheduleOf(next));
 }
 
@@ -488,6 +489,7 @@ void Server::Impl::Watch() {
   }
   settings_->Update(*node_->placement().View()->settings);
   client_port_->CheckFeedAccess();
+  idle_memory_.Settle();
   gc_->SweepLocks(node_->feeds().GetStatistics().locked_ranges);
   security_->ReloadCertificates(options_.advertise);
   directory_.CheckEncryption(name(), node_->placement(), node_->problems());

@@ -7,6 +7,7 @@ import random
 import resource
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import harness
@@ -15,9 +16,9 @@ import wire
 from features import without
 from harness import await_ingestion, run, wait_until
 from streams import Connection, framed
-from test_br_backup import files_of
-from test_br_calls import IMPORT, RestoreTest
-from test_query_memory import ALL_ROWS, SELECT, TABLE, TableQueries, projection
+from test_br_backup import V1TTL, files_of
+from test_br_calls import IMPORT, OK, RestoreTest
+from test_query_memory import ALL_ROWS, ANALYZE, COLUMN_INFO, SELECT, TABLE, TableQueries, projection
 
 MIB = 1 << 20
 PAIRS = ('--keys', '10000', '--value-bytes', '2000')
@@ -99,6 +100,9 @@ class MemoryLimit(TableQueries, RestoreTest):
         files = files_of(self.back_up([(TABLE, TABLE + b'\xff')], end_version=self.now()))
         self.start_loads()
         downloads = list(self.begin_br_downloads(files))
+        # Each download has a reader from the start, because the node closes a connection that ignores its pings.
+        readers = self.enterContext(ThreadPoolExecutor(len(downloads)))
+        replies = [readers.submit(connection.reply, stream) for connection, stream in downloads]
         # The new nodes get their replicas by snapshots.
         nodes += [self.start_with_limit(kind, limit, name, '--join', self.at).await_listening()
                   for name in ('n2', 'n3')]
@@ -107,13 +111,41 @@ class MemoryLimit(TableQueries, RestoreTest):
             self.enterContext(Connection(self.at)).begin('/tikvpb.Tikv/RawScan', scan)
             self.enterContext(Connection(self.at)).begin('/tikvpb.Tikv/Coprocessor', queries[number % len(queries)])
             time.sleep(0.25)
-        self.assertEqual({connection.reply(stream).status for connection, stream in downloads}, {0})
+        self.assertEqual({reply.result().status for reply in replies}, {0})
         wait_until('the snapshots', lambda: all(map(has_keys, nodes)))
         self.assert_ok(run('txn', at=self.at, stdin='begin\nrollback\n'))
         self.assertEqual([node.output()[-500:] for node in nodes if not node.running()], [])
         peak = max(map(peak_bytes, nodes))
         print(f'peak memory: {peak // MIB} of {limit // MIB} MiB')
         self.assertLess(peak, limit)
+
+    def response_bytes(self, method, *parts):
+        with Connection(self.at) as connection:
+            request = framed(wire.message((1, wire.message(*self.region)), *parts))
+            return connection.reply(connection.accept_responses().begin(method, request)).size
+
+    def test_a_request_that_exceeds_its_share_uses_idle_memory(self):
+        """Queries have 19 MiB, imports 16 MiB and long reads 32 MiB."""
+        node = self.start_with_limit(RESIDENT, 512 * MIB, 'n1').await_listening().await_serving()
+        self.nodes = [node]
+        await_ingestion(self.nodes)
+        self.create_table(node.address)
+
+        def analyze(columns):
+            return wire.message((1, 5), (6, wire.message((2, 110_000), *[(4, COLUMN_INFO)] * columns)))
+        self.assertIn(b'ANALYZE', self.query(ANALYZE, analyze(4), ALL_ROWS)[4][0])
+        self.assertGreater(self.response_bytes('/tikvpb.Tikv/Coprocessor', (2, ANALYZE), (3, analyze(1)),
+                                               (7, self.now()), ALL_ROWS), 20_000_000)
+
+        # An import with a TTL stays in memory.
+        region, = self.regions()
+        meta = {'uuid': os.urandom(16), **region.names, 'api_version': V1TTL}
+        batches = [{'batch': {'ttl': 100_000, 'pairs': [{'key': b'k%03d' % i, 'value': bytes(MIB // 4)}]}}
+                   for i in range(160)]
+        self.assertEqual(self.send(node, IMPORT + 'RawWrite', {'meta': meta}, *batches).status, OK)
+        wait_until('the ingestion', lambda: not self.ingest(region, [meta]))
+        self.assertGreater(self.response_bytes('/tikvpb.Tikv/RawScan', (2, b'k'), (3, 1000), (7, b'l')), 40 * MIB)
+        self.assertLess(peak_bytes(node), 512 * MIB)
 
     def test_half_a_gibibyte(self):
         self.assert_peak_is_below(RESIDENT, 512 * MIB)

@@ -235,8 +235,12 @@ std::vector<CallRecorder*> RecordersOf(CallMetrics* calls) {
 }  // namespace
 
 void RegisterBatchService(const BatchDeps& deps, Methods* methods) {
+  auto quotas = std::make_shared<BatchQuotas>(deps.limits);
+  if (deps.idle_memory != nullptr) {
+    deps.idle_memory->AddDebtor({quotas, &quotas->responses}, 2 * deps.limits.node_responses_hard);
+  }
   methods->HandleStreamWith<BatchCommandsRequest, BatchStream>(
-      kBatchCommands, deps, RecordersOf(deps.calls), std::make_shared<BatchQuotas>(deps.limits));
+      kBatchCommands, deps, RecordersOf(deps.calls), std::move(quotas));
 }
 
 }  // namespace rutile::rpc

@@ -4,6 +4,7 @@
 #include "api/tikv/raw_service.h"
 #include "api/tikv/store_service.h"
 #include "api/txn/txn_service.h"
+#include "base/idle_memory.h"
 #include "rpc/dispatch/call_metrics.h"
 #include "rpc/dispatch/methods.h"
 #include "rpc/dispatch/slow_requests.h"
@@ -19,7 +20,8 @@ struct BatchDeps {
   BatchLimits limits = {};
   SlowRequests* slow = nullptr;
   UnsupportedCalls* unsupported = nullptr;
-  CallMetrics* calls = nullptr;  // It requires `slow`, which times the commands.
+  CallMetrics* calls = nullptr;       // It requires `slow`, which times the commands.
+  IdleMemory* idle_memory = nullptr;  // It covers unread responses beyond `limits`.
 };
 
 // Serves the BatchCommands stream. A message carries many independent requests, which are answered

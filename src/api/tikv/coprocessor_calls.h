@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "api/common/request_validation.h"
+#include "base/idle_memory.h"
 #include "base/quota.h"
 #include "base/task.h"
 #include "env/env.h"
@@ -20,6 +21,7 @@ struct CoprocessorDeps {
   const Clock& clock;
   // All queries of the node reserve their memory here, until their responses are handed over.
   std::shared_ptr<MemoryQuota> memory;
+  IdleMemory* idle_memory = nullptr;  // If it is set, main tasks borrow what `memory` lacks.
   // Seeds the random numbers of the request's queries. It differs from request to request.
   std::uint64_t seed = 0;
   CoprocessorMetrics* metrics = nullptr;  // It may be null.
@@ -29,7 +31,7 @@ struct CoprocessorDeps {
 // batched task, on the store's query executors. `request` is used only during the call. `response`
 // is filled later, and then `done` runs, on any thread.
 //
-// A task that could never fit into `deps.memory` fails with an error. One that does not fit because
+// A task that could never fit into memory fails with an error. One that does not fit because
 // of other queries gets ServerIsBusy.
 void HandleCoprocessorRequest(const CoprocessorDeps& deps, const coprocessor::Request& request,
                               coprocessor::Response* response, UniqueFunction<void()> done);

@@ -186,8 +186,7 @@ class CoprocessorTask::Walker {
 std::shared_ptr<CoprocessorTask> CoprocessorTask::Main(const CoprocessorDeps& deps) {
   const std::size_t limit = deps.memory->limit_bytes();
   return std::shared_ptr<CoprocessorTask>(
-      new CoprocessorTask(deps, std::min(limit - limit / kBatchedTasksShare, kMaxQueryBytes),
-                          {deps.memory}, /*is_batched=*/false));
+      new CoprocessorTask(deps, std::min(limit - limit / kBatchedTasksShare, kMaxQueryBytes)));
 }
 
 std::shared_ptr<MemoryQuota> CoprocessorTask::NewBatchQuota(const CoprocessorDeps& deps) {
@@ -196,17 +195,21 @@ std::shared_ptr<MemoryQuota> CoprocessorTask::NewBatchQuota(const CoprocessorDep
 }
 
 std::shared_ptr<CoprocessorTask> CoprocessorTask::Batched(
-    const CoprocessorDeps& deps, std::shared_ptr<MemoryQuota> batch_quota) {
-  const std::size_t max_bytes = batch_quota->limit_bytes();
-  return std::shared_ptr<CoprocessorTask>(new CoprocessorTask(
-      deps, max_bytes, {std::move(batch_quota), deps.memory}, /*is_batched=*/true));
+    const CoprocessorDeps& deps, const std::shared_ptr<MemoryQuota>& batch_quota) {
+  return std::shared_ptr<CoprocessorTask>(new CoprocessorTask(deps, batch_quota));
 }
 
-CoprocessorTask::CoprocessorTask(CoprocessorDeps deps, std::size_t max_bytes,
-                                 cop::MemoryBudget::Quotas quotas, bool is_batched)
+CoprocessorTask::CoprocessorTask(CoprocessorDeps deps, std::size_t share_bytes)
     : deps_(std::move(deps)),
-      is_batched_(is_batched),
-      budget_(max_bytes, std::move(quotas)),
+      is_batched_(false),
+      budget_(share_bytes, kMaxQueryBytes, deps_.memory, deps_.idle_memory),
+      created_(deps_.clock.Now()) {}
+
+CoprocessorTask::CoprocessorTask(CoprocessorDeps deps,
+                                 const std::shared_ptr<MemoryQuota>& batch_quota)
+    : deps_(std::move(deps)),
+      is_batched_(true),
+      budget_(batch_quota->limit_bytes(), {batch_quota, deps_.memory}),
       created_(deps_.clock.Now()) {}
 
 bool CoprocessorTask::Reserve(std::size_t bytes) {

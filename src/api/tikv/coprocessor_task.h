@@ -29,12 +29,13 @@ class CoprocessorTask : public std::enable_shared_from_this<CoprocessorTask> {
   using ProtoRanges = google::protobuf::RepeatedPtrField<coprocessor::KeyRange>;
   using Finished = UniqueFunction<void()>;
 
-  // Creates the main task of a request, which may use most of the node's query memory.
+  // Creates the main task of a request, which may use most of the node's query memory, and
+  // idle memory beyond that.
   static std::shared_ptr<CoprocessorTask> Main(const CoprocessorDeps& deps);
   // Returns a new quota for the batched tasks of one request.
   static std::shared_ptr<MemoryQuota> NewBatchQuota(const CoprocessorDeps& deps);
   static std::shared_ptr<CoprocessorTask> Batched(const CoprocessorDeps& deps,
-                                                  std::shared_ptr<MemoryQuota> batch_quota);
+                                                  const std::shared_ptr<MemoryQuota>& batch_quota);
 
   // Reserves memory for the caller's part of the request and the response. If that is rejected, the
   // task has failed, and it returns false.
@@ -67,8 +68,9 @@ class CoprocessorTask : public std::enable_shared_from_this<CoprocessorTask> {
     bool is_hit = false;
   };
 
-  CoprocessorTask(CoprocessorDeps deps, std::size_t max_bytes, cop::MemoryBudget::Quotas quotas,
-                  bool is_batched);
+  // These two create a main task and a batched task.
+  CoprocessorTask(CoprocessorDeps deps, std::size_t share_bytes);
+  CoprocessorTask(CoprocessorDeps deps, const std::shared_ptr<MemoryQuota>& batch_quota);
 
   // Begins the next read: that of `lookup_` if it is set, or else that of the task's own region.
   void Read(Finished done);

@@ -130,11 +130,17 @@ void StoreService::GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest& /*
   done();
 }
 
+void StoreService::ShareQueryMemory(IdleMemory& idle) {
+  idle_memory_ = &idle;
+  idle.AddLender(query_memory_);
+}
+
 CoprocessorDeps StoreService::NextQueryDeps() {
   return {.txn = txn_,
           .config = config_,
           .clock = store_.clock(),
           .memory = query_memory_,
+          .idle_memory = idle_memory_,
           .seed = next_query_seed_++,
           .metrics = query_metrics_};
 }

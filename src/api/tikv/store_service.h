@@ -45,6 +45,9 @@ class StoreService {
         query_metrics_(query_metrics),
         next_query_seed_(seed) {}
 
+  // Makes the queries borrow from `idle`, which outlives them, and lend to it. It must be called
+  // before the first query.
+  void ShareQueryMemory(IdleMemory& idle);
   void Register(Methods* methods);
 
   // Ignores a split key that equals the region's start key. The response lists all resulting
@@ -80,6 +83,7 @@ class StoreService {
   const ServingConfig config_;
   const Split split_;
   const std::shared_ptr<MemoryQuota> query_memory_;
+  IdleMemory* idle_memory_ = nullptr;
   CoprocessorMetrics* const query_metrics_;
   std::atomic<std::uint64_t> next_query_seed_;
   std::atomic<std::uint64_t> transport_load_ = 0;

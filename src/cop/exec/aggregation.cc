@@ -67,7 +67,7 @@ class Aggregation final : public BatchExecutor {
  private:
   bool IsFull() const {
     const MemoryBudget& budget = context_.memory();
-    const std::size_t limit = std::min(kMaxGroupsBytes, budget.max_bytes() / 16);
+    const std::size_t limit = std::min(kMaxGroupsBytes, budget.share_bytes() / 16);
     return buffered_bytes() > (budget.IsTight() ? limit / 8 : limit);
   }
 

@@ -25,7 +25,7 @@ IndexLookup::IndexLookup(const std::vector<FieldType>& index_types, bool has_row
 
 bool IndexLookup::IsAtCapacity() const {
   return rows_ >= kMaxRoundRows ||
-         index_rows_.bytes() > std::min(kMaxRoundBytes, context_.memory().max_bytes() / 16);
+         index_rows_.bytes() > std::min(kMaxRoundBytes, context_.memory().share_bytes() / 16);
 }
 
 void IndexLookup::Add(const Batch& batch) {

@@ -97,7 +97,7 @@ Status Pipeline::Build(const tipb::Executor& scan, ExecutorPlans executors, bool
 }
 
 void Pipeline::SizeBatches(std::size_t columns, const RowCost& cost) {
-  const std::size_t memory = std::min(kBatchMemoryBytes, context_.memory().max_bytes() / 16);
+  const std::size_t memory = std::min(kBatchMemoryBytes, context_.memory().share_bytes() / 16);
   const std::size_t row_bytes = 1 + cost.cell_bytes + cost.plan_string_bytes +
                                 RowBytes(scan_->types()) + scan_->default_bytes();
   max_batch_rows_ = std::clamp<std::size_t>(

@@ -28,6 +28,7 @@ ImportStream::ImportStream(Options options)
     : kind_(options.kind),
       ttl_clock_(options.ttl_clock),
       quota_(std::move(options.quota)),
+      idle_memory_(options.idle_memory),
       batch_bytes_(options.batch_bytes),
       keeps_batches_(options.keeps_batches),
       executor_(options.executor),
@@ -76,9 +77,11 @@ Status ImportStream::AddPair(const pairs::Pair& pair) {
     if (!writer_charge_.TryGrow(*quota_, buffers + filters)) return ImportQuotaError(*quota_);
     WriteBatch();
   }
-  if (is_full || batches_.empty()) batches_.push_back({.quota = quota_, .kind = kind_});
+  if (is_full || batches_.empty()) {
+    batches_.push_back({.quota = quota_, .charge = {*quota_, idle_memory_}, .kind = kind_});
+  }
   ImportBatch& batch = batches_.back();
-  if (!batch.charge.TryGrow(*quota_, bytes)) return ImportQuotaError(*quota_);
+  if (!batch.charge.TryGrow(bytes)) return ImportQuotaError(*quota_);
   ++uncharged_pairs_;
   pairs::Append(pair, &batch.list);
   return {};

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "admission/background_pacer.h"
+#include "base/idle_memory.h"
 #include "base/quota.h"
 #include "base/status.h"
 #include "base/task.h"
@@ -23,7 +24,7 @@ namespace rutile::kv {
 // A list of pairs in memory (see pairs::Append), and its share of the memory quota.
 struct ImportBatch {
   std::shared_ptr<MemoryQuota> quota = {};
-  QuotaCharge charge = {};
+  ElasticCharge charge = {};
   ImportKind kind = ImportKind::kTransactional;
   std::string list = {};
 };
@@ -41,6 +42,7 @@ class ImportStream {
     ImportKind kind = ImportKind::kTransactional;
     const Clock* ttl_clock = nullptr;  // Raw pairs need it, to compute their expiry.
     std::shared_ptr<MemoryQuota> quota = {};
+    IdleMemory* idle_memory = nullptr;  // If it is set, batches borrow what `quota` lacks.
     std::size_t batch_bytes = 0;
     // False if batches in memory are of no use, because this store does not lead the region.
     bool keeps_batches = true;
@@ -91,6 +93,7 @@ class ImportStream {
   const ImportKind kind_;
   const Clock* const ttl_clock_;
   const std::shared_ptr<MemoryQuota> quota_;
+  IdleMemory* const idle_memory_;
   const std::size_t batch_bytes_;
   const bool keeps_batches_;
   Executor* const executor_;

@@ -98,7 +98,9 @@ Imports::Imports(const Options& options, Deps deps)
                             .max_entry_bytes = options.batch_bytes,
                             .timestamped_writes = deps_.timestamped_writes},
           options.ttl, deps_.random)),
-      restoring_(deps_.store.clock()) {}
+      restoring_(deps_.store.clock()) {
+  if (options.idle_memory != nullptr) options.idle_memory->AddLender(quota_);
+}
 
 Status Imports::Open() {
   return ingester_->Open([weak = weak_from_this()](const std::string& id) {
@@ -129,6 +131,7 @@ std::unique_ptr<ImportStream> Imports::Begin(RegionId region, std::function<void
       .kind = kind,
       .ttl_clock = deps_.ttl_clock != nullptr ? deps_.ttl_clock : &deps_.store.clock(),
       .quota = quota_,
+      .idle_memory = options_.idle_memory,
       .batch_bytes = options_.batch_bytes,
       .keeps_batches = keeps_batches,
       .pacer = &deps_.store.pacer(),

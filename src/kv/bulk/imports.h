@@ -51,6 +51,8 @@ class Imports : public std::enable_shared_from_this<Imports> {
     std::size_t max_sst_bytes = std::size_t{16} << 30;  // The limit for all pairs in SSTs.
     std::size_t batch_bytes = std::size_t{512} << 10;   // The target size of one ordinary entry.
     Duration ttl = Seconds(300);  // How long a staged import waits to be ingested.
+    // If it is set, imports in memory borrow from it beyond `max_bytes`. It outlives them.
+    IdleMemory* idle_memory = nullptr;
   };
   // All that is referenced outlives the object's tasks.
   struct Deps {

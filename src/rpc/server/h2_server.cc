@@ -80,6 +80,10 @@ class H2Server final : public Server {
   H2Server(const ServerOptions& options, Methods methods,
            const std::vector<posix::EventLoop*>& loops, posix::EventLoop* heartbeat_loop)
       : shared_(options, std::move(methods)), client_shards_(loops.size()) {
+    if (options.idle_memory != nullptr) {
+      options.idle_memory->AddLender(shared_.requests);
+      options.idle_memory->AddDebtor(shared_.unsent, 2 * options.drop_unsent_bytes);
+    }
     for (posix::EventLoop* loop : loops) {
       shards_.push_back(std::make_unique<ConnectionShard>(shared_, *loop));
     }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/entry_limits.h"
+#include "base/idle_memory.h"
 #include "base/time.h"
 #include "transport/h2/tls.h"
 
@@ -82,6 +83,8 @@ struct ServerOptions {
   Guard* guard = nullptr;
   SlowRequests* slow = nullptr;
   UnsupportedCalls* unsupported = nullptr;
+  // The quota for large requests lends to it, and it covers unsent responses beyond their limit.
+  IdleMemory* idle_memory = nullptr;
   // Handles the requests that are not gRPC calls. Stop it before this server is destroyed.
   HttpServer* http = nullptr;
 };

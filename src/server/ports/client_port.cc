@@ -110,6 +110,10 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   store_ = std::make_unique<rpc::StoreService>(node.regions(), node.txn(), served, split,
                                                options.query_memory_bytes, posix::RandomSeed(),
                                                &deps_.telemetry.coprocessor());
+  // Any value but the default is a limit that the operator has chosen.
+  if (options.query_memory_bytes == options.memory.queries) {
+    store_->ShareQueryMemory(deps_.idle_memory);
+  }
   store_->Register(methods);
   rpc::RegisterBatchService({.raw = *raw_,
                              .txn = *txn_,
@@ -117,7 +121,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
                              .limits = BatchLimitsOf(options),
                              .slow = &deps_.telemetry.slow_requests(),
                              .unsupported = &deps_.telemetry.unsupported_calls(),
-                             .calls = &deps_.telemetry.calls()},
+                             .calls = &deps_.telemetry.calls(),
+                             .idle_memory = &deps_.idle_memory},
                             methods);
   rpc::RegisterImportService(node.regions(), node.imports(), served, methods,
                              options.memory.tool_calls);
@@ -204,6 +209,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   options.guard = &security.guard();
   options.slow = &deps_.telemetry.slow_requests();
   options.unsupported = &deps_.telemetry.unsupported_calls();
+  options.idle_memory = &deps_.idle_memory;
   options.replication_time = std::move(replication_time);
   options.has_large_rows = std::move(has_large_rows);
   options.http = http_.get();

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "api/pd_http/pd_api.h"
+#include "base/idle_memory.h"
 #include "client/channel.h"
 #include "node/node.h"
 #include "server/security/security.h"
@@ -18,6 +19,7 @@ struct PortDeps {
   node::Node& node;
   Security& security;
   Telemetry& telemetry;
+  IdleMemory& idle_memory;
   client::Connect connect;  // Opens a channel to a node of the cluster.
   // Health checks report this. It is true from the end of the start to the beginning of the stop.
   const std::atomic<bool>& is_serving;

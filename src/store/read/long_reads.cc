@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -12,6 +13,8 @@ namespace rutile::store {
 namespace {
 
 constexpr Duration kMinPause = Microseconds(100);
+// A finished response is copied once more, into its message.
+constexpr std::size_t kResponseCopies = 2;
 
 // Returns the error for a read that the queue has no room for.
 RegionError RejectLongRead(const LongReads::Read& read, std::string reason, Duration wait = {}) {
@@ -39,7 +42,8 @@ class LongReads::SliceTask {
 };
 
 void LongReads::Add(Read read, const TimeSlice& first) {
-  Waiting waiting{.read = std::move(read)};
+  Waiting waiting{.response = {quotas_->responses, options_.idle_memory, kResponseCopies},
+                  .read = std::move(read)};
   std::optional<RegionError> error = CheckWait(waiting.read);
   if (!error) error = TakeSlot(waiting);
   if (!error) error = Charge(waiting, first);
@@ -151,11 +155,13 @@ void LongReads::RunSlice(Waiting next) {
 
 std::optional<RegionError> LongReads::Charge(Waiting& waiting, const TimeSlice& time_slice) {
   const std::size_t bytes = waiting.response.bytes() + time_slice.response_bytes();
-  if (bytes > options_.max_response_bytes) {
-    return ResponseTooLarge{.region = waiting.read.region->id,
-                            .limit_bytes = options_.max_response_bytes};
+  std::size_t limit = options_.max_response_bytes;
+  if (options_.idle_memory != nullptr && bytes > options_.max_bytes) {
+    limit = std::min(limit, options_.max_bytes + waiting.response.MaxBorrowedBytes());
   }
-  if (!waiting.response.TryGrow(quotas_->responses, time_slice.response_bytes())) {
+  if (bytes > limit)
+    return ResponseTooLarge{.region = waiting.read.region->id, .limit_bytes = limit};
+  if (!waiting.response.TryGrow(time_slice.response_bytes())) {
     return RejectLongRead(waiting.read,
                           fmt::format("the responses of long reads use {} of {} bytes",
                                       response_bytes(), options_.max_bytes));

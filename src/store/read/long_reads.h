@@ -9,6 +9,7 @@
 #include "admission/background_pacer.h"
 #include "admission/fair_queue.h"
 #include "admission/requester.h"
+#include "base/idle_memory.h"
 #include "base/mutex.h"
 #include "base/quota.h"
 #include "base/time.h"
@@ -42,6 +43,8 @@ class LongReads {
     std::size_t max_response_bytes = std::size_t{256} << 20;
     // The limit for all unfinished responses together.
     std::size_t max_bytes = std::size_t{512} << 20;
+    // If it is set, responses borrow from it beyond `max_bytes`. It outlives the reads.
+    IdleMemory* idle_memory = nullptr;
   };
   // Several queues can share their limits.
   struct Quotas {
@@ -83,8 +86,8 @@ class LongReads {
 
  private:
   struct Waiting {
-    QuotaCharge slot = {};      // One unit of Quotas::reads.
-    QuotaCharge response = {};  // The response's share of Quotas::responses.
+    QuotaCharge slot = {};        // One unit of Quotas::reads.
+    ElasticCharge response = {};  // The response's share of Quotas::responses.
     Read read = {};
   };
   // The task that runs the next time slice. If it is destroyed without having run, the executor has

@@ -18,6 +18,9 @@ ReadScheduler::ReadScheduler(const StoreOptions& options, const StoreDeps& deps,
                    .bytes = std::min(slice_.bytes, kLowPrioritySlice.bytes)} {
   const StoreExecutors& executors = deps.executors;
   const auto scan_quotas = std::make_shared<LongReads::Quotas>(options.long_reads);
+  if (IdleMemory* const idle = options.long_reads.idle_memory) {
+    idle->AddLender({scan_quotas, &scan_quotas->responses});
+  }
   // The levels that run on the same executors share their quotas.
   std::vector<std::shared_ptr<LongReads::Quotas>> low_quotas(executors.low_priority.size());
   std::vector<std::shared_ptr<LongReads::Quotas>> query_quotas(executors.queries.size());
