@@ -33,6 +33,7 @@ class RowSampling final : public RequestHandler {
     if (!context_.Reserve(stats_count * kColumnStatsBytes)) return context_.status();
     stats_.reserve(stats_count);
     buffer_bytes_.resize(count);
+    total_sizes_.resize(count);
     datums_.resize(count);
     keys_.resize(count);
     for (std::size_t i = 0; i < count; ++i) {
@@ -57,6 +58,7 @@ class RowSampling final : public RequestHandler {
   bool needs_commit_ts() const override { return scan_->needs_commit_ts(); }
   void Consume(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) override {
     scan_->Add(key, value, commit_ts);
+    if (!context_.has_failed()) scan_->AddDatumSizes(key, total_sizes_);
   }
 
   std::size_t wanted_rows() const override { return SamplingBatchRows(*scan_); }
@@ -88,7 +90,9 @@ class RowSampling final : public RequestHandler {
     out->set_count(rows_);
     for (const ColumnStats& stats : stats_) {
       out->add_null_counts(stats.nulls);
-      out->add_total_size(stats.bytes);
+      std::int64_t bytes = 0;
+      for (const std::size_t i : stats.columns) bytes += total_sizes_[i];
+      out->add_total_size(bytes);
       stats.sketch.ToProto(out->add_fm_sketch());
     }
     for (tipb::RowSample& sample : samples_) *out->add_samples() = std::move(sample);
@@ -101,7 +105,6 @@ class RowSampling final : public RequestHandler {
     std::vector<std::size_t> columns;
     FmSketch sketch;
     std::int64_t nulls = 0;
-    std::int64_t bytes = 0;
   };
 
   // Reserves memory for the datum and the key of each column's longest value. Each buffer may have
@@ -137,10 +140,7 @@ class RowSampling final : public RequestHandler {
     for (const std::size_t i : stats.columns) size += keys_[i].size();
     if (!context_.CheckTimeAfter(size + 1) || !joined_memory_.GrowTo(3 * size)) return;
     joined_.clear();
-    for (const std::size_t i : stats.columns) {
-      joined_ += keys_[i];
-      stats.bytes += std::ssize(datums_[i]) - 1;
-    }
+    for (const std::size_t i : stats.columns) joined_ += keys_[i];
     stats.sketch.Add(joined_);
   }
 
@@ -187,6 +187,8 @@ class RowSampling final : public RequestHandler {
 
   std::int64_t rows_ = 0;
   std::vector<ColumnStats> stats_;
+  // The size of all values of each column. TiDB estimates row widths from it, so it follows TiKV.
+  std::vector<std::int64_t> total_sizes_;
   std::vector<tipb::RowSample> samples_;
   Reservation sample_memory_;
 };

@@ -159,6 +159,22 @@ TEST(Statistics, RowSamplingCountsAllRowsAndSamplesSome) {
               1000, 120);
 }
 
+TEST(Statistics, ColumnSizesFollowTheStoredFormatAsInTikv) {
+  // Each row has the number 3. The first is in format v2, and the second in v1, without a string.
+  const Pairs pairs = {{RowKey(0), RowOf(3, std::string(64, 'a'))},
+                       {RowKey(1), "\x08\x02\x08\x06"}};
+  tipb::AnalyzeReq request;
+  request.set_tp(tipb::TypeFullSampling);
+  tipb::AnalyzeColumnsReq* columns = request.mutable_col_req();
+  *columns->mutable_columns_info() = ScanOfRows().executors(0).tbl_scan().columns();
+  tipb::AnalyzeColumnGroup* group = columns->add_column_groups();
+  group->add_column_offsets(1);
+  group->add_column_offsets(2);
+  columns->set_sketch_size(500);
+  const auto found = RunAnalyze<tipb::AnalyzeColumnsResp>(request, pairs).row_collector();
+  EXPECT_THAT(found.total_size(), ::testing::ElementsAre(8 + 8, 8 + 1, 2 + 64, 9 + 66));
+}
+
 TEST(Statistics, IndexAnalysisBuildsAHistogramAndATopN) {
   Pairs pairs;
   const auto datum = [](int value) { return "\3" + ComparableInt(value); };

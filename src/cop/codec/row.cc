@@ -127,4 +127,24 @@ Row::ReadResult Row::Read(std::int64_t id, const Cell& cell, std::size_t* hint) 
   return ReadResult::kValue;
 }
 
+std::optional<std::size_t> Row::DatumSize(std::int64_t id, const FieldType& type) const {
+  if (is_v1_) {
+    const auto found = std::ranges::find(datums_, id, &decltype(datums_)::value_type::first);
+    if (found == datums_.end()) return std::nullopt;
+    return found->second.size() - 1;
+  }
+  const std::size_t index = FindId(id, 0, value_count_);
+  if (index == value_count_) {
+    const std::size_t id_count = value_count_ + null_count_;
+    if (FindId(id, value_count_, id_count) == id_count) return std::nullopt;
+    return 0;
+  }
+  if (!IsByteView(type.eval_type) && type.eval_type != EvalType::kDecimal)
+    return sizeof(std::int64_t);
+  const std::size_t size = EndOfValue(index) - (index == 0 ? 0 : EndOfValue(index - 1));
+  if (type.eval_type != EvalType::kString) return size;
+  // A string's datum begins with its length, as a signed varint.
+  return size + (static_cast<std::size_t>(std::bit_width(2 * size + 1)) + 6) / 7;
+}
+
 }  // namespace rutile::cop

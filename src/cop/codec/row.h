@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -25,6 +26,10 @@ class Row {
   // not store that column. `*hint` may have any value, and receives the column's position. A scan
   // keeps it for the next row, which usually has the same columns, and so avoids the search.
   ReadResult Read(std::int64_t id, const Cell& cell, std::size_t* hint) const;
+  // Returns the size of column `id` as a datum without its flag, or nothing if the row does not
+  // store that column. Format v1 stores datums. As in TiKV, an integer or a time of format v2
+  // counts as eight bytes. REQUIRES: Read() has accepted the column.
+  std::optional<std::size_t> DatumSize(std::int64_t id, const FieldType& type) const;
 
  private:
   bool OpenDatums(std::string_view bytes);

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -59,6 +60,10 @@ class Scan {
 
   // Decodes a pair and appends it as a row. A pair that cannot be decoded aborts the request.
   void Add(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts);
+  // Adds to `totals` the size that each column has in the last added pair, whose key is `key`; see
+  // Row::DatumSize(). Only a table scan measures them. REQUIRES: that pair was accepted, and its
+  // value is still valid.
+  virtual void AddDatumSizes(std::string_view /*key*/, std::span<std::int64_t> /*totals*/) const {}
   // Returns the rows added since the last call. The batch is valid until the next Add().
   const Batch& TakeBatch();
 

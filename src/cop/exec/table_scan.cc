@@ -40,8 +40,29 @@ class TableScan final : public Scan {
     for (const ColumnSource& source : sources_) bytes += source.default_datum.size();
     return bytes;
   }
+  void AddDatumSizes(std::string_view key, std::span<std::int64_t> totals) const override {
+    for (std::size_t i = 0; i < sources_.size(); ++i) {
+      totals[i] += static_cast<std::int64_t>(DatumSize(sources_[i], key, types()[i]));
+    }
+  }
 
  private:
+  std::size_t DatumSize(const ColumnSource& source, std::string_view key,
+                        const FieldType& type) const {
+    if (source.from != ColumnSource::From::kRow) return sizeof(std::int64_t);
+    if (const std::optional<std::size_t> size = row_.DatumSize(source.id, type)) return *size;
+    return AbsentDatum(source, key).size() - 1;
+  }
+
+  // Returns the datum of a column that the row does not store. It is empty if there is none.
+  static std::string_view AbsentDatum(const ColumnSource& source, std::string_view key) {
+    if (!source.key_index) return source.default_datum;
+    key.remove_prefix(kTableKeyBytes);
+    std::optional<std::string_view> datum;
+    for (std::size_t i = 0; i <= *source.key_index; ++i) datum = ConsumeDatum(&key);
+    return datum.value_or(std::string_view());
+  }
+
   bool Decode(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) override {
     if (!IsTableKey(key, "_r") || (needs_values_ && !row_.Open(value))) return false;
     for (std::size_t i = 0; i < sources_.size(); ++i) {
@@ -63,12 +84,8 @@ class TableScan final : public Scan {
     }
     const Row::ReadResult found = row_.Read(source.id, to, &source.position_hint);
     if (found != Row::ReadResult::kAbsent) return found == Row::ReadResult::kValue;
-    if (!source.key_index)
-      return !source.default_datum.empty() && to.SetDatum(source.default_datum);
-    key.remove_prefix(kTableKeyBytes);
-    std::optional<std::string_view> datum;
-    for (std::size_t i = 0; i <= *source.key_index; ++i) datum = ConsumeDatum(&key);
-    return datum && to.SetDatum(*datum);
+    const std::string_view datum = AbsentDatum(source, key);
+    return !datum.empty() && to.SetDatum(datum);
   }
 
   std::vector<ColumnSource> sources_;
