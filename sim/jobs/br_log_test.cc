@@ -139,7 +139,7 @@ class BrLog : public ::testing::TestWithParam<std::uint64_t> {
       }
     };
     std::make_shared<br::LogBackup>(
-        br::LogBackup::Options{.flush_interval = Seconds(2),
+        br::LogBackup::Options{.flush_interval = [] { return Seconds(2); },
                                .flush_bytes = std::size_t{1} << (8 + world_.random().Below(10)),
                                .max_outage = max_outage_,
                                .max_lag_seconds = 5},

@@ -212,6 +212,12 @@ std::vector<Setting> StorageSettings(ServerOptions& o, std::uint64_t memory) {
        .range = Range{.max = kMiB * kGiB, .excess = kLowered}, .tikv_name = "storage.reserve-space",
        .help = "Disk space reserved for flushes and compactions. Writes that add data are "
                "rejected while less is free"},
+      // TiDB gives up a node's flush events after ten silent minutes.
+      {.name = "br-log-flush-seconds", .field = &o.br_log_flush_interval, .scope = kLive,
+       .range = Range{.min = 1, .max = 300, .excess = kRejected},
+       .tikv_name = "log-backup.max-flush-interval",
+       .help = "Interval at which BR's log backup uploads its rows. A shorter one loses less in a "
+               "disaster, but makes more files, which slow a restore down"},
       {.name = "raw-history", .field = &o.raw.keeps_history, .scope = kLive,
        .cluster_version = version::kChangeFeeds,
        .help = "Keep the changes of raw keys for the GC life time, so that change feeds can "

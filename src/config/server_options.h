@@ -73,6 +73,7 @@ struct ServerOptions {
   // The directories and S3 endpoints that BR's requests may name; see br::StoragePolicy.
   std::string external_storage = {};
   std::string external_storage_role = {};
+  Duration br_log_flush_interval = Seconds(180);
 };
 
 }  // namespace rutile::config

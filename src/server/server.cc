@@ -480,6 +480,7 @@ void Server::Impl::Reconfigure(const ServerOptions& next) {
   idle_memory_.SetCacheBytes(next.block_cache_bytes);
   node_->Reconfigure(NodeOptionsOf(next, idle_memory_));
   gc_->Reschedule(GcScheduleOf(next));
+  client_port_->Reconfigure(next);
 }
 
 void Server::Impl::Watch() {

@@ -199,6 +199,21 @@ def _describe(cf: bytes, entries: list[Entry]) -> Values:
     return values
 
 
+def _check_name(name: str, metadata: Message) -> None:
+    """BR always reads a file with a name of TiKV 8.5.0, and skips others by what their names say."""
+    if re.fullmatch(r'\d{1,20}-[-0-9a-f]{32,36}\.meta', name):
+        return
+    found = re.fullmatch('##-d#l#u#p#'.replace('#', '([0-9A-F]{16})') + r'\.meta', name)
+    assert found, name
+    flush_ts, store, min_start_ts, min_ts, max_ts, flags = (int(digits, 16) for digits in found.groups())
+    infos = [info for group in metadata.file_groups for info in group.data_files_info]
+    # A truncation may have removed parts since the file was named.
+    assert store == metadata.store_id and 0 < min_start_ts <= min_ts <= metadata.min_ts, (name, metadata)
+    assert metadata.max_ts <= max_ts < flush_ts, (name, metadata)
+    assert all(min_start_ts <= info.min_begin_ts_in_default_cf for info in infos), (name, metadata)
+    assert flags == 0 or (flags == 1 and not any(info.is_meta for info in infos)), (name, metadata)
+
+
 def _bounds(parts: list[Values]) -> Values:
     return {'min_ts': min(part['min_ts'] for part in parts), 'max_ts': max(part['max_ts'] for part in parts)}
 
@@ -255,10 +270,9 @@ class Log:
         return found
 
     def _read_flush(self, name: str) -> Iterator[Part]:
-        # BR would filter by the newer, hexadecimal names, which this reader does not verify.
-        assert re.search(r'/\d{1,20}-[-0-9a-f]{32,36}\.meta$', name), name
         metadata = protos.decode('backup.Metadata', self.files[name])
         assert metadata.meta_version == META_V2 and metadata.store_id, metadata
+        _check_name(name.rpartition('/')[2], metadata)
         for group in metadata.file_groups:
             data = self.files[self.prefix + group.path.decode()]
             for info in group.data_files_info:
@@ -438,7 +452,7 @@ class Advancer:
     """Publishes a task's global checkpoint. It keeps its two sources apart, so that neither hides the other's gaps."""
 
     def __init__(self, task: Task, requests_flushes: bool = True) -> None:
-        self._task, self._requests_flushes = task, requests_flushes
+        self._task, self.requests_flushes = task, requests_flushes
         self._subscriptions: dict[str, _Subscription] = {}
         self.streamed, self.polled = Checkpoints(), Checkpoints()
         self.published = task.start_ts
@@ -466,7 +480,7 @@ class Advancer:
         try:
             if address not in self._subscriptions:
                 self._subscriptions[address] = _Subscription(address)
-            for event in self._subscriptions[address].poll(self._requests_flushes):
+            for event in self._subscriptions[address].poll(self.requests_flushes):
                 self.streamed.add(event.start_key, event.end_key, event.checkpoint)
         except OSError:
             if address in self._subscriptions:

@@ -8,9 +8,9 @@ import struct
 from unittest import mock
 
 import protos
-from br_log import (DEFAULT, DELETE, PUT, ROOT, SOURCE, WRITE, Advancer, Folder, Log, Record, Refused, Restore, Route,
-                    Task, database_prefix, encode_call, gc_ratio, prefix_end, routes, send, send_apply, set_gc_ratio,
-                    table_prefix, versioned)
+from br_log import (DEFAULT, DELETE, LOG_BACKUP, PUT, ROOT, SOURCE, WRITE, Advancer, Folder, Log, Record, Refused,
+                    Restore, Route, Task, database_prefix, encode_call, gc_ratio, prefix_end, routes, send, send_apply,
+                    set_gc_ratio, table_prefix, versioned)
 from change_feed import Client
 from features import without
 from harness import endpoints, free_port, page, run, wait_until
@@ -274,8 +274,30 @@ class Tasks(LogTest):
         self.assertEqual(self.task.read(ROOT), {})
         self.assertEqual(self.assert_restores(start_ts, end_ts), {row(2): LONG, row(5): LONG})
 
-    def test_a_directory_that_disappears_is_an_outage(self):
+    def test_small_writes_to_adjacent_regions_share_a_part_and_wait_for_the_flush_interval(self):
         self.start()
+        self.assertEqual(request(self.nodes[0], 'GET', '/config')[1]['log-backup']['max-flush-interval'], '180s')
+        self.split(*map(row, range(6)))
+        log = self.start_task(self.new_log())
+        self.catch_up()
+        self.advancer.requests_flushes = False
+        # This call returns after any flush that the advancer has requested.
+        self.assertEqual(send(self.at, LOG_BACKUP + 'FlushNow', {}).status, OK)
+        pairs = {row(handle): LONG for handle in (0, 1, 2, 4, 5)}
+        self.write(pairs)
+        self.assertEqual(log.parts(), [])
+        self.assert_ok(run('config', 'set', 'br-log-flush-seconds', '1', at=self.at))
+        end_ts = self.catch_up()
+        # BR would send a part to the region without rows too, if the part spanned it.
+        self.assertEqual(sorted((part.info.cf, len(part.entries)) for part in log.parts()),
+                         [(DEFAULT, 2), (DEFAULT, 3), (WRITE, 2), (WRITE, 3)])
+        name, = (name for name in log.files if name.endswith('.meta'))
+        self.assertRegex(name, r'p0{15}1\.meta$')
+        self.split(row(1, TARGET))
+        self.assertEqual(self.assert_restores(self.task.start_ts, end_ts), pairs)
+
+    def test_a_directory_that_disappears_is_an_outage(self):
+        self.start('--br-log-flush-seconds', '1')
         self.start_task(self.new_log())
         self.catch_up()
         aside = (self.folder / 'log').rename(self.folder / 'aside')

@@ -35,8 +35,9 @@ struct Deps {
 // Registers Backup/backup, and adds its metrics to `metrics`, which outlives the server.
 void RegisterBackupCall(const Deps& deps, MetricRegistry& metrics, rpc::Methods* methods);
 // Starts a LogBackup on `executor`, and registers the calls that report its checkpoints.
-void StartLogBackup(const Deps& deps, Executor& executor, MetricRegistry& metrics,
-                    rpc::Methods* methods);
+// `flush_interval` may change at any time, and outlives the executor's tasks.
+void StartLogBackup(const Deps& deps, const std::atomic<Duration>& flush_interval,
+                    Executor& executor, MetricRegistry& metrics, rpc::Methods* methods);
 // Registers Download, SetDownloadSpeedLimit, Apply and ClearFiles of ImportSST.
 void RegisterRestoreCalls(const Deps& deps, rpc::Methods* methods);
 // Serves a RawBatchPut of keys for which codec::IsSchemaVersion() holds, as an import.

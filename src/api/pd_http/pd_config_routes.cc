@@ -138,8 +138,7 @@ ConfigJson TikvConfig(node::Node& node, const SettingValues& settings) {
       {"storage", {{"api-version", api_version}, {"enable-ttl", true}, {"engine", "raft-kv"}}},
       {"import", {{"num-threads", 1}}},
       {"gc", {{"ratio-threshold", placement::IsGcPaused(*state) ? -1.0 : kGcRatioThreshold}}},
-      // TiDB derives from this bound when it polls regions and resolves their locks.
-      {"log-backup", {{"enable", has_log_backup}, {"max-flush-interval", "30s"}}}};
+      {"log-backup", {{"enable", has_log_backup}}}};
   const config::Registry registry;
   for (const auto& [name, value] : settings) {
     const config::Setting& setting = *registry.Find(name);
@@ -166,7 +165,10 @@ HttpResponse GetTikvConfig(node::Node& node, const PdApiOptions& options,
   }
   SettingValues settings = options.settings();
   if (options.guard == nullptr && options.has_access_control()) {
-    std::erase_if(settings, [](const auto& setting) { return setting.first != "region-bytes"; });
+    // TiDB derives from the flush interval when it polls regions and resolves their locks.
+    std::erase_if(settings, [](const auto& setting) {
+      return setting.first != "region-bytes" && setting.first != "br-log-flush-seconds";
+    });
   }
   return {.content_type = "application/json", .body = DumpJson(TikvConfig(node, settings)) + "\n"};
 }

@@ -156,7 +156,9 @@ void ClientPort::CreateBrServices(const ServerOptions& options, const rpc::Servi
                          .request_bytes = options.memory.tool_calls,
                          .log_bytes = options.memory.br_files / 4};
   br::RegisterBackupCall(br_deps, deps_.telemetry.br(), methods);
-  br::StartLogBackup(br_deps, threads_.br_log(), deps_.telemetry.br(), methods);
+  Reconfigure(options);
+  br::StartLogBackup(br_deps, br_log_flush_interval_, threads_.br_log(), deps_.telemetry.br(),
+                     methods);
   br::RegisterRestoreCalls(br_deps, methods);
 }
 

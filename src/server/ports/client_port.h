@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -60,6 +61,10 @@ class ClientPort {
   // Ends the change feeds whose users have lost their rights. After CreateServices(), any thread
   // may call it.
   void CheckFeedAccess() const { check_feed_access_(); }
+  // Applies the live settings. Any thread may call it.
+  void Reconfigure(const ServerOptions& next) {
+    br_log_flush_interval_ = next.br_log_flush_interval;
+  }
 
  private:
   void CreateTikvServices(const ServerOptions& options, rpc::Methods* methods);
@@ -73,6 +78,7 @@ class ClientPort {
   ServerThreads& threads_;
   const Clock& clock_;
   Logger& logger_;
+  std::atomic<Duration> br_log_flush_interval_ = Duration();
 
   // Each of these may refer to those above it.
   rpc::ServerOptions server_options_;  // CreateServices() sets its limits, and Listen() the rest.

@@ -58,6 +58,19 @@ void LogPartWriter::Add(std::string_view key, std::string_view value, mvcc::Time
   }
 }
 
+void LogPartWriter::Append(const LogPartWriter& other) {
+  const ::backup::DataFileInfo& more = other.info_;
+  if (more.start_key() < info_.start_key()) info_.set_start_key(more.start_key());
+  if (more.end_key() > info_.end_key()) info_.set_end_key(more.end_key());
+  info_.set_min_ts(std::min(info_.min_ts(), more.min_ts()));
+  info_.set_max_ts(std::max(info_.max_ts(), more.max_ts()));
+  info_.set_min_begin_ts_in_default_cf(
+      std::min(info_.min_begin_ts_in_default_cf(), more.min_begin_ts_in_default_cf()));
+  info_.set_number_of_entries(info_.number_of_entries() + more.number_of_entries());
+  info_.set_crc64xor(info_.crc64xor() ^ more.crc64xor());
+  entries_ += other.entries_;
+}
+
 Result<::backup::DataFileInfo> LogPartWriter::Finish(bool compresses,
                                                      const ::backup::CipherInfo& cipher,
                                                      std::string* file) {

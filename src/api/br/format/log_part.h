@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -20,6 +21,10 @@ class LogPartWriter {
 
   // `start_ts` is that of the entry's transaction.
   void Add(std::string_view key, std::string_view value, mvcc::Timestamp start_ts);
+  // Adds all entries of `other`. REQUIRES: both have entries.
+  void Append(const LogPartWriter& other);
+  // Returns the size of the entries before compression.
+  std::size_t bytes() const { return entries_.size(); }
   // Appends the part to `file`, and describes its position and its entries. Call it once.
   Result<::backup::DataFileInfo> Finish(bool compresses, const ::backup::CipherInfo& cipher,
                                         std::string* file);

@@ -18,6 +18,8 @@ constexpr std::uint64_t kPauseGuardSeconds = std::uint64_t{24} * 3600;
 constexpr char kOutageProblem[] = "br_log_failing";
 constexpr char kStalledProblem[] = "br_log_stalled";
 constexpr std::size_t kMaxLogErrorBytes = 512;
+// A failed flush is repeated after at most this time.
+constexpr Duration kFlushRetryInterval = Seconds(5);
 
 }  // namespace
 
@@ -76,7 +78,7 @@ void LogBackup::OnTaskRead(const View& view) {
     return EndRound(task->name(), Status(Code::kFailedPrecondition, "the task is paused"));
   }
   if (!run_) {
-    run_ = Run{.task = task->id(), .next_flush = Now() + options_.flush_interval};
+    run_ = Run{.task = task->id(), .last_flush = Now()};
     run_->fatal = BeginRun(*task);
   }
   if (run_->fatal.ok()) run_->fatal = run_->feed->Update(task->GlobalCheckpoint());
@@ -84,10 +86,12 @@ void LogBackup::OnTaskRead(const View& view) {
 }
 
 void LogBackup::Work(const LogTask& task) {
-  if (flushing_.empty() && Now() < run_->next_flush) {
+  Duration interval = options_.flush_interval();
+  if (run_->failing_since) interval = std::min(interval, kFlushRetryInterval);
+  if (flushing_.empty() && Now() < run_->last_flush + interval) {
     return EndRound({}, run_->failing_since ? Status() : TrackOutage(SaveGlobalCheckpoint(task)));
   }
-  run_->next_flush = Now() + options_.flush_interval;
+  run_->last_flush = Now();
   Status status = Flush();
   if (status.ok()) status = SaveGlobalCheckpoint(task);
   if (!TrackOutage(status).ok()) return EndRound(task.name(), status);
@@ -142,10 +146,7 @@ bool LogBackup::OnRows(const feed::Rows& rows) {
 }
 
 Status LogBackup::Flush() {
-  const std::vector<RegionProgress> progress = run_->feed->Progress();
-  return run_->uploader->Flush(progress.empty()
-                                   ? mvcc::Timestamp()
-                                   : std::ranges::min(progress, {}, &RegionProgress::ts).ts);
+  return run_->uploader->Flush(run_->feed->Progress(), deps_.node.cluster_clock().WallMillis());
 }
 
 // If the etcd write fails, a later round repeats both writes.

@@ -27,7 +27,7 @@ class LogBackup : public std::enable_shared_from_this<LogBackup> {
  public:
   struct Options {
     Duration poll_interval = Milliseconds(500);
-    Duration flush_interval = Seconds(5);
+    std::function<Duration()> flush_interval = {};    // It is required. Each round calls it.
     std::size_t flush_bytes = std::size_t{64} << 20;  // A flush needs up to three times as much.
     Duration max_outage = Seconds(1800);  // The task is paused if uploads fail for longer.
     std::uint64_t max_lag_seconds = 600;  // An older checkpoint causes a warning.
@@ -57,7 +57,7 @@ class LogBackup : public std::enable_shared_from_this<LogBackup> {
     placement::Revision task = 0;
     std::unique_ptr<LogUploader> uploader = {};
     std::shared_ptr<LeaderFeed> feed = {};
-    Instant next_flush = {};
+    Instant last_flush = {};  // The time of the last attempt, or of the start of the run.
     std::optional<Instant> failing_since = {};
     Status fatal = {};  // Each round tries to pause the task with it.
   };

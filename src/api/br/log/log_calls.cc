@@ -140,11 +140,12 @@ void FlushLog(const std::weak_ptr<LogBackup>& weak, const logbackup::FlushNowReq
 
 }  // namespace
 
-void StartLogBackup(const Deps& deps, Executor& executor, MetricRegistry& metrics,
-                    rpc::Methods* methods) {
+void StartLogBackup(const Deps& deps, const std::atomic<Duration>& flush_interval,
+                    Executor& executor, MetricRegistry& metrics, rpc::Methods* methods) {
   const auto board = std::make_shared<CheckpointBoard>();
   const auto backup = std::make_shared<LogBackup>(
-      LogBackup::Options{.flush_bytes = std::min(deps.log_bytes / 3, kMaxLogFlushBytes)},
+      LogBackup::Options{.flush_interval = [&flush_interval] { return flush_interval.load(); },
+                         .flush_bytes = std::min(deps.log_bytes / 3, kMaxLogFlushBytes)},
       LogBackup::Deps{.node = deps.node,
                       .executor = executor,
                       .metrics = metrics,

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <tuple>
 #include <utility>
 
 #include "api/br/format/cipher.h"
@@ -20,8 +21,9 @@ namespace {
 
 // The memory of a part without its entries.
 constexpr std::size_t kLogPartOverheadBytes = 512;
+// A restore reads a whole part for each region that it covers, so only small parts are joined.
+constexpr std::size_t kMaxJoinedPartBytes = std::size_t{128} << 10;
 
-// BR reads timestamps from names of some other shapes, so this must look like a UUID.
 std::string RandomUuid() {
   std::string digits = ToHex(crypto::SecureRandomBytes(16));
   for (const std::size_t dash : {8U, 13U, 18U, 23U}) digits.insert(dash, 1, '-');
@@ -36,6 +38,47 @@ void CoverTimestamps(const auto& inner, auto* outer) {
   const bool is_first = outer->max_ts() == 0;
   outer->set_min_ts(is_first ? inner.min_ts() : std::min(outer->min_ts(), inner.min_ts()));
   outer->set_max_ts(std::max(outer->max_ts(), inner.max_ts()));
+}
+
+// Numbers the regions in key order, such that only adjacent ones have consecutive numbers.
+std::map<RegionId, std::size_t> PositionsOf(std::vector<RegionProgress> regions) {
+  std::ranges::sort(regions, [](const RegionProgress& a, const RegionProgress& b) {
+    return a.region->start_key < b.region->start_key;
+  });
+  std::map<RegionId, std::size_t> positions;
+  std::size_t position = 0;
+  std::string_view last_end;
+  for (const RegionProgress& one : regions) {
+    position += one.region->start_key == last_end ? 1U : 2U;
+    positions[one.region->id] = position;
+    last_end = one.region->end_key;
+  }
+  return positions;
+}
+
+// Returns a timestamp above all that `metadata` describes. Its logical part is random, so that a
+// restarted node does not reuse a name even if the cluster time is being held.
+std::uint64_t FlushTimestampOf(const ::backup::Metadata& metadata, std::uint64_t now_ms) {
+  const std::uint64_t newest_ms = mvcc::PhysicalMillis(mvcc::Timestamp(metadata.max_ts()));
+  const std::string random = crypto::SecureRandomBytes(sizeof(std::uint32_t));
+  const std::uint64_t logical = codec::Reader(random).Fixed32() >> (32 - mvcc::kLogicalBits);
+  return std::max(now_ms, newest_ms + 1) << mvcc::kLogicalBits | logical;
+}
+
+// Returns the name that TiKV would give the file. BR skips files by the timestamps in their names,
+// and by the flag for a flush without schema keys.
+std::string MetadataFileOf(const ::backup::Metadata& metadata, std::uint64_t flush_ts) {
+  std::uint64_t min_start_ts = metadata.min_ts();
+  bool has_schema = false;
+  for (const ::backup::DataFileGroup& group : metadata.file_groups()) {
+    for (const ::backup::DataFileInfo& part : group.data_files_info()) {
+      min_start_ts = std::min(min_start_ts, part.min_begin_ts_in_default_cf());
+      has_schema = has_schema || part.is_meta();
+    }
+  }
+  return fmt::format("v1/backupmeta/{:016X}{:016X}-d{:016X}l{:016X}u{:016X}p{:016X}.meta", flush_ts,
+                     metadata.store_id(), min_start_ts, metadata.min_ts(), metadata.max_ts(),
+                     has_schema ? 0 : 1);
 }
 
 }  // namespace
@@ -92,10 +135,10 @@ void LogUploader::AddEntry(const PartId& id, const feed::Row& row, std::string_v
   buffered_bytes_ += key.size() + value.size() + (is_new ? kLogPartOverheadBytes : 0);
 }
 
-Status LogUploader::Flush(mvcc::Timestamp resolved_ts) {
+Status LogUploader::Flush(const std::vector<RegionProgress>& regions, std::uint64_t now_ms) {
   // During an outage, each attempt would otherwise add files of its own.
   RUTILE_RETURN_IF_ERROR(UploadSealed());
-  if (seal_error_.ok() && !parts_.empty()) seal_error_ = Seal(resolved_ts);
+  if (seal_error_.ok() && !parts_.empty()) seal_error_ = Seal(regions, now_ms);
   RUTILE_RETURN_IF_ERROR(seal_error_);
   RUTILE_RETURN_IF_ERROR(UploadSealed());
   buffered_bytes_ = 0;
@@ -121,15 +164,45 @@ Status LogUploader::UploadSealed() {
   return {};
 }
 
-Status LogUploader::Seal(mvcc::Timestamp resolved_ts) {
+// BR sends a part to every region between its first and its last key. A part that spanned regions
+// without rows would therefore cost more requests than it saves.
+void LogUploader::JoinSmallParts(const std::vector<RegionProgress>& regions) {
+  const std::map<RegionId, std::size_t> positions = PositionsOf(regions);
+  using Place = std::tuple<bool, std::int64_t, bool, std::size_t>;
+  std::map<Place, PartId> ordered;
+  for (const auto& [id, part] : parts_) {
+    const auto found = positions.find(id.region);
+    if (found == positions.end()) continue;
+    ordered[{id.is_schema, id.table, id.is_write_cf, found->second}] = id;
+  }
+  LogPartWriter* joined = nullptr;
+  Place next = {};  // This is the place of the part that `joined` could take.
+  for (const auto& [place, id] : ordered) {
+    LogPartWriter& part = parts_.at(id);
+    if (joined != nullptr && place == next &&
+        joined->bytes() + part.bytes() <= kMaxJoinedPartBytes) {
+      joined->Append(part);
+      parts_.erase(id);
+    } else {
+      joined = &part;
+    }
+    next = place;
+    ++std::get<std::size_t>(next);
+  }
+}
+
+Status LogUploader::Seal(const std::vector<RegionProgress>& regions, std::uint64_t now_ms) {
+  JoinSmallParts(regions);
+  const mvcc::Timestamp resolved_ts =
+      regions.empty() ? mvcc::Timestamp() : std::ranges::min(regions, {}, &RegionProgress::ts).ts;
   ::backup::Metadata metadata;
   metadata.set_meta_version(::backup::V2);
   metadata.set_store_id(static_cast<std::int64_t>(store_.value()));
   metadata.set_resolved_ts(resolved_ts.value());
   for (const bool is_schema : {false, true}) RUTILE_RETURN_IF_ERROR(SealFile(is_schema, &metadata));
   parts_.clear();
-  sealed_.push_back({fmt::format("v1/backupmeta/{}-{}.meta", resolved_ts.value(), RandomUuid()),
-                     metadata.SerializeAsString()});
+  flush_ts_ = std::max(flush_ts_ + 1, FlushTimestampOf(metadata, now_ms));
+  sealed_.push_back({MetadataFileOf(metadata, flush_ts_), metadata.SerializeAsString()});
   return {};
 }
 
