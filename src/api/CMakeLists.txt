@@ -71,6 +71,7 @@ rutile_library(api_admin
     pd_http/pd_api.cc
     pd_http/pd_body.cc
     pd_http/pd_config_routes.cc
+    pd_http/pd_controller_routes.cc
     pd_http/pd_hot_routes.cc
     pd_http/pd_json.cc
     pd_http/pd_keyspace_routes.cc
@@ -95,6 +96,7 @@ rutile_library(api_admin
     pd_http/rule_update.cc
     pd_http/statistics_calls.cc
     pd_http/store_caller.cc
+    pd_http/store_progress.cc
   DEPS api access client codec_pairs config monitoring node proto rpc transport_http
   LIBS nlohmann_json::nlohmann_json ${RE2})
 

@@ -19,6 +19,7 @@ from harness import PATIENCE_SECONDS, ClusterTest, endpoints, run, wait_until
 PD_CTL = os.environ.get('PD_CTL') or shutil.which('pd-ctl')
 UNLIMITED = 10**8
 EVICT = 'evict-leader-scheduler'
+CONTROLLER = '/resource-manager/api/v1/config/controller'
 
 # The members of each operator's request, in the order of the command's arguments.
 OPERATORS = {
@@ -32,7 +33,6 @@ OPERATORS = {
 UNSUPPORTED = [
     ('member delete name n1', 'DELETE members/name/n1', 'rutile node remove'),
     ('member leader_priority n1 5', 'POST members/name/n1', 'no priorities'),
-    ('region keyspace id 1', 'GET regions/keyspace/id/1', 'rutile region list'),
     ('hot buckets', 'GET hotspot/buckets', 'rutile status --hot'),
     ('plugin load p.so', 'POST plugin', 'no equivalent'),
     ('unsafe remove-failed-stores 9', 'POST admin/unsafe/remove-failed-stores', 'rutile recover'),
@@ -48,13 +48,11 @@ UNSUPPORTED = [
     ('config show label-property', 'GET config/label-property', 'rutile node drain'),
     ('config show replication-mode', 'GET config/replication-mode', 'no equivalent'),
     ('config show service-middleware', 'GET service-middleware/config', 'rutile limit'),
-    ('keyspace list', 'GET /pd/api/v2/keyspaces', 'rutile keyspace list'),
     ('keyspace update-state a disabled', 'PUT /pd/api/v2/keyspaces/a/state', 'rutile keyspace set-state'),
     ('keyspace-group', 'GET /pd/api/v2/tso/keyspace-groups', 'no equivalent'),
     ('maintenance show', 'GET /pd/api/v2/maintenance', 'rutile node drain'),
     ('meta-service-group list', 'GET /pd/api/v2/meta-service-groups', 'no equivalent'),
     ('microservice tso primary', 'GET //pd/api/v2/ms/primary/tso', 'no equivalent'),
-    ('resource-manager config controller show', 'GET /resource-manager/api/v1/config/controller', 'rutile limit'),
 ]
 
 # Each item of `config show`, a new value, and an invalid one.
@@ -326,7 +324,7 @@ class Commands:
         self.operator('add-peer', right, max(voters), error='already has a replica')
         self.operator('add-peer', right, 9, error='store 9 not found')
         self.operator('transfer-leader', 999, 1, error='region 999 not found')
-        self.operator('scatter-region', right, error='rutile region move-peer')
+        self.operator('scatter-region', 999, error='region 999 not found')
 
         self.operator('transfer-peer', right, max(voters), spare)
         wait_until('the move', lambda: stores_of(self.region()) == voters - {max(voters)} | {spare})
@@ -362,8 +360,36 @@ class Commands:
         self.ctl(f'store delete {spare}', f'DELETE store/{spare}')
         self.assertEqual(self.ctl(f'store {spare}', f'GET store/{spare}')['store']['state_name'], 'Offline')
         self.assertIn(right, self.check('offline-peer'))
+        progress = test_statistics.pd(self.at, f'stores/progress?id={spare}')
+        self.assertEqual((progress['action'], progress['store_id']), ('removing', spare))
+        self.assertLess(test_statistics.pd(self.at, 'stores/progress?action=removing')['progress'], 1)
         self.ctl(f'store cancel-delete {spare}', f'POST store/{spare}/state?state=Up')
         self.assertEqual(self.check('offline-peer'), [])
+
+    def test_scattering_spreads_leaders(self):
+        self.start(3)
+        self.set_config('leader-schedule-limit', 0)
+        wire.split_at(self.at.address, list('bcdefghi'))
+
+        def leaders():
+            return {region['id']: region['leader'].get('store_id')
+                    for region in self.ctl('region', 'GET regions')['regions']}
+
+        def gather():
+            for region in leaders():
+                self.operator('transfer-leader', region, 1)
+
+        def scatter(**body):
+            return test_statistics.request(self.at, 'POST', '/pd/api/v1/regions/scatter', json.dumps(body))
+        gather()
+        for region in leaders():
+            self.operator('scatter-region', region)
+        wait_until('the operators to move leaders', lambda: set(leaders().values()) != {1})
+        gather()
+        wait_until('the scatter', lambda: scatter(start_key='', end_key='') == (200, {'processed-percentage': 100}))
+        wait_until('the scatter to move leaders', lambda: set(leaders().values()) != {1})
+        wait_until('a scatter with an unknown region',
+                   lambda: scatter(regions_id=[min(leaders()), 999999]) == (200, {'processed-percentage': 50}))
 
     def test_statistics_and_unsupported_commands(self):
         self.at = self.serving()
@@ -405,6 +431,13 @@ class Commands:
         self.ctl('service-gc-safepoint delete cdc', 'DELETE gc/safepoint/cdc')
         self.assertEqual(self.ctl('operator show admin', 'GET operators?kind=admin'), [])
         self.assertEqual(self.ctl('keyspace show id 0', 'GET /pd/api/v2/keyspaces/id/0')['name'], 'DEFAULT')
+        self.assertEqual(self.ctl('keyspace list', 'GET /pd/api/v2/keyspaces')['keyspaces'][0]['name'], 'DEFAULT')
+        self.assertLessEqual(set(self.region_ids('region keyspace id 0', 'regions/keyspace/id/0')), set(regions))
+        self.assertEqual(test_statistics.pd(self.at, 'regions/count')['count'], len(regions))
+        wait_until('readiness', lambda: test_statistics.request(self.at, 'GET', '/pd/api/v2/ready?verbose') == (
+            200, {'region_loaded': True, 'is_bootstrapped': True}))
+        shown = self.ctl('resource-manager config controller show', f'GET {CONTROLLER}')
+        self.assertEqual(shown['ltb-max-wait-duration'], '30s')
         self.assertLessEqual({'cpu_usage', 'approximate_kv_size'}, set(self.region()))
 
         for command, request, message in UNSUPPORTED:
@@ -458,11 +491,12 @@ class Requests(Commands, ClusterTest):
             self.assertEqual(self.leader(), 'n1')
             for request in ('POST leader/resign', 'POST leader/transfer/n1', 'DELETE store/1', 'POST operators',
                             'POST stores/limit', 'POST store/1/limit', 'POST store/1/weight', 'POST admin/log',
-                            'DELETE stores/remove-tombstone',
+                            'DELETE stores/remove-tombstone', 'POST regions/scatter', f'POST {CONTROLLER}',
                             'DELETE operators/2', 'POST schedulers', f'POST scheduler-config/{EVICT}/config',
                             f'DELETE scheduler-config/{EVICT}/delete/1', 'DELETE gc/safepoint/cdc'):
                 self.fails(request, request, "'admin'")
             self.fails('operator history', 'GET operators/records', "'read'")
+            self.fails('keyspace list', 'GET /pd/api/v2/keyspaces', "'read'")
 
 
 @unittest.skipUnless(PD_CTL, 'no pd-ctl: set PD_CTL or put it on PATH')

@@ -57,7 +57,9 @@ Status CheckResourceGroup(const placement::EtcdStore& etcd,
   if (etcd.Find(GroupId::Of(group, group.name()).SettingsKey()) != nullptr) return {};
   std::size_t stored = 0;
   etcd.Visit(placement::EtcdKeyRange::WithPrefix("resource_group/"), placement::EtcdStore::kNewest,
-             [&stored](const auto&) { return ++stored < kMaxResourceGroups; });
+             [&stored](const auto& entry) {
+               return entry->key == kControllerConfigKey || ++stored < kMaxResourceGroups;
+             });
   if (stored < kMaxResourceGroups) return {};
   return invalid(fmt::format("the cluster has {} groups; drop one first", kMaxResourceGroups));
 }

@@ -18,6 +18,8 @@ namespace rutile::rpc {
 
 inline constexpr std::size_t kMaxResourceGroups = 8192;
 inline constexpr std::size_t kMaxGroupNameBytes = 32;
+// The key of the configuration that the controllers in all TiDB servers share.
+inline constexpr char kControllerConfigKey[] = "resource_group/controller";
 
 // Identifies a resource group.
 struct GroupId {

@@ -21,6 +21,7 @@ class EventJournal;
 namespace rutile::rpc {
 
 class Guard;
+class StoreProgress;
 class UnsupportedCalls;
 
 // The values of a node's settings, by the names of their flags.
@@ -48,6 +49,8 @@ struct PdApiOptions {
   std::function<SettingValues()> settings = [] { return SettingValues(); };
   // The source of the history of operators. It is null on the status port.
   const monitoring::EventJournal* events = nullptr;
+  // Both ports share this. If it is null, progress is measured from the first request for it.
+  std::shared_ptr<StoreProgress> progress = {};
 };
 
 // Checks whether the sender of `request` may call the gRPC method `method`. Returns the response

@@ -115,6 +115,16 @@ Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& sto
   return {{"store", std::move(json)}, {"status", std::move(status)}};
 }
 
+Json KeyspaceAsJson(const placement::Keyspace& keyspace) {
+  const auto state = static_cast<keyspacepb::KeyspaceState>(keyspace.state);
+  return {{"id", keyspace.id},
+          {"name", keyspace.name},
+          {"state", keyspacepb::KeyspaceState_Name(state)},
+          {"created_at", keyspace.created_at},
+          {"state_changed_at", keyspace.state_changed_at},
+          {"config", keyspace.config}};
+}
+
 }  // namespace
 
 std::string PdHealth(const std::string& scheme, const std::vector<placement::Member>& members,
@@ -213,13 +223,14 @@ std::string PdEvictedStores(const std::vector<StoreStatus>& stores) {
 }
 
 std::string PdKeyspace(const placement::Keyspace& keyspace) {
-  const auto state = static_cast<keyspacepb::KeyspaceState>(keyspace.state);
-  return DumpJson(Json{{"id", keyspace.id},
-                       {"name", keyspace.name},
-                       {"state", keyspacepb::KeyspaceState_Name(state)},
-                       {"created_at", keyspace.created_at},
-                       {"state_changed_at", keyspace.state_changed_at},
-                       {"config", keyspace.config}});
+  return DumpJson(KeyspaceAsJson(keyspace));
+}
+
+std::string PdKeyspaces(const std::vector<const placement::Keyspace*>& page,
+                        const std::string& next_page_token) {
+  Json keyspaces;  // As in PD, an empty page is null.
+  for (const placement::Keyspace* keyspace : page) keyspaces.push_back(KeyspaceAsJson(*keyspace));
+  return DumpJson(Json{{"keyspaces", std::move(keyspaces)}, {"next_page_token", next_page_token}});
 }
 
 std::string PdMinResolvedTs(std::uint64_t min, const std::map<StoreId, std::uint64_t>* stores) {

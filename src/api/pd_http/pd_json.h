@@ -43,6 +43,9 @@ std::string PdPausedSchedulers(const schedule::TemporaryLimits& limits, bool wit
 std::string PdEvictedStores(const std::vector<placement::StoreStatus>& stores);
 
 std::string PdKeyspace(const placement::Keyspace& keyspace);
+// `next_page_token` is empty on the last page.
+std::string PdKeyspaces(const std::vector<const placement::Keyspace*>& page,
+                        const std::string& next_page_token);
 // `stores` is null if the request had no scope.
 std::string PdMinResolvedTs(std::uint64_t min, const std::map<StoreId, std::uint64_t>* stores);
 

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <limits>
+#include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <set>
@@ -15,11 +17,13 @@
 
 #include "api/admin/node_changes.h"
 #include "api/common/convert.h"
+#include "api/pd_http/pd_body.h"
 #include "api/pd_http/pd_json.h"
 #include "api/pd_http/pd_requests.h"
 #include "api/pd_http/pd_routes.h"
 #include "api/pd_http/region_operators.h"
 #include "api/pd_http/route_advice.h"
+#include "api/pd_http/store_progress.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "node/health/health_json.h"
@@ -253,8 +257,45 @@ Result<HttpResponse> GetRemovable(placement::Placement& placement, const HttpReq
                           : HttpMessage(400, obstacle);
 }
 
+// Describes one store, or the average of those that have the same action.
+Result<HttpResponse> GetStoreProgress(node::Node& node,
+                                      const std::shared_ptr<StoreProgress>& progress,
+                                      const HttpRequest& request) {
+  const std::string id = request.Param("id").value_or("");
+  const std::string action = request.Param("action").value_or("");
+  if (id.empty() && action.empty()) {
+    return HttpMessage(400, "need query parameters: id=STORE, action=removing or action=preparing");
+  }
+  RUTILE_ASSIGN_OR_RETURN(const StoreId store, ParseStoreId(id.empty() ? "0" : id));
+  const auto action_of = [](const auto& one) { return one.is_removing ? "removing" : "preparing"; };
+  auto entries = progress->Update(node.GetClusterInfo(), node.placement().clock().Now());
+  std::erase_if(entries, [&](const auto& one) {
+    return id.empty() ? action != action_of(one) : one.store != store;
+  });
+  if (entries.empty()) {
+    return HttpMessage(404, "[PD:progress:ErrProgressNotFound]no progress found for the " +
+                                (id.empty() ? "action: " + action : "given store ID: " + id));
+  }
+  const auto mean = [&entries](double StoreProgress::Entry::*member) {
+    double sum = 0;
+    for (const StoreProgress::Entry& one : entries) sum += one.*member;
+    constexpr double kUnknown = std::numeric_limits<double>::max();
+    return GoNumber(sum >= kUnknown ? kUnknown : sum / static_cast<double>(entries.size()));
+  };
+  nlohmann::json json = {{"action", action_of(entries.front())},
+                         {"progress", mean(&StoreProgress::Entry::fraction)},
+                         {"current_speed", mean(&StoreProgress::Entry::mib_per_second)},
+                         {"left_seconds", mean(&StoreProgress::Entry::seconds_left)}};
+  if (!id.empty()) json["store_id"] = store.value();
+  return HttpResponse{.body = DumpJson(json)};
+}
+
 void AddStoreRoutes(PdApi& api, node::Node& node) {
   placement::Placement& placement = node.placement();
+  const auto& progress = api.options().progress;
+  api.Get("stores/progress",
+          std::bind_front(GetStoreProgress, std::ref(node),
+                          progress != nullptr ? progress : std::make_shared<StoreProgress>()));
   api.Get("stores", [&node](const HttpRequest& request) { return ListStores(node, request); });
   api.Get("stores/check", std::bind_front(ListStoresByStateName, std::ref(node)));
   api.Get("stores/outage", std::bind_front(GetOutage, std::ref(node)));

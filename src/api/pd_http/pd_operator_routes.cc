@@ -8,6 +8,7 @@
 #include <functional>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <vector>
 
 #include "api/pd_http/pd_routes.h"
 #include "api/pd_http/region_operators.h"
@@ -88,6 +89,18 @@ Result<HttpResponse> ListOperatorHistory(const PdApiOptions& options, const Http
   return HttpResponse{.body = DumpJson(records, /*indent=*/2)};
 }
 
+Result<HttpResponse> PostScatter(StoreCaller& stores, const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(ScatterRequest scatter, ParseScatter(request.body));
+  if (scatter.range) {
+    const std::vector<placement::Route> routes =
+        stores.placement().regions().ScanRoutes(scatter.range->first, scatter.range->second, 0);
+    scatter.ids.reserve(routes.size());
+    for (const placement::Route& route : routes) scatter.ids.push_back(route.region.id);
+  }
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t percentage, ScatterRegionIds(stores, scatter.ids));
+  return HttpResponse{.body = fmt::format(R"({{"processed-percentage":{}}})", percentage)};
+}
+
 }  // namespace
 
 void AddPdOperatorRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
@@ -95,6 +108,8 @@ void AddPdOperatorRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores)
   api.Get("operators", std::bind_front(ListOperators, placement));
   api.Get("operators/records", std::bind_front(ListOperatorHistory, api.options()));
   api.GetBlocking("operators/{}", std::bind_front(CheckOperator, placement));
+  api.ClientChange("POST", "regions/scatter", "/pdpb.PD/ScatterRegion",
+                   WithStores(stores, PostScatter));
   api.OperatorChange("DELETE", "operators/{}", std::bind_front(RemoveOperator, placement));
   api.OperatorChange(
       "POST", "operators",

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,6 +17,8 @@
 #include "api/pd_http/region_statistics.h"
 #include "base/hex.h"
 #include "base/text.h"
+#include "codec/api_version.h"
+#include "codec/memcomparable.h"
 
 namespace rutile::rpc {
 namespace {
@@ -72,6 +75,34 @@ Result<HttpResponse> ListRegionsInRange(StoreCaller& stores, const HttpRequest& 
                           DecodeKeyParam(request, request.Param("end_key").value_or("")));
   RUTILE_ASSIGN_OR_RETURN(const std::size_t limit, ParseRegionLimit(request));
   return DescribeRegions(stores, stores.placement().regions().ScanRoutes(start, end, limit));
+}
+
+// Lists the regions of a keyspace's raw keys, and then those of its transactional keys.
+Result<HttpResponse> ListRegionsOfKeyspace(StoreCaller& stores, const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t number,
+                          ParseUnsignedParam("the keyspace id", request.captures[0]));
+  RUTILE_ASSIGN_OR_RETURN(const std::size_t limit, ParseRegionLimit(request));
+  RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(stores.node().placement()));
+  const auto id = static_cast<std::uint32_t>(number);
+  if (number > codec::kMaxKeyspaceId || !state->keyspaces.contains(id)) {
+    return HttpMessage(400, "keyspace does not exist: " + std::to_string(number));
+  }
+  std::vector<placement::Route> routes;
+  std::set<RegionId> listed;  // One region can have keys of both kinds.
+  for (const codec::KeyMode mode : {codec::KeyMode::kRaw, codec::KeyMode::kTransactional}) {
+    for (placement::Route& route : stores.placement().regions().ScanRoutes(
+             codec::EncodeMemcomparable(codec::KeyspacePrefix(mode, id)),
+             codec::EncodeMemcomparable(codec::KeyspaceEnd(mode, id)), limit)) {
+      if (limit != 0 && routes.size() == limit) break;
+      if (listed.insert(route.region.id).second) routes.push_back(std::move(route));
+    }
+  }
+  return DescribeRegions(stores, std::move(routes));
+}
+
+Result<HttpResponse> CountAllRegions(StoreCaller& stores, const HttpRequest& /*request*/) {
+  const std::size_t count = stores.placement().regions().ScanRoutes("", "", 0).size();
+  return HttpResponse{.body = fmt::format(R"({{"count":{},"regions":null}})", count)};
 }
 
 Result<HttpResponse> ListRegionsOfStore(StoreCaller& stores, const HttpRequest& request) {
@@ -195,7 +226,9 @@ void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   get("region/id/{}", GetRegionById);
   get("region/key/{...}", GetRegionByKey);
   get("regions", ListAllRegions);
+  api.Get("regions/count", WithStores(stores, CountAllRegions));
   get("regions/key", ListRegionsInRange);
+  get("regions/keyspace/id/{}", ListRegionsOfKeyspace);
   get("regions/replicated", GetReplicationState);
   get("regions/sibling/{}", ListSiblings);
   get("regions/store/{}", ListRegionsOfStore);

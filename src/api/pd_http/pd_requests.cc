@@ -163,6 +163,7 @@ constexpr OperatorFormat kOperatorFormats[] = {
     {"split-region", OperatorType::kSplit, "region_id", nullptr, nullptr, nullptr},
     {"merge-region", OperatorType::kMerge, "source_region_id", nullptr, nullptr,
      "target_region_id"},
+    {"scatter-region", OperatorType::kScatter, "region_id", nullptr, nullptr, nullptr},
 };
 
 // Does nothing if `name` is null.
@@ -355,6 +356,26 @@ Result<OperatorRequest> ParseOperator(std::string_view body) {
   if (request.kind == OperatorType::kSplit) {
     RUTILE_RETURN_IF_ERROR(ReadSplitKey(json, &request.split_key));
   }
+  return request;
+}
+
+Result<ScatterRequest> ParseScatter(std::string_view body) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyType::kObject));
+  ScatterRequest request;
+  if (MemberOf(json, "start_key").is_string() && MemberOf(json, "end_key").is_string()) {
+    RUTILE_ASSIGN_OR_RETURN(std::string start, HexMember(json, "start_key"));
+    RUTILE_ASSIGN_OR_RETURN(std::string end, HexMember(json, "end_key"));
+    if (!end.empty() && start >= end) return MalformedBody("'start_key' must be below 'end_key'");
+    request.range.emplace(std::move(start), std::move(end));
+    return request;
+  }
+  std::set<std::uint64_t> ids;
+  RUTILE_RETURN_IF_ERROR(ReadSetMember(json, "regions_id", &ids));
+  if (ids.empty()) {
+    return MalformedBody("name the regions with 'regions_id', or with 'start_key' and 'end_key'");
+  }
+  request.ids.reserve(ids.size());
+  for (const std::uint64_t id : ids) request.ids.emplace_back(id);
   return request;
 }
 

@@ -72,6 +72,7 @@ struct OperatorRequest {
     kRemovePeer,
     kSplit,
     kMerge,
+    kScatter,
   };
   Kind kind = Kind::kTransferLeader;
   RegionId region = {};
@@ -81,6 +82,13 @@ struct OperatorRequest {
   std::optional<std::string> split_key = {};  // Without it, the region is split in half.
 };
 Result<OperatorRequest> ParseOperator(std::string_view body);
+
+// The regions to scatter: those in a range of stored keys if there is one, and otherwise `ids`.
+struct ScatterRequest {
+  std::optional<std::pair<std::string, std::string>> range = {};
+  std::vector<RegionId> ids = {};
+};
+Result<ScatterRequest> ParseScatter(std::string_view body);
 
 struct NewKeyspace {
   std::string name = {};

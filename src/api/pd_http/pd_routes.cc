@@ -6,6 +6,7 @@
 
 #include "api/pd_http/route_advice.h"
 #include "base/json.h"
+#include "node/health/health_monitor.h"
 #include "rpc/dispatch/unsupported_calls.h"
 
 namespace rutile::rpc {
@@ -22,10 +23,9 @@ HttpResponse HandleUnknownRoute(UnsupportedCalls* unsupported, const HttpRequest
   const bool is_change = is_pd && !request.is_read();
   // pd-ctl hides the message of a 404 for a scheduler's configuration.
   const bool is_scheduler = request.path().starts_with("/pd/api/v1/scheduler-config/");
-  const std::string advice(AdviceForRoute(request.path()));
   return HttpMessage(
       is_change || is_scheduler ? 400 : 404,
-      "Rutile does not serve " + route + (advice.empty() ? " on this port" : ": " + advice));
+      "Rutile does not serve " + route + ": " + std::string(AdviceForRoute(request.path())));
 }
 
 void AddClusterRoutes(PdApi& api, node::Node& node) {
@@ -58,6 +58,16 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
                                     {"max_peer_count", placement.replicas()}};
     return HttpResponse{.body = DumpJson(cluster)};
   });
+  // Deployment tools wait for this after a restart, so it agrees with /readyz.
+  api.Get(
+      "/pd/api/v2/ready",
+      [&node](const HttpRequest& request) {
+        const bool is_ready = node.health().NotReadyReason().empty();
+        const nlohmann::json details = {{"region_loaded", is_ready}, {"is_bootstrapped", true}};
+        return HttpResponse{.status = is_ready ? 200 : 500,
+                            .body = request.Param("verbose") ? DumpJson(details) : ""};
+      },
+      RouteCost::kInstant);
   // TiDB asks for these whenever it lists the cluster. Like PD without microservices, there are
   // none.
   api.Get(
@@ -103,6 +113,7 @@ HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   AddPdLabelRoutes(api, stores);
   AddPdAffinityRoutes(api, node);
   AddPdKeyspaceRoutes(api, node);
+  AddPdControllerRoutes(api, node);
   return service;
 }
 

@@ -44,6 +44,7 @@ void AddPdRuleRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdLabelRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdAffinityRoutes(PdApi& api, node::Node& node);
 void AddPdKeyspaceRoutes(PdApi& api, node::Node& node);
+void AddPdControllerRoutes(PdApi& api, node::Node& node);
 void AddPdResolvedTsRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 
 }  // namespace rutile::rpc

@@ -3,11 +3,13 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <limits>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
 
 #include "api/pd_http/pd_api.h"
+#include "api/pd_http/store_progress.h"
 #include "api/testing/node_testing.h"
 #include "monitoring/status/http_status.h"
 #include "schedule/plan/affinity_groups.h"
@@ -272,6 +274,87 @@ TEST_F(PdRoutesTest, AKeyspaceIsCreatedOnce) {
   EXPECT_EQ(keyspace["config"]["owner"], "sales");
   EXPECT_THAT(Send("POST", "api/v2/keyspaces", body).body, HasSubstr("already exists"));
   EXPECT_EQ(Send("GET", "api/v2/keyspaces/other").status, 404);
+}
+
+TEST_F(PdRoutesTest, KeyspacesAreListedInPages) {
+  ASSERT_EQ(Send("POST", "api/v2/keyspaces", R"({"name":"shop"})").status, 200);
+  const Json shop = Get("api/v2/keyspaces/shop");
+  EXPECT_EQ(Get("api/v2/keyspaces")["keyspaces"].size(), 2U);
+  const Json first = Get("api/v2/keyspaces?limit=1");
+  EXPECT_EQ(first["keyspaces"].size(), 1U);
+  EXPECT_EQ(first["next_page_token"], shop["id"].dump());
+  EXPECT_EQ(Get("api/v2/keyspaces?limit=1&page_token=" + shop["id"].dump()),
+            (Json{{"keyspaces", Json::array({shop})}, {"next_page_token", ""}}));
+  EXPECT_TRUE(Get("api/v2/keyspaces?page_token=999999")["keyspaces"].is_null());
+  EXPECT_EQ(Send("GET", "api/v2/keyspaces?limit=x").status, 400);
+  EXPECT_EQ(Send("GET", "api/v2/keyspaces?page_token=4294967296").status, 400);
+
+  EXPECT_EQ(Get("api/v1/regions/keyspace/id/" + shop["id"].dump())["count"], 1);
+  EXPECT_EQ(Send("GET", "api/v1/regions/keyspace/id/999999").status, 400);
+  EXPECT_EQ(Send("GET", "api/v1/regions/keyspace/id/4294967296").status, 400);
+}
+
+TEST_F(PdRoutesTest, TheResourceControllerIsConfiguredWhereTidbReadsIt) {
+  const auto send = [this](const std::string& method, const std::string& body) {
+    return TestHttpClient::Connect(server_->port())
+        .Exchange(TestHttpClient::Request(method, "/resource-manager/api/v1/config/controller",
+                                          body, ""));
+  };
+  Json expected = Json::parse(send("GET", "").body);
+  EXPECT_EQ(expected["ltb-max-wait-duration"], "30s");
+  EXPECT_EQ(send("POST", R"({"ltb-max-wait-duration":"30m","read-base-cost":2})").body, "Success!");
+  EXPECT_EQ(send("POST", R"({"ltb-token-rpc-max-delay":"1500ms"})").status, 200);
+  for (const char* invalid :
+       {R"({"ltb-max-wait-duration":30})", R"({"write-base-cost":-1})", R"({"read-base-cost":"1"})",
+        R"({"enable-controller-trace-log":1})", R"({"request-unit":1})", "[]",
+        R"({"read-base-cost":3,"unknown":1})"}) {
+    EXPECT_EQ(send("POST", invalid).status, 400) << invalid;
+  }
+  expected["ltb-max-wait-duration"] = "30m0s";
+  expected["ltb-token-rpc-max-delay"] = "1.5s";
+  expected["request-unit"]["read-base-cost"] = 2;
+  EXPECT_EQ(send("POST", expected.dump()).status, 200);
+  EXPECT_EQ(Json::parse(send("GET", "").body), expected);
+  EXPECT_EQ(Json::parse(node_.placement().View()->etcd.Get("resource_group/controller").value()),
+            expected);
+}
+
+TEST_F(PdRoutesTest, AMalformedScatterOrProgressRequestIsRefused) {
+  for (const char* body : {"{}", R"({"regions_id":["2"]})", R"({"start_key":"x","end_key":""})",
+                           R"({"start_key":"62","end_key":"61"})"}) {
+    EXPECT_EQ(Send("POST", "api/v1/regions/scatter", body).status, 400) << body;
+  }
+  EXPECT_EQ(Send("GET", "api/v1/stores/progress").status, 400);
+  EXPECT_EQ(Send("GET", "api/v1/stores/progress?id=x").status, 400);
+  EXPECT_EQ(Send("GET", "api/v1/stores/progress?action=removing").status, 404);
+  EXPECT_THAT(Send("GET", "api/v1/unknown").body, HasSubstr("lists the supported routes"));
+}
+
+TEST(StoreProgress, FollowsTheSizesOfStores) {
+  using placement::StoreState;
+  StoreProgress progress;
+  const auto update = [&progress](StoreState state, std::uint64_t mib, int second) {
+    const schedule::ClusterInfo cluster{
+        .stores = {{.info = {.id = StoreId(1)}, .state = state}, {.info = {.id = StoreId(2)}}},
+        .totals = {{.mib = mib}, {.mib = 2000 - mib}},
+        .has_all_keys = true};
+    return progress.Update(cluster, Instant() + Seconds(second));
+  };
+  EXPECT_EQ(update(StoreState::kPreparing, 0, 0).at(0).seconds_left,
+            std::numeric_limits<double>::max());
+  const StoreProgress::Entry filling = update(StoreState::kPreparing, 250, 50).at(0);
+  EXPECT_EQ(filling.fraction, 0.25);
+  EXPECT_EQ(filling.mib_per_second, 5);
+  EXPECT_EQ(filling.seconds_left, 150);
+
+  EXPECT_EQ(update(StoreState::kDecommissioning, 800, 100).at(0).fraction, 0);
+  const StoreProgress::Entry emptying = update(StoreState::kDecommissioning, 200, 160).at(0);
+  EXPECT_EQ(emptying.fraction, 0.75);
+  EXPECT_EQ(emptying.seconds_left, 20);
+
+  // A decommission that is canceled and repeated starts over.
+  EXPECT_TRUE(update(StoreState::kServing, 200, 170).empty());
+  EXPECT_EQ(update(StoreState::kDecommissioning, 200, 180).at(0).fraction, 0);
 }
 
 TEST_F(PdRoutesTest, TheMinResolvedTsIsThatOfTheStores) {

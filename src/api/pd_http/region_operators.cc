@@ -8,8 +8,10 @@
 #include <string>
 #include <utility>
 
+#include "api/common/split_limits.h"
 #include "api/pd_http/pd_api.h"
 #include "placement/rules/policy_map.h"
+#include "proto/pdpb.pb.h"
 #include "proto/rutile/node.pb.h"
 #include "schedule/balance/operator_events.h"
 #include "schedule/region/merge_condition.h"
@@ -269,8 +271,26 @@ Status RunOperator(StoreCaller& stores, const OperatorRequest& request,
     case Kind::kRemovePeer: return RemovePeerOn(stores, route, request.from);
     case Kind::kSplit: return SplitOneRegion(stores, route, request.split_key);
     case Kind::kMerge: return MergeTwoRegions(stores, route, request.merge_into, region_bytes);
+    case Kind::kScatter: {
+      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t percentage,
+                              ScatterRegionIds(stores, {request.region}));
+      if (percentage == 100) return {};
+      return Status(Code::kUnavailable, "the leader of region " + ToString(request.region) +
+                                            " could not be transferred; try again");
+    }
   }
   RUTILE_UNREACHABLE();
+}
+
+Result<std::uint64_t> ScatterRegionIds(StoreCaller& stores, const std::vector<RegionId>& ids) {
+  RUTILE_RETURN_IF_ERROR(CheckRegionCount(ids.size()));
+  if (ids.empty()) return Status(Code::kUnavailable, "no region of the range is known yet");
+  pdpb::ScatterRegionRequest request;
+  for (const RegionId id : ids) request.add_regions_id(id.value());
+  RUTILE_ASSIGN_OR_RETURN(const auto response,
+                          stores.CallOne<pdpb::ScatterRegionResponse>(
+                              stores.placement().self(), "/pdpb.PD/ScatterRegion", request));
+  return response.finished_percentage();
 }
 
 Status TransferPlacementLeader(StoreCaller& stores, StoreId to) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <vector>
 
 #include "api/pd_http/pd_requests.h"
 #include "api/pd_http/store_caller.h"
@@ -19,6 +20,10 @@ Status CheckTargetStore(const placement::Placement& placement, StoreId store);
 
 // `region_bytes` is the size at which regions are split, which limits merges.
 Status RunOperator(StoreCaller& stores, const OperatorRequest& request, std::uint64_t region_bytes);
+
+// Scatters regions as the gRPC call ScatterRegion does: their leaders at once, and their replicas
+// afterward. Returns the percentage of the regions for which that has begun.
+Result<std::uint64_t> ScatterRegionIds(StoreCaller& stores, const std::vector<RegionId>& ids);
 
 Status TransferPlacementLeader(StoreCaller& stores, StoreId to);
 

@@ -12,7 +12,7 @@ inline constexpr std::string_view kSchedulerAdvice =
     "is always on unless it is paused (`pd-ctl scheduler pause`)";
 
 // Returns the `rutile` command that replaces the unsupported route `path`, or why there is none.
-// Returns an empty string if pd-ctl does not use the route.
+// For a route that is unknown here, it refers to the manual.
 std::string_view AdviceForRoute(std::string_view path);
 
 }  // namespace rutile::rpc

@@ -188,6 +188,7 @@ void ClientPort::CreateAdminServices(rpc::Methods* methods) {
   rpc::RegisterBackupCalls(node, methods);
   rpc::RegisterAccessCalls(node, methods);
   rpc::RegisterLimitCalls(node, methods);
+  rpc::FollowStoreProgress(node, deps_.store_progress, threads_.control());
 }
 
 Status ClientPort::Listen(const std::string& address, std::size_t max_connections,

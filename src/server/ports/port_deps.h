@@ -2,9 +2,11 @@
 
 #include <atomic>
 #include <functional>
+#include <memory>
 
 #include "api/pd_http/pd_api.h"
 #include "base/idle_memory.h"
+#include "api/pd_http/store_progress.h"
 #include "client/channel.h"
 #include "node/node.h"
 #include "server/security/security.h"
@@ -27,6 +29,7 @@ struct PortDeps {
   rpc::HttpLimits http_limits = {};
   // Adds the console's data routes, which are all under /console/api/, to a port's router.
   std::function<void(rpc::HttpRouter&)> add_console_api = {};
+  std::shared_ptr<rpc::StoreProgress> store_progress = std::make_shared<rpc::StoreProgress>();
 };
 
 // Returns the options of PD's HTTP API that both ports share.
@@ -36,7 +39,8 @@ inline rpc::PdApiOptions PdOptionsOf(const PortDeps& deps) {
           .has_access_control = [&security] { return security.is_access_control_on(); },
           .connect = deps.connect,
           .unsupported = &deps.telemetry.unsupported_calls(),
-          .settings = deps.settings};
+          .settings = deps.settings,
+          .progress = deps.store_progress};
 }
 
 }  // namespace rutile::server
