@@ -194,6 +194,7 @@ TEST(Tenants, ALimitDecidesWhoIsChargedAndCapsTheLevel) {
   EXPECT_EQ(name({.user = "a", .keyspace = 7}), "limit/user/a");
   EXPECT_EQ(name({.user = "a", .group = "batch"}), "limit/group/batch");
   EXPECT_EQ(tenants.Identify({.group = "batch"}).level, Level::kLow);
+  EXPECT_TRUE(tenants.has_low_group());
 
   tenants.SetLimits({{{TenantName::Kind::kKeyspace, "7"}, {.level = Level::kLow}}});
   EXPECT_EQ(name({.user = "a", .keyspace = 7, .group = "batch"}), "limit/keyspace/7");

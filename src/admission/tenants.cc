@@ -89,6 +89,8 @@ void Tenants::SetGroups(Groups groups, unsigned background_percent) {
   groups_ = std::move(groups);
   has_background_ = std::ranges::any_of(
       groups_, [](const auto& group) { return group.second.background_tasks.has_value(); });
+  has_low_group_ = std::ranges::any_of(
+      groups_, [](const auto& group) { return group.second.level == Level::kLow; });
   background_percent_ = std::clamp(background_percent, 1U, 100U);
 }
 

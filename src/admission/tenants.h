@@ -72,6 +72,8 @@ class Tenants {
   void SetGroups(Groups groups, unsigned background_percent);
   // Returns the share of the CPUs that background reads may use, from 1 to 100.
   unsigned background_percent() const { return background_percent_; }
+  // Returns whether any group has the level kLow.
+  bool has_low_group() const { return has_low_group_; }
 
   // Adds the request units that TiDB reports to have used. Only the placement leader hears of them.
   void CountGroupUnits(double read, double written) {
@@ -110,6 +112,7 @@ class Tenants {
   Duration interval_ GUARDED_BY(mutex_) = {};
   Tenant* default_ = nullptr;  // It does not change after the construction.
   std::atomic<bool> has_background_ = false;
+  std::atomic<bool> has_low_group_ = false;
   std::atomic<unsigned> background_percent_ = 100;
   std::atomic<double> group_read_units_ = 0;
   std::atomic<double> group_write_units_ = 0;

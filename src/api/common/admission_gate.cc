@@ -24,14 +24,22 @@ admission::Level LevelOfGroupPriority(std::uint64_t priority) {
   return priority == 0 || priority > 5 ? admission::Level::kMedium : admission::Level::kLow;
 }
 
-// TiDB gives its point reads a high priority, which must not lift them above their group.
-std::optional<admission::Level> LevelOf(const kvrpcpb::Context& context) {
-  if (context.priority() == kvrpcpb::Low) return admission::Level::kLow;
+// TiDB itself gives point reads a high priority, and large queries a low one. Neither may change
+// the order of the groups.
+std::optional<admission::Level> LevelOf(const kvrpcpb::Context& context, bool has_low_group) {
+  const bool is_low = context.priority() == kvrpcpb::Low;
   if (context.has_resource_control_context()) {
     const kvrpcpb::ResourceControlContext& control = context.resource_control_context();
-    if (control.override_priority() != 0) return LevelOfGroupPriority(control.override_priority());
+    const admission::Level level = LevelOfGroupPriority(control.override_priority());
+    // Without this, the priority of a statement would do nothing in a cluster that has no groups.
+    if (is_low && !has_low_group && level == admission::Level::kMedium &&
+        control.resource_group_name() == admission::kDefaultGroup) {
+      return admission::Level::kLow;
+    }
+    if (control.override_priority() != 0) return level;
     if (!control.resource_group_name().empty()) return std::nullopt;
   }
+  if (is_low) return admission::Level::kLow;
   if (context.priority() == kvrpcpb::High) return admission::Level::kHigh;
   return std::nullopt;
 }
@@ -43,7 +51,7 @@ AdmissionGate::Ticket AdmissionGate::Check(const transport::Message& request,
       client.caller != nullptr && deps_.user_of ? deps_.user_of(*client.caller) : std::string();
   admission::Origin origin{.user = user,
                            .keyspace = KeyspaceOfRequestKey(key),
-                           .level = LevelOf(context),
+                           .level = LevelOf(context, deps_.tenants.has_low_group()),
                            .connection = client.connection};
   if (context.has_resource_control_context()) {
     origin.group = context.resource_control_context().resource_group_name();

@@ -42,8 +42,9 @@ concept GatedRequest =
 
 // Returns the level of a resource group's priority, which is from 1 to 16, or 0 for the default.
 admission::Level LevelOfGroupPriority(std::uint64_t priority);
-// Returns the level that a request asks for, if any.
-std::optional<admission::Level> LevelOf(const kvrpcpb::Context& context);
+// Returns the level that a request asks for, if any. The priority of its resource group comes
+// first. `has_low_group` says whether the cluster has a group of low priority.
+std::optional<admission::Level> LevelOf(const kvrpcpb::Context& context, bool has_low_group);
 
 // Makes a requester the current one of this thread, while a handler decodes its request.
 class RequesterScope {

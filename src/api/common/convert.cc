@@ -160,7 +160,8 @@ store::RequestHeader ToHeader(const kvrpcpb::Context& context) {
   if (const admission::Requester* requester = RequesterScope::Current()) {
     header.requester = *requester;
   } else {
-    header.requester.level = LevelOf(context).value_or(admission::Level::kMedium);
+    header.requester.level =
+        LevelOf(context, /*has_low_group=*/false).value_or(admission::Level::kMedium);
   }
   header.busy_threshold = std::chrono::milliseconds(context.busy_threshold_ms());
   if (header.trace) header.trace->SetRegion(header.region);

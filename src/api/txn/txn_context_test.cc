@@ -7,6 +7,7 @@
 #include <functional>
 #include <vector>
 
+#include "api/common/admission_gate.h"
 #include "api/common/convert.h"
 #include "api/testing/txn_testing.h"
 
@@ -150,6 +151,28 @@ TEST(Context, HasAPriority) {
   EXPECT_EQ(ToHeader(context).requester.level, admission::Level::kLow);
   context.set_priority(kvrpcpb::High);
   EXPECT_EQ(ToHeader(context).requester.level, admission::Level::kHigh);
+}
+
+TEST(Context, ThePriorityOfTheResourceGroupComesFirst) {
+  using admission::Level;
+  const auto level = [](const char* group, std::uint64_t group_priority,
+                        kvrpcpb::CommandPri priority, bool has_low_group) {
+    kvrpcpb::Context context;
+    context.set_priority(priority);
+    context.mutable_resource_control_context()->set_resource_group_name(group);
+    context.mutable_resource_control_context()->set_override_priority(group_priority);
+    return LevelOf(context, has_low_group);
+  };
+  for (const auto priority : {kvrpcpb::Low, kvrpcpb::Normal, kvrpcpb::High}) {
+    EXPECT_EQ(level("gold", 16, priority, false), Level::kHigh);
+    EXPECT_EQ(level("default", 16, priority, false), Level::kHigh);
+    EXPECT_EQ(level("app", 8, priority, false), Level::kMedium);
+    EXPECT_EQ(level("default", 8, priority, true), Level::kMedium);
+    EXPECT_EQ(level("batch", 1, priority, true), Level::kLow);
+    EXPECT_EQ(level("gold", 0, priority, false), std::nullopt);  // The stored priority applies.
+  }
+  EXPECT_EQ(level("default", 8, kvrpcpb::Low, false), Level::kLow);
+  EXPECT_EQ(level("", 0, kvrpcpb::Low, true), Level::kLow);
 }
 
 TEST(Context, DiskFullOptAllowsUsingTheReserve) {
