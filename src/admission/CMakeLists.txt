@@ -10,5 +10,5 @@ rutile_library(admission
   DEPS base env)
 
 rutile_test(admission
-  SOURCES background_pacer_test.cc controller_test.cc sharing_test.cc
+  SOURCES background_pacer_test.cc controller_test.cc group_bucket_test.cc sharing_test.cc
   DEPS admission)

@@ -3,6 +3,7 @@
 #include <google/protobuf/descriptor.h>
 
 #include <algorithm>
+#include <cmath>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -108,7 +109,6 @@ Status TokenServer::Serve(const resource_manager::TokenBucketsRequest& batch,
     tokens->set_tokens(wanted);
     return {};
   }
-  const Duration period = TokenPeriodOf(batch);
   const MutexLock lock(mutex_);
   const admission::GroupBucket::Grant grant =
       GroupOf(state->etcd, id)
@@ -116,14 +116,16 @@ Status TokenServer::Serve(const resource_manager::TokenBucketsRequest& batch,
                           {.client = batch.client_unique_id(),
                            .wanted = wanted,
                            .consumed = consumed.r_r_u() + consumed.w_r_u(),
-                           .period = period},
+                           .period = TokenPeriodOf(batch)},
                           placement_.clock().Now());
-  // A fill rate would come on top of the trickle, and a burst limit of zero means none.
+  tokens->mutable_settings()->set_fill_rate(
+      static_cast<std::uint64_t>(std::min(std::ceil(grant.fill_rate), 1e18)));
+  // A burst limit of zero would mean none.
   tokens->mutable_settings()->set_burst_limit(
       static_cast<std::int64_t>(std::clamp(grant.capacity, 1.0, 1e18)));
   tokens->set_tokens(grant.tokens);
-  granted->set_trickle_time_ms(ToMilliseconds(period));
-  if (grant.is_throttled) tenants_.GroupTenant(id.name).CountDelayed(admission::Throttle::kRate);
+  granted->set_trickle_time_ms(ToMilliseconds(grant.trickle));
+  if (grant.has_waited) tenants_.GroupTenant(id.name).CountDelayed(admission::Throttle::kRate);
   return {};
 }
 
@@ -136,7 +138,12 @@ TokenServer::Group& TokenServer::GroupOf(const placement::EtcdStore& etcd, const
   if (found == groups_.end() || found->second.created != created) {
     std::erase_if(groups_,
                   [now](const auto& one) { return now - one.second.used_at > kIdleGroupLifetime; });
-    found = groups_.insert_or_assign(key, Group{.created = created, .saved_at = now}).first;
+    // The first consumption is saved at once, which tells later leaders that the group is not new.
+    const bool is_new = !id.is_default() && etcd.Find(id.ConsumptionKey()) == nullptr;
+    Group group{.bucket = admission::GroupBucket(is_new),
+                .created = created,
+                .saved_at = is_new ? now - kConsumptionSaveInterval : now};
+    found = groups_.insert_or_assign(key, std::move(group)).first;
   }
   found->second.used_at = now;
   return found->second;

@@ -33,7 +33,7 @@ class TokenServer {
 
  private:
   struct Group {
-    admission::GroupBucket bucket = {};
+    admission::GroupBucket bucket;
     resource_manager::Consumption unsaved = {};
     placement::Revision created = 0;  // It distinguishes groups that reuse a name.
     Instant saved_at = {};
