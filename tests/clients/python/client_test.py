@@ -1,9 +1,13 @@
 """Tests raw keys and transactions through TiKV's Python client, unmodified, against the placement
 endpoints in RUTILE_ENDPOINTS. It is an old version of the Rust client inside: of the errors of a scan
 or a batch it sees those in the pairs only, and it connects to whoever GetMembers says leads.
+
+With the argument `modes`, it runs only commit_and_read, which needs a region boundary at "modes/m".
 """
 
+import functools
 import os
+import sys
 import time
 import traceback
 
@@ -104,16 +108,36 @@ def locked_keys_are_ones_own():
     expect(client.snapshot(client.current_timestamp(), pessimistic=False).get(b"p/a"), b"8")
 
 
+def commit_and_read(name, pessimistic, below, above):
+    """Commits so many values of 1 KiB on each side of the boundary. The client divides a prewrite at 16 KiB."""
+    client = TransactionClient.connect(ENDPOINTS)
+    keys = [f"modes/{side}/{name}/{i:02}".encode() for side, count in (("a", below), ("z", above))
+            for i in range(count)]
+    transaction = client.begin(pessimistic=pessimistic)
+    for key in keys:
+        transaction.put(key, key.rjust(1024))
+    transaction.commit()
+    snapshot = client.snapshot(client.current_timestamp(), pessimistic=False)
+    expect([key for key in keys if snapshot.get(key) != key.rjust(1024)], [])
+
+
+def mode_tests():
+    for mode in ("optimistic", "pessimistic"):
+        for shape, below, above in (("two_regions", 1, 1), ("large", 40, 0), ("large_in_two_regions", 40, 40)):
+            name = f"{mode}_{shape}"
+            yield name, functools.partial(commit_and_read, name, mode == "pessimistic", below, above)
+
+
 def main():
     failed = 0
-    for function in TESTS:
+    for name, function in mode_tests() if sys.argv[1:] == ["modes"] else [(one.__name__, one) for one in TESTS]:
         try:
             function()
-            print("--- PASS:", function.__name__, flush=True)
+            print("--- PASS:", name, flush=True)
         except Exception:
             failed += 1
             traceback.print_exc()
-            print("--- FAIL:", function.__name__, flush=True)
+            print("--- FAIL:", name, flush=True)
     os._exit(1 if failed else 0)  # A thread of the client can crash while the interpreter shuts down.
 
 

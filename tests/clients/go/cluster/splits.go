@@ -1,11 +1,16 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
+	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"time"
+
+	"github.com/tikv/client-go/v2/util/codec"
 )
 
 // splitsFlag is set where regions are to be split all the time that a test runs.
@@ -15,6 +20,25 @@ const (
 	splitEvery  = 100 * time.Millisecond
 	mostRegions = 60 // Beyond them there are none left without a border.
 )
+
+// SplitAt returns once placement reports a region that starts at the transactional key, which is in
+// the default keyspace if the cluster has keyspaces.
+func (c *Cluster) SplitAt(ctx context.Context, key []byte) error {
+	flags := []string{"--txn", "--format", "hex", "--at", hex.EncodeToString(key)}
+	prefix := ""
+	if c.HasKeyspaces() {
+		flags, prefix = append(flags, "--keyspace", defaultKeyspace), "x\x00\x00\x00"
+	}
+	boundary := codec.EncodeBytes(nil, append([]byte(prefix), key...))
+	return retry(func() error {
+		route, err := c.routeOf(ctx, boundary)
+		if err != nil || bytes.Equal(route.Region.StartKey, boundary) {
+			return err
+		}
+		output, _ := c.Run(ctx, append([]string{"region", "split", strconv.FormatUint(route.Region.Id, 10)}, flags...)...)
+		return fmt.Errorf("no region starts at %q: %s", key, output)
+	})
+}
 
 // splitRegions cuts one region after another in half, until the context ends. That a region has too
 // few keys, or no leader at the moment, is part of it.

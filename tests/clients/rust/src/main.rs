@@ -1,8 +1,10 @@
 //! Tests the RawKV API and transactions through the Rust client of TiKV, unmodified, against the
 //! placement endpoints in RUTILE_ENDPOINTS. That client speaks to placement and stores in its own
 //! way: unary calls only, no cluster id in requests to stores, other reactions to errors. With "v2" in
-//! RUTILE_API_VERSION its keys are those of the default keyspace.
+//! RUTILE_API_VERSION its keys are those of the default keyspace. With the argument `modes`, it runs
+//! only the tests of modes.rs. The same source is built with SurrealDB's fork of the client.
 
+mod modes;
 mod transactions;
 
 use std::collections::HashMap;
@@ -237,6 +239,9 @@ async fn main() {
             std::process::exit(1);
         }
     };
+    if std::env::args().nth(1).as_deref() == Some("modes") {
+        std::process::exit(i32::from(!modes::run_all(transactional).await));
+    }
     let c = || client.clone();
     let t = || transactional.clone();
     let results = [

@@ -18,7 +18,7 @@ fn snapshot(client: &TransactionClient, at: Timestamp) -> Snapshot {
 }
 
 /// A key as everybody sees it now.
-async fn read(client: &TransactionClient, k: Key) -> Result<Option<Value>, String> {
+pub async fn read(client: &TransactionClient, k: Key) -> Result<Option<Value>, String> {
     let now = client.current_timestamp().await.map_err(say)?;
     snapshot(client, now).get(k).await.map_err(say)
 }

@@ -1,10 +1,13 @@
 // with_cluster runs one command against a fresh cluster: `with_cluster BINARY COMMAND [ARG...]`.
 // The command finds the placement endpoints, separated by commas, in RUTILE_ENDPOINTS. The exit
 // status is the command's, or 1 if the cluster did not start or did not stop cleanly.
+//
+// RUTILE_TEST_BOUNDARIES lists transactional keys in hex, at which regions are split first.
 package main
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"os"
 	"os/exec"
@@ -38,6 +41,16 @@ func run(binary string, command []string) int {
 		return 1
 	}
 	defer c.KillAll()
+	for _, text := range strings.Fields(os.Getenv("RUTILE_TEST_BOUNDARIES")) {
+		key, err := hex.DecodeString(text)
+		if err == nil {
+			err = c.SplitAt(ctx, key)
+		}
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "with_cluster:", err)
+			return 1
+		}
+	}
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Env = append(os.Environ(), "RUTILE_ENDPOINTS="+strings.Join(c.Endpoints(), ","))
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr

@@ -25,7 +25,8 @@ import org.tikv.txn.TwoPhaseCommitter;
 
 /**
  * Tests raw keys and transactions through TiKV's Java client, unmodified, against the placement
- * endpoints in RUTILE_ENDPOINTS. Prints results as `go test` does.
+ * endpoints in RUTILE_ENDPOINTS. Prints results as `go test` does. With the argument `modes`, it
+ * runs only the commits around a region boundary at "modes/m", in API V1 or V2.
  */
 public final class ClientTest {
   private static final int BACK_OFF_MS = 20_000;
@@ -41,6 +42,7 @@ public final class ClientTest {
       System.err.println("RUTILE_ENDPOINTS names no placement");
       System.exit(2);
     }
+    if (List.of(args).equals(List.of("modes"))) System.exit(modes(endpoints) ? 0 : 1);
     // It tells how the client reads the borders of regions.
     boolean isRaw = "raw".equals(System.getenv("RUTILE_TEST_KEYS"));
     boolean ok = run("connect", () -> session = TiSession.create(isRaw
@@ -54,6 +56,32 @@ public final class ClientTest {
             // This is last, because transactional clients cannot read the boundaries of its splits.
             & run("raw_bulk_load", () -> bulkLoad(endpoints));
     System.exit(ok ? 0 : 1);
+  }
+
+  /** This client's only mode is the optimistic two-phase commit. */
+  private static boolean modes(String endpoints) {
+    TiConfiguration configuration = TiConfiguration.createDefault(endpoints);
+    if ("v2".equals(System.getenv("RUTILE_API_VERSION"))) {
+      configuration.setApiVersion(TiConfiguration.ApiVersion.V2);
+    }
+    return run("connect", () -> session = TiSession.create(configuration))
+        && run("txn_two_regions", () -> commitAroundBoundary("two_regions", 1, 1))
+            & run("txn_large", () -> commitAroundBoundary("large", 40, 0))
+            & run("txn_large_in_two_regions", () -> commitAroundBoundary("both", 40, 40));
+  }
+
+  /** Commits so many values of 1 KiB on each side of the boundary, and reads them back. */
+  private static void commitAroundBoundary(String name, int below, int above) throws Exception {
+    Map<String, String> writes = numbered("modes/a/" + name, below);
+    writes.putAll(numbered("modes/z/" + name, above));
+    writes.replaceAll((key, value) -> String.format("%1024s", key));
+    commit(writes, now());
+    try (KVClient client = session.createKVClient()) {
+      for (Map.Entry<String, String> write : writes.entrySet()) {
+        String found = client.get(bytes(write.getKey()), now()).toStringUtf8();
+        expect(write.getKey() + " has its value", found.equals(write.getValue()), true);
+      }
+    }
   }
 
   // Whether the test is of the kind of keys, raw or txn, that RUTILE_TEST_KEYS names, if it does.
