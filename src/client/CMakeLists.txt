@@ -17,6 +17,7 @@ rutile_library(client
     txn/lock_resolver.cc
     txn/own_txn_status.cc
     txn/secondaries.cc
+    txn/status_lookup.cc
     txn/txn_commit.cc
     txn/txn_core.cc
     txn/txn_heartbeat.cc

@@ -57,6 +57,7 @@ rutile_library(kv
     txn/range_commands.cc
     txn/range_removal.cc
     txn/region_flashback.cc
+    txn/status_guard.cc
     txn/txn_commands.cc
     txn/txn_kv.cc
     txn/txn_read_admission.cc

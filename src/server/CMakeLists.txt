@@ -37,6 +37,7 @@ rutile_library(server
     ports/diagnosis.cc
     ports/profiles.cc
     ports/status_port.cc
+    ports/txn_status_source.cc
     security/certificate_watch.cc
     security/secrets.cc
     security/security.cc

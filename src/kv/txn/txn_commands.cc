@@ -10,6 +10,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "kv/txn/async_prewrite.h"
+#include "store/busy_backoff.h"
 
 namespace rutile::kv {
 namespace {
@@ -42,6 +43,14 @@ TxnReply<T> UndeterminedIfCollected(const char* what, bool may_be_collected, Txn
   return store::RegionError(store::Undetermined{
       .reason = std::string(what) + " may have been attempted before, and GC may have removed "
                                     "its records because they are below the safe point"});
+}
+
+bool IsCommitted(const KnownTxnStatus& status) { return status && !status->IsZero(); }
+
+txn::Outcome CommittedOutcome(const std::string& key, mvcc::Timestamp commit_ts) {
+  txn::Outcome outcome;
+  outcome.errors.emplace_back(txn::AlreadyCommitted{.key = key, .commit_ts = commit_ts});
+  return outcome;
 }
 
 }  // namespace
@@ -106,6 +115,63 @@ void TxnCommands::Schedule(const store::RequestHeader& header, Request request,
       header, std::move(request),
       [act](mvcc::Reader& reader, const Request& original, txn::KeyLocks*) {
         return act(reader, original);
+      },
+      std::move(done));
+}
+
+template <class T, class Request, class Retry>
+void TxnCommands::ScheduleGuarded(const store::RequestHeader& header, Request request,
+                                  Action<T, Request> act, const StatusGuard& guard, TxnDone<T> done,
+                                  Retry retry) {
+  if (!status_source_ || (!guard.covers_async_commit && !guard.covers_secondaries)) {
+    return Schedule(header, std::move(request), act, std::move(done));
+  }
+  struct Attempt {
+    store::RequestHeader header;
+    std::optional<TxnStatusQuery> query = {};
+    Request postponed = {};  // It is set together with `query`.
+  };
+  const auto attempt = std::make_shared<Attempt>(Attempt{.header = header});
+  auto check = [attempt, act, guard](mvcc::Reader& reader, const Request& original,
+                                     txn::KeyLocks*) -> Result<T> {
+    RUTILE_ASSIGN_OR_RETURN(
+        attempt->query, RequiredStatusQuery(reader, KeysOf(original), original.start_ts, guard));
+    if (!attempt->query) return act(reader, original);
+    attempt->postponed = original;
+    return T();
+  };
+  // The latches are free during the query, which may need them.
+  TxnDone<T> on_checked = [this, attempt, retry,
+                           done = std::move(done)](TxnReply<T> reply) mutable {
+    if (!attempt->query || !std::holds_alternative<T>(reply)) return done(std::move(reply));
+    status_source_(*attempt->query, [attempt, retry, finish = std::move(done)](
+                                        const Result<KnownTxnStatus>& status) mutable {
+      if (status.ok()) {
+        return retry(attempt->header, std::move(attempt->postponed), status.value(),
+                     std::move(finish));
+      }
+      finish(store::RegionError(
+          store::ServerIsBusy{.reason = "transaction " + ToString(attempt->query->start_ts) +
+                                        " may be committed, and its status is unavailable: " +
+                                        std::string(status.status().message()),
+                              .backoff = store::kBusyBackoff}));
+    });
+  };
+  Schedule<T>(header, std::move(request), std::move(check), std::move(on_checked));
+}
+
+template <class T>
+void TxnCommands::CommitAndReply(const store::RequestHeader& header, const std::string& key,
+                                 mvcc::Timestamp start_ts, mvcc::Timestamp commit_ts, T result,
+                                 TxnDone<T> done) {
+  Schedule<T>(
+      header, txn::ResolveRequest{.keys = {key}, .start_ts = start_ts, .commit_ts = commit_ts},
+      [result = std::move(result)](mvcc::Reader& reader, const txn::ResolveRequest& request,
+                                   txn::KeyLocks*) -> Result<T> {
+        RUTILE_ASSIGN_OR_RETURN(txn::Outcome commit, txn::Resolve(reader, request));
+        T reply = result;
+        OutcomeOf(reply).changes = std::move(commit.changes);
+        return reply;
       },
       std::move(done));
 }
@@ -219,7 +285,17 @@ void TxnCommands::Commit(const store::RequestHeader& header, txn::CommitRequest 
 
 void TxnCommands::Rollback(const store::RequestHeader& header, txn::RollbackRequest request,
                            TxnDone<txn::Outcome> done) {
-  Schedule(header, std::move(request), txn::Rollback, std::move(done));
+  // A client knows better than the locks whether its own async commit has failed, because a check
+  // that takes no lock may have. It may not know that its commit of the primary has succeeded.
+  ScheduleGuarded(header, std::move(request), txn::Rollback, {.covers_secondaries = true},
+                  std::move(done),
+                  [this](const store::RequestHeader& same, txn::RollbackRequest rollback,
+                         const KnownTxnStatus& status, TxnDone<txn::Outcome> finish) {
+                    if (IsCommitted(status)) {
+                      return finish(CommittedOutcome(rollback.keys.front(), *status));
+                    }
+                    Schedule(same, std::move(rollback), txn::Rollback, std::move(finish));
+                  });
 }
 
 void TxnCommands::Cleanup(const store::RequestHeader& header, txn::RollbackRequest request,
@@ -230,12 +306,41 @@ void TxnCommands::Cleanup(const store::RequestHeader& header, txn::RollbackReque
                                     std::move(request));
   }
   concurrency_.RaiseMaxTs(highest);
-  Rollback(header, std::move(request), std::move(done));
+  const StatusGuard guard{.covers_async_commit = true,
+                          .covers_secondaries = true,
+                          .expired_at = request.current_ts,
+                          .level = TxnStatusQuery::Level::kAbort};
+  ScheduleGuarded(header, std::move(request), txn::Rollback, guard, std::move(done),
+                  [this](const store::RequestHeader& same, txn::RollbackRequest rollback,
+                         const KnownTxnStatus& status, TxnDone<txn::Outcome> finish) {
+                    if (IsCommitted(status)) {
+                      const std::string& key = rollback.keys.front();
+                      return CommitAndReply(same, key, rollback.start_ts, *status,
+                                            CommittedOutcome(key, *status), std::move(finish));
+                    }
+                    rollback.current_ts = {};  // The guard has checked the TTL.
+                    Schedule(same, std::move(rollback), txn::Rollback, std::move(finish));
+                  });
 }
 
 void TxnCommands::Resolve(const store::RequestHeader& header, txn::ResolveRequest request,
                           TxnDone<txn::Outcome> done) {
-  Schedule(header, std::move(request), txn::Resolve, std::move(done));
+  // The Rust client's GC, which names no keys, also commits async commits wrongly: it overlooks the
+  // min_commit_ts of the primary lock, and any secondary lock that is missing.
+  using Level = TxnStatusQuery::Level;
+  const bool rolls_back = request.commit_ts.IsZero();
+  const StatusGuard guard{.covers_async_commit = rolls_back || !request.has_named_keys,
+                          .covers_secondaries = rolls_back,
+                          .level = rolls_back ? Level::kAbort : Level::kDecide};
+  ScheduleGuarded(header, std::move(request), txn::Resolve, guard, std::move(done),
+                  [this](const store::RequestHeader& same, txn::ResolveRequest resolve,
+                         const KnownTxnStatus& status, TxnDone<txn::Outcome> finish) {
+                    if (status && *status != resolve.commit_ts) {
+                      resolve.commit_ts = *status;
+                      resolve.has_named_keys = false;  // Some may not be in the transaction.
+                    }
+                    Schedule(same, std::move(resolve), txn::Resolve, std::move(finish));
+                  });
 }
 
 void TxnCommands::CheckStatus(const store::RequestHeader& header, txn::StatusRequest request,
@@ -246,10 +351,30 @@ void TxnCommands::CheckStatus(const store::RequestHeader& header, txn::StatusReq
     return verifier_.VerifyAndRetry(highest, std::move(done), this, &TxnCommands::CheckStatus,
                                     header, std::move(request));
   }
+  // Such a request only reads. It must not affect the commit timestamps of other transactions,
+  // because this store sends it on behalf of rollbacks.
+  if (request.current_ts.IsZero() && request.caller_start_ts.IsZero() &&
+      !request.rollback_if_absent) {
+    return Schedule(header, std::move(request), txn::CheckStatus, std::move(done));
+  }
   // Clients rely on this. Once a caller has seen that a lock has expired, a late prewrite of the
   // transaction gets a commit timestamp above its max_commit_ts and falls back to two phases.
   concurrency_.RaiseMaxTs(highest);
-  Schedule(header, std::move(request), txn::CheckStatus, std::move(done));
+  const bool may_expire = !request.current_ts.IsZero();
+  const StatusGuard guard{.covers_async_commit = may_expire && request.force_sync_commit,
+                          .covers_secondaries = may_expire && !request.must_be_primary,
+                          .expired_at = request.current_ts,
+                          .level = TxnStatusQuery::Level::kAbort};
+  ScheduleGuarded(header, std::move(request), txn::CheckStatus, guard, std::move(done),
+                  [this](const store::RequestHeader& same, txn::StatusRequest check,
+                         const KnownTxnStatus& status, TxnDone<txn::StatusOutcome> finish) {
+                    if (!IsCommitted(status)) {
+                      return Schedule(same, std::move(check), txn::CheckStatus, std::move(finish));
+                    }
+                    CommitAndReply(same, check.primary, check.start_ts, *status,
+                                   txn::StatusOutcome{.status = {.commit_ts = *status}},
+                                   std::move(finish));
+                  });
 }
 
 void TxnCommands::CheckSecondaryLocks(const store::RequestHeader& header,

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <utility>
 
 #include "base/ids.h"
 #include "base/status.h"
@@ -9,6 +10,7 @@
 #include "kv/timestamp/max_timestamp_sync.h"
 #include "kv/timestamp/max_ts_limit.h"
 #include "kv/timestamp/timestamp_verifier.h"
+#include "kv/txn/status_guard.h"
 #include "kv/txn/txn_scheduler.h"
 #include "kv/txn/txn_types.h"
 #include "kv/txn/txn_validator.h"
@@ -43,6 +45,9 @@ namespace rutile::kv {
 // too far ahead of the oracle (see MaxTsLimit). Rollback, PessimisticRollback and Resolve accept
 // any timestamp, so that every existing lock can be removed.
 //
+// No command removes a lock of a transaction that is known to be committed (see status_guard.h).
+// Those that resolve locks commit such a lock instead, and Rollback() fails.
+//
 // Thread-safe. `done` runs exactly once, possibly before the call returns.
 class TxnCommands {
  public:
@@ -58,6 +63,10 @@ class TxnCommands {
   // Registers with the store to be notified of changes of regions and their leaders.
   TxnCommands(const Deps& deps, const TxnScheduler::Options& scheduler_options,
               const PessimisticLocks::Options& lock_options);
+
+  // Sets the source of the status of transactions. Without one, commands take their client's word.
+  // REQUIRES: no command is in progress.
+  void SetStatusSource(TxnStatusSource source) { status_source_ = std::move(source); }
 
   // --- Commands of a transaction's own client.
 
@@ -83,7 +92,8 @@ class TxnCommands {
                            TxnDone<txn::SecondaryLocksOutcome> done);
   void Resolve(const store::RequestHeader& header, txn::ResolveRequest request,
                TxnDone<txn::Outcome> done);
-  // Like Rollback(), but it also raises max_ts to the start timestamp.
+  // Like Rollback() of one key, but it also raises max_ts to the start timestamp, and decides an
+  // async commit instead of rolling it back.
   void Cleanup(const store::RequestHeader& header, txn::RollbackRequest request,
                TxnDone<txn::Outcome> done);
 
@@ -108,6 +118,16 @@ class TxnCommands {
   template <class T, class Request>
   void Schedule(const store::RequestHeader& header, Request request, Action<T, Request> act,
                 TxnDone<T> done);
+  // Like the above, unless `guard` covers one of the transaction's locks. It then changes nothing,
+  // determines the transaction's status, and calls `retry(header, request, status, done)`.
+  template <class T, class Request, class Retry>
+  void ScheduleGuarded(const store::RequestHeader& header, Request request, Action<T, Request> act,
+                       const StatusGuard& guard, TxnDone<T> done, Retry retry);
+  // Commits the transaction's lock on `key`, if it still has one, and replies with `result`.
+  template <class T>
+  void CommitAndReply(const store::RequestHeader& header, const std::string& key,
+                      mvcc::Timestamp start_ts, mvcc::Timestamp commit_ts, T result,
+                      TxnDone<T> done);
   // Returns whether this store leads the region and its max_ts covers the reads of earlier leaders.
   bool CanChooseCommitTs(RegionId region);
 
@@ -118,6 +138,7 @@ class TxnCommands {
   const std::shared_ptr<MaxTimestampSync> sync_;  // The store holds a weak pointer to it.
   TxnScheduler scheduler_;
   const std::shared_ptr<PessimisticLocks> locks_;  // The store holds a weak pointer to it.
+  TxnStatusSource status_source_;
 };
 
 }  // namespace rutile::kv

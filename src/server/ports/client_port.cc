@@ -23,6 +23,7 @@
 #include "rpc/server/health.h"
 #include "server/ports/console.h"
 #include "server/ports/cpu_usage.h"
+#include "server/ports/txn_status_source.h"
 
 namespace rutile::server {
 namespace {
@@ -105,6 +106,9 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   raw_ = std::make_unique<rpc::RawService>(
       node.raw(), served, std::bind_front(br::RestoreSchemaVersions, std::ref(node)));
   raw_->Register(methods);
+  node.txn().SetStatusSource(
+      NewTxnStatusSource({.endpoints = membership_.Addresses(), .api = identity.api}, deps_.connect,
+                         clock_, posix::RandomSeed(), threads_.client_loop()));
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
   txn_->Register(methods);
   store_ = std::make_unique<rpc::StoreService>(node.regions(), node.txn(), served, split,
@@ -239,6 +243,11 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
 void ClientPort::Stop() {
   http_->Stop();
   grpc_->Stop(kStopGrace);
+}
+
+void ClientPort::Close() {
+  grpc_.reset();
+  deps_.node.txn().SetStatusSource({});  // This closes its channels.
 }
 
 }  // namespace rutile::server

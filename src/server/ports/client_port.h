@@ -57,7 +57,7 @@ class ClientPort {
   // Rejects new calls, gives running ones a few seconds, and returns when no handler runs any more.
   // REQUIRES: is_open().
   void Stop();
-  void Close() { grpc_.reset(); }
+  void Close();
   // Ends the change feeds whose users have lost their rights. After CreateServices(), any thread
   // may call it.
   void CheckFeedAccess() const { check_feed_access_(); }
