@@ -48,6 +48,7 @@ rutile_library(kv
     lock/region_resolver.cc
     raw/raw_kv.cc
     raw/raw_value.cc
+    raw/raw_write_tracker.cc
     region_metadata.cc
     split_keys.cc
     timestamp/max_timestamp_sync.cc
@@ -57,6 +58,7 @@ rutile_library(kv
     txn/range_commands.cc
     txn/range_removal.cc
     txn/region_flashback.cc
+    txn/shared_range_removal.cc
     txn/status_guard.cc
     txn/txn_commands.cc
     txn/txn_kv.cc

@@ -268,8 +268,8 @@ void Node::OpenServices(const Environment& environment) {
       VersionGate(placement_state_, placement::cluster_version::kWaitsPerKey);
   txn_limits.scheduler.hints_enabled =
       VersionGate(placement_state_, placement::cluster_version::kLastChangeHints);
-  txn_ =
-      std::make_unique<kv::TxnKv>(*store_, environment.requests, txn_limits, Timestamps(), writes);
+  txn_ = std::make_unique<kv::TxnKv>(*store_, environment.requests, txn_limits, Timestamps(),
+                                     writes, options_.identity.api);
   raw_ =
       std::make_unique<kv::RawKv>(*store_, placement_->timekeeper().trusted_clock(), options_.raw,
                                   options_.identity.api, writes, &txn_->scheduler());

@@ -98,8 +98,9 @@ Status RegionHistory::RecordRawWrite(const store::Command& command, store::Apply
   return {};
 }
 
-// A transactional range deletion includes the default CF, so it also deletes any raw keys. Range
-// deletions have timestamps even while raw history is off, so they do not start it.
+// A range of the default CF counts as raw even in a transactional range deletion, because leaders
+// of earlier versions propose it without checking for raw keys. Range deletions have timestamps
+// even while raw history is off, so they do not start it.
 void RegionHistory::RecordRangeDeletions(const store::Command& command, store::ApplyBatch& batch) {
   bool is_changed = false;
   for (const store::Mutation& mutation : command.mutations) {

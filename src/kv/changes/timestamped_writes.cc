@@ -19,6 +19,7 @@ void WriteWithTimestamp(store::RegionAccess& store, TimestampedWrites* writes,
 
 void TimestampedWrites::Write(const store::RequestHeader& header, store::Command command,
                               store::WriteDone done) {
+  if (command.is_import && !raw_writes_.Admit(deps_.store, header.region, command, &done)) return;
   if (is_supported()) return WriteTimestamped(header, std::move(command), std::move(done));
   // A watch would never learn of a write that wrongly has no timestamp.
   Pending write{.header = header, .command = std::move(command), .done = std::move(done)};

@@ -13,6 +13,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "env/env.h"
+#include "kv/raw/raw_write_tracker.h"
 #include "kv/timestamp/max_timestamp_sync.h"
 #include "mvcc/types.h"
 #include "store/region_access.h"
@@ -65,6 +66,9 @@ class TimestampedWrites {
   // if a write to the region is in progress.
   bool TryFenceImports(RegionId region, std::weak_ptr<const void> fence);
 
+  // Returns the tracker of this store's raw writes. Write() registers imports with it.
+  RawWriteTracker& raw_writes() { return raw_writes_; }
+
   bool is_supported() const { return deps_.is_supported(); }
   Executor& executor() const { return deps_.executor; }
 
@@ -90,6 +94,7 @@ class TimestampedWrites {
 
   const Options options_;
   const Deps deps_;
+  RawWriteTracker raw_writes_;
 
   mutable Mutex mutex_;
   // The writes in progress by region and sequence number, each with a timestamp that is below its

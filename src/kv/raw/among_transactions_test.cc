@@ -1,4 +1,5 @@
-// Tests that raw writes in API V1 leave transactional keys whole, on simulated stores.
+// Tests that raw and transactional writes in API V1 leave the keys of the other kind whole, on
+// simulated stores.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -201,6 +202,123 @@ TEST_F(RawAmongTransactions, DamageInTheExtraColumnFamiliesIsRepairedFromASnapsh
       EXPECT_TRUE(stored.ok() && stored.value());
     }
   }
+}
+
+// Adds a transactional API that shares the tracker of raw writes, as on a node.
+class TransactionsAmongRaw : public RawAmongTransactions {
+ protected:
+  void SetUp() override {
+    RawAmongTransactions::SetUp();
+    if (IsSkipped()) return;
+    remover_.emplace(store(leader_), writes_->executor(), TxnLimits(), TimestampSource(),
+                     &*writes_);
+  }
+
+  void StartRemoval() {
+    commands_ = 0;
+    remover_->DeleteRange(Header(), Key("a"), Key("z"), /*notify_only=*/false,
+                          [this](const TxnReply<RangeRemoved>& reply) {
+                            is_removed_ = std::holds_alternative<RangeRemoved>(reply);
+                          });
+  }
+  // Gives each command of the removal its timestamp, and returns whether the removal succeeded.
+  bool FinishRemoval() {
+    while (world_.RunUntil([&] { return is_removed_ || timestamp_done_; }, Seconds(10)) &&
+           !is_removed_) {
+      ++commands_;
+      std::exchange(timestamp_done_, {})(Now());
+    }
+    world_.RunFor(Seconds(1));
+    return std::exchange(is_removed_, std::nullopt).value_or(false);
+  }
+  // Returns a raw key that lies among the values of the transactional keys that begin with `text`.
+  static std::string RawKeyAt(const std::string& text) {
+    return codec::EncodeMemcomparable(Key(text)) + "raw";
+  }
+  void StartPut(const std::string& key) { raw_->Put(Header(), {{key, "v"}}, Reply()); }
+  void ExpectOnlyRawKeys(std::size_t count) {
+    EXPECT_THAT(CountOf(engine::ColumnFamily::kDefault), ::testing::Each(count));
+    EXPECT_THAT(CountOf(engine::ColumnFamily::kWrite), ::testing::Each(0));
+    EXPECT_THAT(CountOf(engine::ColumnFamily::kLock), ::testing::Each(0));
+  }
+  // Writes more long values than one time slice reads or one command deletes.
+  void WriteMany() {
+    std::vector<std::string> keys(1200);
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      keys[i] = Key("k" + std::to_string(i)).append(100, '.');
+    }
+    // With this last byte, the values look like raw ones.
+    Write(keys, long_value_ + '\0');
+  }
+
+  std::optional<TxnKv> remover_;
+  std::optional<bool> is_removed_;
+  int commands_ = 0;
+};
+
+TEST_F(TransactionsAmongRaw, ARangeDeletionRemovesOnlyTheTransactionalKeys) {
+  WriteMany();
+  Prewrite();
+  std::string like_a_value(codec::UserKey(mvcc::VersionKey(Key("m"), Now())));
+  raw_->Put(Header(), {{RawKeyAt("b"), "v"}, {RawKeyAt("k5"), "v"}, {like_a_value, long_value_}},
+            Reply());
+  ASSERT_EQ(Outcome(), "done");
+  StartRemoval();
+  EXPECT_TRUE(FinishRemoval());
+  EXPECT_EQ(commands_, 2);
+  ExpectOnlyRawKeys(3);
+}
+
+TEST_F(TransactionsAmongRaw, TheValuesOfAKeyWithManyVersionsAreRemovedAroundARawKey) {
+  for (int i = 0; i < 300; ++i) {
+    Write({key_}, long_value_);
+    if (i != 20) continue;
+    StartPut(std::string(codec::UserKey(mvcc::VersionKey(key_, Now()))) + "raw");
+    ASSERT_EQ(Outcome(), "done");
+  }
+  StartRemoval();
+  EXPECT_TRUE(FinishRemoval());
+  ExpectOnlyRawKeys(1);
+}
+
+TEST_F(TransactionsAmongRaw, ARangeWithoutRawKeysTakesOneCommandDespiteRawWritesBesideIt) {
+  WriteMany();
+  StartPut(RawKeyAt("0"));
+  StartRemoval();
+  EXPECT_EQ(Outcome(), "done");
+  StartPut(RawKeyAt("zz"));
+  EXPECT_TRUE(FinishRemoval());
+  EXPECT_EQ(commands_, 1);
+  ExpectOnlyRawKeys(2);
+}
+
+TEST_F(TransactionsAmongRaw, ARawWriteThatIsNotAppliedYetKeepsItsKey) {
+  Write({key_}, long_value_);
+  StartPut(RawKeyAt("b"));
+  StartRemoval();
+  EXPECT_TRUE(FinishRemoval());
+  EXPECT_EQ(Outcome(), "done");
+  ExpectOnlyRawKeys(1);
+}
+
+TEST_F(TransactionsAmongRaw, ARawWriteDuringTheScanKeepsItsKey) {
+  WriteMany();
+  StartRemoval();
+  StartPut(RawKeyAt("b"));
+  EXPECT_TRUE(FinishRemoval());
+  EXPECT_EQ(Outcome(), "done");
+  ExpectOnlyRawKeys(1);
+}
+
+TEST_F(TransactionsAmongRaw, NoRawWriteGetsBetweenTheScanAndTheProposal) {
+  Write({key_}, long_value_);
+  StartRemoval();
+  world_.RunFor(Seconds(1));
+  StartPut(RawKeyAt("b"));
+  EXPECT_THAT(Outcome(), ::testing::HasSubstr("are being deleted"));
+  EXPECT_TRUE(FinishRemoval());
+  StartPut(RawKeyAt("b"));
+  EXPECT_EQ(Outcome(), "done");
 }
 
 }  // namespace

@@ -392,10 +392,17 @@ void RawKv::Propose(const store::RequestHeader& header, std::vector<store::Mutat
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
   hold_.RunOrDefer([this, header, command = std::move(command), reply = std::move(reply),
                     fence = std::move(fence)]() mutable {
-    // A range deletion that began without history gets no timestamp, which restarts the history.
-    // Neither does a deletion on a full disk, because its history would need more space.
     const store::Mutation& first = command.mutations.front();
     const bool deletes = first.kind == store::Mutation::Kind::kDelete || first.swap_deletes;
+    const bool adds_among_txn_values = !IsEncoded() && first.raw_cf == RawCf::kDefault &&
+                                       !deletes &&
+                                       first.kind != store::Mutation::Kind::kDeleteRange;
+    if (adds_among_txn_values && timestamped_writes_ != nullptr &&
+        !timestamped_writes_->raw_writes().Admit(store_, header.region, command, &reply)) {
+      return;
+    }
+    // A range deletion that began without history gets no timestamp, which restarts the history.
+    // Neither does a deletion on a full disk, because its history would need more space.
     if (!keeps_history() || first.kind == store::Mutation::Kind::kDeleteRange ||
         first.raw_cf != RawCf::kDefault ||
         (deletes && !store_.HasDiskSpace(header.region, /*uses_reserve=*/true))) {

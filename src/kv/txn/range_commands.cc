@@ -1,6 +1,9 @@
 #include "kv/txn/range_commands.h"
 
 #include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <functional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -9,8 +12,20 @@
 #include "codec/memcomparable.h"
 #include "kv/changes/timestamped_writes.h"
 #include "kv/txn/range_removal.h"
+#include "kv/txn/shared_range_removal.h"
 
 namespace rutile::kv {
+
+struct RangeCommands::Destruction {
+  // The extra part ends in DestroyRange(), so that it also replies if this store leads no region.
+  Destruction(std::vector<RegionRange> all, bool has_raw_keys, TxnDone<RangeRemoved> done)
+      : parts(std::move(all)), is_raw(has_raw_keys), results(parts.size() + 1, std::move(done)) {}
+
+  const std::vector<RegionRange> parts;
+  const bool is_raw;
+  std::atomic<std::size_t> next = 0;  // The index of the first part that has not begun.
+  RangeRemoval results;
+};
 
 RangeCommands::RangeCommands(const Deps& deps)
     : store_(deps.store),
@@ -20,6 +35,7 @@ RangeCommands::RangeCommands(const Deps& deps)
       scheduler_(deps.scheduler),
       locks_(deps.locks),
       timestamped_writes_(deps.timestamped_writes),
+      api_(deps.api),
       verifier_(deps.store, deps.ts_limit) {}
 
 void RangeCommands::DeleteRange(const store::RequestHeader& header, std::string_view start,
@@ -45,25 +61,51 @@ void RangeCommands::DestroyRange(std::string_view start, std::string_view end, b
   if (!status.ok()) return done(std::move(status));
   const KeyRange range{.lower = codec::EncodeMemcomparable(start),
                        .upper = codec::EncodeMemcomparable(end)};
-  const Result<std::vector<RegionRange>> parts = SplitByLedRegions(store_.ListLeaseStates(), range);
+  Result<std::vector<RegionRange>> parts = SplitByLedRegions(store_.ListLeaseStates(), range);
   if (!parts.ok()) return done(parts.status());
-  // The extra part ends below, so that the reply is also sent if this store leads no region.
-  const auto removal = std::make_shared<RangeRemoval>(parts.value().size() + 1, std::move(done));
-  for (const auto& [header, part] : parts.value()) {
-    Remove(header, part, is_raw, [removal, region = header.region](TxnReply<RangeRemoved> reply) {
-      removal->End(region, std::move(reply));
-    });
-  }
-  removal->End({}, RangeRemoved{});
+  // A table may have thousands of regions, whose scans must not crowd out other long reads.
+  constexpr std::size_t kConcurrentParts = 16;
+  const auto destruction =
+      std::make_shared<Destruction>(std::move(parts).value(), is_raw, std::move(done));
+  for (std::size_t i = 0; i < kConcurrentParts; ++i) DestroyNextPart(destruction);
+  destruction->results.End({}, RangeRemoved{});
+}
+
+void RangeCommands::DestroyNextPart(const std::shared_ptr<Destruction>& destruction) {
+  const std::size_t index = destruction->next++;
+  if (index >= destruction->parts.size()) return;
+  const RegionRange& part = destruction->parts[index];
+  // The epoch may have changed while the part waited. It is enough that the region contains it.
+  const RegionId region = part.header.region;
+  Remove({.region = region}, part.range, destruction->is_raw,
+         [this, destruction, region](TxnReply<RangeRemoved> reply) {
+           if (destruction->next < destruction->parts.size()) {
+             executor_.Post([this, destruction] { DestroyNextPart(destruction); });
+           }
+           destruction->results.End(region, std::move(reply));
+         });
 }
 
 void RangeCommands::Remove(const store::RequestHeader& header, const KeyRange& range, bool is_raw,
                            TxnDone<RangeRemoved> done) {
+  if (api_ == codec::ApiVersion::kV1 && !is_raw) {
+    return RemoveAmongRawKeys({.store = store_,
+                               .executor = executor_,
+                               .scheduler = scheduler_,
+                               .timestamped_writes = timestamped_writes_,
+                               .propose = std::bind_front(&RangeCommands::ProposeRemoval, this)},
+                              header, range, std::move(done));
+  }
   store::Command command = RemovalCommand(range);
   // The column families of the command tell change feeds which kind of keys it deletes.
   std::erase_if(command.mutations, [&](const store::Mutation& mutation) {
     return is_raw && mutation.family != engine::ColumnFamily::kDefault;
   });
+  ProposeRemoval(header, range, std::move(command), std::move(done));
+}
+
+void RangeCommands::ProposeRemoval(const store::RequestHeader& header, const KeyRange& range,
+                                   store::Command command, TxnDone<RangeRemoved> done) {
   WriteWithTimestamp(store_, timestamped_writes_, header, std::move(command),
                      [this, range, locks = locks_, region = header.region,
                       done = std::move(done)](store::WriteOutcome outcome) mutable {

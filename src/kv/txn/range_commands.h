@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "base/key_range.h"
+#include "codec/api_version.h"
 #include "env/env.h"
 #include "kv/lock/pessimistic_locks.h"
 #include "kv/timestamp/max_ts_limit.h"
@@ -27,8 +28,8 @@ class TimestampedWrites;
 // in-memory pessimistic locks of the range and wakes the region's lock waiters. The command has a
 // timestamp, so that change feeds can report it.
 //
-// Raw keys share the default column family. A raw key that lies between the memcomparable
-// boundaries is deleted too, so users of both APIs must keep their key ranges apart.
+// In API V1, raw keys may lie between the memcomparable boundaries. They stay, at the cost of a
+// scan and possibly several commands; see RemoveAmongRawKeys().
 //
 // Thread-safe. `done` runs exactly once, possibly before the call returns.
 class RangeCommands {
@@ -43,11 +44,12 @@ class RangeCommands {
     TxnScheduler& scheduler;
     const std::shared_ptr<PessimisticLocks>& locks;
     TimestampedWrites* timestamped_writes = nullptr;  // Null if no write has a timestamp.
+    codec::ApiVersion api = codec::ApiVersion::kV1;
   };
 
   explicit RangeCommands(const Deps& deps);
 
-  // Atomically deletes all locks, writes and values in [start, end), which must lie in the region.
+  // Deletes all locks, writes and values in [start, end), which must lie in the region.
   // An empty `end` is unbounded. With `notify_only` it only checks the range: clients use that to
   // announce a DestroyRange(), which needs no preparation here.
   void DeleteRange(const store::RequestHeader& header, std::string_view start, std::string_view end,
@@ -65,12 +67,19 @@ class RangeCommands {
                  TxnDone<FlashbackDone> done);
 
  private:
+  // The parts of a DestroyRange() that remain, and the collector of their results.
+  struct Destruction;
   using FlashbackPhase = void (*)(RegionFlashback::Deps, const store::RequestHeader&,
                                   RegionFlashback::Request, RegionFlashback::Done);
 
   // Deletes `range`, which lies in the region and is encoded like region boundaries.
   void Remove(const store::RequestHeader& header, const KeyRange& range, bool is_raw,
               TxnDone<RangeRemoved> done);
+  // Proposes `command`, which deletes the keys of `range`, and then drops their in-memory locks.
+  void ProposeRemoval(const store::RequestHeader& header, const KeyRange& range,
+                      store::Command command, TxnDone<RangeRemoved> done);
+  // Removes the remaining parts one at a time. Several of these loops share the parts.
+  void DestroyNextPart(const std::shared_ptr<Destruction>& destruction);
   void RunFlashback(const store::RequestHeader& header, FlashbackPhase phase,
                     RegionFlashback::Request request, TxnDone<FlashbackDone> done);
 
@@ -81,6 +90,7 @@ class RangeCommands {
   TxnScheduler& scheduler_;
   const std::shared_ptr<PessimisticLocks> locks_;
   TimestampedWrites* const timestamped_writes_;
+  const codec::ApiVersion api_;
   TimestampVerifier verifier_;
 };
 

@@ -55,6 +55,8 @@ void RangeRemoval::End(RegionId region, TxnReply<RangeRemoved> reply) {
     MutexLock lock(mutex_);
     if (const auto* error = std::get_if<store::RegionError>(&reply)) {
       failed_ = Status(Code::kUnavailable, "region " + ToString(region) + ": " + ToString(*error));
+    } else if (auto* status = std::get_if<Status>(&reply)) {
+      failed_ = std::move(*status).WithContext("region " + ToString(region));
     }
     if (--left_ > 0) return;
   }

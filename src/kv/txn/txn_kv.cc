@@ -19,7 +19,8 @@ TxnSharedState::TxnSharedState(const Clock& time, Executor& executor, const TxnL
       ts_limit(time, executor, std::move(timestamps), limits.max_ts) {}
 
 TxnKv::TxnKv(store::RegionAccess& store, Executor& executor, const TxnLimits& limits,
-             TimestampSource timestamps, TimestampedWrites* timestamped_writes)
+             TimestampSource timestamps, TimestampedWrites* timestamped_writes,
+             codec::ApiVersion api)
     : TxnSharedState(store.clock(), executor, limits, std::move(timestamps)),
       TxnCommands({.store = store,
                    .executor = executor,
@@ -40,7 +41,8 @@ TxnKv::TxnKv(store::RegionAccess& store, Executor& executor, const TxnLimits& li
                      .reads = *this,
                      .scheduler = TxnCommands::scheduler_,
                      .locks = TxnCommands::locks_,
-                     .timestamped_writes = timestamped_writes}) {}
+                     .timestamped_writes = timestamped_writes,
+                     .api = api}) {}
 
 void TxnKv::SetLimits(const TxnLimits& limits) {
   request_validator.SetLimits(RequestLimitsOf(limits));

@@ -57,7 +57,8 @@ class TxnKv : private TxnSharedState, public TxnCommands, public TxnReads, publi
   // is destroyed. Without `timestamps`, async commit and 1PC fail, and max_ts is not limited.
   // Without `timestamped_writes`, change feeds do not learn of range deletions.
   TxnKv(store::RegionAccess& store, Executor& executor, const TxnLimits& limits,
-        TimestampSource timestamps = {}, TimestampedWrites* timestamped_writes = nullptr);
+        TimestampSource timestamps = {}, TimestampedWrites* timestamped_writes = nullptr,
+        codec::ApiVersion api = codec::ApiVersion::kV1);
 
   // Applies the limits that can change at run time, those of type Live.
   void SetLimits(const TxnLimits& limits);
