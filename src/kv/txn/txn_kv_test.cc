@@ -90,6 +90,8 @@ TEST_F(TxnKvTest, AScanThatDoesNotBeginInItsRegionIsRefused) {
   EXPECT_THAT(Show(Scan({.start = KeyOf(1) + "a", .limit = 1, .reverse = true})), refused);
   // The keys below the region's first key belong to another region.
   EXPECT_THAT(Show(Scan({.start = Key(""), .limit = 1, .reverse = true})), refused);
+  EXPECT_THAT(Show(Scan({.start = Key(""), .end = Key(""), .limit = 1, .reverse = true})),
+              IsEmpty());
 }
 
 TEST_F(TxnKvTest, ASampleHasTheFirstAndEveryNthPairAndAllLocks) {

@@ -128,6 +128,8 @@ std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& da
                                                        const mvcc::View& view, const Locks& locks) {
   auto error =
       scan_.reverse ? UpperOutside(data.region, scan_.start) : KeyOutside(data.region, scan_.start);
+  // The Rust client sends an empty reverse range to the region of its lower bound.
+  if (error && scan_.start == scan_.end && !KeyOutside(data.region, scan_.end)) return TxnItems();
   if (error) return *std::move(error);
   SampleTxnKey(data, scan_.start);
   data.time_slice->ExpectRecords(scan_.limit);
