@@ -147,4 +147,5 @@ nav:
           - internals/decisions/0004-placement-on-the-same-raft.md
           - internals/decisions/0005-raft-log-is-the-redo-log.md
           - internals/decisions/0006-one-api-version-a-cluster.md
+          - internals/decisions/0007-rounded-boundaries.md
       - roadmap.md

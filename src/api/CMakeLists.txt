@@ -18,6 +18,7 @@ rutile_library(api
     common/convert.cc
     common/exec_details.cc
     common/request_validation.cc
+    common/rounded_regions.cc
     etcd/etcd_convert.cc
     etcd/etcd_lease.cc
     etcd/etcd_service.cc
@@ -31,6 +32,7 @@ rutile_library(api
     pd/placement_service.cc
     pd/resource_group_store.cc
     pd/resource_groups.cc
+    pd/route_lookup.cc
     pd/safe_point_calls.cc
     pd/token_server.cc
     pd/tso_stream.cc
@@ -148,6 +150,7 @@ rutile_test(api
     pd/keyspace_calls_test.cc
     pd/meta_storage_calls_test.cc
     pd/placement_service_test.cc
+    pd/route_lookup_test.cc
     pd/safe_point_calls_test.cc
     pd/tso_stream_test.cc
     pd_http/pd_region_json_test.cc

@@ -6,6 +6,7 @@
 
 #include "base/exceptions.h"
 #include "client/txn/lock_resolver.h"
+#include "codec/boundaries.h"
 #include "job/retry.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
@@ -131,6 +132,7 @@ Result<std::vector<KeyRange>> Cluster::DivideAtRegions(bool is_raw, const KeyRan
   constexpr std::size_t kMaxRanges = 1024;
   std::vector<std::string> starts;
   pdpb::ScanRegionsRequest request;
+  request.mutable_header()->set_caller_id(codec::kExactBoundariesCaller);
   request.set_limit(kMaxRanges);
   if (!range.upper.empty()) request.set_end_key(ToRegionKey(is_raw, range.upper));
   for (client::RegionCursor cursor = Walk(is_raw, range); !cursor.is_done();) {

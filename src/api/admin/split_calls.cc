@@ -17,6 +17,7 @@
 #include "api/common/split_limits.h"
 #include "api/pd/placement_call.h"
 #include "base/task.h"
+#include "codec/boundaries.h"
 #include "placement/rules/policy_map.h"
 #include "proto/pdpb.pb.h"
 
@@ -164,12 +165,13 @@ class RegionScatterer {
 
 std::vector<RegionId> RequestedRegionIds(const pdpb::ScatterRegionRequest& request) {
   std::vector<RegionId> ids;
-  for (const std::uint64_t id : request.regions_id()) ids.emplace_back(id);
+  for (const std::uint64_t id : request.regions_id()) ids.push_back(codec::ResolveRegionAlias(id));
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"
   const std::uint64_t single_id = request.region_id();
 #pragma GCC diagnostic pop
-  if (ids.empty()) ids.emplace_back(single_id != 0 ? single_id : request.region().id());
+  if (ids.empty())
+    ids.push_back(codec::ResolveRegionAlias(single_id != 0 ? single_id : request.region().id()));
   return ids;
 }
 
@@ -269,11 +271,11 @@ void RegisterSplitCalls(placement::Placement& placement,
   pd.HandleLocal<pdpb::GetOperatorRequest, pdpb::GetOperatorResponse>(
       "GetOperator", [&placement](const auto& request, auto* response) {
         response->set_region_id(request.region_id());
-        if (!placement.regions().FindRoute(RegionId(request.region_id()))) {
+        if (!placement.regions().FindRoute(codec::ResolveRegionAlias(request.region_id()))) {
           SetHeaderError(pdpb::REGION_NOT_FOUND,
                          fmt::format("there is no region {}", request.region_id()), response);
         } else {
-          DescribeOperator(placement, RegionId(request.region_id()), response);
+          DescribeOperator(placement, codec::ResolveRegionAlias(request.region_id()), response);
         }
       });
 }

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "codec/boundaries.h"
 #include "codec/cluster_history.h"
 #include "env/env.h"
 #include "proto/kvrpcpb.pb.h"
@@ -21,7 +22,7 @@ constexpr std::size_t kRegistrationOverheadBytes = 256;
 // Returns the region that a registration names, or the error with which it must be rejected.
 std::variant<std::shared_ptr<const store::Region>, store::RegionError> FindWatchedRegion(
     const store::RegionAccess& store, const cdcpb::ChangeDataRequest& request) {
-  const RegionId id(request.region_id());
+  const RegionId id = codec::ResolveRegionAlias(request.region_id());
   const std::optional<store::LeaseState> state =
       id == store::kPlacementRegion ? std::nullopt : store.GetLeaseState(id);
   if (!state || state->region->IsUninitialized()) return store::RegionNotFound{id};

@@ -3,11 +3,13 @@
 #include <utility>
 
 #include "base/check.h"
+#include "codec/boundaries.h"
 
 namespace rutile::rpc::cdc {
 
 feed::RegistrationId RegistrationTable::Add(Entry entry) {
-  feed::RegistrationId id{.request = generation_, .region = entry.client_id.region};
+  feed::RegistrationId id{.request = generation_,
+                          .region = codec::ResolveRegionAlias(entry.client_id.region.value())};
   if (entries_.contains(id)) id.request = ++generation_;
   const bool is_new = internal_ids_.emplace(entry.client_id, id).second;
   RUTILE_CHECK(is_new);

@@ -4,6 +4,7 @@
 
 #include "api/common/admission_gate.h"
 #include "base/check.h"
+#include "codec/boundaries.h"
 #include "proto/errorpb.pb.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/metapb.pb.h"
@@ -145,7 +146,7 @@ Duration ToTimeLimit(std::uint64_t millis) {
 }
 
 store::RequestHeader ToHeader(const kvrpcpb::Context& context) {
-  store::RequestHeader header{.region = RegionId(context.region_id()),
+  store::RequestHeader header{.region = codec::ResolveRegionAlias(context.region_id()),
                               .epoch = {},
                               .peer = PeerId(context.peer().id()),
                               .store = StoreId(context.peer().store_id()),

@@ -13,6 +13,7 @@
 #include "api/common/convert.h"
 #include "api/etcd/etcd_service.h"
 #include "api/pd/placement_call.h"
+#include "api/pd/route_lookup.h"
 #include "api/pd/tso_stream.h"
 #include "codec/cluster_history.h"
 #include "placement/pd_settings.h"
@@ -113,18 +114,19 @@ std::uint64_t AddRegion(const std::optional<Route>& route, pdpb::QueryRegionResp
   return id;
 }
 
-pdpb::QueryRegionResponse LookUpRegions(const Placement& placement,
+pdpb::QueryRegionResponse LookUpRegions(const Placement& placement, ConnectionFlags* flags,
                                         const pdpb::QueryRegionRequest& request) {
+  const RouteLookup routes(placement.regions(), flags, request.header().caller_id());
   pdpb::QueryRegionResponse response;
   response.mutable_header()->set_cluster_id(placement.cluster().value());
   for (const std::string& key : request.keys()) {
-    response.add_key_id_map(AddRegion(placement.regions().FindRoute(key), &response));
+    response.add_key_id_map(AddRegion(routes.Find(key), &response));
   }
   for (const std::string& key : request.prev_keys()) {
-    response.add_prev_key_id_map(AddRegion(placement.regions().FindRouteBefore(key), &response));
+    response.add_prev_key_id_map(AddRegion(routes.FindBefore(key), &response));
   }
   for (const std::uint64_t id : request.ids()) {
-    AddRegion(placement.regions().FindRoute(RegionId(id)), &response);
+    AddRegion(routes.FindById(id), &response);
   }
   return response;
 }
@@ -138,7 +140,7 @@ class QueryRegionStream final : public transport::TypedStreamHandler<pdpb::Query
   void OnTyped(const pdpb::QueryRegionRequest& request) override {
     Status status = CheckCluster(request.header().cluster_id(), placement_.cluster());
     if (!status.ok()) return sender_->Finish(std::move(status));
-    sender_->Send(LookUpRegions(placement_, request));
+    sender_->Send(LookUpRegions(placement_, flags_.get(), request));
   }
   void OnHalfClosed() override { sender_->Finish(Status()); }
   void OnClosed(const Status& /*status*/) override {}
@@ -146,6 +148,7 @@ class QueryRegionStream final : public transport::TypedStreamHandler<pdpb::Query
  private:
   const Placement& placement_;
   const std::shared_ptr<transport::StreamSender> sender_;
+  const std::shared_ptr<ConnectionFlags> flags_ = ConnectionScope::Flags();
 };
 
 Status CheckRange(const std::string& start, const std::string& end) {
@@ -158,12 +161,12 @@ std::size_t ToScanLimit(std::int32_t requested) {
   return requested > 0 ? static_cast<std::size_t>(requested) : 0;
 }
 
-void ScanRegions(const Placement& placement, const pdpb::ScanRegionsRequest& request,
+void ScanRegions(const RouteLookup& lookup, const pdpb::ScanRegionsRequest& request,
                  pdpb::ScanRegionsResponse* response, Done done) {
   Status status = CheckRange(request.start_key(), request.end_key());
   if (!status.ok()) return done(std::move(status));
-  for (const Route& route : placement.regions().ScanRoutes(request.start_key(), request.end_key(),
-                                                           ToScanLimit(request.limit()))) {
+  for (const Route& route :
+       lookup.Scan(request.start_key(), request.end_key(), ToScanLimit(request.limit()))) {
     pdpb::Region* region = response->add_regions();
     FillRoute(route, region);
     *response->add_region_metas() = region->region();
@@ -183,7 +186,7 @@ bool CoversRange(const std::vector<Route>& routes, std::string_view start, std::
   return !end.empty() && covered >= end;
 }
 
-void BatchScanRegions(const Placement& placement, const pdpb::BatchScanRegionsRequest& request,
+void BatchScanRegions(const RouteLookup& lookup, const pdpb::BatchScanRegionsRequest& request,
                       pdpb::BatchScanRegionsResponse* response, Done done) {
   const std::size_t limit = ToScanLimit(request.limit());
   // Ranges may overlap, so a small request can name all regions many times.
@@ -200,8 +203,7 @@ void BatchScanRegions(const Placement& placement, const pdpb::BatchScanRegionsRe
     if (limit != 0 && found >= limit) break;
     // Scan one extra route, because the first may repeat the last region of the previous range.
     const std::size_t wanted = limit == 0 ? 0 : limit - found + 1;
-    const std::vector<Route> routes =
-        placement.regions().ScanRoutes(range.start_key(), range.end_key(), wanted);
+    const std::vector<Route> routes = lookup.Scan(range.start_key(), range.end_key(), wanted);
     if (request.contain_all_key_range() && (wanted == 0 || routes.size() < wanted) &&
         !CoversRange(routes, range.start_key(), range.end_key())) {
       response->clear_regions();
@@ -281,7 +283,9 @@ void RegisterIds(const PlacementCalls& pd, TsoTimer timer) {
       pd.service + "Tso",
       [&placement, timer](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
         return NewTsoStream(
-            [&placement](std::uint32_t count, placement::TimestampDone done) {
+            [&placement, flags = ConnectionScope::Flags()](std::uint32_t count,
+                                                           placement::TimestampDone done) {
+              RecordTimestampRequest(flags.get());
               placement.tso().GetTimestamps(count, std::move(done));
             },
             placement.cluster(), std::move(sender), timer);
@@ -332,30 +336,42 @@ void RegisterStores(const PlacementCalls& pd, const Clock& clock) {
       });
 }
 
+// Registers a call that `serve` answers from the routes, as the call's client may see them.
+template <class Request, class Response, class Serve>
+void HandleRouteLookup(const PlacementCalls& pd, const char* name, Serve serve) {
+  pd.Handle<Request, Response>(name, [&directory = pd.placement.regions(), serve](
+                                         const Request& request, Response* response, Done done) {
+    const std::shared_ptr<ConnectionFlags> flags = ConnectionScope::Flags();
+    const RouteLookup lookup(directory, flags.get(), request.header().caller_id());
+    serve(lookup, request, response, std::move(done));
+  });
+}
+
 void RegisterRoutes(const PlacementCalls& pd) {
-  const Placement& placement = pd.placement;
-  pd.HandleLocal<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
-      "GetRegion", [&placement](const auto& request, auto* response) {
-        FillRouteIfKnown(placement.regions().FindRoute(request.region_key()), response);
+  HandleRouteLookup<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
+      pd, "GetRegion",
+      [](const RouteLookup& lookup, const auto& request, auto* response, Done done) {
+        FillRouteIfKnown(lookup.Find(request.region_key()), response);
+        done();
       });
-  pd.HandleLocal<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
-      "GetPrevRegion", [&placement](const auto& request, auto* response) {
-        FillRouteIfKnown(placement.regions().FindRouteBefore(request.region_key()), response);
+  HandleRouteLookup<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
+      pd, "GetPrevRegion",
+      [](const RouteLookup& lookup, const auto& request, auto* response, Done done) {
+        FillRouteIfKnown(lookup.FindBefore(request.region_key()), response);
+        done();
       });
-  pd.HandleLocal<pdpb::GetRegionByIDRequest, pdpb::GetRegionResponse>(
-      "GetRegionByID", [&placement](const auto& request, auto* response) {
-        FillRouteIfKnown(placement.regions().FindRoute(RegionId(request.region_id())), response);
+  HandleRouteLookup<pdpb::GetRegionByIDRequest, pdpb::GetRegionResponse>(
+      pd, "GetRegionByID",
+      [](const RouteLookup& lookup, const auto& request, auto* response, Done done) {
+        FillRouteIfKnown(lookup.FindById(request.region_id()), response);
+        done();
       });
   pd.methods->HandleStreamWith<pdpb::QueryRegionRequest, QueryRegionStream>(
-      pd.service + "QueryRegion", std::cref(placement));
-  pd.Handle<pdpb::ScanRegionsRequest, pdpb::ScanRegionsResponse>(
-      "ScanRegions", [&placement](const auto& request, auto* response, Done done) {
-        ScanRegions(placement, request, response, std::move(done));
-      });
-  pd.Handle<pdpb::BatchScanRegionsRequest, pdpb::BatchScanRegionsResponse>(
-      "BatchScanRegions", [&placement](const auto& request, auto* response, Done done) {
-        BatchScanRegions(placement, request, response, std::move(done));
-      });
+      pd.service + "QueryRegion", std::cref(pd.placement));
+  HandleRouteLookup<pdpb::ScanRegionsRequest, pdpb::ScanRegionsResponse>(pd, "ScanRegions",
+                                                                         &ScanRegions);
+  HandleRouteLookup<pdpb::BatchScanRegionsRequest, pdpb::BatchScanRegionsResponse>(
+      pd, "BatchScanRegions", &BatchScanRegions);
 }
 
 }  // namespace

@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "codec/api_version.h"
 #include "codec/memcomparable.h"
+#include "codec/boundaries.h"
 
 namespace rutile::rpc {
 namespace {
@@ -213,7 +214,8 @@ Result<placement::Route> FindRouteInPath(StoreCaller& stores, const HttpRequest&
                           ParseUnsignedParam("the region id", request.captures[0]));
   if (id == 0)
     return Status(Code::kInvalidArgument, "[PD:region:ErrRegionInvalidID]invalid region id");
-  std::optional<placement::Route> route = stores.placement().regions().FindRoute(RegionId(id));
+  std::optional<placement::Route> route =
+      stores.placement().regions().FindRoute(codec::ResolveRegionAlias(id));
   if (route) return *std::move(route);
   return Status(Code::kNotFound,
                 fmt::format("[PD:region:ErrRegionNotFound]region {} not found", id));

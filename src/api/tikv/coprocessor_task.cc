@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "api/common/convert.h"
+#include "api/common/rounded_regions.h"
 #include "api/tikv/coprocessor_metrics.h"
 #include "api/txn/txn_errors.h"
 #include "api/txn/txn_requests.h"
@@ -376,7 +377,7 @@ void CoprocessorTask::FillCommonFields(Response* out) {
 template <class Response>
 void CoprocessorTask::FillOutcome(Response* out) {
   if (const auto* error = std::get_if<store::RegionError>(&outcome_)) {
-    return ToProto(*error, out->mutable_region_error());
+    return ToRoundedProto(*error, out->mutable_region_error());
   }
   if (const auto* status = std::get_if<Status>(&outcome_)) {
     if (!budget_.is_busy() && !(is_batched_ && budget_.has_failed())) {

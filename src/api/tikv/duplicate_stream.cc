@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "api/common/convert.h"
+#include "api/common/rounded_regions.h"
 #include "base/mutex.h"
 #include "proto/import_sstpb.pb.h"
 #include "rpc/dispatch/methods.h"
@@ -86,7 +87,7 @@ class DuplicatePump : public std::enable_shared_from_this<DuplicatePump> {
 
   void Fail(const store::RegionError& error) {
     DuplicateDetectResponse response;
-    ToProto(error, response.mutable_region_error());
+    ToRoundedProto(error, response.mutable_region_error());
     SendLast(response);
   }
 

@@ -12,6 +12,7 @@
 
 #include "api/common/convert.h"
 #include "api/tikv/duplicate_stream.h"
+#include "codec/boundaries.h"
 #include "kv/ingest/import_sst_writer.h"
 #include "proto/import_sstpb.pb.h"
 
@@ -101,7 +102,8 @@ class ImportWriteStream final : public transport::TypedStreamHandler<Request>,
     }
     meta_ = meta;
     stream_ = imports_.Begin(
-        RegionId(meta.region_id()), [sender = sender_] { sender->RequestResume(); }, Kind());
+        codec::ResolveRegionAlias(meta.region_id()),
+        [sender = sender_] { sender->RequestResume(); }, Kind());
     return {};
   }
 

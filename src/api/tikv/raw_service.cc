@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "api/common/convert.h"
+#include "api/common/rounded_regions.h"
 #include "api/common/store_call.h"
 #include "api/tikv/pair_sinks.h"
 #include "codec/tidb_keys.h"
@@ -208,7 +209,7 @@ void RawService::BatchDelete(const kvrpcpb::RawBatchDeleteRequest& request,
 void RawService::DeleteRange(const kvrpcpb::RawDeleteRangeRequest& request,
                              kvrpcpb::RawDeleteRangeResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  raw_.DeleteRange(ToHeader(request.context()), request.start_key(), request.end_key(),
+  raw_.DeleteRange(ToRawRangeHeader(request.context()), request.start_key(), request.end_key(),
                    RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
 
@@ -217,7 +218,7 @@ void RawService::ScanInto(const kvrpcpb::RawScanRequest& request,
                           Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Scan(
-      ToHeader(request.context()), {{request.start_key(), request.end_key()}},
+      ToRawRangeHeader(request.context()), {{request.start_key(), request.end_key()}},
       {.limit = request.limit(), .key_only = request.key_only(), .reverse = request.reverse()},
       std::move(sink), RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
@@ -246,7 +247,7 @@ void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,
     return done();
   }
   raw_.Scan(
-      ToHeader(request.context()), *std::move(ranges),
+      ToRawRangeHeader(request.context()), *std::move(ranges),
       {.limit = request.each_limit(), .key_only = request.key_only(), .reverse = request.reverse()},
       std::make_unique<MessagePairSink>(response->mutable_kvs()),
       RawCallback(response, std::move(done)), RawCfOf(request.cf()));
@@ -292,7 +293,7 @@ void RawService::Checksum(const kvrpcpb::RawChecksumRequest& request,
     SetRawError("unknown checksum algorithm; use Crc64_Xor", response);
     return done();
   }
-  raw_.Checksum(ToHeader(request.context()), RawRangesOf(request),
+  raw_.Checksum(ToRawRangeHeader(request.context()), RawRangesOf(request),
                 RawCallback<kv::RawChecksum>(response, std::move(done),
                                              [](const kv::RawChecksum& sum, auto* out) {
                                                out->set_checksum(sum.crc64_xor);

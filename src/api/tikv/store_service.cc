@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "api/common/convert.h"
+#include "api/common/rounded_regions.h"
 #include "api/common/split_limits.h"
 #include "api/common/store_call.h"
 #include "api/tikv/coprocessor_stream.h"
@@ -42,8 +43,10 @@ std::vector<std::string> EncodedSplitKeysOf(const kvrpcpb::SplitRegionRequest& r
   return keys;
 }
 
-void FillSplitResponse(const store::SplitOutcome& outcome, kvrpcpb::SplitRegionResponse* response) {
+void FillSplitResponse(const store::SplitOutcome& outcome, bool is_raw,
+                       kvrpcpb::SplitRegionResponse* response) {
   if (const auto* error = std::get_if<store::RegionError>(&outcome)) {
+    if (!is_raw) return ToRoundedProto(*error, response->mutable_region_error());
     ToProto(*error, response->mutable_region_error());
   } else if (const auto* status = std::get_if<Status>(&outcome)) {
     response->mutable_region_error()->set_message(std::string(status->message()));
@@ -61,8 +64,8 @@ void FillSplitResponse(const store::SplitOutcome& outcome, kvrpcpb::SplitRegionR
 
 void StoreService::SplitRegion(const kvrpcpb::SplitRegionRequest& request,
                                kvrpcpb::SplitRegionResponse* response, Finished done) {
-  const codec::KeyMode mode =
-      request.is_raw_kv() ? codec::KeyMode::kRaw : codec::KeyMode::kTransactional;
+  const bool is_raw = request.is_raw_kv();
+  const codec::KeyMode mode = is_raw ? codec::KeyMode::kRaw : codec::KeyMode::kTransactional;
   if (const std::optional<std::string> why = ValidateRequest(request.context(), config_, mode)) {
     response->mutable_region_error()->set_message(*why);
     return done();
@@ -70,25 +73,26 @@ void StoreService::SplitRegion(const kvrpcpb::SplitRegionRequest& request,
   if (const Status status = CheckSplitKeys(SplitKeysOf(request)); !status.ok()) {
     // Clients do not retry this error.
     response->mutable_region_error()->mutable_raft_entry_too_large();
-    FillSplitResponse(status, response);
+    FillSplitResponse(status, is_raw, response);
     return done();
   }
   store::RequestHeader header = ToHeader(request.context());
   header.from_follower = false;
   // Read first, so that a client with stale routing gets the region error before any error about
   // its keys.
-  store_.Read(header, [this, header, response, keys = EncodedSplitKeysOf(request, config_.api),
-                       done = std::move(done)](const store::ReadView* data,
-                                               const store::RegionError* error) mutable {
+  store_.Read(header, [this, header, is_raw, response,
+                       keys = EncodedSplitKeysOf(request, config_.api), done = std::move(done)](
+                          const store::ReadView* data, const store::RegionError* error) mutable {
     if (data == nullptr) {
-      FillSplitResponse(*error, response);
+      FillSplitResponse(*error, is_raw, response);
       return done();
     }
     const store::Region& region = data->region;
     std::erase(keys, region.start_key);
     for (const std::string& key : keys) {
       if (region.Contains(key)) continue;
-      FillSplitResponse(store::RegionError(store::KeyNotInRegionError(region, key)), response);
+      FillSplitResponse(store::RegionError(store::KeyNotInRegionError(region, key)), is_raw,
+                        response);
       return done();
     }
     if (keys.empty()) {
@@ -97,8 +101,8 @@ void StoreService::SplitRegion(const kvrpcpb::SplitRegionRequest& request,
     }
     header.epoch = region.epoch;
     split_(header, std::move(keys),
-           [response, done = std::move(done)](const store::SplitOutcome& outcome) mutable {
-             FillSplitResponse(outcome, response);
+           [is_raw, response, done = std::move(done)](const store::SplitOutcome& outcome) mutable {
+             FillSplitResponse(outcome, is_raw, response);
              done();
            });
   });

@@ -8,6 +8,7 @@
 
 #include "api/common/convert.h"
 #include "api/common/exec_details.h"
+#include "api/common/rounded_regions.h"
 #include "api/common/store_call.h"
 #include "api/tikv/pair_sinks.h"
 #include "api/txn/read_responses.h"
@@ -212,7 +213,7 @@ kv::TxnDone<T> TxnService::TxnCallback(Response* response, Finished done, Fill f
   return [response, done = std::move(done), fill = std::move(fill), &clock = txn_.clock(),
           trace = RequestTrace::Current()](TxnReply<T> reply) mutable {
     if (auto* error = std::get_if<store::RegionError>(&reply)) {
-      ToProto(*error, response->mutable_region_error());
+      ToRoundedProto(*error, response->mutable_region_error());
     } else if (const auto* status = std::get_if<Status>(&reply)) {
       SetTxnError(*status, response);
     } else {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/entry_limits.h"
+#include "codec/boundaries.h"
 #include "proto/errorpb.pb.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/pdpb.pb.h"
@@ -54,6 +55,7 @@ void RegionRequestSender::Start(const std::shared_ptr<RequestState>& state) {
 
 void RegionRequestSender::LoadRegion(const std::shared_ptr<RequestState>& state) {
   pdpb::GetRegionRequest request;
+  request.mutable_header()->set_caller_id(codec::kExactBoundariesCaller);
   request.set_region_key(state->spec.key);
   CallLeader<pdpb::GetRegionResponse>(
       state->wants_prev_region ? "/pdpb.PD/GetPrevRegion" : "/pdpb.PD/GetRegion",
@@ -213,6 +215,11 @@ std::optional<Status> RegionRequestSender::OnRegionError(RequestState& state, co
   } else if (error.has_epoch_not_match() && error.epoch_not_match().current_regions_size() > 0) {
     bool is_updated = false;
     for (const metapb::Region& region : error.epoch_not_match().current_regions()) {
+      // The cache holds only exact boundaries, so these must come from placement.
+      if (codec::IsRegionAlias(region.id())) {
+        routes_.InvalidateIfUnchanged(used);
+        continue;
+      }
       Route route = ToRoute(region, 0);
       // After a split, the store that led the parent most likely leads the child regions too.
       const StoreId responder = used.peers[used.target].store;

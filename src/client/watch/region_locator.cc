@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "codec/boundaries.h"
 #include "proto/cdcpb.pb.h"
 #include "proto/pdpb.pb.h"
 
@@ -23,6 +24,7 @@ void RegionLocator::Load(const std::string& key, const std::function<void(Status
   if (const std::optional<Route> route = cache_.Find(key)) return LoadAddress(*route, done);
   constexpr int kRegionsPerLoad = 256;
   pdpb::ScanRegionsRequest request;
+  request.mutable_header()->set_caller_id(codec::kExactBoundariesCaller);
   request.set_start_key(key);
   request.set_end_key(end_);
   request.set_limit(kRegionsPerLoad);

@@ -23,6 +23,7 @@
 #include "cmd/cluster/node_versions.h"
 #include "cmd/cluster/region_key.h"
 #include "cmd/commands.h"
+#include "codec/boundaries.h"
 #include "mvcc/types.h"
 #include "node/health/health_json.h"
 #include "proto/pdpb.pb.h"
@@ -137,6 +138,7 @@ Status FindRegion(StatusFlags* flags) {
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags->client));
   RUTILE_ASSIGN_OR_RETURN(const auto region_key, flags->key.EncodeAsBoundary(*session));
   pdpb::GetRegionRequest request;
+  request.mutable_header()->set_caller_id(codec::kExactBoundariesCaller);
   request.set_region_key(*region_key);
   RUTILE_ASSIGN_OR_RETURN(const auto response, session->CallPlacement<pdpb::GetRegionResponse>(
                                                    "/pdpb.PD/GetRegion", std::move(request)));

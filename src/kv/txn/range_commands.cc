@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "codec/boundaries.h"
 #include "codec/memcomparable.h"
 #include "kv/changes/timestamped_writes.h"
 #include "kv/txn/range_removal.h"
@@ -46,6 +47,11 @@ void RangeCommands::DeleteRange(const store::RequestHeader& header, std::string_
   }
   KeyRange range{.lower = codec::EncodeMemcomparable(start),
                  .upper = end.empty() ? "" : codec::EncodeMemcomparable(end)};
+  // A client knows a raw boundary only in its rounded form, which lies beyond the region.
+  if (const std::optional<store::LeaseState> replica = store_.GetLeaseState(header.region);
+      replica && range.upper == codec::RoundUpBoundary(replica->region->end_key)) {
+    range.upper = replica->region->end_key;
+  }
   if (notify_only) return reads_.CheckRemovable(header, std::move(range), std::move(done));
   Remove(header, range, /*is_raw=*/false, std::move(done));
 }

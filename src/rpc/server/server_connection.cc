@@ -170,6 +170,7 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
     has_started_ = true;
     self_ = shared_from_this();
     const RequestTrace::Scope scope(observer_.trace());
+    const ConnectionScope connection_scope(connection_.flags());
     method.handle(*request, response_, Done(this));
   }
 
@@ -472,6 +473,7 @@ class ServerStream final : public transport::H2Stream {
       stream_->closed = status;
       EndWithStatus(status);
     });
+    const ConnectionScope connection_scope(connection_.flags());
     stream_->handler = method.open(connection_.peer(), stream_->sender);
     stream_->parts = stream_->handler->partial_handler();
     if (stream_->parts != nullptr) EnablePartialDelivery(kMaxUnsplitMessageBytes);

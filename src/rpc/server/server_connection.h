@@ -12,6 +12,7 @@
 
 #include "base/quota.h"
 #include "base/status.h"
+#include "rpc/dispatch/connection_flags.h"
 #include "rpc/dispatch/methods.h"
 #include "rpc/server/connection_limit.h"
 #include "rpc/server/forwarder.h"
@@ -108,6 +109,7 @@ class ServerConnection final : public transport::H2Connection {
   // node's memory.
   bool MayQueue(std::size_t bytes) const;
   const std::shared_ptr<RequestMemory>& request_memory() const { return request_memory_; }
+  const std::shared_ptr<ConnectionFlags>& flags() const { return flags_; }
   // Runs the call of `stream` later, when CanRunCall() allows it.
   void Defer(std::weak_ptr<ServerStream> stream) { deferred_.push_back(std::move(stream)); }
   // Reports the node's replication time to the client as long as the result is held.
@@ -126,6 +128,7 @@ class ServerConnection final : public transport::H2Connection {
   const ConnectionLimit::Admission admission_;
   const LostCallback on_lost_;
   const std::shared_ptr<RequestMemory> request_memory_;
+  const std::shared_ptr<ConnectionFlags> flags_ = std::make_shared<ConnectionFlags>(0);
   std::deque<std::weak_ptr<ServerStream>> deferred_;  // Oldest first.
   // The replication time at the last report. The calls that get reports share it, and it is null
   // unless a report is scheduled.

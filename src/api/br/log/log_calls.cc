@@ -8,6 +8,7 @@
 #include "api/common/convert.h"
 #include "base/mutex.h"
 #include "base/printable.h"
+#include "codec/boundaries.h"
 #include "codec/memcomparable.h"
 #include "proto/logbackuppb.pb.h"
 
@@ -45,7 +46,7 @@ class CheckpointBoard {
 
   // Sets the checkpoint or the error for `answer->region()`.
   void Answer(placement::Revision task, logbackup::RegionCheckpoint* answer) {
-    const RegionId id(answer->region().id());
+    const RegionId id = codec::ResolveRegionAlias(answer->region().id());
     const MutexLock lock(mutex_);
     const auto found = std::ranges::lower_bound(*checkpoints_, id, {},
                                                 [](const auto& one) { return one.region->id; });

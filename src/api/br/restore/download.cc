@@ -10,6 +10,7 @@
 #include "api/br/restore/file_contents.h"
 #include "api/tikv/import_service.h"
 #include "base/exceptions.h"
+#include "codec/boundaries.h"
 
 namespace rutile::br {
 namespace {
@@ -57,7 +58,7 @@ bool Download::Prepare() {
     return false;
   }
   storage_ = std::move(storage).value();
-  if (const RegionId region(request_.sst().region_id());
+  if (const RegionId region = codec::ResolveRegionAlias(request_.sst().region_id());
       deps_->node.regions().GetLeaseState(region)) {
     deps_->node.imports().restoring().BeginDownload(region);
     restoring_ = region;
@@ -170,7 +171,7 @@ bool Download::IncludesEnd() const {
   const import_sstpb::SSTMeta& meta = request_.sst();
   if (meta.end_key_exclusive()) return false;
   const std::optional<store::LeaseState> replica =
-      deps_->node.regions().GetLeaseState(RegionId(meta.region_id()));
+      deps_->node.regions().GetLeaseState(codec::ResolveRegionAlias(meta.region_id()));
   return replica && !replica->region->IsUninitialized() &&
          replica->region->epoch.version == meta.region_epoch().version() &&
          replica->region->Contains(meta.range().end());

@@ -1,0 +1,88 @@
+#include "api/pd/route_lookup.h"
+
+#include <atomic>
+#include <utility>
+
+#include "api/common/rounded_regions.h"
+#include "codec/boundaries.h"
+
+namespace rutile::rpc {
+namespace {
+
+constexpr std::uint32_t kHasLookedUpRawKey = 1;
+constexpr std::uint32_t kHasRequestedTimestamps = 2;
+
+void SetConnectionFlag(ConnectionFlags* flags, std::uint32_t flag) {
+  if (flags != nullptr && (flags->load(std::memory_order_relaxed) & flag) == 0) *flags |= flag;
+}
+
+std::optional<placement::Route> RoundRoute(std::optional<placement::Route> route) {
+  if (!route) return std::nullopt;
+  std::optional<store::Region> region = RoundBoundaries(std::move(route->region));
+  if (!region) return std::nullopt;
+  route->region = *std::move(region);
+  return route;
+}
+
+}  // namespace
+
+void RecordTimestampRequest(ConnectionFlags* flags) {
+  SetConnectionFlag(flags, kHasRequestedTimestamps);
+}
+
+RouteLookup::RouteLookup(const placement::RegionDirectory& directory, ConnectionFlags* flags,
+                         std::string_view caller_id)
+    : directory_(directory),
+      flags_(flags),
+      wants_exact_(caller_id == codec::kExactBoundariesCaller) {}
+
+bool RouteLookup::IsRounded(std::string_view key) const {
+  if (wants_exact_) return false;
+  if (codec::IsEncodedKey(key)) return flags_ == nullptr || *flags_ != kHasLookedUpRawKey;
+  SetConnectionFlag(flags_, kHasLookedUpRawKey);
+  return false;
+}
+
+std::optional<placement::Route> RouteLookup::Find(std::string_view key) const {
+  return IsRounded(key) ? RoundRoute(directory_.FindRoute(key)) : directory_.FindRoute(key);
+}
+
+std::optional<placement::Route> RouteLookup::FindBefore(std::string_view key) const {
+  std::optional<placement::Route> route = directory_.FindRouteBefore(key);
+  if (!IsRounded(key)) return route;
+  for (; route; route = directory_.FindRouteBefore(route->region.start_key)) {
+    if (std::optional<placement::Route> rounded = RoundRoute(route)) return rounded;
+  }
+  return std::nullopt;
+}
+
+std::optional<placement::Route> RouteLookup::FindById(std::uint64_t id) const {
+  const std::optional<placement::Route> route = directory_.FindRoute(codec::ResolveRegionAlias(id));
+  const bool is_transactional =
+      !wants_exact_ && flags_ != nullptr && *flags_ == kHasRequestedTimestamps;
+  return codec::IsRegionAlias(id) || is_transactional ? RoundRoute(route) : route;
+}
+
+std::vector<placement::Route> RouteLookup::Scan(const std::string& start, std::string_view end,
+                                                std::size_t limit) const {
+  if (!IsRounded(start)) return directory_.ScanRoutes(start, end, limit);
+  std::vector<placement::Route> routes;
+  // Omitted regions do not count toward the limit, so it may take several pages to reach it.
+  for (std::string from = start; !from.empty() && (end.empty() || from < end || from == start);) {
+    const std::size_t wanted = limit == 0 ? 0 : limit - routes.size();
+    std::vector<placement::Route> page = directory_.ScanRoutes(from, end, wanted);
+    if (page.empty()) break;
+    const bool is_last = page.size() != wanted;
+    from = codec::RoundUpBoundary(page.back().region.end_key);
+    for (placement::Route& route : page) {
+      std::optional<placement::Route> rounded = RoundRoute(std::move(route));
+      if (rounded && (end.empty() || rounded->region.start_key < end)) {
+        routes.push_back(*std::move(rounded));
+      }
+    }
+    if (is_last || routes.size() == limit) break;
+  }
+  return routes;
+}
+
+}  // namespace rutile::rpc
