@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "client/raw/raw_core.h"
+#include "codec/memcomparable.h"
 #include "transfer/copy/expiry.h"
 #include "transport/message_text.h"
 
@@ -27,8 +28,11 @@ constexpr int kMaxSlowWrites = 3;
 Result<std::string> ErrorOfRawGet(job::Cluster& cluster, kvrpcpb::APIVersion api) {
   kvrpcpb::RawGetRequest request;
   if (api == kvrpcpb::V2) request.set_key(codec::KeyspacePrefix(codec::KeyMode::kRaw, 0));
+  // With API V2, the boundaries of regions are encoded.
+  const std::string region_key =
+      api == kvrpcpb::V2 ? codec::EncodeMemcomparable(request.key()) : "";
   const Result<kvrpcpb::RawGetResponse> response = cluster.SendToRegion<kvrpcpb::RawGetResponse>(
-      {.method = "/tikvpb.Tikv/RawGet", .key = request.key()}, request,
+      {.method = "/tikvpb.Tikv/RawGet", .key = region_key}, request,
       [api](const client::Route&, kvrpcpb::RawGetRequest* attempt) {
         attempt->mutable_context()->set_api_version(api);
       });
