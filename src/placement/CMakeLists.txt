@@ -27,6 +27,7 @@ rutile_library(placement
     group/leadership.cc
     group/proposer.cc
     keyspace/keyspace.cc
+    keyspace/keyspace_bounds.cc
     keyspace/keyspace_gc.cc
     pd_settings.cc
     placement.cc
@@ -76,6 +77,7 @@ rutile_test(placement
     group/leader_relay_test.cc
     group/leadership_test.cc
     group/proposer_test.cc
+    keyspace/keyspace_bounds_test.cc
     keyspace/keyspace_test.cc
     pd_settings_test.cc
     rules/rules_test.cc
