@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "codec/keys.h"
-#include "kv/split_keys.h"
+#include "codec/memcomparable.h"
 #include "schedule/region/merge_condition.h"
 #include "store/store.h"
 
@@ -75,7 +75,11 @@ std::optional<std::string> Splits::RandomSplitKey(const engine::Snapshot& snapsh
     iterator->Next();
   }
   if (!iterator->Valid()) return std::nullopt;
-  std::string split_key = kv::AlignSplitKey(codec::UserKey(iterator->key()), /*is_encoded=*/true);
+  // A version is cut back to its key, and a raw key is encoded.
+  const std::string_view stored = codec::UserKey(iterator->key());
+  std::string_view rest = stored;
+  std::string split_key =
+      codec::EncodeMemcomparable(codec::DecodeMemcomparable(&rest).value_or(std::string(stored)));
   if (split_key <= region.start_key || !region.Contains(split_key)) return std::nullopt;
   return split_key;
 }

@@ -208,6 +208,9 @@ std::vector<Setting> StorageSettings(ServerOptions& o, std::uint64_t memory) {
        .tikv_name = "coprocessor.region-split-size",
        .help = "Target region size. A region that reaches 1.5 times this size is split; 0 "
                "disables automatic splits and merges"},
+      {.name = "split-keyspaces", .field = &o.splits_keyspaces, .scope = kLive,
+       .help = "With API version v2, keep regions split at the bounds of each keyspace, as PD "
+               "does. Each keyspace then has at least two regions"},
       {.name = "disk-reserve-bytes", .field = &o.replica.disk_reserve_bytes, .scope = kNextStart,
        .range = Range{.max = kMiB * kGiB, .excess = kLowered}, .tikv_name = "storage.reserve-space",
        .help = "Disk space reserved for flushes and compactions. Writes that add data are "

@@ -55,6 +55,7 @@ struct ServerOptions {
   Duration gc_life_time = {};
   kv::RawLimits raw = {};
   std::uint64_t region_bytes = schedule::RegionSplitter::Options().region_bytes;
+  bool splits_keyspaces = schedule::RegionSplitter::Options().splits_keyspaces;
   // The replicas of a node that is disconnected for longer are re-replicated on other nodes.
   Duration replace_after = schedule::Balancer::Options().max_down_time;
   Duration merge_after = schedule::Balancer::Options().merge_after;

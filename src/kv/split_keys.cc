@@ -118,20 +118,32 @@ class RegionKeys {
 
 }  // namespace
 
-bool NeedsEncodedSplitKeys(const engine::Snapshot& snapshot) {
-  return std::ranges::any_of(std::array{engine::ColumnFamily::kWrite, engine::ColumnFamily::kLock},
-                             [&](engine::ColumnFamily family) {
-                               const auto iterator = snapshot.NewIterator(family, {});
-                               iterator->Seek(codec::DataKey(""));  // This skips raw history.
-                               return iterator->Valid() || !iterator->status().ok();
-                             });
+Result<bool> HasKeys(const engine::KvEngine& engine, const store::Region& region) {
+  const engine::Bounds bounds = store::BoundsOf(region);
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> first,
+                          RegionKeys(engine, bounds).FirstAtOrAfter(bounds.lower));
+  return first.has_value();
 }
 
-std::string AlignSplitKey(std::string_view key, bool is_encoded) {
-  if (!is_encoded) return std::string(key);
-  std::string_view rest = key;
-  if (!codec::DecodeMemcomparable(&rest)) return codec::EncodeMemcomparable(key);
-  return std::string(key.substr(0, key.size() - rest.size()));
+Result<std::string> AlignSplitKey(const engine::Snapshot& snapshot, std::string_view key) {
+  std::string_view suffix = key;
+  if (!codec::DecodeMemcomparable(&suffix) || suffix.empty()) return std::string(key);
+  std::string encoded(key.substr(0, key.size() - suffix.size()));
+  // A value may exist without its write record, during a restore or GC, so the form of a version is
+  // enough. Timestamps are stored inverted, and begin with four set bits until the year 2109.
+  if (suffix.size() == engine::kVersionBytes && static_cast<unsigned char>(suffix[0]) >= 0xF0) {
+    return encoded;
+  }
+  // Raw keys may begin with an encoded key too, and must be able to split behind it.
+  const std::string lock_key = codec::DataKey(encoded);
+  for (const auto family : {engine::ColumnFamily::kWrite, engine::ColumnFamily::kLock}) {
+    const auto records =
+        snapshot.NewIterator(family, {.lower = lock_key, .upper = mvcc::EndOfVersions(lock_key)});
+    records->Seek(lock_key);
+    RUTILE_RETURN_IF_ERROR(records->status());
+    if (records->Valid()) return encoded;
+  }
+  return std::string(key);
 }
 
 std::uint64_t ApproximateRegionSize(const engine::KvEngine& engine, const store::Region& region) {
@@ -151,7 +163,6 @@ Result<std::vector<std::string>> FindSplitKeys(const engine::KvEngine& engine,
   if (!first) return split_keys;
   RUTILE_ASSIGN_OR_RETURN(const std::string last, keys.LastBefore(""));
   std::uint64_t remaining_bytes = BytesBetween(engine, bounds.lower, bounds.upper);
-  const bool is_encoded = NeedsEncodedSplitKeys(keys.snapshot());
   std::string begin = *first;
   while (split_keys.size() + 1 < max_children && remaining_bytes >= child_bytes + child_bytes / 2) {
     std::string low = begin, high = last;
@@ -170,13 +181,14 @@ Result<std::vector<std::string>> FindSplitKeys(const engine::KvEngine& engine,
     high = std::max(low, high);
     RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> found, keys.FirstAtOrAfter(high));
     if (!found) break;
-    std::string split_key = AlignSplitKey(codec::UserKey(*found), is_encoded);
-    if (is_encoded && codec::DataKey(split_key) <= begin) {
+    RUTILE_ASSIGN_OR_RETURN(std::string split_key,
+                            AlignSplitKey(keys.snapshot(), codec::UserKey(*found)));
+    if (const std::string aligned = codec::DataKey(split_key); aligned <= begin) {
       // All data so far belongs to one user key, so split at the next one.
-      const std::string end = mvcc::EndOfVersions(codec::DataKey(split_key));
+      const std::string end = aligned == *found ? aligned + '\0' : mvcc::EndOfVersions(aligned);
       RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> next, keys.FirstAtOrAfter(end));
       if (!next) break;
-      split_key = AlignSplitKey(codec::UserKey(*next), is_encoded);
+      RUTILE_ASSIGN_OR_RETURN(split_key, AlignSplitKey(keys.snapshot(), codec::UserKey(*next)));
     }
     // There must be keys on both sides.
     const std::string data_key = codec::DataKey(split_key);

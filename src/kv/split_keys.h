@@ -25,13 +25,12 @@ Result<std::vector<std::string>> FindSplitKeys(const engine::KvEngine& engine,
                                                const store::Region& region,
                                                std::uint64_t child_bytes, std::size_t max_children);
 
-// Returns whether split keys must be memcomparable-encoded, which is so if the engine has
-// transactional data. Transactional clients can decode only such boundaries. But no encoded key
-// lies between two API V1 raw keys that share their first eight bytes, so an engine without
-// transactional data uses raw keys as they are.
-bool NeedsEncodedSplitKeys(const engine::Snapshot& snapshot);
+// Returns whether the region has any key that counts toward its size. A region without one can
+// still be large until its deleted keys are compacted.
+Result<bool> HasKeys(const engine::KvEngine& engine, const store::Region& region);
 
-// Returns a split key at or near `key` that keeps all records of a transactional key on one side.
-std::string AlignSplitKey(std::string_view key, bool is_encoded);
+// Returns `key` if a split there keeps the records of every transactional key together, and
+// otherwise the encoded key whose records it would separate.
+Result<std::string> AlignSplitKey(const engine::Snapshot& snapshot, std::string_view key);
 
 }  // namespace rutile::kv

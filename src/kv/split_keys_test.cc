@@ -82,13 +82,31 @@ TEST_F(SplitKeys, AnUnsplittableRegionHasNoSplitKeys) {
   EXPECT_TRUE(Split(region_, 1).empty());
   Put(engine::ColumnFamily::kDefault, codec::DataKey("two"), 10);
   EXPECT_EQ(Split(region_, 1000), std::vector<std::string>{"two"});
-  // Transactional clients could not decode that split key, and no key follows its encoded form.
-  Put(engine::ColumnFamily::kWrite, mvcc::VersionKey("a", mvcc::Timestamp(1)), 10);
-  EXPECT_TRUE(Split({.id = RegionId(2), .start_key = "o"}, 1000).empty());
-  Put(engine::ColumnFamily::kDefault, codec::DataKey("zoo"), 10);
-  EXPECT_EQ(Split({.id = RegionId(2), .start_key = "o"}, 1000),
-            std::vector<std::string>{codec::EncodeMemcomparable("two")});
-  EXPECT_TRUE(Split({.id = RegionId(2), .start_key = "u"}, 1).empty());
+  EXPECT_TRUE(HasKeys(*engine_, region_).value());
+  EXPECT_FALSE(HasKeys(*engine_, {.id = RegionId(2), .start_key = "u"}).value());
+}
+
+TEST_F(SplitKeys, RawKeysWithACommonPrefixSplitBesideTransactionalKeys) {
+  Put(engine::ColumnFamily::kWrite, mvcc::VersionKey("meta/a", mvcc::Timestamp(1)), 10);
+  // The second prefix is an encoded key, as applications with tuples for keys have them.
+  for (const std::string& prefix : {std::string("sessions/"), codec::EncodeMemcomparable("t")}) {
+    for (const char* key : {"1", "2", "3", "4"})
+      Put(engine::ColumnFamily::kDefault, codec::DataKey(prefix + key), 1000);
+    EXPECT_EQ(Split({.id = RegionId(2), .start_key = prefix}, 1900), std::vector{prefix + "3"});
+  }
+}
+
+TEST_F(SplitKeys, AKeyIsAlignedOnlyIfItCouldSeparateVersions) {
+  const auto align = [this](const std::string& key) {
+    return AlignSplitKey(*engine_->GetSnapshot(), key).value();
+  };
+  const std::string encoded = codec::EncodeMemcomparable("k");
+  const std::string version = mvcc::VersionKey("k", mvcc::Timestamp(std::uint64_t{1} << 59));
+  EXPECT_EQ(align("raw"), "raw");
+  EXPECT_EQ(align(std::string(codec::UserKey(version))), encoded);
+  EXPECT_EQ(align(encoded + "12345678"), encoded + "12345678");
+  Put(engine::ColumnFamily::kWrite, version, 10);
+  EXPECT_EQ(align(encoded + "12345678"), encoded);
 }
 
 TEST_F(SplitKeys, EveryRawColumnFamilyCounts) {

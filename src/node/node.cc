@@ -409,6 +409,7 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
                                 .cluster_clock = placement_->timekeeper().trusted_clock(),
                                 .logger = environment.logger,
                                 .problems = problems_,
+                                .api = options_.identity.api,
                                 .requests_so_far = environment.requests_so_far,
                                 .is_restoring = [this](RegionId region) {
                                   return imports_->restoring().Contains(region);
@@ -465,7 +466,7 @@ void Node::Reconfigure(const Options& options) {
   raw_->SetLimits(options.raw);
   changes_->raw_history_starter->SetEnabled(options.raw.keeps_history);
   txn_->SetLimits(options.txn);
-  scheduler_->Reconfigure(options.split.region_bytes, options.balance);
+  scheduler_->Reconfigure(options.split, options.balance);
   background_.Post(
       [this, delay = options.gc.safe_point_delay] { collectors_.gc->SetSafePointDelay(delay); });
 }

@@ -28,6 +28,7 @@ rutile_library(schedule
     plan/temporary_limits.cc
     region/boundary_splitter.cc
     region/merge_message.cc
+    region/oversized_regions.cc
     region/region_merger.cc
     region/region_splitter.cc
     scheduler.cc
@@ -53,5 +54,6 @@ rutile_test(schedule
     plan/scheduling_rules_test.cc
     plan/temporary_limits_test.cc
     region/merge_message_test.cc
+    region/oversized_regions_test.cc
     testing/planned_world.cc
   DEPS base codec env placement schedule store)

@@ -24,6 +24,8 @@ Scheduler::Scheduler(const RegionSplitter::Options& split, const Balancer::Optio
                         .placement = deps_.placement,
                         .executor = deps_.background,
                         .clock = deps_.clock,
+                        .problems = deps_.problems,
+                        .api = deps_.api,
                         .is_restoring = deps_.is_restoring}),
       merger_(std::make_shared<RegionMerger>(RegionMerger::Deps{.store = deps_.store,
                                                                 .engine = deps_.engine,
@@ -43,7 +45,8 @@ Scheduler::Scheduler(const RegionSplitter::Options& split, const Balancer::Optio
                  .executor = deps_.control,
                  .clock = deps_.cluster_clock,
                  .logger = deps_.logger,
-                 .problems = deps_.problems}),
+                 .problems = deps_.problems,
+                 .keyspace_bounds = [this] { return splitter_.keyspace_bounds(); }}),
       load_({.store = deps_.store,
              .placement = deps_.placement,
              .write_time = deps_.store.log_metrics().commit_time,
@@ -73,8 +76,10 @@ void Scheduler::RefreshPeerDisks() {
   deps_.peer_disks.Update(deps_.placement.Stores(), deps_.placement.self());
 }
 
-void Scheduler::Reconfigure(std::uint64_t region_bytes, const Balancer::Options& balance) {
-  splitter_.SetRegionBytes(region_bytes);
+void Scheduler::Reconfigure(const RegionSplitter::Options& split,
+                            const Balancer::Options& balance) {
+  splitter_.SetLiveOptions(split);
+  const std::uint64_t region_bytes = split.region_bytes;
   max_down_time_ = balance.max_down_time;
   deps_.control.Post(
       [this, balance, region_bytes] { balancer_.SetOptions(balance, region_bytes); });

@@ -53,6 +53,7 @@ class Scheduler {
     const Clock& cluster_clock;
     Logger& logger;
     ProblemRegistry& problems;
+    codec::ApiVersion api = codec::ApiVersion::kV1;
     // Returns the number of client requests so far. It must be thread-safe.
     std::function<std::uint64_t()> requests_so_far;
     std::function<bool(RegionId)> is_restoring = {};  // See RegionSplitter::Deps.
@@ -64,8 +65,8 @@ class Scheduler {
   void ResumeMerges() { merger_->Start(); }
   // Starts the timers. REQUIRES: the store has started.
   void Start();
-  // Changes the target region size and the balancer's options at run time.
-  void Reconfigure(std::uint64_t region_bytes, const Balancer::Options& balance);
+  // Changes the splitter's live options and the balancer's options at run time.
+  void Reconfigure(const RegionSplitter::Options& split, const Balancer::Options& balance);
 
   // Transfers the leadership of a region that is led here, after replicating its in-memory
   // pessimistic locks.

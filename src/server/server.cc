@@ -76,7 +76,7 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options, IdleMemory& idle
                                              .max_bytes = memory.memory_locks}}},
       .imports = {.max_bytes = memory.imports, .idle_memory = &idle_memory},
       .gc = {.safe_point_delay = GcSafePointDelay(options.gc_life_time)},
-      .split = {.region_bytes = options.region_bytes},
+      .split = {.region_bytes = options.region_bytes, .splits_keyspaces = options.splits_keyspaces},
       .balance = {.max_down_time = options.replace_after, .merge_after = options.merge_after},
       .cluster_version = options.cluster_version,
       .labels = options.labels,

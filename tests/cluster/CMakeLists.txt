@@ -65,6 +65,7 @@ set(soak_cases
     test_scenarios.Scenarios.test_all_files_play
     test_slow_link.Clients
     test_slow_link.Nodes
+    test_splits.Slow
     test_zones.Layouts.test_a_node_without_a_zone_is_reported_and_does_not_stop_the_spreading
     test_zones.Layouts.test_five_replicas_leave_no_majority_in_one_zone
     test_zones.Layouts.test_voters_return_to_a_zone_that_was_down)

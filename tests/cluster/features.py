@@ -9,6 +9,8 @@ import subprocess
 
 NAMES = ('encryption', 'tls', 'access', 'keyspaces', 'tiny-regions')
 TINY_REGION_BYTES = 64 << 10
+# Many tests expect their keys in region 2. test_splits.py and the client suites split at keyspaces.
+ONE_FIRST_REGION = '--split-keyspaces=off'
 
 
 def selected():
@@ -55,7 +57,7 @@ class Features:
             self.node_flags += ['--access-control', 'on', '--secret-file', secret]
             self.environment['RUTILE_TOKEN_FILE'] = secret
         if 'keyspaces' in names:
-            self.node_flags += ['--api-version', 'v2']
+            self.node_flags += ['--api-version', 'v2', ONE_FIRST_REGION]
             self.environment['RUTILE_API_VERSION'] = 'v2'
         if 'tiny-regions' in names:
             # The regions are spread over several threads of each pool, however few CPUs the machine has.

@@ -158,8 +158,10 @@ class Node:
     def command(self):
         status = ('--status-listen', f'{self.host}:{self.status_port}') if self.status_port else ()
         name = () if self.name is None else ('--name', self.name)
+        # Earlier releases lack that setting, and never split at keyspaces.
+        shared = [flag for flag in enabled.node_flags if not self.program or flag != features.ONE_FIRST_REGION]
         return [self.program or binary, 'serve', *name, '--data', self.directory,
-                '--listen', self.listen, *status, *enabled.node_flags, *self.flags]
+                '--listen', self.listen, *status, *shared, *self.flags]
 
     def start(self):
         self.was_stopped = False

@@ -225,16 +225,15 @@ class Commands(RuleTest):
     @without('keyspaces')
     def test_mistakes_are_explained(self):
         self.start()
+        self.assert_ok(run('txn', stdin='put k v\n', at=self.at.address))
         self.assert_error(self.rule('set raw --prefix a'), 0, 'warning: the prefix is raw')
         self.assert_error(self.rule('set tie --prefix a --dry-run'), 0, 'rule tie overrides rule raw')
-        self.assert_error(self.rule('set raw --prefix a --txn --dry-run'), 0, 'merge-after')
-        self.assert_error(self.rule('remove raw'), 0, 'merge-after')
-        self.assert_ok(run('txn', stdin='put k v\n', at=self.at.address))
+        self.assert_ok(self.rule('remove raw'))
         for line, code, words in (
                 ('set r', 2, '--prefix'), ('set pd --all', 2, 'name'), ('set r --all --on =a', 2, 'KEY=VALUE'),
                 ('set r --keyspace DEFAULT', 2, 'v1'), ('set r --all --on disk', 1, '3 voters on disk'),
                 ('set r --all --on disk --dry-run', 1, 'no node is suitable'), ('remove a/b', 1, 'no rule a/b'),
-                ('set r --prefix k', 1, '--txn'), ('remove r', 1, 'no rule r'), ('remove pd', 2, 'default')):
+                ('remove r', 1, 'no rule r'), ('remove pd', 2, 'default')):
             with self.subTest(line):
                 self.assert_error(self.rule(line), code, words)
         planned = self.assert_ok(self.rule('set r --all --isolate host --dry-run'))

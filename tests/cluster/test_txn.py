@@ -92,7 +92,7 @@ class Shell(ClusterTest):
 
     @without('keyspaces')
     def test_regions_are_cut_only_where_clients_can_read_it(self):
-        at = self.serving('data', '--api-version', 'v2').address
+        at = self.serving('data', '--api-version', 'v2', '--split-keyspaces', 'off').address
         self.assert_ok(run('keyspace', 'create', 'a', at=at))
         for key in 'k', 'z':
             self.assert_ok(run('put', '--keyspace', 'a', key, 'v', at=at))
@@ -101,7 +101,7 @@ class Shell(ClusterTest):
         self.assert_ok(run('scan', '--keyspace', 'a', at=at), 'k\tv\nz\tv\n')
         at = self.serving('other').address
         self.assert_ok(self.script('put k v', 'put z v', at=at))
-        self.assert_error(run('region', 'split', '2', '--at', 'm', at=at), 1, '--txn')
+        self.assert_ok(run('region', 'split', '2', '--at', 'l', at=at))
         self.assert_ok(run('region', 'split', '2', '--at', 'm', '--txn', at=at))
         self.assert_ok(self.script('scan', at=at), 'k\tv\nz\tv\n')
 

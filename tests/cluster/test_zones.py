@@ -3,7 +3,6 @@ import json
 
 import harness
 from harness import Cluster, ClusterTest, run, wait_until
-from test_statistics import request
 
 
 class ZonesTest(ClusterTest):
@@ -99,15 +98,7 @@ class Labels(ZonesTest):
         self.await_labels(nodes[2], zone='c')
 
     def test_a_node_that_a_rule_needs_is_not_removed(self):
-        nodes = self.found('ab', founders=('--replicas', '1'))
-        # Only one of the nodes has the transactional data that forbids a raw boundary.
-        self.assert_ok(self.rutile('txn', stdin='put k v\n'))
-        raw = json.dumps({'group_id': 'g', 'id': 'r', 'start_key': '74', 'role': 'voter', 'count': 1})
-        for node in nodes:
-            answer = wait_until(
-                'an answer', lambda: (got := request(node, 'POST', '/pd/api/v1/config/rule', raw))[0] < 503 and got)
-            self.assertIn('should be encoded', answer[1])
-
+        self.found('ab', founders=('--replicas', '1'))
         wait_until('the rule', lambda: self.rutile('rule', 'set', 'pinned', '--all', '--on', 'zone=b').returncode == 0)
         self.assert_error(self.rutile('node', 'remove', 'n2'), 1, 'placement rule', 'pinned')
         self.assert_error(self.rutile('node', 'remove', 'n2', '--dry-run'), 1, 'placement rule', 'pinned')

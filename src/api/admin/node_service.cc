@@ -10,6 +10,7 @@
 #include "api/common/split_limits.h"
 #include "base/diagnostics/event.h"
 #include "codec/api_version.h"
+#include "codec/boundaries.h"
 #include "kv/split_keys.h"
 #include "node/status_json.h"
 #include "proto/rutile/node.pb.h"
@@ -163,13 +164,18 @@ void HandleSplitRegion(node::Node& node, const SplitRegionRequest& request,
   if (Status status = CheckSplitKeys(std::vector{request.key()}); !status.ok()) {
     return respond(std::move(status));
   }
-  // Clients would fail permanently next to a region boundary that they cannot decode.
-  const bool is_encoded = node.identity().api == codec::ApiVersion::kV2 ||
-                          kv::NeedsEncodedSplitKeys(*node.engine().GetSnapshot());
-  if (kv::AlignSplitKey(request.key(), is_encoded) != request.key()) {
+  if (node.identity().api == codec::ApiVersion::kV2 && codec::IsRawBoundary(request.key())) {
     return respond(Status(Code::kFailedPrecondition,
                           "clients of this cluster could not decode that region boundary: name the "
-                          "keyspace (--keyspace), or give a transactional key (--txn)"));
+                          "keyspace (--keyspace)"));
+  }
+  const Result<std::string> aligned =
+      kv::AlignSplitKey(*node.engine().GetSnapshot(), request.key());
+  if (!aligned.ok()) return respond(aligned.status());
+  if (aligned.value() != request.key()) {
+    return respond(Status(Code::kFailedPrecondition,
+                          "that region boundary would separate the versions of a transactional "
+                          "key: give the key itself, with --txn"));
   }
   node.splitter().Split(header, {request.key()}, std::move(respond));
 }

@@ -208,6 +208,10 @@ Status MergeTwoRegions(StoreCaller& stores, const placement::Route& source, Regi
         "a placement rule or a table attribute needs the boundary between the regions; remove it "
         "first");
   }
+  if (node.splitter().keyspace_bounds().Contains(from.end_key)) {
+    return CannotRun(
+        "the boundary between the regions is that of a keyspace; see the setting split-keyspaces");
+  }
   if (!schedule::MayProposeMerge(*node.placement().View(), from, target.region)) {
     return CannotRun(
         "the regions must have their replicas on the same stores, no learners except those of a "

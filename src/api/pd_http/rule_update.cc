@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "api/pd_http/statistics_calls.h"
+#include "api/pd_http/store_caller.h"
 #include "base/diagnostics/event.h"
 #include "base/hex.h"
 #include "codec/memcomparable.h"
@@ -44,42 +44,14 @@ std::string FindEffectOnRegions(const placement::RuleSet& rules, const RulePatch
   return {};
 }
 
-// Returns whether the cluster has keyspaces or transactional data. Some replica of every region
-// must answer to rule that out.
-Result<bool> NeedsEncodedBoundaries(StoreCaller& stores) {
-  if (stores.node().identity().api == codec::ApiVersion::kV2) return true;
-  std::map<StoreId, RegionStatisticsRequest> requests;
-  for (const StoreId store : stores.StoresWithStatistics())
-    requests[store].add_keys_of(kAnyTransactionalKey);
-  const auto responses =
-      stores.Call(kGetRegionsCall, requests, kStatisticsTimeout, LocalRegionStatistics);
-  for (const auto& [store, response] : responses) {
-    const auto count = response.keys().find(kAnyTransactionalKey);
-    if (count != response.keys().end() && count->second != 0) return true;
-  }
-  const auto has_answered = [&](const store::Peer& peer) { return responses.contains(peer.store); };
-  for (const placement::Route& route : stores.placement().regions().ScanRoutes("", "", 0)) {
-    if (std::ranges::any_of(route.region.peers, has_answered)) continue;
-    return Status(Code::kUnavailable,
-                  fmt::format("a raw boundary needs a cluster without transactional data, and no "
-                              "node of region {} answers; see `rutile status`",
-                              route.region.id.value()));
-  }
-  return false;
-}
-
-// A boundary must not separate the versions of a key, and the clients must be able to decode it.
+// A boundary must not separate the versions of a key, and with keyspaces it must be encoded.
 Status CheckRuleBoundaries(StoreCaller& stores, const RulePatch& patch) {
-  std::optional<bool> needs_encoding;
+  const bool allows_raw = stores.node().identity().api == codec::ApiVersion::kV1;
   const auto check = [&](const KeyRange& range) -> Status {
     for (const std::string* key : {&range.lower, &range.upper}) {
       std::string_view rest = *key;
       const bool has_encoded_prefix = codec::DecodeMemcomparable(&rest).has_value();
-      if (rest.empty()) continue;
-      if (!needs_encoding) {
-        RUTILE_ASSIGN_OR_RETURN(needs_encoding, NeedsEncodedBoundaries(stores));
-      }
-      if (!has_encoded_prefix && needs_encoding == false) continue;
+      if (rest.empty() || (allows_raw && !has_encoded_prefix)) continue;
       return Status(
           Code::kInvalidArgument,
           fmt::format("the key {:.200} should be encoded as one memcomparable string, because "

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "base/exceptions.h"
-#include "kv/split_keys.h"
 #include "store/store.h"
 
 namespace rutile::rpc {
@@ -50,14 +49,8 @@ RegionStatisticsResponse MeasureRegions(node::Node& node, const RegionStatistics
   }
   if (request.wants_pending_peers()) ListPendingPeers(node.store(), &response);
   std::vector<RegionId> regions;
-  for (const std::uint64_t id : request.keys_of()) {
-    if (id == kAnyTransactionalKey) {
-      (*response.mutable_keys())[id] =
-          kv::NeedsEncodedSplitKeys(*node.engine().GetSnapshot()) ? 1 : 0;
-    } else {
-      regions.emplace_back(id);
-    }
-  }
+  regions.reserve(static_cast<std::size_t>(request.keys_of_size()));
+  for (const std::uint64_t id : request.keys_of()) regions.emplace_back(id);
   for (const auto& [id, keys] :
        node.key_counter().Count(std::move(regions), received + kKeyCountTime)) {
     (*response.mutable_keys())[id.value()] = keys;

@@ -14,9 +14,6 @@ inline constexpr char kGetHotRegionsCall[] = "/rutile.Statistics/GetHotRegions";
 // How long a caller waits for either call.
 inline constexpr Duration kStatisticsTimeout = Seconds(3);
 
-// No region has this id. Its key count is 1 if the store has transactional data, and otherwise 0.
-inline constexpr std::uint64_t kAnyTransactionalKey = 0;
-
 // Blocks for about a second at most to count keys, and for kStatisticsTimeout to find pending
 // peers.
 RegionStatisticsResponse LocalRegionStatistics(node::Node& node,

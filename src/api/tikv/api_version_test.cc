@@ -184,6 +184,8 @@ class ApiV2Test : public ::testing::Test {
     net_ = new LocalNet();
     node_ = new TestNode(node::ClusterSpec::Single("n1", "127.0.0.1:20160", "t", ApiVersion::kV2),
                          "n1", *net_);
+    // All requests name the first region, which cannot split until placement has a leader.
+    node_->node().splitter().SetLiveOptions({.splits_keyspaces = false});
     node_->AwaitLeaders();
     const ServingConfig config{.cluster = node_->node().cluster().id,
                                .api = node_->node().identity().api};

@@ -228,11 +228,6 @@ Status ExplainRuleRejection(const Status& error, const RuleJson& bundle) {
   const auto says = [&error](std::string_view words) {
     return error.message().find(words) != std::string_view::npos;
   };
-  if (says("should be encoded")) {
-    return Status(error.code(),
-                  "the cluster has transactional data, and its clients could not decode the region "
-                  "boundaries of a raw prefix; use --txn");
-  }
   for (const RuleJson& rule : bundle["rules"]) {
     if (!says("can not match") || !says(fmt::format("rule '{}'", rule.value("id", "")))) continue;
     return Status(
@@ -320,7 +315,6 @@ Status RemovePlacementRule(const RuleFlags& flags, ClientSession& session) {
                   "with `rutile rule set NAME --all`");
   }
   const std::string rule = fmt::format("rule {} for {}", flags.name, DescribeRuleBundle(bundle));
-  WarnAboutRemovedRule(bundle);
   if (flags.is_dry_run) return PrintDryRun("remove " + rule, flags.as_json);
   RUTILE_RETURN_IF_ERROR(CallPdHttp(session, "DELETE", BundleRoute(flags.name)).status());
   flags.as_json ? PrintJson(bundle) : PrintLine("removed " + rule);

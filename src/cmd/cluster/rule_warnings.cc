@@ -80,35 +80,22 @@ Status WarnAboutUnknownLabels(ClientSession& session, const Json& bundle) {
 }
 
 void WarnAboutNewRule(const Json& bundle, const Json& existing) {
-  const bool is_raw = HasRawBoundary(bundle);
-  if (is_raw) {
-    PrintWarning(
-        "the prefix is raw, so transactions of TiDB and TiKV's clients will fail in this cluster: "
-        "they cannot decode its region boundaries. For transactional keys, use --txn");
+  if (HasRawBoundary(bundle)) {
+    PrintWarning("the prefix is raw; for the keys of transactions and TiDB, use --txn");
   }
   const std::string name = bundle["group_id"];
   const auto ranges = RangesOfBundle(bundle);
   const auto is_shared = [&ranges](const auto& range) { return ranges.contains(range); };
   for (const Json& other : existing) {
     const std::string other_name = other["group_id"];
-    if (other_name == name) {
-      if (!is_raw) WarnAboutRemovedRule(other);
-    } else if (other["group_index"] == bundle["group_index"] &&
-               std::ranges::any_of(RangesOfBundle(other), is_shared)) {
+    if (other_name != name && other["group_index"] == bundle["group_index"] &&
+        std::ranges::any_of(RangesOfBundle(other), is_shared)) {
       PrintWarning(
           fmt::format("rule {} overrides rule {} for the same keys, because its name sorts last; "
                       "remove one with `rutile rule remove`",
                       std::max(name, other_name), std::min(name, other_name)));
     }
   }
-}
-
-void WarnAboutRemovedRule(const Json& bundle) {
-  if (!HasRawBoundary(bundle)) return;
-  PrintWarning(
-      "regions stay split at the old raw prefix, and transactions of TiDB and TiKV's clients fail "
-      "until they merge. To merge small regions now, run `rutile config set merge-after 2s`, and "
-      "restore that setting once `rutile region list` no longer shows the boundaries");
 }
 
 void WarnIfDefaultRuleIsOverridden(ClientSession& session) {

@@ -13,7 +13,6 @@ namespace rutile::cmd {
 Status WarnAboutUnknownLabels(ClientSession& session, const nlohmann::json& bundle);
 // Warns about the effects of storing `bundle` in a cluster that has the bundles `existing`.
 void WarnAboutNewRule(const nlohmann::json& bundle, const nlohmann::json& existing);
-void WarnAboutRemovedRule(const nlohmann::json& bundle);
 // Prints nothing if the rules cannot be read.
 void WarnIfDefaultRuleIsOverridden(ClientSession& session);
 

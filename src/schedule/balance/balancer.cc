@@ -60,7 +60,8 @@ using ReasonedOperator = std::pair<Operator, std::string_view>;
 // Runs one planning pass under the rules and limits in `state`.
 std::vector<ReasonedOperator> PlanOperators(const ClusterInfo& cluster,
                                             const placement::State& state, std::uint64_t now_ms,
-                                            std::uint64_t max_merged_bytes) {
+                                            std::uint64_t max_merged_bytes,
+                                            const placement::KeyspaceBounds& keyspaces) {
   const SchedulingRules rules = ReadSchedulingRules(state.etcd, now_ms);
   const TemporaryLimits temporary = ReadTemporaryLimits(state.etcd, now_ms);
   ScheduleLimits limits = ScheduleLimits::Of(state, now_ms);
@@ -72,7 +73,8 @@ std::vector<ReasonedOperator> PlanOperators(const ClusterInfo& cluster,
   const std::set<std::string> boundaries = IsolationBoundaries(rules.isolations);
   for (std::uint32_t i = 0; i < cluster.regions.size(); ++i) {
     const std::string& end = cluster.regions[i].region.end_key;
-    if (boundaries.contains(end) || cluster.rules->Find(end).start_key == end)
+    if (boundaries.contains(end) || cluster.rules->Find(end).start_key == end ||
+        keyspaces.Contains(end))
       planner.KeepEndKey(i);
   }
   std::vector<ReasonedOperator> ops;
@@ -491,8 +493,8 @@ void Balancer::Plan(const placement::State& state) {
   FinishDecommissions(cluster);
   cluster.view.affinities = FindAffinitySpans(ReadAffinityGroups(state.etcd), cluster.regions);
   limiter_.GrantQuotas(deps_.clock.Now(), &cluster);
-  const std::vector<ReasonedOperator> ops =
-      PlanOperators(cluster, state, deps_.clock.WallMillis(), MaxMergedBytes());
+  const std::vector<ReasonedOperator> ops = PlanOperators(
+      cluster, state, deps_.clock.WallMillis(), MaxMergedBytes(), deps_.keyspace_bounds());
   FinishPreparing(cluster, ops.empty() && cluster.in_progress.empty() && !limiter_.IsExhausted());
   // Plans follow each other quickly only while merges succeed, because each failed merge blocks
   // clients for a while.

@@ -12,6 +12,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "env/env.h"
+#include "placement/keyspace/keyspace_bounds.h"
 #include "placement/placement.h"
 #include "schedule/balance/cluster_info.h"
 #include "schedule/balance/leader_tenure.h"
@@ -62,6 +63,7 @@ class Balancer {
     const Clock& clock;
     Logger& logger;
     ProblemRegistry& problems;
+    std::function<placement::KeyspaceBounds()> keyspace_bounds;  // No merge crosses these.
   };
   // The references in `deps` must outlive the object and the tasks that it posts.
   Balancer(const Options& options, Deps deps) : options_(options), deps_(std::move(deps)) {}

@@ -20,14 +20,19 @@ constexpr std::size_t kMaxBoundarySplits = 16;
 }  // namespace
 
 void BoundarySplitter::Start() {
-  deps_.executor.PostAfter(Seconds(1), [this] { OnTimer(); });
+  deps_.executor.PostAfter(short_ticks_ > 0 ? Milliseconds(25) : Seconds(1), [this] { OnTimer(); });
 }
 
 void BoundarySplitter::OnTimer() {
   Start();
-  const auto before =
+  const auto rules_before =
       std::exchange(rules_, PoliciesOf(*deps_.placement.View(), deps_.placement.replicas()));
-  if (rules_->ranges.size() == 1 || (before == rules_ && --ticks_until_check_ > 0)) return;
+  const auto keyspaces_before = std::exchange(keyspaces_, deps_.splitter.keyspace_bounds());
+  const bool is_starting = short_ticks_ > 0;
+  if (is_starting) --short_ticks_;
+  if (rules_->ranges.size() == 1 && keyspaces_.empty()) return;
+  const bool is_unchanged = rules_before == rules_ && keyspaces_before == keyspaces_;
+  if (is_unchanged && !is_starting && --ticks_until_check_ > 0) return;
   for (const store::LeaseState& replica : deps_.store.ListLeaderLeaseStates()) {
     if (splitting_.size() < kMaxBoundarySplits) Split(*replica.region);
   }
@@ -43,13 +48,17 @@ void BoundarySplitter::Split(const store::Region& region) {
        ++range) {
     keys.push_back(range->start_key);
   }
+  const bool is_for_rule = !keys.empty();
+  // A later check finds the bounds of keyspaces in the children.
+  if (!is_for_rule)
+    keys = keyspaces_.Between(region.start_key, region.end_key, kMaxBoundariesPerSplit);
   if (keys.empty() || !splitting_.insert(region.id).second) return;
   deps_.splitter.Split(
       {.region = region.id, .epoch = region.epoch}, std::move(keys),
       [this, id = region.id](const store::SplitOutcome&) {
         deps_.executor.Post([this, id] { splitting_.erase(id); });
       },
-      "placement rule");
+      is_for_rule ? "placement rule" : "keyspace");
 }
 
 }  // namespace rutile::schedule

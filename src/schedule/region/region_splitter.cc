@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/diagnostics/event.h"
-#include "codec/memcomparable.h"
+#include "codec/boundaries.h"
 #include "kv/lock/lock_handover.h"
 #include "kv/split_keys.h"
 #include "store/store.h"
@@ -43,6 +43,13 @@ void RegionSplitter::Start() {
   deps_.executor.PostAfter(options_.check_interval, [this] { CheckSizes(); });
 }
 
+placement::KeyspaceBounds RegionSplitter::keyspace_bounds() const {
+  const std::shared_ptr<const placement::State> state = deps_.placement.View();
+  if (!splits_keyspaces() || state->cluster_version < placement::cluster_version::kSplits)
+    return {};
+  return placement::KeyspaceBounds(state->keyspaces);
+}
+
 void RegionSplitter::CheckSizes() {
   Start();
   const std::vector<MeasuredSize> before = std::exchange(sizes_, {});
@@ -56,27 +63,51 @@ void RegionSplitter::CheckSizes() {
     const RegionId id = replica.region->id;
     const auto known = std::ranges::lower_bound(before, id, {}, &MeasuredSize::region);
     const bool is_due = known == before.end() || known->region != id ||
-                        known->applied != replica.applied ||
+                        known->applied != replica.applied || oversized_.Contains(id) ||
                         (sizes_.size() + check_count_) % rotation_length == 0;
     const std::uint32_t kib = is_due ? MeasureAndSplit(*replica.region) : known->kib;
     sizes_.push_back({.region = id, .applied = replica.applied, .kib = kib});
     if (is_due || kib >= 1024) reported.emplace_hint(reported.end(), id, kib);
   }
   deps_.placement.heartbeats().ReportSizes(reported);
+  ReportOversized();
+}
+
+void RegionSplitter::ReportOversized() {
+  const auto key = [](std::size_t i) { return "oversized regions " + std::to_string(i); };
+  std::vector<Problem> problems = oversized_.FinishCheck();
+  for (std::size_t i = problems.size(); i < reported_problems_; ++i) deps_.problems.Clear(key(i));
+  reported_problems_ = problems.size();
+  for (std::size_t i = 0; i < problems.size(); ++i)
+    deps_.problems.Set(key(i), std::move(problems[i]));
+}
+
+void RegionSplitter::SplitBySize(const store::Region& region, std::uint64_t bytes) {
+  Result<std::vector<std::string>> keys =
+      kv::FindSplitKeys(deps_.engine, region, options_.region_bytes, kMaxChildren);
+  // An error is ignored here, because the code that reads corrupted data reports it.
+  if (!keys.ok()) return;
+  if (keys.value().empty()) {
+    const Result<bool> has_keys = kv::HasKeys(deps_.engine, region);
+    if (!has_keys.ok() || !has_keys.value()) return;
+    return oversized_.Add(region.id, region.epoch.version, bytes, /*has_split_key=*/false);
+  }
+  oversized_.Add(region.id, region.epoch.version, bytes, /*has_split_key=*/true);
+  const auto record_failure = [this, id = region.id](const store::SplitOutcome& outcome) {
+    std::string error;
+    if (const auto* status = std::get_if<Status>(&outcome)) error = status->message();
+    if (const auto* refusal = std::get_if<store::RegionError>(&outcome)) error = ToString(*refusal);
+    deps_.executor.Post([this, id, error] { oversized_.OnSplitFailed(id, error); });
+  };
+  Split({.region = region.id, .epoch = region.epoch}, std::move(keys).value(), record_failure,
+        "size");
 }
 
 std::uint32_t RegionSplitter::MeasureAndSplit(const store::Region& region) {
   const std::uint64_t bytes = kv::ApproximateRegionSize(deps_.engine, region);
   const std::uint64_t target_bytes = options_.region_bytes;
   if (target_bytes > 0 && bytes >= target_bytes + target_bytes / 2 && !IsRestoring(region.id)) {
-    Result<std::vector<std::string>> keys =
-        kv::FindSplitKeys(deps_.engine, region, target_bytes, kMaxChildren);
-    // An error is ignored here, because the code that reads corrupted data reports it.
-    if (keys.ok() && !keys.value().empty()) {
-      Split(
-          {.region = region.id, .epoch = region.epoch}, std::move(keys).value(),
-          [](const store::SplitOutcome&) {}, "size");
-    }
+    SplitBySize(region, bytes);
   }
   return static_cast<std::uint32_t>(std::min<std::uint64_t>((bytes + 1023) >> 10, UINT32_MAX));
 }
@@ -89,13 +120,14 @@ void RegionSplitter::SplitNearNow(RegionId region, const std::string& key) {
   const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(region);
   if (options_.region_bytes == 0 || !replica || replica->region->peers.size() < 2) return;
   if (IsRestoring(region)) return;
-  // Transactions may read keys before the engine has any transactional data, so the key's own
-  // format is checked too.
-  std::string_view rest = key;
-  const bool is_encoded =
-      codec::DecodeMemcomparable(&rest) || kv::NeedsEncodedSplitKeys(*deps_.engine.GetSnapshot());
+  // A scan may have recorded a position between two keys, which API V2 does not allow as a
+  // boundary.
+  const Result<std::string> split_key = deps_.api == codec::ApiVersion::kV2
+                                            ? Result<std::string>(codec::RoundUpBoundary(key))
+                                            : kv::AlignSplitKey(*deps_.engine.GetSnapshot(), key);
+  if (!split_key.ok()) return;
   Split(
-      {.region = region, .epoch = replica->region->epoch}, {kv::AlignSplitKey(key, is_encoded)},
+      {.region = region, .epoch = replica->region->epoch}, {split_key.value()},
       [](const store::SplitOutcome&) {}, "load");
 }
 

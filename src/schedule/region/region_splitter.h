@@ -10,10 +10,13 @@
 #include "base/ids.h"
 #include "base/live.h"
 #include "base/time.h"
+#include "codec/api_version.h"
 #include "engine/kv_engine.h"
 #include "env/env.h"
 #include "kv/txn/txn_scheduler.h"
+#include "placement/keyspace/keyspace_bounds.h"
 #include "placement/placement.h"
+#include "schedule/region/oversized_regions.h"
 #include "store/admin/split.h"
 #include "store/region_access.h"
 
@@ -24,7 +27,8 @@ class Store;
 namespace rutile::schedule {
 
 // Splits the regions that this store leads: on request, by load, or when a periodic size check
-// finds one too large. That check also reports the regions' sizes to placement.
+// finds one too large. That check also reports the regions' sizes to placement, and warns about
+// regions that should split and cannot.
 //
 // Before it proposes a split, it replicates the region's in-memory pessimistic locks, so that each
 // child region finds its own, and allocates the new ids.
@@ -36,6 +40,8 @@ class RegionSplitter {
     // The target region size. A region that reaches 1.5 times this size is split into children of
     // about this size. Zero disables automatic splits.
     Live<std::uint64_t> region_bytes = std::uint64_t{256} << 20;
+    // With API V2, regions are split at the bounds of keyspaces. See placement::KeyspaceBounds.
+    Live<bool> splits_keyspaces = true;
     Duration check_interval = Seconds(10);
     double hot_cpus = 0.5;  // See HotRanges.
   };
@@ -46,6 +52,8 @@ class RegionSplitter {
     placement::Placement& placement;
     Executor& executor;
     const Clock& clock;
+    ProblemRegistry& problems;
+    codec::ApiVersion api = codec::ApiVersion::kV1;
     // Returns whether a backup is being restored into the region, which then splits only on
     // request. It may be null.
     std::function<bool(RegionId)> is_restoring = {};
@@ -66,7 +74,15 @@ class RegionSplitter {
   void SplitNear(RegionId region, const std::string& key);
 
   const Options& options() const { return options_; }
-  void SetRegionBytes(std::uint64_t bytes) { options_.region_bytes = bytes; }
+  void SetLiveOptions(const Options& options) {
+    options_.region_bytes = options.region_bytes;
+    options_.splits_keyspaces = options.splits_keyspaces;
+  }
+  bool splits_keyspaces() const {
+    return deps_.api == codec::ApiVersion::kV2 && options_.splits_keyspaces;
+  }
+  // Returns the bounds of keyspaces at which regions must stay split.
+  placement::KeyspaceBounds keyspace_bounds() const;
 
  private:
   // The state of one Split() call, shared by its attempts.
@@ -94,6 +110,8 @@ class RegionSplitter {
   void SplitNearNow(RegionId region, const std::string& key);
   // Starts a split if the region is too large. Returns its size in KiB.
   std::uint32_t MeasureAndSplit(const store::Region& region);
+  void SplitBySize(const store::Region& region, std::uint64_t bytes);
+  void ReportOversized();
   void Attempt(SplitTaskPtr task);
   void AllocateIds(SplitTaskPtr task, std::uint64_t count);
   // Submits the split to the store, and retries after a transient error.
@@ -101,10 +119,12 @@ class RegionSplitter {
 
   Options options_;
   const Deps deps_;
-  // The sizes of the regions that are led here, sorted by id. It and `check_count_` are used only
-  // on the executor.
+  // The sizes of the regions that are led here, sorted by id. It and the fields below are used
+  // only on the executor.
   std::vector<MeasuredSize> sizes_;
   std::uint64_t check_count_ = 0;
+  OversizedRegions oversized_;
+  std::size_t reported_problems_ = 0;
 };
 
 }  // namespace rutile::schedule

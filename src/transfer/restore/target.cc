@@ -63,7 +63,7 @@ void RestoreTarget::SplitAt(const std::vector<std::string>& keys) {
   for (std::size_t first = 0; first < keys.size(); first += kKeysPerRequest) {
     pdpb::SplitAndScatterRegionsRequest request;
     for (std::size_t i = first; i < std::min(keys.size(), first + kKeysPerRequest); ++i) {
-      // Raw keys are encoded too, because transactional clients cannot decode any other boundary.
+      // Raw keys are encoded too, because such a boundary is valid in every API version.
       request.add_split_keys(codec::EncodeMemcomparable(keys[i]));
     }
     // Errors are ignored, because a region that is not split now splits when it has grown.
