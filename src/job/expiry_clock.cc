@@ -23,7 +23,16 @@ Status ExpiryClock::Refresh() {
   const bool is_ahead =
       heartbeat_ms > 0 &&
       tso_ms > heartbeat_ms + static_cast<std::uint64_t>(ToMilliseconds(max_heartbeat_age_));
-  read_ms_ = is_ahead ? heartbeat_ms : tso_ms;
+  if (is_ahead && !is_tikv_) {
+    RUTILE_ASSIGN_OR_RETURN(is_tikv_, cluster_.IsTikv());
+  }
+  if (!is_ahead) {
+    read_ms_ = tso_ms;
+  } else if (is_tikv_ == true) {
+    read_ms_ = std::clamp(cluster_.process().WallMillis(), heartbeat_ms, tso_ms);
+  } else {
+    read_ms_ = heartbeat_ms;
+  }
   read_at_ = Now();
   return {};
 }

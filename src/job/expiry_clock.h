@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "job/cluster.h"
 
@@ -8,6 +9,9 @@ namespace rutile::job {
 
 // The time by which a cluster expires raw keys. That is the time of its TSO, unless a reset or a
 // corrected clock has left the TSO ahead, which the time of the stores' latest heartbeat reveals.
+//
+// PD's record of that heartbeat is only a lower bound, because after a restart of PD or a store it
+// can be minutes old. So for TiKV, this machine's clock decides where between the two the time is.
 //
 // Not thread-safe.
 class ExpiryClock final : public Clock {
@@ -28,6 +32,7 @@ class ExpiryClock final : public Clock {
  private:
   Cluster& cluster_;
   const Duration max_heartbeat_age_;
+  std::optional<bool> is_tikv_ = {};  // It is asked only if the TSO seems to be ahead.
   std::uint64_t read_ms_ = 0;
   Instant read_at_ = {};
 };
