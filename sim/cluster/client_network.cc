@@ -68,6 +68,10 @@ class ServerCall final : public rpc::Done::Call {
   static void Run(const rpc::Methods& methods, const std::string& name,
                   const std::vector<std::string>& requests, Reply send) {
     const rpc::Methods::Method* const method = methods.Find(name);
+    // Few simulated nodes have the administrative calls, with one of which a watch rules out TiKV.
+    if (method == nullptr && name.starts_with("/rutile.Node/")) {
+      return send(Status(Code::kUnimplemented, "the call " + name + " is not served"), {});
+    }
     RUTILE_CHECK(method != nullptr, name);
     if (const auto* stream = std::get_if<rpc::Methods::Stream>(method)) {
       return UnaryOverStream::Run(*stream, requests, std::move(send));

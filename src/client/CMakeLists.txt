@@ -26,6 +26,7 @@ rutile_library(client
     txn_error.cc
     watch/change_buffer.cc
     watch/feed_connection.cc
+    watch/feed_hazard.cc
     watch/feed_messages.cc
     watch/lock_sweeper.cc
     watch/new_watch.cc

@@ -40,6 +40,10 @@ struct WatchOptions {
   // `since` was computed from a time. If the cluster is younger than that and has no data of
   // another cluster, the watch starts where its history begins.
   bool is_since_a_time = false;
+  // Promises that nothing writes raw keys to the cluster. A TiKV with API V1 cannot be watched
+  // without this, because a feed makes its stores crash when a short raw key is put. Even then, the
+  // range must exclude the keys that begin with `r`, whose commits that feed loses.
+  bool assumes_no_raw_writes = false;
 };
 
 // A change of one key or of a key range.
@@ -101,10 +105,10 @@ class Watch {
   //
   // An error is final. It is kOutOfRange if GC has passed `since` or the cluster is younger,
   // kInvalidArgument if `since` is in the future or the cluster has another API version,
-  // kFailedPrecondition if raw history or a permission is missing, kUnimplemented if the cluster
-  // has no change feeds yet, kResourceExhausted if a transaction exceeds the buffer, kCorruption if
-  // a client has committed below a resolved timestamp, and kUnavailable if a part of the range
-  // cannot be watched for too long.
+  // kFailedPrecondition if raw history or a permission is missing or TiKV's feed is unsafe,
+  // kUnimplemented if the cluster has no change feeds yet, kResourceExhausted if a transaction
+  // exceeds the buffer, kCorruption if a client has committed below a resolved timestamp, and
+  // kUnavailable if a part of the range cannot be watched for too long.
   virtual void Next(std::function<void(Result<WatchBatch>)> done) = 0;
 };
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/exceptions.h"
+#include "client/routing/tikv_errors.h"
 #include "client/txn/lock_resolver.h"
 #include "codec/boundaries.h"
 #include "job/retry.h"
@@ -20,12 +21,8 @@ constexpr char kNeedsRutile[] =
     "pd-ctl, "
     "tikv-ctl or BR for that cluster";
 
-// Go's gRPC server has this wording, which no release of Rutile uses.
 Status RecognizePd(Status status, const std::string& endpoint) {
-  if (status.code() == Code::kUnimplemented &&
-      status.message().find("unknown service rutile.") != std::string_view::npos) {
-    return Status(Code::kFailedPrecondition, endpoint + kNeedsRutile);
-  }
+  if (client::IsFromPd(status)) return Status(Code::kFailedPrecondition, endpoint + kNeedsRutile);
   return status;
 }
 

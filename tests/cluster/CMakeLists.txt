@@ -15,6 +15,7 @@ set(extended_cases
     test_copy_follow.Transactional.test_the_destination_has_whole_transactions_through_kills_of_everything
     test_encryption.Encryption.test_a_cluster_is_encrypted_by_a_node_that_takes_the_place_of_another
     test_encryption.Encryption.test_a_node_without_a_key_joins_only_when_allowed_and_can_decrypt_the_cluster
+    test_from_tikv.Keyspaces.test_ttls_are_kept_through_a_restart_of_pd_and_a_tso_that_is_ahead
     test_identity.Copies.test_a_stale_copy_is_refused_until_it_is_emptied
     test_identity.EmptiedDisks.test_one_emptied_founder_returns_as_a_new_store
     test_identity.EmptiedDisks.test_two_emptied_nodes_wait_for_the_operator
@@ -34,6 +35,8 @@ set(extended_cases
     test_memory_limit.MemoryLimit.test_half_a_gibibyte
     test_memory_limit.MemoryLimit.test_limited_data
     test_migrate.FromTikv
+    test_migrate.RangeDeletions
+    test_migrate.UnsafeFeeds
     test_recover.Recover.test_one_of_three_goes_on_and_gets_company
     test_replace.Replace.test_a_dead_node_is_replaced_by_one_with_another_name_and_address
     test_request_limits.Amplification.test_many_compressed_requests_that_never_end
@@ -46,6 +49,11 @@ set(extended_cases
 set(soak_cases
     test_buckets.Azure
     test_buckets.Gcs
+    test_copy_command.DeletedRanges
+    test_from_tikv.BrokenPromise
+    test_from_tikv.Keyspaces.test_transactional_keys_have_a_safe_feed
+    test_from_tikv.Passes
+    test_from_tikv.WithTtls
     test_job_contract.Replacement
     test_join.Together.test_eighteen_named_nodes_join_one
     test_join.Together.test_eighteen_nodes_join_three
@@ -56,6 +64,8 @@ set(soak_cases
     test_links.AllFaults
     test_memory_limit.MemoryLimit.test_four_gibibytes
     test_memory_limit.MemoryLimit.test_limited_address_space
+    test_migrate.Promises
+    test_migrate.RangeDeletionsInTikv
     test_pods.Accidents
     test_pods.Adoption
     test_pods.Options

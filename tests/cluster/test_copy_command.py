@@ -9,6 +9,7 @@ import subprocess
 import harness
 import wire
 from features import without
+from followers import destroy_range
 from harness import ClusterTest, endpoints, free_port, run, wait_until
 
 EDGES = {b'': b'the empty key', b'empty': b'', b'\xff' * 300: b'last', b'huge': bytes(range(256)) * 4096,
@@ -312,6 +313,27 @@ class Transactional(CopyTest):
         wire.call(self.source, '/tikvpb.Tikv/KvCommit', wire.message(context, (2, start), (3, b'a'), (4, start + 2)))
         self.copied()
         self.assertEqual(self.read(self.destination), {b'a': b'new', b'b': b'new', b'c': b'old'})
+
+
+class DeletedRanges(CopyTest):
+    keys = 'txn'
+
+    def test_a_range_deletion_is_repaired_unless_another_writer_is_involved(self):
+        source = self.serving('source')
+        self.source, self.destination = source.address, self.serving('destination').address
+        for others in ({}, {b'row00001': b'other'}):
+            self.write(self.source, rows(6000))
+            process = self.suspended_copy()
+            process.send_signal(signal.SIGTERM)
+            self.assertIn('to resume', self.finish(process).stderr)
+            destroy_range(source, 'row', 'row059')
+            if others:
+                self.write(self.destination, others)
+                self.assert_error(self.copy(), 1, '--overwrite')
+                self.assertIn(b'other', self.read(self.destination).values())
+            else:
+                self.assertGreater(self.copied()['deleted_keys'], 0)
+                self.assertEqual(self.read(self.destination), self.read(self.source))
 
 
 class Clusters(CopyTest):

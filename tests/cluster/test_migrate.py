@@ -14,6 +14,7 @@ from features import keyspace_flags, without
 from followers import Background, Bank, destroy_range
 from harness import run, wait_until
 from test_br_backup import checksum
+from test_copy_command import rows
 
 
 class MigrateTest(test_copy_follow.FollowTest):
@@ -27,10 +28,27 @@ class MigrateTest(test_copy_follow.FollowTest):
     def migrate(self, verb, *flags):
         return run(*self.command(verb, *flags))
 
-    def started(self, verb='start', phase='following'):
-        migration = Background(self, *self.command(verb, '--json'))
+    def started(self, verb='start', phase='following', flags=()):
+        migration = Background(self, *self.command(verb, '--json', *flags))
         migration.await_line(f'"{phase}"')
         return migration
+
+    def edit_plan(self, pattern, replacement):
+        plan = pathlib.Path(self.path('migration/plan'))
+        saved = plan.read_text()
+        edited = re.sub(pattern, replacement, saved[:saved.rindex('end ')])
+        plan.write_text(f'{edited}end {checksum({b"": edited.encode()})[0]:016x}\n')
+
+    def delete_range_during_first_copy(self, phase, *flags):
+        self.keys = 'txn'
+        self.write(self.source, {b'a' + key: value for key, value in rows(6000).items()})
+        migration = Background(self, *self.command('start', '--json', '--rate-mib', '0.1', *flags))
+        wait_until('the first keys', lambda: b'arow00000' in self.read(self.destination))
+        destroy_range(self.nodes[0], 'arow00000', 'arow05900')
+        migration.await_line(f'"{phase}"')
+        self.assertIn('the source has deleted a range', migration.errors())
+        self.assertEqual(self.switch(lambda: None)['repaired_keys'], 0)
+        self.assert_ok(migration.finish())
 
     def prompted(self, *flags):
         """Starts a cutover on a terminal, and returns it and its keyboard once it asks to stop the writers."""
@@ -75,8 +93,7 @@ class FromRutile(MigrateTest):
         self.write(self.source, {b'stray': None})
         plan = pathlib.Path(self.path('migration/plan'))
         saved = plan.read_text()
-        unknown = re.sub(r'\npairs \d+', '\npairs 0', saved[:saved.rindex('end ')])
-        plan.write_text(f'{unknown}end {checksum({b"": unknown.encode()})[0]:016x}\n')
+        self.edit_plan(r'\npairs \d+', '\npairs 0')
         self.assert_error(self.migrate('back'), 1, 'no checksum shows', '--overwrite')
         plan.write_text(saved)
         result = self.assert_ok(self.migrate('back', '--stop-writers', 'true'))
@@ -140,6 +157,66 @@ class FromRutile(MigrateTest):
         self.assertEqual((self.read(self.destination), os.path.exists(self.path('migration'))), ({}, False))
 
 
+class RangeDeletions(MigrateTest):
+    def test_one_during_the_first_copy_is_repaired(self):
+        self.start_pair()
+        self.delete_range_during_first_copy('following')
+
+
+class RangeDeletionsInTikv(MigrateTest, test_from_tikv.TikvTest):
+    def test_one_during_the_first_copy_is_repaired_before_the_feed(self):
+        self.delete_range_during_first_copy('following', *test_from_tikv.WITH_FEED)
+
+    def test_one_during_the_first_pass_is_repaired(self):
+        self.delete_range_during_first_copy('pass')
+
+
+class UnsafeFeeds(MigrateTest, test_from_tikv.TikvTest):
+    keys = 'txn'
+
+    def test_raw_keys_may_appear_after_the_check(self):
+        self.write(self.source, {b'shop:1': b'1'})
+        migration = Background(self, *self.command('start', '--json', '--prefix', 'shop:'))
+        wait_until('the copy', lambda: self.read(self.destination))
+        for number in (b'2', b'3'):
+            self.write(self.source, {b'shop:1': number})
+            self.await_equal()
+            self.write(self.source, {b'config': number}, keys='raw')
+        self.assertIn('under 8 bytes', json.loads(migration.lines()[0])['why_no_feed'])
+        self.switch(lambda: self.write(self.source, {b'shop:1': None, b'shop:2': b'2'}))
+        self.assert_ok(migration.finish())
+        self.assertFalse(self.has_opened_feed())
+
+
+class Promises(MigrateTest, test_from_tikv.TikvTest):
+    keys = 'txn'
+
+    def test_raw_keys_or_keys_that_begin_with_r_rule_out_the_feed(self):
+        def check(*flags):
+            return self.assert_ok(self.migrate('start', '--dry-run', *flags)).stdout
+
+        self.write(self.source, {b'research\xfdsetting': b'{}', b'a': b'1'})
+        self.assertRegex(check('--assume-no-raw-writes', '--prefix', 'research'), "passes, because .* begin with 'r'")
+        self.write(self.source, {b'config': b'1'}, keys='raw')
+        self.assertIn('passes, because the source has raw keys', check(*test_from_tikv.WITH_FEED))
+        self.assertFalse(self.has_opened_feed())
+
+    def test_the_plan_of_an_earlier_release_goes_on_without_its_feed(self):
+        self.write(self.source, {b'a': b'1'})
+        self.started(flags=test_from_tikv.WITH_FEED).stop(signal.SIGKILL)
+        self.assertTrue(self.has_opened_feed())
+        self.edit_plan('^rutile migration plan 2', 'rutile migration plan 1')
+        self.switch(lambda: self.write(self.source, {b'a': None, b'b': b'2'}))
+        self.assertFalse(self.has_opened_feed())
+
+    def test_passes_notice_a_writer_that_has_not_stopped(self):
+        bank = Bank(self, self.behind)
+        migration = self.started(phase='pass')
+        self.assert_error(self.migrate('cutover', '--stop-writers', 'true'), 1, 'do not switch', 'should have stopped')
+        self.switch(bank.stop)
+        self.assert_ok(migration.finish())
+
+
 class FromTikv(MigrateTest, test_from_tikv.TikvTest):
     def test_what_the_feed_omits_is_found_before_and_during_the_pause(self):
         self.keys = 'txn'
@@ -148,7 +225,7 @@ class FromTikv(MigrateTest, test_from_tikv.TikvTest):
         self.assert_ok(run('backup', 'create', self.path('backups'), at=self.behind))
         # An even number of equal changes leaves the XOR of the CRCs as it is.
         self.write(self.behind, dict.fromkeys(imported, b'o' * 4000))
-        migration = self.started()
+        migration = self.started(flags=test_from_tikv.WITH_FEED)
         self.assert_ok(run('backup', 'restore', self.path('backups'), '--overwrite', at=self.behind))
         stopped = self.path('stopped')
         self.assert_error(self.migrate('cutover', '--stop-writers', f'touch {stopped}'), 1, "'bulk000'", '--overwrite')

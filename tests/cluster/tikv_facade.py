@@ -1,50 +1,93 @@
 #!/usr/bin/python3
-"""Makes one Rutile node of API V1 look like PD and a TiKV with default settings.
+"""Makes one Rutile node look like PD and a TiKV.
 
-    tikv_facade.py LISTEN NODE
+    tikv_facade.py LISTEN NODE [STORAGE]
 
-It passes calls on, except where TiKV 8e964719 is known to differ in a way that has misled Rutile's tools. It is a
-process of its own, because only the system's Python has gRPC.
+STORAGE is V1, which is TiKV's default, V1ttl for storage.enable-ttl, or V2, which needs a node with API V2 and raw
+history. SIGUSR1 stands for a restart of PD. It prints `ready`, and then `feed` for each registration of a change feed.
+
+It passes calls on, except where TiKV 8e964719 is known to differ in a way that has misled Rutile's tools, and exits
+where a store would panic. It is a process of its own, because only the system's Python has gRPC.
 """
 import concurrent.futures
+import itertools
 import os
+import signal
 import sys
+import time
 
 import grpc
 
 import protos
+from tikv_feed import Feed, field, with_fields
 from wire import fields, memcomparable, message
 
-LISTEN, NODE = sys.argv[1:]
+LISTEN, NODE, STORAGE = (*sys.argv[1:], 'V1')[:3]
 assert len(LISTEN) == len(NODE), 'addresses are replaced inside encoded messages'
 OPTIONS = [('grpc.max_receive_message_length', -1), ('grpc.enable_http_proxy', 0)]
 CHANNEL = grpc.insecure_channel(NODE, OPTIONS)
-EXTENSION = 1000  # The field in which Rutile's client asks for range deletions and imports.
+API_VERSIONS = ('V1', 'V1ttl', 'V2')
+RAW_PUTS = ('RawPut', 'RawBatchPut', 'RawCompareAndSwap')
+HEARTBEAT_SECONDS, SAVED_HEARTBEAT_SECONDS = 10, 300
+restarts = []  # The times at which PD has restarted.
 
 
-def ask(method, context, **values):
+def panic(why):
+    print(why, flush=True)
+    os._exit(1)
+
+
+def ask(method, context, prefix='', **values):
     name = f'kvrpcpb.{method}'
     request = protos.encode(f'{name}Request', {'context': context, **values})
-    return protos.decode(f'{name}Response', CHANNEL.unary_unary(f'/tikvpb.Tikv/{method}')(request))
+    return protos.decode(f'{name}Response', CHANNEL.unary_unary(f'/tikvpb.Tikv/{prefix}{method}')(request))
+
+
+def route_of(region):
+    return protos.decode('pdpb.GetRegionResponse', CHANNEL.unary_unary('/pdpb.PD/GetRegionByID')(message((2, region))))
 
 
 def exceeds_region(context, end):
-    found = CHANNEL.unary_unary('/pdpb.PD/GetRegionByID')(message((2, context.region_id)))
-    region = protos.decode('pdpb.GetRegionResponse', found).region
+    region = route_of(context.region_id).region
     return end and region and region.end_key and memcomparable(end) > region.end_key
+
+
+def locks_of(region):
+    route = route_of(region)
+    if not route.leader:
+        return []
+    context = {'region_id': region, 'region_epoch': vars(route.region.region_epoch), 'peer': vars(route.leader)}
+    # A maximum version of all ones does not move the node's max_ts.
+    return ask('ScanLock', context, 'Kv', max_version=(1 << 64) - 1).locks
+
+
+def check_raw_put(request):
+    """A feed takes each key in the column family `default` for a versioned one, unless it begins with `r`."""
+    keys = [pair.key for pair in request.pairs] if hasattr(request, 'pairs') else [request.key]
+    if (STORAGE != 'V2' and request.cf in (b'', b'default') and Feed.watches(request.context.region_id)
+            and any(len(key) < 8 and not key.startswith(b'r') for key in keys)):
+        panic('a change feed cannot truncate the timestamp of a raw key')
 
 
 def own_answer(method, encoded):
     """Returns TiKV's response if it is not the node's."""
     name = method.rpartition('/')[2]
-    if name == 'RawGetKeyTTL':
-        print('get ttl on non-ttl store', flush=True)
-        os._exit(1)
-    if name not in ('RawGet', 'RawScan', 'MvccGetByKey', 'KvScan', 'Coprocessor'):
+    if name == 'RawGetKeyTTL' and STORAGE == 'V1':
+        panic('get ttl on non-ttl store')
+    if name not in ('RawGet', 'RawScan', 'MvccGetByKey', 'KvScan', 'Coprocessor', 'backup', *RAW_PUTS):
         return None
-    request, context = protos.decode(protos.request_types()[method], encoded), fields(encoded)[1][0]
-    if name == 'RawGet' and request.context.api_version == 2:
-        return protos.encode('kvrpcpb.RawGetResponse', {'error': b'cmd: raw_get, storage: V1, request: V2'})
+    request = protos.decode(protos.request_types()[method], encoded)
+    if name == 'backup':
+        wanted = API_VERSIONS[request.dst_api_version]
+        text = f'invalid backup version, cur: {STORAGE}, dst: {wanted}'
+        is_refused = request.is_raw_kv and wanted not in (STORAGE, 'V2')
+        return protos.encode('backup.BackupResponse', {'error': {'msg': text.encode()}}) if is_refused else None
+    context = fields(encoded)[1][0]
+    if name in RAW_PUTS:
+        check_raw_put(request)
+    if name == 'RawGet' and ((asked := API_VERSIONS[request.context.api_version]) == 'V2') != (STORAGE == 'V2'):
+        text = f'cmd: raw_get, storage: {STORAGE}, request: {asked}'
+        return protos.encode('kvrpcpb.RawGetResponse', {'error': text.encode()})
     if name == 'MvccGetByKey':
         later = ask('RawScan', context, start_key=memcomparable(request.key) + b'\xff' * 9, limit=1).kvs
         if later and len(later[0].key) < 8:
@@ -60,36 +103,44 @@ def own_answer(method, encoded):
     return None
 
 
-def plain_registrations(requests):
-    for request in requests:
-        kept = [(number, value) for number, values in fields(request).items() if number != EXTENSION
-                for value in values]
-        if kept:
-            yield message(*kept)
+def with_old_heartbeat(store):
+    """After a restart, PD reports the heartbeat that it last saved, until the store sends another."""
+    now = time.monotonic()
+    is_saved = restarts and now - restarts[-1] < HEARTBEAT_SECONDS
+    age = int((SAVED_HEARTBEAT_SECONDS if is_saved else now % HEARTBEAT_SECONDS) * 1e9)
+    return with_fields('metapb.Store', store,
+                       last_heartbeat=[at - age for at in field('metapb.Store', store, 'last_heartbeat')])
+
+
+def as_from_pd(method, response):
+    if method == '/pdpb.PD/GetAllStores':
+        name = 'pdpb.GetAllStoresResponse'
+        response = with_fields(name, response, stores=map(with_old_heartbeat, field(name, response, 'stores')))
+    return response.replace(NODE.encode(), LISTEN.encode())
+
+
+def responses_to(method, requests, call):
+    if method.startswith('/cdcpb.'):
+        yield from Feed(STORAGE == 'V2', locks_of).serve(requests, CHANNEL.stream_stream(method), call)
+        return
+    first = next(requests)
+    if (answer := own_answer(method, first)) is not None:
+        yield answer
+        return
+    responses = CHANNEL.stream_stream(method)(itertools.chain([first], requests))
+    call.add_callback(responses.cancel)
+    for response in responses:
+        yield as_from_pd(method, response) if method.startswith('/pdpb.') else response
 
 
 def serve(method, requests, call):
     if method.startswith('/rutile.'):
         call.abort(grpc.StatusCode.UNIMPLEMENTED, f'unknown service {method.split("/")[1]}')
-    first = next(requests)
-    if (answer := own_answer(method, first)) is not None:
-        yield answer
-        return
-    requests = (request for part in ([first], requests) for request in part)
-    if method.startswith('/cdcpb.'):
-        requests = plain_registrations(requests)
-        if (registration := protos.decode('cdcpb.ChangeDataRequest', first)).kv_api == 1:
-            yield protos.encode('cdcpb.ChangeDataEvent', {'events': {
-                'region_id': registration.region_id, 'request_id': registration.request_id,
-                'error': {'compatibility': {'required_version': b'6.2.0'}}}})
-            return
-    responses = CHANNEL.stream_stream(method)(requests)
-    call.add_callback(responses.cancel)
     try:
-        for response in responses:
-            yield response.replace(NODE.encode(), LISTEN.encode()) if method.startswith('/pdpb.') else response
+        yield from responses_to(method, requests, call)
     except grpc.RpcError as error:
-        call.abort(error.code(), error.details())
+        if isinstance(error, grpc.Call):  # Otherwise the client has left.
+            call.abort(error.code(), error.details())
 
 
 class AnyMethod(grpc.GenericRpcHandler):
@@ -97,6 +148,7 @@ class AnyMethod(grpc.GenericRpcHandler):
         return grpc.stream_stream_rpc_method_handler(lambda requests, call: serve(details.method, requests, call))
 
 
+signal.signal(signal.SIGUSR1, lambda *_: restarts.append(time.monotonic()))
 server = grpc.server(concurrent.futures.ThreadPoolExecutor(64), [AnyMethod()], options=OPTIONS)
 server.add_insecure_port(LISTEN)
 server.start()

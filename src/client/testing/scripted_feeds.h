@@ -107,7 +107,8 @@ class ScriptedFeeds {
 
   std::vector<metapb::Region> regions = {};  // What placement reports. The first peers lead.
   std::vector<std::shared_ptr<ScriptedStream>> streams = {};
-  bool is_tikv = false;  // Streams send no hello.
+  bool is_tikv = false;  // Streams send no hello, and placement lacks Rutile's calls.
+  std::string raw_get_error = "storage: V2, request: V1";  // It reveals TiKV's API version.
   bool is_api_v2 = false;
 
   Connect Connector() {
@@ -143,6 +144,15 @@ class ScriptedFeeds {
     ScanningChannel(const ScriptedFeeds& feeds, std::unique_ptr<Channel> others)
         : feeds_(feeds), others_(std::move(others)) {}
     void Call(std::string method, std::string bytes, Duration timeout, Callback done) override {
+      if (method == "/rutile.Node/ListRegions") {
+        const Status unknown(Code::kUnimplemented, "unknown service rutile.Node");
+        return done(feeds_.is_tikv ? unknown : Status(), {});
+      }
+      if (method == "/tikvpb.Tikv/RawGet") {
+        kvrpcpb::RawGetResponse response;
+        response.set_error(feeds_.raw_get_error);
+        return done({}, response.SerializeAsString());
+      }
       if (method != "/pdpb.PD/ScanRegions") {
         return others_->Call(std::move(method), std::move(bytes), timeout, std::move(done));
       }

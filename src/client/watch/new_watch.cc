@@ -11,6 +11,7 @@
 #include "client/txn/txn_core.h"
 #include "client/watch/batch_queue.h"
 #include "client/watch/change_buffer.h"
+#include "client/watch/feed_hazard.h"
 #include "client/watch/lock_sweeper.h"
 #include "client/watch/range_feed.h"
 #include "client/watch/snapshot_reader.h"
@@ -86,6 +87,13 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
     }
     since_ = options_.since != 0 ? options_.since : now.value().value();
     acknowledged_ts_ = delivered_ts_ = since_;
+    FindFeedHazard(core_, options_, keys_.range(), Bind(&Watcher::OnHazard));
+  }
+
+  void OnHazard(const Result<FeedHazard>& hazard) {
+    if (!hazard.ok()) return Stop(hazard.status());
+    if (const FeedHazard& why = hazard.value())
+      return Stop(Status(Code::kFailedPrecondition, *why));
     barrier_ = std::make_shared<GcBarrier>(core_, "watch-" + std::to_string(random_.Next()),
                                            options_.gc_ttl);
     HoldBarrier(core_->NewDeadline());

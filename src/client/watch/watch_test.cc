@@ -597,6 +597,27 @@ TEST_F(WatchTest, MatchesThePrewritesAndCommitsOfTikv) {
   EXPECT_TRUE(feed.is_deregistered());
 }
 
+TEST_F(WatchTest, OpensNoFeedThatCouldCrashATikvOrLoseItsCommits) {
+  feeds_.is_tikv = true;
+  feeds_.raw_get_error = "";  // The store accepts API V1.
+  for (const WatchOptions& options :
+       {WatchOptions{.range = {"a", "b"}}, WatchOptions{.assumes_no_raw_writes = true},
+        WatchOptions{.range = {"q", "r\1"}, .assumes_no_raw_writes = true},
+        WatchOptions{.range = {"room", "roon"}, .assumes_no_raw_writes = true},
+        WatchOptions{.range = {"a", "b"}, .is_raw = true, .assumes_no_raw_writes = true}}) {
+    Start(options);
+    EXPECT_EQ(ErrorCode(), Code::kFailedPrecondition);
+  }
+  // PD has keyspaces even if its stores use API V1.
+  cluster_.api = codec::ApiVersion::kV2;
+  Start({});
+  EXPECT_EQ(ErrorCode(), Code::kFailedPrecondition);
+  EXPECT_TRUE(feeds_.streams.empty());
+
+  cluster_.api = codec::ApiVersion::kV1;
+  Establish({.range = {"", "r"}, .assumes_no_raw_writes = true});
+}
+
 TEST_F(WatchTest, FallsBackToEventFeedOnAnOlderTikv) {
   feeds_.is_tikv = true;
   feeds_.regions = {Region(1, "", "", 1)};

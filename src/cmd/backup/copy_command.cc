@@ -104,9 +104,7 @@ Status MismatchError(const std::vector<copy::Mismatch>& mismatches, const copy::
   if (options.only_verifies) return Status(Code::kFailedPrecondition, text);
   text += options.is_raw ? ". Raw keys have no snapshot, so this is expected if they were written "
                            "during the copy: stop the writers and run the command again"
-                         : ". Something else has written to the destination, or the source has "
-                           "imported keys or deleted a range meanwhile; to copy the differences, "
-                           "run the command again with --overwrite";
+                         : std::string(". ") + copy::kSnapshotMismatchAdvice;
   return Status(Code::kFailedPrecondition, text);
 }
 
@@ -140,6 +138,7 @@ void AddFollowOptions(CLI::App& command, CopyFlags& flags) {
                 "After the copy, apply the source's changes until SIGINT or SIGTERM")
       ->excludes("--verify");
   command.get_option("--buffer-bytes")->needs("--follow");
+  command.get_option("--assume-no-raw-writes")->needs("--follow");
   const std::vector<CLI::Option*> others = command.get_options();
   CLI::Option* status = command.add_option_function<std::string>(
       "--status",

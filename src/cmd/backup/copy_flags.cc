@@ -94,6 +94,8 @@ void AddCopyOptions(CLI::App& command, CopyFlags& flags) {
       "--no-ingest", [&options] { options.ingests = false; },
       "Fill an empty range with ordinary writes instead of SSTs, so that its change feeds have the "
       "rows");
+  command.add_flag("--assume-no-raw-writes", options.assumes_no_raw_writes,
+                   "Allow a feed on a TiKV with API V1, which a short raw key then crashes");
   command.add_option("--jobs", options.work.threads, "Number of concurrent jobs")
       ->check(CLI::Range(1, 256))
       ->capture_default_str();

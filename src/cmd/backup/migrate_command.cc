@@ -213,13 +213,16 @@ class MigrateCommand {
     std::string text = fmt::format(
         "from: {}\nto: {}\nmethod: {}\nnot carried over:", survey.source, survey.destination,
         survey.has_feed ? "copy, and then follow the source's change feed"
-                        : "repeated passes, because the source has no change feed for these keys");
+                        : "repeated passes, because " + survey.why_no_feed);
     for (const std::string& item : survey.left_behind) text += "\n  - " + item;
     for (const std::string& warning : survey.warnings) text += "\nwarning: " + warning;
+    const auto why_no_feed =
+        survey.has_feed ? nlohmann::ordered_json() : nlohmann::ordered_json(survey.why_no_feed);
     Print(text, {{"phase", "checked"},
                  {"source", survey.source},
                  {"destination", survey.destination},
                  {"has_feed", survey.has_feed},
+                 {"why_no_feed", why_no_feed},
                  {"not_carried_over", survey.left_behind},
                  {"warnings", survey.warnings}});
     return {};

@@ -11,6 +11,8 @@ namespace rutile::cmd {
 namespace {
 
 constexpr char kPlanHeader[] = "rutile migration plan 1";
+// Version 2 has the same lines, and is written to record --assume-no-raw-writes.
+constexpr char kNoRawWritesPlanHeader[] = "rutile migration plan 2";
 
 // Calls `visit(name, field)` for each line of the file, in order.
 template <class Visit>
@@ -65,8 +67,9 @@ Result<std::optional<MigrationPlan>> MigrationPlan::Load(const std::string& dire
   if (!text) return std::optional<MigrationPlan>();
   std::istringstream in(*text);
   std::string word;
-  bool is_valid = std::getline(in, word) && word == kPlanHeader;
+  bool is_valid = std::getline(in, word) && (word == kPlanHeader || word == kNoRawWritesPlanHeader);
   MigrationPlan plan;
+  plan.flags.options.assumes_no_raw_writes = word == kNoRawWritesPlanHeader;
   VisitPlan(plan, [&](const std::string& name, auto& field) {
     is_valid = is_valid && in >> word >> InPlan(field) && word == name;
   });
@@ -86,7 +89,7 @@ Status MigrationPlan::Save(const std::string& directory) const {
     }
   }
   std::ostringstream out;
-  out << kPlanHeader << '\n';
+  out << (flags.options.assumes_no_raw_writes ? kNoRawWritesPlanHeader : kPlanHeader) << '\n';
   VisitPlan(plan, [&](const std::string& name, auto& field) {
     out << name << ' ' << InPlan(field) << '\n';
   });

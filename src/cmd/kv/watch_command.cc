@@ -224,6 +224,8 @@ void AddWatch(CLI::App& app, int* exit_code) {
       ->check(CLI::PositiveNumber);
   command->add_flag("--initial", flags->watch.initial, "First print all pairs as of the start");
   command->add_flag("--old", flags->watch.old_values, "Also print the value before each change");
+  command->add_flag("--assume-no-raw-writes", flags->watch.assumes_no_raw_writes,
+                    "Allow a feed on a TiKV with API V1, which a short raw key then crashes");
   command->add_flag("--json", flags->output.as_json, "Print one JSON object for each commit");
   AddFormat(*command, &flags->format);
   command

@@ -35,6 +35,9 @@ class Run {
         report_{.state_path = session.state_path} {}
 
   Result<Report> Execute(std::optional<State> earlier) {
+    const bool replaces_follower =
+        earlier && earlier->follow && !earlier->follow->is_stopped && options_.replaces_follower;
+    if (replaces_follower) earlier->follow.reset();
     if (earlier && earlier->follow) {
       if (!options_.overwrites) {
         return Status(Code::kFailedPrecondition,
@@ -48,6 +51,10 @@ class Run {
     RUTILE_ASSIGN_OR_RETURN(report_.is_resumed, Resume(earlier));
     Status status = report_.is_resumed ? Status() : Begin(earlier);
     const bool is_resumable = status.ok() && file_ != nullptr;
+    if (is_resumable && replaces_follower) {
+      job::GcBarrier(source_->cluster(), session_.FollowService(), Duration(), job::IgnoreNote)
+          .Release();
+    }
     if (status.ok()) status = RunPasses();
     if (is_resumable && status.code() == Code::kAlreadyExists) {
       // No range has this checksum, so the next run is refused too.
@@ -99,10 +106,9 @@ class Run {
     return Status(
         Code::kFailedPrecondition,
         fmt::format("after the initial copy, the sides differ in the range that starts at "
-                    "{}. Something else has written to the destination, or the source "
-                    "has imported keys or deleted a range meanwhile; to copy the "
-                    "differences, run the command again with --overwrite",
-                    client::DisplayKey(totals.mismatches.front().range.lower)));
+                    "{}. {}",
+                    client::DisplayKey(totals.mismatches.front().range.lower),
+                    kSnapshotMismatchAdvice));
   }
 
  private:
@@ -118,6 +124,7 @@ class Run {
   }
 
   void Continue(const State& earlier) {
+    is_continued_ = true;
     state_.segments = earlier.segments;
     if (earlier.OnlyAdds(options_.is_raw) && !options_.overwrites) state_.destination = Checksum();
     if (!earlier.destination || !options_.overwrites) return;
@@ -259,10 +266,21 @@ class Run {
       RUTILE_ASSIGN_OR_RETURN(const bool is_tikv, destination_->cluster().IsTikv());
       if (!is_tikv) passes.AllowIngestion();
     }
-    const auto save = [&] {
-      state_.segments = passes.segments();
-      return Save();
-    };
+    Status status = TransferAndSave(passes);
+    if (status.code() != Code::kAlreadyExists || options_.is_raw || !is_continued_) return status;
+    return Status(status.code(),
+                  std::string(status.message()) +
+                      ". The key may also be the copy's own, if the last run ended before it could "
+                      "record it, and the source has deleted its range since");
+  }
+
+  Status SaveProgress(const Passes& passes) {
+    state_.segments = passes.segments();
+    return Save();
+  }
+
+  Status TransferAndSave(Passes& passes) {
+    const auto save = [&] { return SaveProgress(passes); };
     RUTILE_RETURN_IF_ERROR(passes.Transfer(work_, save, options_.is_dry_run));
     return save();
   }
@@ -271,7 +289,19 @@ class Run {
   // first copy.
   Status Verify(Passes& passes) {
     const bool is_first_copy = was_empty_ && !options_.is_raw;
-    return passes.Verify(work_, is_first_copy ? kMaxRereadBytes : UINT64_MAX);
+    const std::uint64_t max_bytes =
+        is_first_copy || options_.trusts_checksums ? kMaxRereadBytes : UINT64_MAX;
+    RUTILE_RETURN_IF_ERROR(passes.Verify(work_, max_bytes));
+    // Each further round needs another deletion or import in a segment that is being copied again.
+    while (passes.RewindSourceChanges()) {
+      work_.on_note(
+          "the source has deleted a range or imported keys meanwhile; copying the differences");
+      state_.destination.reset();  // The copy no longer only adds keys.
+      RUTILE_RETURN_IF_ERROR(SaveProgress(passes));
+      RUTILE_RETURN_IF_ERROR(TransferAndSave(passes));
+      RUTILE_RETURN_IF_ERROR(passes.Verify(work_, max_bytes));
+    }
+    return {};
   }
 
   // The first call claims the destination, because a state lets a later run skip the checks.
@@ -296,6 +326,7 @@ class Run {
   std::optional<job::GcBarrier> safe_point_;  // Only a plain copy of transactional keys has one.
   bool was_empty_ = false;  // This run has found no key in the destination's range.
   bool reads_all_keys_ = false;
+  bool is_continued_ = false;  // The segments come from an earlier run.
   const Fingerprints no_pairs_;
   FingerprintFiles* const fingerprints_ =
       file_ == nullptr ? nullptr : session_.fingerprint_files.get();

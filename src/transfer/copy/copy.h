@@ -33,6 +33,10 @@ struct Options {
   bool is_dry_run = false;  // Makes all checks and counts the differences, but writes nothing.
   // Only compares the two sides. It writes neither to the destination nor to a state file.
   bool only_verifies = false;
+  bool trusts_checksums = false;  // Equal checksums suffice beyond the first 64 MiB.
+  // Allows continuing from the state of a copy that followed, unless that was stopped.
+  bool replaces_follower = false;
+  bool assumes_no_raw_writes = false;  // See client::WatchOptions.
   // If this is empty, the file is in the working directory and named after the sides and the range.
   std::string state_path = {};
   // How long the source keeps the snapshot of transactional keys after an interruption.
@@ -47,6 +51,12 @@ struct Report {
   bool is_resumed = false;
   std::string state_path = {};
 };
+
+// Explains the mismatches that remain after a copy of transactional keys. The copy repairs those of
+// range deletions and imports itself, unless it has resumed from a state without digests.
+inline constexpr char kSnapshotMismatchAdvice[] =
+    "Something else has written to the destination, or the source has imported keys or deleted a "
+    "range meanwhile; to copy the differences, run the command again with --overwrite";
 
 // Makes the destination's range equal to the source's, or continues an interrupted run. A run that
 // ends with differences still succeeds, and reports them in `totals.mismatches`.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -26,6 +27,9 @@ struct Mismatch {
   std::uint64_t keys = 0;  // Zero means that only the stores' checksums differ.
   std::string first_key = {};
   std::string end_key = {};  // This is the successor of the last key that differs.
+  // The destination has exactly the pairs that were copied. So the source's snapshot has changed
+  // since, by a range deletion or an import, which ignore timestamps.
+  bool has_source_changed = false;
 };
 
 struct Totals {
@@ -43,6 +47,10 @@ struct Totals {
   std::optional<Checksum> source_checksum = Checksum();
   std::optional<Checksum> destination_checksum = Checksum();
 };
+
+// Returns how long to wait after a pass that took `pass_time`, because it reads all keys of the
+// source.
+inline Duration RestAfterPass(Duration pass_time) { return std::max(4 * pass_time, Seconds(2)); }
 
 // Returns segments in which nothing has been copied.
 std::vector<Segment> NewSegments(const std::vector<KeyRange>& ranges);
@@ -75,18 +83,33 @@ class Passes {
   // Records differences as mismatches. Without an earlier Transfer(), it compares all keys. But for
   // the segments beyond `max_bytes`, equal checksums suffice.
   Status Verify(const job::WorkOptions& work, std::uint64_t max_bytes = UINT64_MAX);
+  // If the source has caused all mismatches, this forgets them and returns true. Both passes must
+  // then run again, and cover only those segments.
+  bool RewindSourceChanges();
+  // Replaces both passes. It writes nothing, and returns the differences, or nullopt as soon as
+  // they exceed `max_bytes`.
+  Result<std::optional<Changes>> Collect(const job::WorkOptions& work, std::size_t max_bytes);
 
   std::vector<Segment> segments() const;
   Totals totals() const;
 
  private:
+  // What Verify() has found in a segment.
+  struct Finding {
+    std::optional<Checksum> source_checksum = {};
+    std::optional<Checksum> destination_checksum = {};
+    bool is_equal = false;
+  };
+
   Status TransferSegment(std::size_t index, job::WorkRunner& runner);
   // Compares as many keys as one write should cover.
   Result<Step> NextBatch(Comparison& comparison, job::WorkRunner& runner) const;
   Status VerifySegment(std::size_t index, job::WorkRunner& runner);
   // Adds both checksums of a segment to the totals, and returns false if they differ. It also
   // decides what Verify() must compare.
-  Result<bool> CompareChecksums(const KeyRange& range, std::vector<KeyRange>* unverified);
+  Result<bool> CompareChecksums(std::size_t index, const KeyRange& range);
+  // Reads the destination's `range`, and returns what Segment::digest would be for its pairs.
+  Result<std::uint64_t> DigestOfDestination(const KeyRange& range, job::WorkRunner& runner);
 
   ClusterSide& source_;
   ClusterSide& destination_;
@@ -99,6 +122,7 @@ class Passes {
   std::uint64_t max_compared_bytes_ = 0;
   // For each segment, the ranges that Verify() must compare. Only the segment's job uses them.
   std::vector<std::vector<KeyRange>> unverified_;
+  std::vector<Finding> findings_;  // Only the segment's job uses its element.
   mutable Mutex mutex_;
   std::vector<Segment> segments_ GUARDED_BY(mutex_);
   Totals totals_ GUARDED_BY(mutex_);

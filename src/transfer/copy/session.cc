@@ -162,6 +162,15 @@ Status Session::Claim(const Options& options) const {
   return ownership->Claim(cluster.id());
 }
 
+Result<client::FeedHazard> Session::FindFeedHazard(const Options& options) const {
+  const client::WatchOptions watch{.is_raw = options.is_raw,
+                                   .assumes_no_raw_writes = options.assumes_no_raw_writes};
+  return source->cluster().Await<Result<client::FeedHazard>>(
+      [&](const auto& core, const auto& done) {
+        client::FindFeedHazard(core, watch, source->Encode(options.range), done);
+      });
+}
+
 Status Session::TraceSources(const Options& options, Duration timeout) const {
   JobRecord own;
   const auto add = [&](const std::string& side, const KeyRange& keys) {

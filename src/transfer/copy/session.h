@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "client/watch/feed_hazard.h"
 #include "job/ownership.h"
 #include "transfer/copy/cluster_side.h"
 #include "transfer/copy/copy.h"
@@ -43,6 +44,10 @@ struct Session {
   void SetPhase(const char* phase) const {
     ownership->Update([phase](JobRecord& record) { record.set_checkpoint(phase); });
   }
+  // Returns why the source's change feed must not be opened for this copy, if there is a reason.
+  Result<client::FeedHazard> FindFeedHazard(const Options& options) const;
+  // Returns the name of the service safe point that the copy holds while it follows.
+  std::string FollowService() const { return "follow-" + name; }
   // Records whose changes reach the source through other copies. Fails if the destination's do,
   // because they would circle. It may run on another thread.
   Status TraceSources(const Options& options, Duration timeout) const;

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <sstream>
 #include <utility>
 
@@ -10,10 +11,13 @@
 namespace rutile::copy {
 namespace {
 
-constexpr std::string_view kStateHeader = "rutile copy state 1";
-// Version 2 adds the lines of a FollowState, and is written only if there is one.
-constexpr std::string_view kFollowStateHeader = "rutile copy state 2";
 constexpr std::string_view kDone = "done";
+
+// A state is written in the lowest version that has its lines. Versions 2 and 4 have those of a
+// FollowState, and versions 3 and 4 have digests.
+std::string StateHeader(bool follows, bool has_digests) {
+  return fmt::format("rutile copy state {}", 1 + (follows ? 1 : 0) + (has_digests ? 2 : 0));
+}
 
 // The prefix keeps an empty key from being an empty word.
 std::string KeyToWord(const std::string& key) { return "x" + ToHex(key); }
@@ -62,16 +66,19 @@ bool ReadFollowLine(const std::string& word, std::istream& in, FollowState* foll
 }  // namespace
 
 std::string EncodeState(const State& state) {
+  const bool has_digests = std::ranges::any_of(
+      state.segments, [](const Segment& one) { return one.digest.has_value(); });
   std::string text = fmt::format("{}\n{}\ntimestamp {}\nexpiry {}\n",
-                                 state.follow ? kFollowStateHeader : kStateHeader, state.identity,
+                                 StateHeader(state.follow.has_value(), has_digests), state.identity,
                                  state.timestamp, state.first_expiry);
   if (state.follow) text += EncodeFollowState(*state.follow);
   if (const std::optional<Checksum>& sum = state.destination) {
     text += fmt::format("destination {} {} {}\n", sum->crc64_xor, sum->pairs, sum->bytes);
   }
-  for (const auto& [range, next] : state.segments) {
+  for (const auto& [range, next, digest] : state.segments) {
     text += fmt::format("segment {} {} {}\n", KeyToWord(range.lower), KeyToWord(range.upper),
                         next ? KeyToWord(*next) : std::string(kDone));
+    if (digest) text += fmt::format("digest {}\n", *digest);
   }
   return text;
 }
@@ -81,8 +88,12 @@ std::optional<State> DecodeState(std::string_view text) {
   State state;
   std::string word;
   std::getline(in, word);
-  if (word == kFollowStateHeader) state.follow.emplace();
-  if (!state.follow && word != kStateHeader) return std::nullopt;
+  const auto has_header = [&word](bool follows) {
+    return word == StateHeader(follows, /*has_digests=*/false) ||
+           word == StateHeader(follows, /*has_digests=*/true);
+  };
+  if (has_header(/*follows=*/true)) state.follow.emplace();
+  if (!state.follow && !has_header(/*follows=*/false)) return std::nullopt;
   std::getline(in, state.identity);
   while (in >> word) {
     if (word == "timestamp") {
@@ -92,6 +103,8 @@ std::optional<State> DecodeState(std::string_view text) {
     } else if (word == "destination") {
       Checksum& sum = state.destination.emplace();
       in >> sum.crc64_xor >> sum.pairs >> sum.bytes;
+    } else if (word == "digest" && !state.segments.empty()) {
+      in >> state.segments.back().digest.emplace();
     } else if (!state.follow || !ReadFollowLine(word, in, &*state.follow)) {
       std::optional<Segment> segment = word == "segment" ? ReadSegment(in) : std::nullopt;
       if (!segment) return std::nullopt;

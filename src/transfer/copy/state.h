@@ -18,6 +18,9 @@ struct Segment {
   KeyRange range = {};
   // The first key that has not been copied, or nullopt if all have been.
   std::optional<std::string> next = {};
+  // The sum of the fingerprints of the transactional pairs below `next`, as the copy has left them
+  // in the destination. It is nullopt if it is unknown.
+  std::optional<std::uint64_t> digest = {};
 
   friend bool operator==(const Segment&, const Segment&) = default;
 };

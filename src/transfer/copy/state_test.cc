@@ -79,6 +79,25 @@ TEST_F(CopyState, HasGoldenBytesWhenItFollows) {
   EXPECT_EQ(Loaded(golden), state);
 }
 
+TEST_F(CopyState, HasGoldenBytesWithDigests) {
+  State state{.identity = "transactional keys in [, ) from cluster 1 to cluster 2",
+              .segments = {{.range = {"", "b"}, .next = "a", .digest = UINT64_MAX},
+                           {.range = {"b", ""}, .next = "b"}}};
+  const std::string golden =
+      "rutile copy state 3\n"
+      "transactional keys in [, ) from cluster 1 to cluster 2\n"
+      "timestamp 0\n"
+      "expiry 0\n"
+      "segment x x62 x61\n"
+      "digest 18446744073709551615\n"
+      "segment x62 x x62\n";
+  EXPECT_EQ(EncodeState(state), golden);
+  EXPECT_EQ(DecodeState(golden), state);
+  state.follow.emplace();
+  EXPECT_TRUE(EncodeState(state).starts_with("rutile copy state 4\n"));
+  EXPECT_EQ(DecodeState(EncodeState(state)), state);
+}
+
 TEST_F(CopyState, RejectsEveryTruncationAndChangedByte) {
   const std::string text = Saved(ExampleState());
   for (std::size_t i = 0; i < text.size(); ++i) {

@@ -6,14 +6,13 @@
 #include <utility>
 
 #include "job/retry.h"
+#include "transfer/copy/session.h"
 
 namespace rutile::migration {
 namespace {
 
 // The lag of a copy that has caught up with TiKV is up to 3 s.
 constexpr Duration kMaxCutoverLag = Seconds(5);
-// A pass reads all keys of the source, which gets this many times as long to rest.
-constexpr int kRestPerPass = 4;
 
 Status StillWriting(const std::string& key) {
   return Status(Code::kFailedPrecondition,
@@ -22,11 +21,30 @@ Status StillWriting(const std::string& key) {
                     "over again");
 }
 
+Result<bool> UsesFeed(const Options& options) {
+  if (!options.has_feed || options.copy.is_raw) return options.has_feed;
+  copy::Options reader = options.copy;
+  reader.only_verifies = true;
+  RUTILE_ASSIGN_OR_RETURN(const auto session, copy::Session::Open(reader, /*follows=*/false));
+  RUTILE_ASSIGN_OR_RETURN(const client::FeedHazard hazard, session.FindFeedHazard(reader));
+  if (hazard) reader.work.on_note("warning: going on with repeated passes, because " + *hazard);
+  return !hazard;
+}
+
 // Runs a pass, and then withdraws the permission to overwrite, which covered only earlier writes.
 Result<copy::Report> RunPass(Options* options) {
   const Clock& clock = *options->copy.work.process;
   const Instant began = clock.Now();
+  // These passes stand in for a feed, which would also follow the deletion of the last key.
+  options->copy.replaces_follower = options->copy.allows_empty = !options->copy.is_raw;
   RUTILE_ASSIGN_OR_RETURN(copy::Report report, copy::Copy(options->copy));
+  if (const auto& mismatches = report.totals.mismatches;
+      !options->copy.is_raw && !mismatches.empty()) {
+    return Status(Code::kFailedPrecondition,
+                  "after a pass, the sides differ in the range that starts at " +
+                      client::DisplayKey(mismatches[0].range.lower) + ". " +
+                      copy::kSnapshotMismatchAdvice);
+  }
   options->copy.overwrites = options->copy.takes_over = false;
   // A resumed pass has skipped the keys that were copied before its interruption.
   if (report.is_resumed) return RunPass(options);
@@ -44,9 +62,8 @@ Status RepeatPasses(Options options) {
       options.copy.work.on_note("warning: " + std::string(status.message()) + "; retrying");
     }
     // The first pass writes all keys, so only the second gives a good prediction.
-    const Duration rest =
-        is_first || !status.ok() ? Duration() : kRestPerPass * (process.Now() - began);
-    RUTILE_RETURN_IF_ERROR(process.Sleep(std::max(rest, Seconds(2))));
+    const Duration time = is_first || !status.ok() ? Duration() : process.Now() - began;
+    RUTILE_RETURN_IF_ERROR(process.Sleep(copy::RestAfterPass(time)));
   }
 }
 
@@ -60,10 +77,14 @@ Result<Switch> CutOverWithPasses(Options options, const std::function<Status()>&
   options.on_pass = Options().on_pass;
   options.copy.work.bytes_per_second = 0;
   RUTILE_ASSIGN_OR_RETURN(copy::Report report, RunPass(&options));
-  if (const Duration time = clock.Now() - stopped_at;
-      time < copy::kMinQuietTime / 2 && report.totals.mismatches.empty()) {
-    RUTILE_RETURN_IF_ERROR(options.copy.work.process->Sleep(copy::kMinQuietTime - 2 * time));
+  // A pass over raw keys notices the writes during it, but one over a snapshot notices none.
+  const bool is_raw = options.copy.is_raw;
+  const Duration time = clock.Now() - stopped_at;
+  if (!is_raw || (time < copy::kMinQuietTime / 2 && report.totals.mismatches.empty())) {
+    RUTILE_RETURN_IF_ERROR(
+        options.copy.work.process->Sleep(copy::kMinQuietTime - (is_raw ? 2 * time : time)));
     options.copy.only_verifies = true;
+    options.copy.trusts_checksums = !is_raw;
     RUTILE_ASSIGN_OR_RETURN(report, copy::Copy(options.copy));
   }
   if (!report.totals.mismatches.empty()) return StillWriting(report.totals.mismatches[0].first_key);
@@ -116,14 +137,16 @@ Status CatchUpAndCompare(const Options& options, const copy::CutoverOptions& cut
 }  // namespace
 
 Status KeepCurrent(const Options& options) {
-  if (!options.has_feed) return RepeatPasses(options);
+  RUTILE_ASSIGN_OR_RETURN(const bool uses_feed, UsesFeed(options));
+  if (!uses_feed) return RepeatPasses(options);
   copy::FollowOptions follow = options.follow;
   follow.is_cutover_due = [] { return Result(false); };
   return copy::Follow(options.copy, follow).status();
 }
 
 Result<Switch> CutOver(const Options& options, const std::function<Status()>& stop_writers) {
-  if (!options.has_feed) return CutOverWithPasses(options, stop_writers);
+  RUTILE_ASSIGN_OR_RETURN(const bool uses_feed, UsesFeed(options));
+  if (!uses_feed) return CutOverWithPasses(options, stop_writers);
   const Clock& clock = *options.copy.work.process;
   Instant stopped_at = clock.Now();
   Switch result;

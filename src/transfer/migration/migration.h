@@ -13,7 +13,8 @@ namespace rutile::migration {
 
 struct Options {
   copy::Options copy = {};
-  // With a feed, the copy follows it. Without one, it compares all keys in repeated passes.
+  // With a feed, the copy follows it. Without one, it compares all keys in repeated passes. It also
+  // does so if the feed proves unsafe, which the survey of an earlier release did not check.
   bool has_feed = false;
   copy::FollowOptions follow = {};
   // Is called after each pass, with an estimate of the pause that a cutover would cause.

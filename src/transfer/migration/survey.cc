@@ -27,14 +27,16 @@ Result<std::string> Describe(const copy::ClusterSide& side, bool is_tikv) {
 }
 
 Result<bool> HasFeed(const copy::Options& options, const copy::ClusterSide& source) {
-  job::BlockingWatch watch(*options.work.process,
-                           source.cluster().StartWatch({.range = options.range,
-                                                        .is_raw = options.is_raw,
-                                                        .bulk_only = true,
-                                                        .needs_timestamps = true,
-                                                        .gc_ttl = Duration()},
-                                                       source.keyspace()),
-                           job::IgnoreNote);
+  job::BlockingWatch watch(
+      *options.work.process,
+      source.cluster().StartWatch({.range = options.range,
+                                   .is_raw = options.is_raw,
+                                   .bulk_only = true,
+                                   .needs_timestamps = true,
+                                   .gc_ttl = Duration(),
+                                   .assumes_no_raw_writes = options.assumes_no_raw_writes},
+                                  source.keyspace()),
+      job::IgnoreNote);
   Status status = watch.Next(source.cluster().timeout()).status();
   if (status.ok()) return true;
   const bool is_refused =
@@ -43,8 +45,9 @@ Result<bool> HasFeed(const copy::Options& options, const copy::ClusterSide& sour
   return std::move(status).WithContext("the source's change feed");
 }
 
-// Lists the keys of `range` as left behind, unless a few pages prove that there are none.
-void NoteKeys(copy::Side& side, const KeyRange& range, const std::string& what, Survey* survey) {
+// Lists the keys of `range` as left behind, unless a few pages prove that there are none. Returns
+// whether it has found one.
+bool NoteKeys(copy::Side& side, const KeyRange& range, const std::string& what, Survey* survey) {
   constexpr int kMaxPages = 16;
   client::PageSize size(/*bytes=*/1, /*keys_only=*/false);
   Result<copy::Page> page = copy::Page{.next = range.lower};
@@ -52,14 +55,17 @@ void NoteKeys(copy::Side& side, const KeyRange& range, const std::string& what, 
     page = side.Read({*page.value().next, range.upper}, &size);
     if (!page.ok()) break;
     if (const auto& pairs = page.value().pairs; !pairs.empty()) {
-      return survey->left_behind.push_back(what + ", such as " + client::DisplayKey(pairs[0].key));
+      survey->left_behind.push_back(what + ", such as " + client::DisplayKey(pairs[0].key));
+      return true;
     }
-    if (!page.value().next) return;
+    if (!page.value().next) return false;
   }
   survey->left_behind.push_back(what + ", if there are any");
+  return false;
 }
 
-void NoteOtherKeys(copy::Options options, copy::ClusterSide& source, Survey* survey) {
+// Returns whether it has found a key of the other kind.
+bool NoteOtherKeys(copy::Options options, copy::ClusterSide& source, Survey* survey) {
   const auto& [lower, upper] = options.range;
   if (!lower.empty()) NoteKeys(source, {.upper = lower}, "the keys before the range", survey);
   if (!upper.empty()) NoteKeys(source, {.lower = upper}, "the keys after the range", survey);
@@ -75,6 +81,25 @@ void NoteOtherKeys(copy::Options options, copy::ClusterSide& source, Survey* sur
   const Result<copy::Session> other = copy::Session::Open(options, /*follows=*/false);
   if (other.ok()) return NoteKeys(*other.value().source, {}, kind, survey);
   survey->left_behind.push_back(kind + ", if there are any");
+  return false;
+}
+
+Status ChooseMethod(copy::Options options, const copy::Session& session, bool has_other_kind,
+                    Survey* survey) {
+  // Raw keys cast doubt on the promise, and passes are the smaller harm.
+  const bool is_in_doubt = options.assumes_no_raw_writes && has_other_kind;
+  if (is_in_doubt) options.assumes_no_raw_writes = false;
+  RUTILE_ASSIGN_OR_RETURN(const client::FeedHazard hazard, session.FindFeedHazard(options));
+  if (!hazard) {
+    RUTILE_ASSIGN_OR_RETURN(survey->has_feed, HasFeed(options, *session.source));
+  } else if (is_in_doubt && !options.is_raw) {
+    survey->why_no_feed =
+        "the source has raw keys in spite of --assume-no-raw-writes, and a put of one can crash a "
+        "TiKV with API V1 while it has a change feed";
+  } else {
+    survey->why_no_feed = *hazard;
+  }
+  return {};
 }
 
 void NoteClusterState(job::Cluster& source, Survey* survey) {
@@ -170,17 +195,14 @@ Result<Survey> TakeSurvey(copy::Options options) {
         "the destination has keys in the range, such as " + client::DisplayKey(*existing.value()) +
         "; unless they belong to this migration, it needs --overwrite to discard them");
   }
-  // TiKV has a feed of raw keys only with API V2.
-  if (!is_from_tikv || !options.is_raw || !options.source.keyspace.empty()) {
-    RUTILE_ASSIGN_OR_RETURN(survey.has_feed, HasFeed(options, source));
-  }
+  const bool has_other_kind = NoteOtherKeys(options, source, &survey);
+  RUTILE_RETURN_IF_ERROR(ChooseMethod(options, session, has_other_kind, &survey));
   // TiKV has no access control.
   if (!is_from_tikv && (survey.has_feed || !options.is_raw))
     RUTILE_RETURN_IF_ERROR(CheckMayHoldGc(source.cluster()));
   if (!is_to_tikv)
     RUTILE_RETURN_IF_ERROR(
         CheckMayWriteEnds(destination.cluster(), destination.Encode(options.range)));
-  NoteOtherKeys(options, source, &survey);
   NoteClusterState(source.cluster(), &survey);
   if (!options.is_raw) return survey;
   survey.has_ttls = static_cast<copy::RawSide&>(source).has_ttls();

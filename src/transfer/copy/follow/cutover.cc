@@ -49,7 +49,7 @@ Result<Totals> Repair(const Session& session, const job::WorkOptions& work,
 }  // namespace
 
 Result<Verdict> CompareSides(const Options& options, const CutoverOptions& cutover,
-                             const Session& session, job::BlockingWatch& watch,
+                             const Session& session, job::BlockingWatch* watch,
                              std::uint64_t checkpoint) {
   ClusterSide& source = *session.source;
   job::Process& process = *options.work.process;
@@ -78,7 +78,7 @@ Result<Verdict> CompareSides(const Options& options, const CutoverOptions& cutov
       if (excuses) totals.differing.erase(key);
       if (cutover.needs_stopped_writers) verdict.late_key = key;
     };
-    RUTILE_RETURN_IF_ERROR(DrainFeed(source.cluster(), watch, checkpoint, visit));
+    RUTILE_RETURN_IF_ERROR(DrainFeed(source.cluster(), *watch, checkpoint, visit));
   }
   if (!totals.differing.empty()) {
     verdict.differing_key = *totals.differing.begin();

@@ -31,9 +31,10 @@ struct Verdict {
 };
 
 // Compares the destination with the source as of `checkpoint`, up to which `watch` has been read
-// and applied. It may consume later batches without applying them.
+// and applied. It may consume later batches without applying them. `watch` may be null for
+// transactional keys, unless the cutover needs stopped writers.
 Result<Verdict> CompareSides(const Options& options, const CutoverOptions& cutover,
-                             const Session& session, job::BlockingWatch& watch,
+                             const Session& session, job::BlockingWatch* watch,
                              std::uint64_t checkpoint);
 
 // The error for a feed that has not caught up within `timeout`.

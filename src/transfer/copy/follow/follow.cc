@@ -37,8 +37,13 @@ Result<std::optional<client::WatchBatch>> ReadFeed(job::BlockingWatch& watch) {
 // cycles.
 class Follower final : private Replicator::Host {
  public:
-  Follower(const Options& options, const FollowOptions& follow, const Session& session)
-      : options_(options), follow_(follow), session_(session), state_(session.earlier) {}
+  Follower(const Options& options, const FollowOptions& follow, const Session& session,
+           bool has_feed)
+      : options_(options),
+        follow_(follow),
+        session_(session),
+        has_feed_(has_feed),
+        state_(session.earlier) {}
 
   Result<FollowReport> Run() {
     if (!options_.is_raw) static_cast<TxnSide&>(*session_.destination).WriteAsReplica();
@@ -206,8 +211,10 @@ class Follower final : private Replicator::Host {
                     "destination since; nothing was written. Pass --overwrite to discard such "
                     "writes and follow again");
     }
-    std::optional<job::BlockingWatch> watch = OpenWatch(/*since=*/0);
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, AwaitFirstTimestamp(*watch));
+    std::optional<job::BlockingWatch> watch;
+    if (has_feed_) watch.emplace(OpenWatch(/*since=*/0));
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp,
+                            watch ? AwaitFirstTimestamp(*watch) : GetSourceTimestamp());
     if (timestamp == 0 && follow_.is_cutover_due) {
       return Status(
           Code::kFailedPrecondition,
@@ -245,7 +252,8 @@ class Follower final : private Replicator::Host {
                                 .since = since,
                                 .gc_ttl = Duration(),
                                 .max_buffer_bytes = follow_.buffer_bytes,
-                                .max_outage = timeout()},
+                                .max_outage = timeout(),
+                                .assumes_no_raw_writes = options_.assumes_no_raw_writes},
                                session_.source->keyspace()),
             options_.work.on_note};
   }
@@ -296,8 +304,71 @@ class Follower final : private Replicator::Host {
   }
 
   Status FollowFromCheckpoint() {
+    if (!has_feed_) return FollowInPasses();
     job::BlockingWatch watch = OpenWatch(state_->follow->position.checkpoint);
     return Replicate(watch);
+  }
+
+  // Repeats passes until one has begun after the request to stop.
+  Status FollowInPasses() {
+    if (!state_->destination) {
+      // If a feed has advanced the checkpoint, it may have dropped commits below it.
+      Position& position = state_->follow->position;
+      if (position.checkpoint > state_->timestamp && position.checkpoint >= position.pending) {
+        position.consistent_from = std::max(position.consistent_from, position.checkpoint + 1);
+      }
+      RUTILE_RETURN_IF_ERROR(SaveWithChecksum());
+    }
+    job::WorkOptions work = options_.work;
+    work.check = [this] { return IsStopping() ? Interrupted() : Check(); };
+    for (Instant due = process_.Now(); !IsStopping();) {
+      RUTILE_RETURN_IF_ERROR(Check());
+      const Instant began = process_.Now();
+      if (began < due) {
+        RUTILE_RETURN_IF_ERROR(process_.Sleep(kWriteInterval));
+        continue;
+      }
+      if (Status status = RunPass(work); !status.ok() && !IsStopping()) return status;
+      due = process_.Now() + RestAfterPass(process_.Now() - began);
+    }
+    work.check = [this] { return Check(); };
+    work.bytes_per_second = 0;
+    RUTILE_RETURN_IF_ERROR(RunPass(work));
+    return CutOver(/*watch=*/nullptr);
+  }
+
+  // Makes the destination equal to a new snapshot, in one transaction if that fits into the buffer.
+  Status RunPass(const job::WorkOptions& work) {
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, GetSourceTimestamp());
+    ReadSourceAt(timestamp);
+    RUTILE_ASSIGN_OR_RETURN(const auto parts, session_.source->DivideAtRegions(options_.range));
+    Passes passes(*session_.source, *session_.destination, NewSegments(parts));
+    RUTILE_ASSIGN_OR_RETURN(std::optional<Changes> changes,
+                            passes.Collect(work, follow_.buffer_bytes));
+    Position position = state_->follow->position;
+    // This proves that GC has not affected any read.
+    RUTILE_RETURN_IF_ERROR(barrier_.Hold(position.checkpoint));
+    if (!changes || !changes->puts.empty() || !changes->deletes.empty()) {
+      RUTILE_RETURN_IF_ERROR(CheckDestination());
+      position.pending = timestamp;
+      if (!changes) position.consistent_from = timestamp;
+      RUTILE_RETURN_IF_ERROR(SavePosition(position));
+      RUTILE_RETURN_IF_ERROR(changes ? session_.destination->Write(*std::move(changes))
+                                           .WithContext("writing to the destination")
+                                     : passes.Transfer(work, [] { return Status(); }));
+    }
+    state_->follow->position.checkpoint = timestamp;
+    backoff_.Reset();
+    return state_->destination ? Save(*state_) : SaveWithChecksum();
+  }
+
+  // A pass would undo the writes of others, so the next one compares this checksum first.
+  Status SaveWithChecksum() {
+    RUTILE_ASSIGN_OR_RETURN(const auto parts,
+                            session_.destination->DivideAtRegions(options_.range));
+    RUTILE_ASSIGN_OR_RETURN(state_->destination,
+                            session_.destination->ComputeChecksum(parts, options_.work));
+    return Save(*state_);
   }
 
   // Returns the next batch, and turns the errors that need it into advice or another attempt.
@@ -362,13 +433,13 @@ class Follower final : private Replicator::Host {
       if (!target) continue;
       const std::uint64_t needed = std::max({*target, position.pending, position.consistent_from});
       if (position.checkpoint == 0 ? is_silent : position.checkpoint >= needed) {
-        return CutOver(watch);
+        return CutOver(&watch);
       }
       if (process_.Now() >= *stop_deadline_) return FeedNotDrained(timeout());
     }
   }
 
-  Status CutOver(job::BlockingWatch& watch) {
+  Status CutOver(job::BlockingWatch* watch) {
     // A repair makes the destination depend on this checkpoint.
     RUTILE_RETURN_IF_ERROR(Save(*state_));
     RUTILE_ASSIGN_OR_RETURN(verdict_, CompareSides(options_, follow_.cutover, session_, watch,
@@ -442,9 +513,10 @@ class Follower final : private Replicator::Host {
   const Options& options_;
   const FollowOptions& follow_;
   const Session& session_;
+  const bool has_feed_;  // Otherwise it follows in passes, which only transactional keys allow.
   job::Process& process_ = *options_.work.process;
   job::Cluster& source_ = session_.source->cluster();
-  job::GcBarrier barrier_{source_, "follow-" + session_.name, options_.safe_point_ttl,
+  job::GcBarrier barrier_{source_, session_.FollowService(), options_.safe_point_ttl,
                           options_.work.on_note};
   Backoff backoff_{Milliseconds(500), Seconds(2)};
   // The current state. Its checkpoint may be ahead of the one in the file.
@@ -465,13 +537,21 @@ class Follower final : private Replicator::Host {
 Result<FollowReport> Follow(const Options& options, const FollowOptions& follow) {
   RUTILE_ASSIGN_OR_RETURN(const Session session, Session::Open(options, /*follows=*/true));
   RUTILE_ASSIGN_OR_RETURN(const bool is_tikv, session.source->cluster().IsTikv());
-  if (!is_tikv || follow.is_cutover_due) return Follower(options, follow, session).Run();
+  if (!is_tikv || follow.is_cutover_due) {
+    return Follower(options, follow, session, /*has_feed=*/true).Run();
+  }
+  RUTILE_ASSIGN_OR_RETURN(const client::FeedHazard hazard, session.FindFeedHazard(options));
+  if (hazard && !options.is_raw) {
+    options.work.on_note("warning: following in passes that each read all keys, because " +
+                         *hazard);
+    return Follower(options, follow, session, /*has_feed=*/false).Run();
+  }
   options.work.on_note(
       "warning: the source is TiKV, whose feed omits range deletions and imports, so the cutover "
       "reads all keys; `rutile migrate` does that before the writers stop");
   FollowOptions exact = follow;
   exact.cutover.max_read_bytes = UINT64_MAX;
-  return Follower(options, exact, session).Run();
+  return Follower(options, exact, session, /*has_feed=*/true).Run();
 }
 
 }  // namespace rutile::copy

@@ -9,7 +9,8 @@
 #include "transfer/copy/follow/cutover.h"
 #include "transfer/copy/follow/follow_status.h"
 
-// Keeps a destination current from the source's change feed. See docs/migrate/copy.md.
+// Keeps a destination current from the source's change feed, or in repeated passes where TiKV's
+// feed is unsafe. See docs/migrate/copy.md.
 namespace rutile::copy {
 
 struct FollowOptions {
