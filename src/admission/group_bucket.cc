@@ -50,10 +50,11 @@ GroupBucket::Grant GroupBucket::Acquire(const Settings& settings, const Request&
 }
 
 void GroupBucket::Advance(const Settings& settings, Instant now) {
-  // What was used at another rate does not count against the new one.
+  // What was used at another rate, or under another placement leader, neither counts against the
+  // group nor in its favor.
   if (!updated_at_ || settings.rate != settings_.rate) {
     clients_.clear();
-    debt_ = -settings.capacity;
+    debt_ = has_initial_tokens_ ? -settings.capacity : 0;
     updated_at_ = now;
   }
   settings_ = settings;
@@ -127,9 +128,9 @@ GroupBucket::Grant GroupBucket::GrantShare(const Request& request, double demand
     AddDebt(grant.tokens);
     return grant;
   }
-  // An unknown client with a steady use has its rate from an earlier placement leader. It must not
-  // take the shares of those that have not reported here yet.
-  const bool is_inherited = !is_known && request.consumed > request.wanted / 2;
+  // An unknown client that wants less than the whole rate may have its share from an earlier
+  // placement leader. It must not take the shares of those that have not reported here yet.
+  const bool is_inherited = !is_known && request.wanted < whole * period;
   // A new client has no rate yet, so its first statement gets the rate of this grant.
   const bool is_loan = !is_known && !is_inherited && may_lend && now >= loan_end_;
   if (is_loan) loan_end_ = now + kLoanTime;

@@ -263,7 +263,7 @@ TEST(GroupBucket, ServersKeepTheRateThroughAFailover) {
     group.bucket.reset();
     EXPECT_NEAR(group.Run(10), kGroupRate, 0.15 * kGroupRate) << count;
     group.bucket.emplace(/*is_new=*/false);
-    EXPECT_NEAR(group.Run(40), kGroupRate, 0.15 * kGroupRate) << count;
+    EXPECT_NEAR(group.Run(40), kGroupRate, 0.05 * kGroupRate) << count;
   }
 }
 
