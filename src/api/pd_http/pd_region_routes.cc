@@ -18,8 +18,8 @@
 #include "base/hex.h"
 #include "base/text.h"
 #include "codec/api_version.h"
-#include "codec/memcomparable.h"
 #include "codec/boundaries.h"
+#include "codec/memcomparable.h"
 
 namespace rutile::rpc {
 namespace {

@@ -5,8 +5,8 @@
 #include <memory>
 
 #include "api/pd_http/pd_api.h"
-#include "base/idle_memory.h"
 #include "api/pd_http/store_progress.h"
+#include "base/idle_memory.h"
 #include "client/channel.h"
 #include "node/node.h"
 #include "server/security/security.h"
