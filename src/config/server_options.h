@@ -37,6 +37,7 @@ struct ServerOptions {
   // The key encoding. It is fixed when the cluster is created.
   codec::ApiVersion api = codec::ApiVersion::kV1;
   bool is_api_given = false;  // --api-version was set explicitly.
+  bool splits_keyspaces = schedule::RegionSplitter::Options().splits_keyspaces;
   client::TlsFiles tls = {};  // Used for connections from clients and between nodes.
   // The replica count of user regions in a new cluster. Zero means one replica on every node.
   std::size_t replicas = 0;
@@ -55,7 +56,6 @@ struct ServerOptions {
   Duration gc_life_time = {};
   kv::RawLimits raw = {};
   std::uint64_t region_bytes = schedule::RegionSplitter::Options().region_bytes;
-  bool splits_keyspaces = schedule::RegionSplitter::Options().splits_keyspaces;
   // The replicas of a node that is disconnected for longer are re-replicated on other nodes.
   Duration replace_after = schedule::Balancer::Options().max_down_time;
   Duration merge_after = schedule::Balancer::Options().merge_after;

@@ -25,7 +25,7 @@ double ProgressMibOf(const schedule::ClusterInfo::StoreTotals& totals) {
 // A view of the whole cluster is costly. It is taken when a store's state changes, and otherwise
 // once in each sample interval while any store has progress.
 void PollStoreProgress(node::Node& node, std::shared_ptr<StoreProgress> progress,
-                       Executor& executor, std::map<StoreId, placement::StoreState> seen,
+                       Executor& executor, const std::map<StoreId, placement::StoreState>& seen,
                        Instant sampled_at) {
   const Instant now = node.placement().clock().Now();
   std::map<StoreId, placement::StoreState> states = node.placement().View()->store_states;
@@ -36,7 +36,7 @@ void PollStoreProgress(node::Node& node, std::shared_ptr<StoreProgress> progress
   }
   executor.PostAfter(kProgressPollInterval, [&node, progress = std::move(progress), &executor,
                                              states = std::move(states), sampled_at]() mutable {
-    PollStoreProgress(node, std::move(progress), executor, std::move(states), sampled_at);
+    PollStoreProgress(node, std::move(progress), executor, states, sampled_at);
   });
 }
 
