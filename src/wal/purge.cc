@@ -31,6 +31,10 @@ constexpr std::uint64_t kCheapRewriteDivisor = 8;
 // Smaller amounts are left for Purge() to rewrite.
 constexpr std::uint64_t kMinPinningBytes = std::uint64_t{64} << 10;
 
+bool IsCheapToRewrite(const SegmentUsage::Usage& usage, const SegmentHeader& header) {
+  return usage.live_bytes <= header.bytes / kCheapRewriteDivisor;
+}
+
 }  // namespace
 
 std::uint64_t WalImpl::FirstNeededSegment() const {
@@ -45,7 +49,7 @@ std::optional<std::uint64_t> WalImpl::PickSegmentToRewrite() const {
     if (usage.references == 0) continue;
     // Skip the active segment and its predecessor. Most of their entries will be compacted soon.
     if (number + 1 >= active_->header.segment) return std::nullopt;
-    const bool cheap = usage.live_bytes <= segment->header.bytes / kCheapRewriteDivisor;
+    const bool cheap = IsCheapToRewrite(usage, segment->header);
     // If there are too many segments and they are mostly garbage, this one is blocking the purge of
     // the others. Rewriting it then frees more than it copies, however much of it is live.
     const std::uint64_t count = active_->header.segment - number + 1;
@@ -219,6 +223,13 @@ Status WalImpl::Purge() {
   }
   Status discarded = FailUnlessRetryable(segment_files_.Discard(kMaxDiscardBytes));
   needs_purge_ = needs_purge_ || segment_files_.has_discards();
+  if (can_retire) {
+    // The log may now be idle, and then nothing else would free the segments behind the next one.
+    MutexLock lock(mutex_);
+    const std::optional<std::uint64_t> next = PickSegmentToRewrite();
+    needs_purge_ = needs_purge_ || (next && IsCheapToRewrite(index_.usage().Get(*next),
+                                                             segments_.at(*next)->header));
+  }
   return discarded;
 }
 

@@ -70,6 +70,17 @@ TEST_F(PurgeTest, TheLogOutlivesTheDeletionOfAllItsFiles) {
   EXPECT_EQ(rig.opened.regions.at(RegionId(1)).last, Id(3, 1));
 }
 
+TEST_F(PurgeTest, AnIdleLogIsPurgedPastSeveralNearlyEmptySegments) {
+  for (std::uint64_t region = 1; region <= 3; ++region) {
+    Append(MakeAppend(region, {}, 1, 1));
+    churn.Segments(4);
+  }
+  do {
+    ASSERT_TRUE(rig.opened.wal->Purge().ok());
+  } while (rig.opened.wal->NeedsPurge());
+  EXPECT_LE(rig.opened.wal->stats().segments, 3u);
+}
+
 TEST_F(PurgeTest, UnreferencedSegmentsAreRecycled) {
   churn.Segments(6);
   EXPECT_GE(rig.opened.wal->stats().segments, 6u);
