@@ -217,8 +217,9 @@ bool Leadership::TickQuorum(LocalPeer& self, PriorityHandover& handover) {
     return false;
   }
   preferred_priority_ = followers().HighestActivePriority(self.configuration());
-  if (preferred_priority_ > self.options().priority && !transfer_.active() &&
-      self.HasCommittedInTerm()) {
+  // The handover must not wait for a commit in this term. A leader with damaged data can send no
+  // snapshot, so it never commits if its quorum needs one.
+  if (preferred_priority_ > self.options().priority && !transfer_.active()) {
     const PeerId target = handover.PickTarget(self, followers(), preferred_priority_);
     if (!target.IsZero()) TransferTo(self, target);
   }
