@@ -154,7 +154,8 @@ void TxnCommands::ScheduleGuarded(const store::RequestHeader& header, Request re
           store::ServerIsBusy{.reason = "transaction " + ToString(attempt->query->start_ts) +
                                         " may be committed, and its status is unavailable: " +
                                         std::string(status.status().message()),
-                              .backoff = store::kBusyBackoff}));
+                              .backoff = store::kBusyBackoff,
+                              .estimated_wait = store::kBusyBackoff}));
     });
   };
   Schedule<T>(header, std::move(request), std::move(check), std::move(on_checked));
@@ -336,6 +337,7 @@ void TxnCommands::Resolve(const store::RequestHeader& header, txn::ResolveReques
                   [this](const store::RequestHeader& same, txn::ResolveRequest resolve,
                          const KnownTxnStatus& status, TxnDone<txn::Outcome> finish) {
                     if (status && *status != resolve.commit_ts) {
+                      RUTILE_SOMETIMES(IsCommitted(status), "store: a resolver is overruled");
                       resolve.commit_ts = *status;
                       resolve.has_named_keys = false;  // Some may not be in the transaction.
                     }

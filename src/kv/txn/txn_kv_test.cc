@@ -38,6 +38,20 @@ TEST_F(TxnKvTest, ACommitIsVisibleFromItsTimestamp) {
   EXPECT_EQ(0u, kv().scheduler().waiting());
 }
 
+// A resolver without keys scans the locks first, so the primary may be committed by its turn.
+TEST_F(TxnKvTest, ARollbackThatNamesACommittedPrimaryCommitsTheSecondary) {
+  const Timestamp start = Now();
+  const std::vector<std::string> keys = {Key("a"), Key("b")};
+  Must(Await(&TxnKv::Prewrite, Puts(keys, "1", start)));
+  const Timestamp commit = Now();
+  Must(Await(&TxnKv::Commit,
+             txn::CommitRequest{.keys = {Key("a")}, .start_ts = start, .commit_ts = commit}));
+  kv().SetStatusSource(
+      [commit](const TxnStatusQuery&, auto done) { done(KnownTxnStatus(commit)); });
+  Must(Await(&TxnKv::Resolve, txn::ResolveRequest{.keys = keys, .start_ts = start}));
+  EXPECT_EQ("1", Read(Key("b"), Now()));
+}
+
 TEST_F(TxnKvTest, AScanShowsPairsAndLocksOfItsRange) {
   Write({Key("a"), Key("b"), Key("d")}, "1");
   Must(Await(&TxnKv::Prewrite, Puts({Key("c"), Key("e")}, "2", Now())));
