@@ -125,6 +125,15 @@ Result<bool> HasKeys(const engine::KvEngine& engine, const store::Region& region
   return first.has_value();
 }
 
+bool MayHaveTransactionalKeys(const engine::Snapshot& snapshot) {
+  return std::ranges::any_of(std::array{engine::ColumnFamily::kWrite, engine::ColumnFamily::kLock},
+                             [&](engine::ColumnFamily family) {
+                               const auto iterator = snapshot.NewIterator(family, {});
+                               iterator->Seek(codec::DataKey(""));  // This skips raw history.
+                               return iterator->Valid() || !iterator->status().ok();
+                             });
+}
+
 Result<std::string> AlignSplitKey(const engine::Snapshot& snapshot, std::string_view key) {
   std::string_view suffix = key;
   if (!codec::DecodeMemcomparable(&suffix) || suffix.empty()) return std::string(key);

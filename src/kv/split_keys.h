@@ -29,6 +29,9 @@ Result<std::vector<std::string>> FindSplitKeys(const engine::KvEngine& engine,
 // still be large until its deleted keys are compacted.
 Result<bool> HasKeys(const engine::KvEngine& engine, const store::Region& region);
 
+// Returns whether the engine has a lock or a write record, or cannot rule that out.
+bool MayHaveTransactionalKeys(const engine::Snapshot& snapshot);
+
 // Returns `key` if a split there keeps the records of every transactional key together, and
 // otherwise the encoded key whose records it would separate.
 Result<std::string> AlignSplitKey(const engine::Snapshot& snapshot, std::string_view key);

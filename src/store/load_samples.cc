@@ -34,6 +34,7 @@ void LoadSamples::AddWrite(RegionId region, const Command& command) {
   MutexLock lock(mutex_);
   // Transactions also write to other column families. All versions of a key count as that key.
   const Mutation& picked = command.mutations[random_.Below(command.mutations.size())];
+  if (picked.kind == Mutation::Kind::kDeleteRange) return;  // Its bound is not a key.
   const bool is_raw = std::ranges::all_of(command.mutations, [](const Mutation& mutation) {
     return mutation.family == engine::ColumnFamily::kDefault;
   });

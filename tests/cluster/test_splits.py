@@ -39,6 +39,13 @@ class Splits(ClusterTest):
         self.assert_ok(run('scan', at=at), rows)
         self.assert_ok(run('txn', stdin='scan\n', at=at), 'meta/a\t1\nzone/a\t2\n')
 
+    def test_a_cluster_that_may_be_rolled_back_gets_no_raw_boundary_beside_transactions(self):
+        at = self.serving('data', '--cluster-version', '7').address
+        self.assert_ok(run('txn', stdin='put meta/a 1\n', at=at))
+        self.assertIn('needs version 8', run('region', 'split', '2', '--at', 'sessions/1', at=at).stderr)
+        self.assert_ok(run('region', 'split', '2', '--txn', '--at', 'sessions/1', at=at))
+        wait_until('the routes', lambda: wire.boundaries(at) == [b'', wire.memcomparable('sessions/1')])
+
     def test_regions_split_at_the_bounds_of_old_and_new_keyspaces(self):
         node = self.serving('data', '--api-version', 'v2')
         wait_until('the bounds of DEFAULT', lambda: wire.boundaries(node.address) == keyspace_bounds(1))

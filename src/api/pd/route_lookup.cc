@@ -24,6 +24,10 @@ std::optional<placement::Route> RoundRoute(std::optional<placement::Route> route
   return route;
 }
 
+std::string EncodeIfEmpty(std::string_view key) {
+  return key.empty() ? codec::EncodeMemcomparable(key) : std::string(key);
+}
+
 }  // namespace
 
 void RecordTimestampRequest(ConnectionFlags* flags) {
@@ -38,13 +42,16 @@ RouteLookup::RouteLookup(const placement::RegionDirectory& directory, Connection
 
 bool RouteLookup::IsRounded(std::string_view key) const {
   if (wants_exact_) return false;
+  // Some transactional clients do not encode the empty key.
+  if (key.empty() && flags_ != nullptr && *flags_ == kHasRequestedTimestamps) return true;
   if (codec::IsEncodedKey(key)) return flags_ == nullptr || *flags_ != kHasLookedUpRawKey;
   SetConnectionFlag(flags_, kHasLookedUpRawKey);
   return false;
 }
 
 std::optional<placement::Route> RouteLookup::Find(std::string_view key) const {
-  return IsRounded(key) ? RoundRoute(directory_.FindRoute(key)) : directory_.FindRoute(key);
+  return IsRounded(key) ? RoundRoute(directory_.FindRoute(EncodeIfEmpty(key)))
+                        : directory_.FindRoute(key);
 }
 
 std::optional<placement::Route> RouteLookup::FindBefore(std::string_view key) const {
@@ -68,7 +75,8 @@ std::vector<placement::Route> RouteLookup::Scan(const std::string& start, std::s
   if (!IsRounded(start)) return directory_.ScanRoutes(start, end, limit);
   std::vector<placement::Route> routes;
   // Omitted regions do not count toward the limit, so it may take several pages to reach it.
-  for (std::string from = start; !from.empty() && (end.empty() || from < end || from == start);) {
+  const std::string first = EncodeIfEmpty(start);
+  for (std::string from = first; !from.empty() && (end.empty() || from < end || from == first);) {
     const std::size_t wanted = limit == 0 ? 0 : limit - routes.size();
     std::vector<placement::Route> page = directory_.ScanRoutes(from, end, wanted);
     if (page.empty()) break;

@@ -52,6 +52,15 @@ TEST_F(RouteLookupTest, TheConnectionDecidesWhatAnEncodedKeyGets) {
   EXPECT_EQ(end_seen(lookup_), Encoded("sessions"));
 }
 
+TEST_F(RouteLookupTest, TheEmptyKeyIsTransactionalOnAConnectionWithTimestamps) {
+  SplitAt({"sessions/1"});
+  RecordTimestampRequest(&flags_);
+  EXPECT_EQ(lookup_.Find("").value().region.end_key, Encoded("sessions"));
+  EXPECT_EQ(lookup_.Scan("", "", 0).at(1).region.start_key, Encoded("sessions"));
+  flags_ = 0;
+  EXPECT_EQ(lookup_.Find("").value().region.end_key, "sessions/1");
+}
+
 TEST_F(RouteLookupTest, OnlyARegionWithRoundedBoundariesHasAnAlias) {
   SplitAt({Encoded("meta"), "sessions/1"});
   EXPECT_EQ(lookup_.Find(Encoded("a")).value().region.id, RegionId(2));

@@ -37,6 +37,29 @@ constexpr std::size_t kMaxChildren = 10;
 constexpr std::size_t kIdleRegionsPerCheck = 200;
 constexpr std::size_t kMaxRotationLength = 60;
 
+// From this cluster version on, every node rounds raw boundaries for transactional clients.
+constexpr std::uint64_t kRoundedBoundariesVersion = 8;
+
+// Nodes of earlier releases would show a raw boundary to transactional clients, which cannot decode
+// it. Such nodes may run, or return, until the cluster version excludes them.
+bool WouldBreakClients(const std::vector<std::string>& keys, const RegionSplitter::Deps& deps) {
+  return deps.placement.View()->cluster_version < kRoundedBoundariesVersion &&
+         std::ranges::any_of(keys, codec::IsRawBoundary) &&
+         kv::MayHaveTransactionalKeys(*deps.engine.GetSnapshot());
+}
+
+// Rounds the sorted `keys` up to encoded ones, unless none of those lies within the region.
+void PreferEncodedKeys(const store::Region& region, std::vector<std::string>* keys) {
+  std::vector<std::string> rounded;
+  for (const std::string& key : *keys) {
+    std::string encoded = codec::RoundUpBoundary(key);
+    if (region.Contains(encoded) && (rounded.empty() || rounded.back() < encoded)) {
+      rounded.push_back(std::move(encoded));
+    }
+  }
+  if (!rounded.empty()) *keys = std::move(rounded);
+}
+
 }  // namespace
 
 void RegionSplitter::Start() {
@@ -92,6 +115,7 @@ void RegionSplitter::SplitBySize(const store::Region& region, std::uint64_t byte
     if (!has_keys.ok() || !has_keys.value()) return;
     return oversized_.Add(region.id, region.epoch.version, bytes, /*has_split_key=*/false);
   }
+  if (WouldBreakClients(keys.value(), deps_)) PreferEncodedKeys(region, &keys.value());
   oversized_.Add(region.id, region.epoch.version, bytes, /*has_split_key=*/true);
   const auto record_failure = [this, id = region.id](const store::SplitOutcome& outcome) {
     std::string error;
@@ -172,9 +196,11 @@ void RegionSplitter::Attempt(SplitTaskPtr task) {
     return;
   }
   const std::uint64_t ids = store::IdsForSplit(*replica->region, task->keys.size());
+  const std::uint64_t version = WouldBreakClients(task->keys, deps_)
+                                    ? kRoundedBoundariesVersion
+                                    : placement::cluster_version::kSplits;
   deps_.placement.version_raiser().ReachVersion(
-      placement::cluster_version::kSplits,
-      [this, task = std::move(task), ids](const Status& reached) {
+      version, [this, task = std::move(task), ids](const Status& reached) {
         if (!reached.ok()) return task->done(reached);
         const RegionId region = task->header.region;
         kv::PersistMemoryLocks(deps_.store, deps_.scheduler, deps_.executor, region,
