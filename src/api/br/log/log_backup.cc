@@ -8,6 +8,7 @@
 #include "base/diagnostics/event.h"
 #include "base/printable.h"
 #include "placement/tso/timekeeper.h"
+#include "placement/tso/timestamp_lead.h"
 
 namespace rutile::br {
 namespace {
@@ -215,8 +216,10 @@ void LogBackup::HoldGc(mvcc::Timestamp checkpoint, std::uint64_t seconds) {
 void LogBackup::ReportTask(const std::optional<LogTask>& task) {
   const std::uint64_t seconds = task ? mvcc::PhysicalMillis(task->GlobalCheckpoint()) / 1000 : 0;
   checkpoint_seconds_.Set(static_cast<std::int64_t>(seconds));
-  const bool is_late =
-      deps_.node.cluster_clock().ExpirySeconds() > seconds + options_.max_lag_seconds;
+  const std::uint64_t tso_ms =
+      placement::ReadTimestampLead(*deps_.node.placement().View()->settings)
+          .ToPhysical(deps_.node.cluster_clock().ExpirySeconds() * 1000);
+  const bool is_late = tso_ms / 1000 > seconds + options_.max_lag_seconds;
   if (!task || !deps_.node.placement().IsLeader() || !(is_late || task->is_paused())) {
     return deps_.node.problems().Clear(kStalledProblem);
   }
