@@ -33,7 +33,12 @@ class LogArchive {
     ASSERT_TRUE(metadata.ParseFromString(file));
     for (const ::backup::DataFileGroup& group : metadata.file_groups()) {
       ASSERT_TRUE(files_.contains(group.path())) << "the metadata has overtaken its data";
-      for (const auto& part : group.data_files_info()) Read(files_[group.path()], part);
+      // As in a restore, long values come before the write records that refer to them.
+      for (const char* family : {"default", "write"}) {
+        for (const auto& part : group.data_files_info()) {
+          if (part.cf() == family) Read(files_[group.path()], part);
+        }
+      }
     }
   }
 

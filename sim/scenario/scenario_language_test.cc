@@ -92,7 +92,7 @@ TEST(ScenarioLanguage, ClusterLevelSyntaxErrorsNameTheirLocation) {
       {"cluster A B C window 0\n", "x.scenario:6: ", "expected a number from 1 to"},
       {"cluster A B C segment-bytes 9000\n", "x.scenario:6: ", "expected a multiple of 4096"},
       {"cluster A\npower-fails A during change 0\n", "x.scenario:7: ", "expected a number from 1"},
-      {"cluster A\nhold A->B\n", "x.scenario:7: unknown verb 'hold'", "expected one of add"},
+      {"cluster A\ntick A\n", "x.scenario:7: unknown verb 'tick'", "expected one of add"},
       {"cluster A\nput A \"k\"\n", "x.scenario:7: ", "expected a quoted string"},
       {"cluster A\nput B \"k\" \"v\"\n", "x.scenario:7: ", "expected a node (A), found 'B'"},
       {"cluster A\nread A \"k\" gives \"v\"\n", "x.scenario:7: ", "expected 'expects'"},

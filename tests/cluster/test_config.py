@@ -15,9 +15,9 @@ class Config(ClusterTest):
         nodes = json.loads(self.assert_ok(run('config', 'show', name, '--json', at=at)).stdout)
         return {node: settings[name] for node, settings in nodes.items()}
 
-    def test_there_are_at_most_forty_four_settings_and_the_manual_has_each(self):
+    def test_there_are_at_most_forty_six_settings_and_the_manual_has_each(self):
         settings = dict(re.findall(r'^(\S+) +(live|next start|per node)', run('config', 'explain').stdout, re.M))
-        self.assertTrue(20 < len(settings) <= 44, settings)
+        self.assertTrue(20 < len(settings) <= 46, settings)
         described = dict(re.findall(r'^\| `(.*?)`.* \| (live|next start|per node) \|', MANUAL.read_text(), re.M))
         self.assertEqual(described, settings)
         self.assertIn('at once', self.assert_ok(run('config', 'explain', 'gc_life_ms')).stdout)

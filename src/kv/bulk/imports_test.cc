@@ -330,7 +330,8 @@ TEST_P(DownloadsTest, NoCrashSeparatesValuesFromTheirWriteRecords) {
     const mvcc::Timestamp start = Now();
     DownloadEverywhere(start);
     const Reply reply = BeginIngest(leader_, {"writes", "values"});
-    world_.RunFor(Microseconds(static_cast<std::int64_t>(random.Below(20'000))));
+    const std::uint64_t max_micros = seed % 2 == 0 ? 2000 : 20'000;  // A small one is over soon.
+    world_.RunFor(Microseconds(static_cast<std::int64_t>(random.Below(max_micros))));
     for (std::size_t i = 0; i < kStores; ++i) {
       if (random.OneIn(3)) continue;
       Stop(i);

@@ -256,33 +256,48 @@ class TxnAnySliceLength : public kv::testing::TxnStores,
     long_reads_.time_slice.records = GetParam() == kWithBuggify ? 3 : GetParam();
     TxnStores::SetUp();
   }
+  // Repeats `read(done)` while it is rejected, as Buggify does at random.
+  template <class T, class Call>
+  kv::TxnReply<T> Retried(Call read) {
+    std::optional<kv::TxnReply<T>> reply;
+    for (int attempt = 0; attempt < 20; ++attempt) {
+      reply.reset();
+      read([&](kv::TxnReply<T> result) { reply = std::move(result); });
+      EXPECT_TRUE(world_.RunUntil([&] { return reply.has_value(); }, Seconds(10)));
+      if (!std::holds_alternative<RegionError>(reply.value())) break;
+    }
+    return *std::move(reply);
+  }
 };
 
 TEST_P(TxnAnySliceLength, TransactionalReadsReturnTheSameResults) {
-  // With this seed no request is rejected, which matters because the test does not retry.
-  const Buggify buggify(6, GetParam() == kWithBuggify ? 100u : 0u);
   Write({Key("a"), Key("b"), Key("c"), Key("d"), Key("e")}, "one");
   Write({Key("b")}, "two");
   Delete(Key("c"));
   Delete(Key("d"));
   const mvcc::Timestamp writer = Now();
   Must(Await(&kv::TxnKv::Prewrite, Puts({Key("f"), Key("g"), Key("h")}, "x", writer)));
+  const Buggify buggify(6, GetParam() == kWithBuggify ? 100u : 0u);
 
-  EXPECT_THAT(Show(Scan({.start = Key(""), .limit = 3})), ElementsAre("a=one", "b=two", "e=one"));
-  EXPECT_THAT(Show(Scan({.start = Key("f"), .limit = 4, .reverse = true})),
+  const auto pairs = [&](const kv::TxnScan& scan) {
+    return Show(Retried<kv::TxnKv::Items>(
+        [&](auto done) { kv().Scan(Header(), scan, {.at = Now()}, done); }));
+  };
+  EXPECT_THAT(pairs({.start = Key(""), .limit = 3}), ElementsAre("a=one", "b=two", "e=one"));
+  EXPECT_THAT(pairs({.start = Key("f"), .limit = 4, .reverse = true}),
               ElementsAre("e=one", "b=two", "a=one"));
-  EXPECT_THAT(Show(Scan({.start = Key("e"), .limit = 9})),
+  EXPECT_THAT(pairs({.start = Key("e"), .limit = 9}),
               ElementsAre("e=one", "f locked", "g locked", "h locked"));
 
-  std::optional<kv::TxnReply<kv::TxnKv::Items>> some;
-  kv().BatchGet(Header(), {Key("e"), Key("c"), Key("g"), Key("a")}, {.at = Now()},
-                [&](kv::TxnReply<kv::TxnKv::Items> reply) { some = std::move(reply); });
-  EXPECT_TRUE(world_.RunUntil([&] { return some.has_value(); }, Seconds(10)));
-  EXPECT_THAT(Show(*some), ElementsAre("e=one", "g locked", "a=one"));
+  const auto some = Retried<kv::TxnKv::Items>([&](auto done) {
+    kv().BatchGet(Header(), {Key("e"), Key("c"), Key("g"), Key("a")}, {.at = Now()}, done);
+  });
+  EXPECT_THAT(Show(some), ElementsAre("e=one", "g locked", "a=one"));
 
-  const auto locks = [&](mvcc::LockScan scan) {
+  const auto locks = [&](const mvcc::LockScan& scan) {
     std::vector<std::string> keys;
-    for (const auto& locked : Must(Await(&kv::TxnKv::ScanLocks, std::move(scan)))) {
+    for (const auto& locked : Must(Retried<std::vector<mvcc::KeyIsLocked>>(
+             [&](auto done) { kv().ScanLocks(Header(), scan, done); }))) {
       keys.push_back(locked.key.substr(8));
     }
     return keys;
@@ -291,11 +306,10 @@ TEST_P(TxnAnySliceLength, TransactionalReadsReturnTheSameResults) {
   EXPECT_THAT(locks({.latest = Now(), .limit = 2}), ElementsAre("f", "g"));
   EXPECT_THAT(locks({.latest = Now(), .starts = {mvcc::Timestamp(7)}}), ElementsAre());
 
-  std::optional<kv::TxnReply<std::vector<kv::FlushedKey>>> flushed;
-  kv().GetFlushed(Header(), {Key("h"), Key("a"), Key("f")}, writer,
-                  [&](auto reply) { flushed = std::move(reply); });
-  EXPECT_TRUE(world_.RunUntil([&] { return flushed.has_value(); }, Seconds(10)));
-  EXPECT_THAT(Must(*std::move(flushed)), SizeIs(2));
+  const auto flushed = Retried<std::vector<kv::FlushedKey>>([&](auto done) {
+    kv().GetFlushed(Header(), {Key("h"), Key("a"), Key("f")}, writer, done);
+  });
+  EXPECT_THAT(Must(flushed), SizeIs(2));
 }
 
 INSTANTIATE_TEST_SUITE_P(Records, TxnAnySliceLength,
