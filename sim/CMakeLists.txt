@@ -61,6 +61,7 @@ rutile_library(sim
     cluster/cluster.cc
     cluster/cluster_damage.cc
     cluster/cluster_nodes.cc
+    cluster/status_lookups.cc
     faults/bit_rot.cc
     faults/compactions.cc
     faults/drills.cc
@@ -102,6 +103,7 @@ rutile_library(sim
     workloads/feed_consumer.cc
     workloads/feed_workload.cc
     workloads/gc_workload.cc
+    workloads/mistaken_resolver.cc
     workloads/pipelined_commit.cc
     workloads/register_workload.cc
     workloads/service_probe.cc
@@ -113,7 +115,7 @@ rutile_library(sim
     workloads/transaction_records.cc
     workloads/transaction_workload.cc
   DEPS base codec env raft raft_testing wal engine mvcc cop store kv feed placement client node proto
-       api transport sim_oracle sim_picture recovery)
+       api api_txn_status transport sim_oracle sim_picture recovery)
 
 rutile_test(sim
   SOURCES

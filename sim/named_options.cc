@@ -215,6 +215,8 @@ std::vector<NamedOption> TransactionOptions() {
                         transactions.async_keys),
       RUTILE_SIM_TIME("txn-window-us", "how far ahead a store may choose a commit_ts", 2'000'000,
                       transactions.commit_window),
+      RUTILE_SIM_TIME("txn-mistakes-us", "time between unfounded rollbacks; 0 means none", 0,
+                      transactions.mistake_interval),
       RUTILE_SIM_TIME("garbage-interval-us", "time between GC rounds; 0 disables GC", 0,
                       gc.interval),
       RUTILE_SIM_TIME("garbage-life-us", "GC life time", 10'000'000, gc.life),

@@ -259,6 +259,7 @@ void DrawFeatures(std::uint64_t seed, SimulationOptions* options) {
   draw("raw-history", {0, 0, 1});
   draw("disk-faults", {0, 0, 0, 4});
   draw("disk-probes", {0, 1, 1});
+  draw("txn-mistakes-us", {0, 0, 20'000, 500'000});
 }
 
 // Draws the topology, the site faults and the drills.

@@ -55,16 +55,18 @@ LAYERS = {
             'admission', 'rpc_dispatch', 'transport', 'access'},
     'api_admin': SERVICES | PORTS | {'client', 'config', 'monitoring'},
     'api_br': SERVICES | {'external_storage'},
+    'api_txn_status': SERVICES | {'client'},
     'monitoring_status': SERVICES | PORTS | {'api_admin', 'client'},
     'console': SERVICES | PORTS | {'api_admin', 'client', 'monitoring', 'monitoring_status'},
     'recovery': SERVICES | {'client'},
     'config': BELOW_NODE | {'client', 'rpc'},
-    'server': SERVICES | PORTS | {'api_admin', 'api_br', 'client', 'config', 'console', 'monitoring',
+    'server': SERVICES | PORTS | {'api_admin', 'api_br', 'api_txn_status', 'client', 'config', 'console', 'monitoring',
                                   'monitoring_status', 'recovery'},
     'cmd': SERVICES | PORTS | {'api_admin', 'api_br', 'bench', 'client', 'client_grpc', 'config', 'cop',
                                'external_storage', 'job', 'monitoring', 'recovery', 'server', 'sim', 'transfer',
                                'transfer_formats'},
-    'sim': SERVICES | {'client', 'cop', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture', 'recovery'},
+    'sim': SERVICES | {'api_txn_status', 'client', 'cop', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture',
+                       'recovery'},
     'bench': SERVICES | {'client', 'client_grpc', 'cop', 'rpc', 'testing', 'transport_h2'},
     'testing': set(),
 }
@@ -97,6 +99,7 @@ INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/client/grpc/': 'client_
                'src/transport/http/': 'transport_http', 'src/transport/h2/': 'transport_h2',
                'src/codec/crc': 'codec_crc', 'src/codec/pair_list.': 'codec_pairs',
                'src/api/admin/': 'api_admin', 'src/api/pd_http/': 'api_admin', 'src/api/br/': 'api_br',
+               'src/api/txn/status_source.': 'api_txn_status',
                'src/monitoring/status/': 'monitoring_status', 'src/transfer/formats/': 'transfer_formats'}
 
 

@@ -22,6 +22,7 @@
 #include "rpc/dispatch/methods.h"
 #include "sim/cluster/backlogged_engine.h"
 #include "sim/cluster/observed_engine.h"
+#include "sim/cluster/status_lookups.h"
 #include "store/store.h"
 
 namespace rutile::sim {
@@ -246,16 +247,25 @@ Status Cluster::Open(std::size_t index) {
   // task would find replicas that were created in its future.
   machine.Pause();
   world_.After(Duration(0), [this, index, boot = machine.boots()] {
-    Process& started = processes_[index];
-    if (!started.machine->is_running() || started.machine->boots() != boot) return;
-    started.machine->Resume();
-    started.node = std::move(started.recovered);
-    ++started.times_up;
-    started.services = std::make_shared<Services>(*started.node);
-    if (options_.register_calls) options_.register_calls(*started.node, &started.services->methods);
-    started.node->Start();
+    const Machine& host = *processes_[index].machine;
+    if (host.is_running() && host.boots() == boot) Serve(index);
   });
   return {};
+}
+
+void Cluster::Serve(std::size_t node) {
+  Process& process = processes_[node];
+  process.machine->Resume();
+  process.node = std::move(process.recovered);
+  ++process.times_up;
+  process.services = std::make_shared<Services>(*process.node);
+  if (options_.register_calls) options_.register_calls(*process.node, &process.services->methods);
+  process.node->txn().SetStatusSource(
+      [this, node](kv::TxnStatusQuery query, StatusLookups::Done done) {
+        if (!status_lookups_) status_lookups_ = std::make_unique<StatusLookups>(world_, *this);
+        status_lookups_->LookUp(node, std::move(query), std::move(done));
+      });
+  process.node->Start();
 }
 
 void Cluster::OnFailure(std::size_t node, const Status& status) {

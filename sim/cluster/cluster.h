@@ -32,6 +32,8 @@ class Methods;
 
 namespace rutile::sim {
 
+class StatusLookups;
+
 // A cluster of production nodes, with their logs and engines, on simulated machines. A node's
 // process can be killed at any time and restarted from its disk. Nodes are identified by an index
 // from 0; the store id is that index plus one.
@@ -212,6 +214,8 @@ class Cluster {
   store::StoreExecutors NewExecutors(std::size_t node);
   node::PeerRouter& NewRouter(std::size_t node, Executor& executor);
   Status Open(std::size_t node);
+  // Makes a node that has recovered serve.
+  void Serve(std::size_t node);
   Result<std::unique_ptr<engine::KvEngine>> OpenEngine(std::size_t node);
   // Called when the node's disk has failed or the node cannot start.
   void OnFailure(std::size_t node, const Status& status);
@@ -223,6 +227,7 @@ class Cluster {
   const node::ClusterSpec spec_;                // The initial cluster.
   SimNetwork network_;
   std::vector<Process> processes_;
+  std::unique_ptr<StatusLookups> status_lookups_;  // The first lookup creates it.
   CoreObserver core_observer_;
   std::vector<WriteObserver> write_observers_;
   std::vector<std::string> violations_;

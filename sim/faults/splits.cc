@@ -1,9 +1,10 @@
 #include "sim/faults/splits.h"
 
+#include <utility>
 #include <vector>
 
 #include "codec/keys.h"
-#include "codec/memcomparable.h"
+#include "kv/split_keys.h"
 #include "schedule/region/merge_condition.h"
 #include "store/store.h"
 
@@ -75,13 +76,11 @@ std::optional<std::string> Splits::RandomSplitKey(const engine::Snapshot& snapsh
     iterator->Next();
   }
   if (!iterator->Valid()) return std::nullopt;
-  // A version is cut back to its key, and a raw key is encoded.
-  const std::string_view stored = codec::UserKey(iterator->key());
-  std::string_view rest = stored;
-  std::string split_key =
-      codec::EncodeMemcomparable(codec::DecodeMemcomparable(&rest).value_or(std::string(stored)));
-  if (split_key <= region.start_key || !region.Contains(split_key)) return std::nullopt;
-  return split_key;
+  Result<std::string> key = kv::AlignSplitKey(snapshot, codec::UserKey(iterator->key()));
+  if (!key.ok() || key.value() <= region.start_key || !region.Contains(key.value())) {
+    return std::nullopt;
+  }
+  return std::move(key).value();
 }
 
 }  // namespace rutile::sim

@@ -12,6 +12,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "sim/cluster/random_delay.h"
+#include "sim/workloads/mistaken_resolver.h"
 #include "sim/workloads/pipelined_commit.h"
 #include "sim/workloads/table_rows.h"
 #include "sim/workloads/transaction_records.h"
@@ -108,6 +109,9 @@ TransactionWorkload::TransactionWorkload(World& world, Cluster& cluster, const O
         std::make_unique<Client>(Client{.index = i, .random = SeededRandom(random_.Next())}));
     RestartClient(*clients_.back());
   }
+  if (options_.mistake_interval > Duration()) {
+    resolver_ = std::make_unique<MistakenResolver>(world, cluster);
+  }
 }
 
 TransactionWorkload::~TransactionWorkload() = default;
@@ -176,6 +180,12 @@ void TransactionWorkload::OnClientCrash(Client& client) {
 void TransactionWorkload::Start() {
   stopped_ = false;
   for (const auto& client : clients_) ScheduleNextTransaction(*client);
+  if (resolver_) resolver_->Start(options_.mistake_interval);
+}
+
+void TransactionWorkload::RelaxTimeouts() {
+  is_relaxed_ = true;
+  if (resolver_) resolver_->Stop();
 }
 
 void TransactionWorkload::ScheduleNextTransaction(Client& client) {

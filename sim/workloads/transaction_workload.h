@@ -17,6 +17,8 @@
 
 namespace rutile::sim {
 
+class MistakenResolver;
+
 // Simulated clients that run transactions through the client library. Each transaction is
 // optimistic or pessimistic, and commits with 2PC, async commit or 1PC. The transactions are
 // transfers between accounts, sums over all accounts, appends to lists, and reads and writes of a
@@ -53,6 +55,8 @@ class TransactionWorkload {
     // The limits beyond which a commit falls back to 2PC. See client::TxnClientOptions.
     std::size_t async_keys = 256;
     Duration commit_window = Seconds(2);
+    // The mean time between the attempts of a MistakenResolver. Zero means that there is none.
+    Duration mistake_interval = {};
   };
   struct Counts {
     std::uint64_t committed = 0;
@@ -69,10 +73,10 @@ class TransactionWorkload {
   TransactionWorkload& operator=(const TransactionWorkload&) = delete;
 
   void Start();
-  // Stops client crashes, and switches to timeouts and a lock TTL that suffice for any cluster
-  // whose nodes are up. On a slow disk, where each write waits for all others, transactions would
-  // otherwise never commit because their locks expire first.
-  void RelaxTimeouts() { is_relaxed_ = true; }
+  // Stops client crashes and mistakes, and switches to timeouts and a lock TTL that suffice for any
+  // cluster whose nodes are up. On a slow disk, where each write waits for all others, transactions
+  // would otherwise never commit because their locks expire first.
+  void RelaxTimeouts();
   // Starts no more transactions. Those in flight run to their end.
   void Stop() { stopped_ = true; }
   bool is_idle() const { return in_flight_ == 0; }
@@ -145,6 +149,7 @@ class TransactionWorkload {
   SeededRandom random_;
   ClientNetwork network_;
   std::vector<std::unique_ptr<Client>> clients_;
+  std::unique_ptr<MistakenResolver> resolver_;  // It may be null.
   std::vector<TransactionRecord> history_;
   std::vector<std::string> problems_;
   Counts counts_;

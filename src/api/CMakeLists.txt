@@ -102,6 +102,11 @@ rutile_library(api_admin
   DEPS api access client codec_pairs config monitoring node proto rpc transport_http
   LIBS nlohmann_json::nlohmann_json ${RE2})
 
+# The only service that calls other nodes as a client.
+rutile_library(api_txn_status
+  SOURCES txn/status_source.cc
+  DEPS client kv)
+
 rutile_library(api_br
   SOURCES
     br/storage/allowed_storage.cc

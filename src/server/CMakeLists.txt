@@ -37,7 +37,6 @@ rutile_library(server
     ports/diagnosis.cc
     ports/profiles.cc
     ports/status_port.cc
-    ports/txn_status_source.cc
     security/certificate_watch.cc
     security/secrets.cc
     security/security.cc
@@ -52,7 +51,8 @@ rutile_library(server
     storage/deleted_files.cc
     storage/storage.cc
   DEPS base codec codec_crc env crypto wal engine txn store kv placement schedule transport transport_h2 client
-       access monitoring node transport_http api rpc api_admin api_br monitoring_status console config recovery proto
+       access monitoring node transport_http api rpc api_admin api_br api_txn_status monitoring_status console config
+       recovery proto
   LIBS nlohmann_json::nlohmann_json ${PROFILER} ${RE2})
 
 # These tests need no running node. Whole servers are tested in tests/cluster.

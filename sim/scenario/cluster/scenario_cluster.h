@@ -121,12 +121,16 @@ class ClusterLevel final : public ScenarioLevel {
 
   // --- Transactions (scenario_cluster_transactions.cc).
   struct TxnSession;
+  enum class TxnStyle : std::uint8_t { kOnePhase, kPessimistic, kAsyncThenExit };
   void AddTransactionVerbs();
+  void AddBeginVerb(const char* verb, TxnStyle style, const char* help);
   Status RaiseSafePoint();
   // An optimistic transaction commits immediately. A pessimistic one waits for CommitLocked().
   Status BeginTransaction(std::size_t node, const std::vector<std::string>& keys,
-                          const std::string& name, bool is_pessimistic);
+                          const std::string& name, TxnStyle style);
   Status CommitLocked(const std::string& name);
+  Status ExpectCommitted(std::size_t node, const std::string& key, const std::string& value);
+  Status CleanUp(std::size_t node, const std::string& key);
 
   // --- Adding and removing nodes (scenario_cluster_nodes.cc).
   Status Join(std::size_t node);

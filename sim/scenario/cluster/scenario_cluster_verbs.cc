@@ -47,6 +47,12 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
   }
   if (words.Accept("snapshot-part-bytes"))
     return ReadNumber(words, 1, &replica.snapshot_chunk_bytes);
+  if (words.Accept("region-bytes")) {
+    std::uint64_t bytes = 0;
+    RUTILE_RETURN_IF_ERROR(ReadNumber(words, 1, &bytes));
+    options_.split.region_bytes = bytes;
+    return {};
+  }
   if (words.Accept("founders")) return ReadNumber(words, 1, &options_.founders);
   if (words.Accept("replicas")) return ReadNumber(words, 1, &options_.replicas);
   if (words.Accept("apply-threads")) {
@@ -78,7 +84,7 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
         "seed N, no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
         "max-segments N, keep-entries N, snapshot-part-bytes N, founders N, replicas N, awake, "
         "probe, apply-threads N, backlog-bytes N, apply-delay SPAN, look-every SPAN, import-ttl "
-        "SPAN or balance dead-after SPAN");
+        "SPAN, region-bytes N or balance dead-after SPAN");
   }
   return {};
 }
@@ -92,7 +98,8 @@ void ClusterLevel::AddClusterVerbs() {
       "others can join), replicas N, awake (idle regions do not hibernate), probe (idle nodes "
       "test their disks), look-every SPAN (time between invariant checks), import-ttl SPAN "
       "(how long staged SSTs are kept; needed for them), balance dead-after SPAN (enables "
-      "repair and rebalancing), apply-threads N, backlog-bytes N, apply-delay SPAN (of followers)",
+      "repair and rebalancing), apply-threads N, backlog-bytes N, apply-delay SPAN (of followers), "
+      "region-bytes N",
       [this](ScenarioWords& words) -> Result<ScenarioAction> {
         RUTILE_RETURN_IF_ERROR(ParseNodeNames(words));
         while (!words.done()) RUTILE_RETURN_IF_ERROR(ReadOption(words));

@@ -14,6 +14,7 @@
 #include "api/pd_http/statistics_calls.h"
 #include "api/tikv/batch_service.h"
 #include "api/tikv/import_service.h"
+#include "api/txn/status_source.h"
 #include "client/routing/region_admin_client.h"
 #include "env/posix/posix_clock.h"
 #include "node/admission_control.h"
@@ -23,7 +24,6 @@
 #include "rpc/server/health.h"
 #include "server/ports/console.h"
 #include "server/ports/cpu_usage.h"
-#include "server/ports/txn_status_source.h"
 
 namespace rutile::server {
 namespace {
@@ -107,8 +107,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
       node.raw(), served, std::bind_front(br::RestoreSchemaVersions, std::ref(node)));
   raw_->Register(methods);
   node.txn().SetStatusSource(
-      NewTxnStatusSource({.endpoints = membership_.Addresses(), .api = identity.api}, deps_.connect,
-                         clock_, posix::RandomSeed(), threads_.client_loop()));
+      rpc::NewTxnStatusSource({.endpoints = membership_.Addresses(), .api = identity.api},
+                              deps_.connect, clock_, posix::RandomSeed(), threads_.client_loop()));
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
   txn_->Register(methods);
   store_ = std::make_unique<rpc::StoreService>(node.regions(), node.txn(), served, split,

@@ -7,7 +7,7 @@
 #include "env/env.h"
 #include "kv/txn/status_guard.h"
 
-namespace rutile::server {
+namespace rutile::rpc {
 
 // Returns a source that asks the leaders of a transaction's keys as any client would, even if this
 // node is one of them. It works on `executor`, which must stop before the source is destroyed.
@@ -16,4 +16,4 @@ kv::TxnStatusSource NewTxnStatusSource(const client::TxnClientOptions& options,
                                        const client::Connect& connect, const Clock& clock,
                                        std::uint64_t seed, Executor& executor);
 
-}  // namespace rutile::server
+}  // namespace rutile::rpc
