@@ -24,6 +24,16 @@ std::optional<placement::Route> RoundRoute(std::optional<placement::Route> route
   return route;
 }
 
+// Some raw keys are valid encodings, such as a byte and the 64-bit number 248. The boundaries of
+// their regions are keys of the same application, and so tend to have their prefix and length.
+bool ResemblesRawBoundary(std::string_view key, const std::optional<placement::Route>& route) {
+  const auto resembles = [key](std::string_view boundary) {
+    return boundary.size() == key.size() && boundary.front() == key.front() &&
+           codec::IsRawBoundary(boundary);
+  };
+  return route && (resembles(route->region.start_key) || resembles(route->region.end_key));
+}
+
 std::string EncodeIfEmpty(std::string_view key) {
   return key.empty() ? codec::EncodeMemcomparable(key) : std::string(key);
 }
@@ -44,7 +54,10 @@ bool RouteLookup::IsRounded(std::string_view key) const {
   if (wants_exact_) return false;
   // Some transactional clients do not encode the empty key.
   if (key.empty() && flags_ != nullptr && *flags_ == kHasRequestedTimestamps) return true;
-  if (codec::IsEncodedKey(key)) return flags_ == nullptr || *flags_ != kHasLookedUpRawKey;
+  if (codec::IsEncodedKey(key)) {
+    if (flags_ == nullptr || (*flags_ & kHasRequestedTimestamps) != 0) return true;
+    if (*flags_ == 0 && !ResemblesRawBoundary(key, directory_.FindRoute(key))) return true;
+  }
   SetConnectionFlag(flags_, kHasLookedUpRawKey);
   return false;
 }

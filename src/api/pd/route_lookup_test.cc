@@ -52,6 +52,14 @@ TEST_F(RouteLookupTest, TheConnectionDecidesWhatAnEncodedKeyGets) {
   EXPECT_EQ(end_seen(lookup_), Encoded("sessions"));
 }
 
+TEST_F(RouteLookupTest, AnEncodedKeyWithTheShapeOfARawBoundaryIsRaw) {
+  const std::string boundary("k\0\0\0\0\0\0\1\xf4", 9);
+  SplitAt({boundary});
+  EXPECT_EQ(lookup_.Find(Encoded("k")).value().region.end_key, boundary);
+  RecordTimestampRequest(&flags_);
+  EXPECT_NE(lookup_.Find(Encoded("k")).value().region.end_key, boundary);
+}
+
 TEST_F(RouteLookupTest, TheEmptyKeyIsTransactionalOnAConnectionWithTimestamps) {
   SplitAt({"sessions/1"});
   RecordTimestampRequest(&flags_);
@@ -97,6 +105,7 @@ TEST_F(RouteLookupTest, ErrorsOfTransactionsHaveRoundedBoundaries) {
 }
 
 TEST_F(RouteLookupTest, RoundedRegionsTileTheTransactionalKeysInEveryKindOfWalk) {
+  RecordTimestampRequest(&flags_);
   SeededRandom random(88);
   const auto random_key = [&random] {
     std::string key(random.OneIn(2) ? 7 : 0, 'p');
