@@ -118,11 +118,28 @@ class RegionKeys {
 
 }  // namespace
 
-Result<bool> HasKeys(const engine::KvEngine& engine, const store::Region& region) {
+Result<bool> HoldsAtLeast(const engine::KvEngine& engine, const store::Region& region,
+                          std::uint64_t bytes) {
   const engine::Bounds bounds = store::BoundsOf(region);
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> first,
-                          RegionKeys(engine, bounds).FirstAtOrAfter(bounds.lower));
-  return first.has_value();
+  std::vector<std::pair<engine::ColumnFamily, engine::Bounds>> ranges = {
+      {engine::ColumnFamily::kWrite,
+       {.lower = codec::RawHistoryStartKey(region.start_key),
+        .upper = codec::RawHistoryEndKey(region.end_key)}}};
+  for (const KeySpace& space : kSizedKeySpaces) {
+    ranges.emplace_back(space.family, engine::Bounds{.lower = space.From(bounds.lower),
+                                                     .upper = space.From(bounds.upper)});
+  }
+  const auto snapshot = engine.GetSnapshot();
+  std::uint64_t found = 0;
+  for (const auto& [family, range] : ranges) {
+    const auto records = snapshot->NewIterator(family, range);
+    for (records->Seek(range.lower); records->Valid(); records->Next()) {
+      found += records->key().size() + records->value().size();
+      if (found >= bytes) return true;
+    }
+    RUTILE_RETURN_IF_ERROR(records->status());
+  }
+  return false;
 }
 
 bool MayHaveTransactionalKeys(const engine::Snapshot& snapshot) {

@@ -25,9 +25,10 @@ Result<std::vector<std::string>> FindSplitKeys(const engine::KvEngine& engine,
                                                const store::Region& region,
                                                std::uint64_t child_bytes, std::size_t max_children);
 
-// Returns whether the region has any key that counts toward its size. A region without one can
-// still be large until its deleted keys are compacted.
-Result<bool> HasKeys(const engine::KvEngine& engine, const store::Region& region);
+// Reads the region until it has found `bytes`, and returns false if it has less. The approximate
+// size can be far higher, because it includes deleted keys and parts of the neighbors.
+Result<bool> HoldsAtLeast(const engine::KvEngine& engine, const store::Region& region,
+                          std::uint64_t bytes);
 
 // Returns whether the engine has a lock or a write record, or cannot rule that out.
 bool MayHaveTransactionalKeys(const engine::Snapshot& snapshot);

@@ -82,8 +82,9 @@ TEST_F(SplitKeys, AnUnsplittableRegionHasNoSplitKeys) {
   EXPECT_TRUE(Split(region_, 1).empty());
   Put(engine::ColumnFamily::kDefault, codec::DataKey("two"), 10);
   EXPECT_EQ(Split(region_, 1000), std::vector<std::string>{"two"});
-  EXPECT_TRUE(HasKeys(*engine_, region_).value());
-  EXPECT_FALSE(HasKeys(*engine_, {.id = RegionId(2), .start_key = "u"}).value());
+  EXPECT_TRUE(HoldsAtLeast(*engine_, region_, 100).value());
+  EXPECT_FALSE(HoldsAtLeast(*engine_, region_, 1 << 30).value());
+  EXPECT_FALSE(HoldsAtLeast(*engine_, {.id = RegionId(2), .start_key = "u"}, 1).value());
 }
 
 TEST_F(SplitKeys, RawKeysWithACommonPrefixSplitBesideTransactionalKeys) {

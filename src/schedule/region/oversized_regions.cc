@@ -64,8 +64,7 @@ std::vector<Problem> OversizedRegions::FinishCheck() {
   if (!failed.empty()) {
     problems.push_back(OversizedWarning(
         std::move(failed), error,
-        "remove that cause, and check the replicas with `rutile status --region ID`; the split is "
-        "retried automatically"));
+        "the split is retried automatically; `rutile status --region ID` shows the replicas"));
   }
   return problems;
 }

@@ -37,6 +37,8 @@ constexpr std::size_t kMaxChildren = 10;
 constexpr std::size_t kIdleRegionsPerCheck = 200;
 constexpr std::size_t kMaxRotationLength = 60;
 
+// A size check reads at most this much of a region to confirm that its only key is large.
+constexpr std::uint64_t kMaxVerifiedBytes = std::uint64_t{8} << 20;
 // From this cluster version on, every node rounds raw boundaries for transactional clients.
 constexpr std::uint64_t kRoundedBoundariesVersion = 8;
 
@@ -111,8 +113,9 @@ void RegionSplitter::SplitBySize(const store::Region& region, std::uint64_t byte
   // An error is ignored here, because the code that reads corrupted data reports it.
   if (!keys.ok()) return;
   if (keys.value().empty()) {
-    const Result<bool> has_keys = kv::HasKeys(deps_.engine, region);
-    if (!has_keys.ok() || !has_keys.value()) return;
+    const Result<bool> is_large = kv::HoldsAtLeast(
+        deps_.engine, region, std::min<std::uint64_t>(options_.region_bytes, kMaxVerifiedBytes));
+    if (!is_large.ok() || !is_large.value()) return;
     return oversized_.Add(region.id, region.epoch.version, bytes, /*has_split_key=*/false);
   }
   if (WouldBreakClients(keys.value(), deps_)) PreferEncodedKeys(region, &keys.value());
