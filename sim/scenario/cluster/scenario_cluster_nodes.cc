@@ -118,12 +118,18 @@ Result<std::optional<ScenarioCondition>> ClusterLevel::CompileNodeCondition(Scen
   for (const bool healthy : {true, false}) {
     if (!words.Accept(healthy ? "healthy" : "unhealthy")) continue;
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+    std::string text;
+    if (!healthy && words.PeekIsString()) {
+      RUTILE_ASSIGN_OR_RETURN(text, words.QuotedString());
+    }
     return Compiled([=, this]() -> std::string {
       if (!cluster_->is_up(node - 1)) return NameOf(node) + " is down";
       const node::Health health = cluster_->node(node - 1)->health().Evaluate();
-      if (health.healthy() == healthy) return "";
-      return NameOf(node) + " reports " +
-             (healthy ? health.problems.front().problem.what : "a healthy cluster");
+      if (health.healthy()) return healthy ? "" : NameOf(node) + " reports a healthy cluster";
+      std::string reported;
+      for (const auto& one : health.problems) reported += one.problem.what + "; ";
+      const bool matches = !healthy && reported.find(text) != std::string::npos;
+      return matches ? "" : NameOf(node) + " reports " + reported;
     });
   }
   if (words.Accept("punctual")) {

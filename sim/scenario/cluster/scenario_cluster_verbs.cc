@@ -363,7 +363,7 @@ std::vector<std::string> ClusterLevel::conditions() const {
       "voters \"KEY\" NODE...   (the exact voters of the region with the key)",
       "announced \"KEY\" lost|salvaged|intact   (the key's status in the last `recover`)",
       "gone NODE   (the node was removed from the cluster)",
-      "healthy NODE | unhealthy NODE   (what the node reports about the cluster)",
+      "healthy NODE | unhealthy NODE [\"TEXT\"]   (what the node reports about the cluster)",
       "punctual NODE   (its cluster time is unknown, or at most 5 s behind its wall clock)",
       "led \"KEY\"   (the region with the key has a leader)",
       "frozen NODE \"KEY\" | open NODE \"KEY\"   (the node's region with the key has prepared a "
