@@ -12,10 +12,10 @@ namespace rutile::sim {
 namespace {
 
 template <class Response, class Message>
-void SendMistake(client::TxnCore& core, std::string method, const std::string& key, Message request,
+void SendMistake(client::TxnCore& core, const char* method, const std::string& key, Message request,
                  const std::function<void(Status)>& done) {
   core.Send<Response>(
-      {.method = std::move(method), .deadline = core.NewDeadline()}, key, std::move(request),
+      {.method = method, .deadline = core.NewDeadline()}, key, std::move(request),
       [](const client::Route&, Message*) {},
       [done](const Result<Response>& reply, const client::Route&) { done(reply.status()); });
 }
