@@ -331,6 +331,14 @@ void ApplyQueue::RemoveWhenDurable(const SnapshotFile& file) {
 
 // --- Failures.
 
+void ApplyQueue::FailWithoutData() {
+  failed_ = true;
+  is_stuck_ = true;
+  listener_.OnApplyDamage(
+      Status(Code::kCorruption, "the data that its split had provided are no longer on this store"),
+      /*is_stuck=*/true);
+}
+
 void ApplyQueue::Fail(Status status, std::vector<ApplyWork> works,
                       std::vector<ApplyReply> replies) {
   failed_ = true;

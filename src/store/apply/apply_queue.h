@@ -68,6 +68,9 @@ class ApplyQueue {
   // Queues an install that a crash has interrupted. It begins only with Expedite() or later work,
   // because a store that fails to open is destroyed while its executors run.
   void PushInterruptedInstall(LogId id);
+  // Makes the queue stuck from its start, because the region's data are not in the engine. Call
+  // this before the first Push.
+  void FailWithoutData();
   // Resumes apply after ApplyListener::OnRangeNeeded(). `result` must not be kPending. Any thread.
   void OnRangeTransfer(RangeTransfer result);
   // Ends the queue. When all earlier work is done, `on_stopped` runs on the apply executor with the

@@ -20,6 +20,15 @@ bool MayCreatePeer(raft::MessageType type) {
          IsVoteRequest(type);
 }
 
+// Returns whether the peer can take part in its group with its log alone. That needs the group's
+// configuration. No reported descriptor is older than a log that begins with its region's split,
+// but one may be older than the base of any other log.
+bool CanKeepLog(const UninitializedPeer& peer) {
+  const wal::RegionLog& log = peer.recovered->log;
+  return !peer.has_lost_data && log.base == kInitialLogId && log.last != log.base &&
+         peer.known.peers.size() > 1;
+}
+
 void StartWithHeldMessage(ReplicaRegistry::NewReplica& created) {
   created.replica->Start();
   if (created.peer && created.peer->message) {
@@ -88,6 +97,13 @@ void ReplicaCreator::Open(RegionId region, const UninitializedPeer& peer, bool h
   RUTILE_SOMETIMES(!peer.recovered, "store: a message creates a replica");
   RUTILE_SOMETIMES(peer.recovered.has_value(),
                    "store: an uninitialized replica is reopened after a restart");
+  if (peer.recovered && has_range && CanKeepLog(peer)) {
+    // An intact peer may lack these entries, so they stay until a leader permits the rebuild.
+    RUTILE_SOMETIMES(true, "store: a child region without data keeps its log");
+    RecoveredReplica without_data = *peer.recovered;
+    without_data.lacks_data = true;
+    return StartEmpty(peer.known, peer.self, without_data);
+  }
   RUTILE_LOG(deps_.logger, kInfo,
              "created an uninitialized replica; waiting for its first snapshot",
              {"region", ToString(region)}, {"peer", ToString(peer.self)});
@@ -95,15 +111,13 @@ void ReplicaCreator::Open(RegionId region, const UninitializedPeer& peer, bool h
   if (peer.snapshot_region && has_range) {
     return StartEmpty(*peer.snapshot_region, peer.self, *peer.recovered);
   }
-  // The entries are useless without the data that they apply to. Only the hard state is kept.
+  // Only the hard state is kept.
   const wal::RegionLog& log = peer.recovered->log;
   Result<raft::HardState> state =
       log.state.empty() ? raft::HardState{.term = log.last.term} : DecodeHardState(log.state);
   if (!state.ok()) return deps_.on_failure(state.status());
   if (log.last == LogId()) return StartWithHardState(region, peer.self, state.value());
-  RUTILE_SOMETIMES(
-      true,
-      "store: the log of a child region is discarded because its data must come from a snapshot");
+  RUTILE_SOMETIMES(true, "store: a log is discarded because its data must come from a snapshot");
   const raft::HardState kept = HardStateAfterLogLoss(std::move(state).value(), log.last);
   deps_.destroyer.ResetLog(region, peer.self, kept, [this, region, self = peer.self, kept] {
     StartWithHardState(region, self, kept);

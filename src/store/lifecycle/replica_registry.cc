@@ -460,7 +460,7 @@ DamageRepair::ReplicaInfo ReplicaRegistry::Inspect(RegionId region) const {
 bool ReplicaRegistry::IsRebuilding() const {
   MutexLock lock(mutex_);
   return uninitialized_.AnyHasLog() || std::ranges::any_of(replicas_, [](const auto& one) {
-           return one.second->log_hint().impaired;
+           return one.second->log_hint().impaired || one.second->is_stuck();
          });
 }
 

@@ -192,6 +192,7 @@ std::shared_ptr<Replica> Replica::Create(const ReplicaOptions& options, const De
                                            recovered, std::move(machine), observer);
   replica->apply_.SetOwner(replica);
   if (recovered.install_pending) replica->apply_.PushInterruptedInstall(recovered.log.base);
+  if (recovered.lacks_data) replica->apply_.FailWithoutData();
   return replica;
 }
 

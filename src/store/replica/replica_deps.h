@@ -52,6 +52,7 @@ struct RecoveredReplica {
   bool fresh = false;            // See raft::Raft::Start.
   bool install_pending = false;  // The log starts after a snapshot that the engine lacks.
   Index replay_to = {};          // See SplitMergeState.
+  bool lacks_data = false;       // The engine has nothing of the region, so nothing can be applied.
 };
 
 }  // namespace rutile::store
