@@ -170,6 +170,7 @@ rutile_test(api
     txn/dead_transaction_test.cc
     txn/read_responses_test.cc
     txn/shared_lock_test.cc
+    txn/status_source_test.cc
     txn/txn_assertion_test.cc
     txn/txn_context_test.cc
     txn/txn_errors_test.cc

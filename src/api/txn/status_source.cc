@@ -7,10 +7,12 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "base/random.h"
 #include "client/txn/status_lookup.h"
+#include "codec/api_version.h"
 
 namespace rutile::rpc {
 namespace {
@@ -26,9 +28,15 @@ constexpr Duration kTxnStatusTimeout = Seconds(5);
 // Only Query() is thread-safe. The rest runs on the client's executor.
 class TxnStatusClient : public std::enable_shared_from_this<TxnStatusClient> {
  public:
-  TxnStatusClient(const client::TxnClientOptions& options, const client::Connect& connect,
-                  const Clock& clock, std::uint64_t seed, Executor& executor)
-      : random_(seed),
+  TxnStatusClient(const client::TxnClientOptions& options, const kv::TxnValidator& validator,
+                  const client::Connect& connect, const Clock& clock, std::uint64_t seed,
+                  Executor& executor)
+      : is_valid_key_([&validator, api = options.api](std::string_view key) {
+          return validator.CheckKey(key).ok() &&
+                 (api == codec::ApiVersion::kV1 ||
+                  codec::CheckKeyMode(codec::KeyMode::kTransactional, key).ok());
+        }),
+        random_(seed),
         core_(std::make_shared<client::TxnCore>(options, connect, clock, random_, executor)) {}
 
   void Query(kv::TxnStatusQuery query, TxnStatusDone done) {
@@ -52,7 +60,8 @@ class TxnStatusClient : public std::enable_shared_from_this<TxnStatusClient> {
                             {.start_ts = client::Timestamp(query.start_ts.value()),
                              .primary = query.primary,
                              .checks_secondaries = query.level >= Level::kDecide,
-                             .aborts = query.level == Level::kAbort},
+                             .aborts = query.level == Level::kAbort,
+                             .is_valid_key = is_valid_key_},
                             core_->Now() + kTxnStatusTimeout,
                             [weak = weak_from_this(), transaction = std::move(transaction),
                              reply = std::make_shared<TxnStatusDone>(std::move(done))](
@@ -71,6 +80,7 @@ class TxnStatusClient : public std::enable_shared_from_this<TxnStatusClient> {
     rolled_back_.push_back(transaction);
   }
 
+  const std::function<bool(std::string_view)> is_valid_key_;
   SeededRandom random_;
   const std::shared_ptr<client::TxnCore> core_;
   std::deque<Transaction> rolled_back_;  // The oldest is first.
@@ -79,10 +89,12 @@ class TxnStatusClient : public std::enable_shared_from_this<TxnStatusClient> {
 }  // namespace
 
 kv::TxnStatusSource NewTxnStatusSource(const client::TxnClientOptions& options,
+                                       const kv::TxnValidator& validator,
                                        const client::Connect& connect, const Clock& clock,
                                        std::uint64_t seed, Executor& executor) {
-  return std::bind_front(&TxnStatusClient::Query, std::make_shared<TxnStatusClient>(
-                                                      options, connect, clock, seed, executor));
+  return std::bind_front(
+      &TxnStatusClient::Query,
+      std::make_shared<TxnStatusClient>(options, validator, connect, clock, seed, executor));
 }
 
 }  // namespace rutile::rpc

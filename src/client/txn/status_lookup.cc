@@ -1,10 +1,12 @@
 #include "client/txn/status_lookup.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
 #include "client/txn/secondaries.h"
 #include "proto/kvrpcpb.pb.h"
+#include "transport/message_text.h"
 
 namespace rutile::client {
 namespace {
@@ -22,6 +24,7 @@ class StatusLookupCall : public std::enable_shared_from_this<StatusLookupCall> {
         done_(std::move(done)) {}
 
   void CheckPrimary() {
+    if (!IsValid(lookup_.primary)) return done_(Found());
     kvrpcpb::CheckTxnStatusRequest request;
     request.set_primary_key(lookup_.primary);
     request.set_lock_ts(lookup_.start_ts.value());
@@ -40,21 +43,39 @@ class StatusLookupCall : public std::enable_shared_from_this<StatusLookupCall> {
   }
 
  private:
+  bool IsValid(std::string_view key) const {
+    return !lookup_.is_valid_key || lookup_.is_valid_key(key);
+  }
+
   void OnStatus(const kvrpcpb::CheckTxnStatusResponse& status) {
-    if (status.has_error()) return done_(Found());
+    if (status.has_error()) return OnKeyError(status.error());
     if (!status.has_lock_info()) return done_(Found(Timestamp(status.commit_version())));
     if (!lookup_.checks_secondaries || !status.lock_info().use_async_commit() || is_two_phase_) {
       return done_(Found());
     }
+    const auto is_valid = [this](const std::string& key) { return IsValid(key); };
+    if (!std::ranges::all_of(status.lock_info().secondaries(), is_valid)) return done_(Found());
     CheckSecondaries(core_, lookup_.start_ts, status.lock_info(), deadline_,
                      [self = shared_from_this()](const Result<SecondariesStatus>& found) {
                        self->OnSecondaries(found);
                      });
   }
 
+  // A store aborts both when it cannot read its data and when the timestamp is in the future. Only
+  // the latter rules out a commit.
+  void OnKeyError(const kvrpcpb::KeyError& error) {
+    if (error.has_txn_not_found() || error.has_primary_mismatch()) return done_(Found());
+    const Status failure(Code::kInternal,
+                         "checking the primary key: " + transport::MessageLine(error));
+    core_->GetTimestamp(deadline_,
+                        [self = shared_from_this(), failure](const Result<Timestamp>& now) {
+                          if (now.ok() && now.value() < self->lookup_.start_ts)
+                            return self->done_(Found());
+                          self->done_(failure);
+                        });
+  }
+
   void OnSecondaries(const Result<SecondariesStatus>& found) {
-    // CheckSecondaries() reports a rejected key with this code.
-    if (found.status().code() == Code::kInternal) return done_(Found());
     if (!found.ok()) return done_(found.status());
     if (!found.value().is_two_phase) return done_(Found(found.value().commit_ts));
     if (!lookup_.aborts) return done_(Found());

@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/status.h"
 #include "base/time.h"
@@ -20,11 +21,14 @@ struct StatusLookup {
   bool checks_secondaries = false;
   // Rolls back a transaction that is not committed. REQUIRES: `checks_secondaries`.
   bool aborts = false;
+  // Returns whether stores accept a key. If it is null, they accept all.
+  std::function<bool(std::string_view)> is_valid_key = {};
 };
 
 // Determines the status of a transaction without resolving its locks. The result is its commit_ts,
-// or zero if it is rolled back. It is nullopt if the transaction is undecided, or if the stores
-// reject its keys or its timestamp. Fails if a region cannot be reached by the deadline.
+// or zero if it is rolled back. It is nullopt if the transaction is undecided, or if it cannot have
+// been committed, because it names an invalid key or starts in the future. Fails if a region cannot
+// be reached by the deadline, or reports any other error.
 //
 // It must be called on the executor, where `done` runs too.
 void LookUpTxnStatus(const std::shared_ptr<TxnCore>& core, StatusLookup lookup, Instant deadline,
