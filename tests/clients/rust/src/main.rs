@@ -197,20 +197,8 @@ async fn connect(endpoints: Vec<&str>) -> tikv_client::Result<(RawClient, Transa
     Ok((raw, TransactionClient::new_with_config(endpoints, config).await?))
 }
 
-/// Whether the test is of the kind of keys, raw or txn, that RUTILE_TEST_KEYS names, if it does.
-fn is_wanted(name: &str) -> bool {
-    match std::env::var("RUTILE_TEST_KEYS").as_deref() {
-        Ok("raw") => !name.starts_with("txn_"),
-        Ok("txn") => name.starts_with("txn_"),
-        _ => true,
-    }
-}
-
 /// Runs one test within 60 s and prints its result as `go test` does.
 async fn run(name: &str, test: impl Future<Output = Check> + Send + 'static) -> bool {
-    if !is_wanted(name) {
-        return true;
-    }
     let start = Instant::now();
     let result = match tokio::time::timeout(Duration::from_secs(60), tokio::spawn(test)).await {
         Ok(Ok(result)) => result,

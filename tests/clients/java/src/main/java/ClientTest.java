@@ -43,18 +43,15 @@ public final class ClientTest {
       System.exit(2);
     }
     if (List.of(args).equals(List.of("modes"))) System.exit(modes(endpoints) ? 0 : 1);
-    // It tells how the client reads the borders of regions.
-    boolean isRaw = "raw".equals(System.getenv("RUTILE_TEST_KEYS"));
-    boolean ok = run("connect", () -> session = TiSession.create(isRaw
-        ? TiConfiguration.createRawDefault(endpoints) : TiConfiguration.createDefault(endpoints)));
+    TiConfiguration configuration = TiConfiguration.createDefault(endpoints);
+    boolean ok = run("connect", () -> session = TiSession.create(configuration));
     ok = ok
-        && run("raw_put_get_scan_delete", ClientTest::rawKeys)
+        && run("raw_put_get_scan_delete", () -> rawKeys(endpoints))
+            & run("raw_bulk_load", () -> bulkLoad(endpoints))
             & run("txn_commit_and_read", ClientTest::commitAndRead)
             & run("txn_scan", ClientTest::scan)
             & run("txn_conflict", ClientTest::conflict)
-            & run("txn_reader_ends_a_lock", ClientTest::readerEndsALock)
-            // This is last, because transactional clients cannot read the boundaries of its splits.
-            & run("raw_bulk_load", () -> bulkLoad(endpoints));
+            & run("txn_reader_ends_a_lock", ClientTest::readerEndsALock);
     System.exit(ok ? 0 : 1);
   }
 
@@ -84,14 +81,7 @@ public final class ClientTest {
     }
   }
 
-  // Whether the test is of the kind of keys, raw or txn, that RUTILE_TEST_KEYS names, if it does.
-  private static boolean isWanted(String name) {
-    String kind = System.getenv().getOrDefault("RUTILE_TEST_KEYS", "");
-    return kind.isEmpty() || name.equals("connect") || name.startsWith(kind);
-  }
-
   private static boolean run(String name, Check check) {
-    if (!isWanted(name)) return true;
     ExecutorService thread = Executors.newSingleThreadExecutor();
     long start = System.nanoTime();
     String why = null;
@@ -180,8 +170,9 @@ public final class ClientTest {
     return found;
   }
 
-  private static void rawKeys() throws Exception {
-    try (RawKVClient client = session.createRawClient()) {
+  private static void rawKeys(String endpoints) throws Exception {
+    try (TiSession rawSession = TiSession.create(TiConfiguration.createRawDefault(endpoints));
+        RawKVClient client = rawSession.createRawClient()) {
       ByteString key = bytes("java/raw/k");
       expect("before", client.get(key), Optional.empty());
       client.put(key, bytes("1"));
