@@ -34,10 +34,17 @@ class Splits(ClusterTest):
         first, _, end = region_of(at, b'sessions/0')
         self.assertEqual(end, b'sessions/1')
         rounded = wire.memcomparable('sessions')
-        self.assertEqual(region_of(at, wire.memcomparable('meta/a')), (first | ALIAS_BIT, b'', rounded))
+        wait_until('the rounding',
+                   lambda: region_of(at, wire.memcomparable('meta/a')) == (first | ALIAS_BIT, b'', rounded))
         self.assertEqual(region_of(at, rounded), (2 | ALIAS_BIT, rounded, b''))
         self.assert_ok(run('scan', at=at), rows)
         self.assert_ok(run('txn', stdin='scan\n', at=at), 'meta/a\t1\nzone/a\t2\n')
+
+    def test_a_raw_key_that_is_a_valid_encoding_gets_exact_boundaries_without_transactions(self):
+        at = self.serving().address
+        self.assert_ok(run('region', 'split', '2', '--at', 'sessions/1', at=at))
+        wait_until('the routes', lambda: wire.boundaries(at) == [b'', b'sessions/1'])
+        self.assertEqual(region_of(at, wire.memcomparable('zone')), (2, b'sessions/1', b''))
 
     def test_a_cluster_that_may_be_rolled_back_gets_no_raw_boundary_beside_transactions(self):
         at = self.serving('data', '--cluster-version', '7').address

@@ -114,9 +114,15 @@ std::uint64_t AddRegion(const std::optional<Route>& route, pdpb::QueryRegionResp
   return id;
 }
 
+RouteLookup NewRouteLookup(const Placement& placement, ConnectionFlags* flags,
+                           const pdpb::RequestHeader& header) {
+  return {placement.regions(), flags, header.caller_id(),
+          placement.store_tracker().HasTransactionalKeys()};
+}
+
 pdpb::QueryRegionResponse LookUpRegions(const Placement& placement, ConnectionFlags* flags,
                                         const pdpb::QueryRegionRequest& request) {
-  const RouteLookup routes(placement.regions(), flags, request.header().caller_id());
+  const RouteLookup routes = NewRouteLookup(placement, flags, request.header());
   pdpb::QueryRegionResponse response;
   response.mutable_header()->set_cluster_id(placement.cluster().value());
   for (const std::string& key : request.keys()) {
@@ -339,11 +345,11 @@ void RegisterStores(const PlacementCalls& pd, const Clock& clock) {
 // Registers a call that `serve` answers from the routes, as the call's client may see them.
 template <class Request, class Response, class Serve>
 void HandleRouteLookup(const PlacementCalls& pd, const char* name, Serve serve) {
-  pd.Handle<Request, Response>(name, [&directory = pd.placement.regions(), serve](
+  pd.Handle<Request, Response>(name, [&placement = pd.placement, serve](
                                          const Request& request, Response* response, Done done) {
     const std::shared_ptr<ConnectionFlags> flags = ConnectionScope::Flags();
-    const RouteLookup lookup(directory, flags.get(), request.header().caller_id());
-    serve(lookup, request, response, std::move(done));
+    serve(NewRouteLookup(placement, flags.get(), request.header()), request, response,
+          std::move(done));
   });
 }
 

@@ -45,10 +45,11 @@ void RecordTimestampRequest(ConnectionFlags* flags) {
 }
 
 RouteLookup::RouteLookup(const placement::RegionDirectory& directory, ConnectionFlags* flags,
-                         std::string_view caller_id)
+                         std::string_view caller_id, bool has_transactional_keys)
     : directory_(directory),
       flags_(flags),
-      wants_exact_(caller_id == codec::kExactBoundariesCaller) {}
+      wants_exact_(caller_id == codec::kExactBoundariesCaller),
+      has_transactional_keys_(has_transactional_keys) {}
 
 bool RouteLookup::IsRounded(std::string_view key) const {
   if (wants_exact_) return false;
@@ -56,6 +57,7 @@ bool RouteLookup::IsRounded(std::string_view key) const {
   if (key.empty() && flags_ != nullptr && *flags_ == kHasRequestedTimestamps) return true;
   if (codec::IsEncodedKey(key)) {
     if (flags_ == nullptr || (*flags_ & kHasRequestedTimestamps) != 0) return true;
+    if (!has_transactional_keys_) return false;
     if (*flags_ == 0 && !ResemblesRawBoundary(key, directory_.FindRoute(key))) return true;
   }
   SetConnectionFlag(flags_, kHasLookedUpRawKey);

@@ -22,14 +22,15 @@ void RecordTimestampRequest(ConnectionFlags* flags);
 // A request does not state its client's kind. Transactional clients look up only encoded keys, so
 // any other key gets exact boundaries, and marks its connection as raw. An encoded key gets rounded
 // boundaries, unless the connection is marked as raw and has requested no timestamps. That case is
-// a raw scan that continues at an encoded boundary.
+// a raw scan that continues at an encoded boundary. In a cluster without transactional keys, only a
+// connection that has requested timestamps gets rounded boundaries.
 //
 // Thread-safe. The directory and the flags must outlive it.
 class RouteLookup {
  public:
   // `flags` may be null, and then each lookup is judged by its key alone.
   RouteLookup(const placement::RegionDirectory& directory, ConnectionFlags* flags,
-              std::string_view caller_id);
+              std::string_view caller_id, bool has_transactional_keys);
 
   // These are the lookups of placement::RouteTable. With rounded boundaries, they omit the regions
   // in which no transactional key can lie. A lookup by id gets rounded boundaries for an alias,
@@ -47,6 +48,7 @@ class RouteLookup {
   const placement::RegionDirectory& directory_;
   ConnectionFlags* const flags_;
   const bool wants_exact_;
+  const bool has_transactional_keys_;
 };
 
 }  // namespace rutile::rpc

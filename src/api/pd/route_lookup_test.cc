@@ -34,7 +34,7 @@ class RouteLookupTest : public ::testing::Test {
 
   placement::RegionDirectory directory_;
   ConnectionFlags flags_ = 0;
-  const RouteLookup lookup_{directory_, &flags_, ""};
+  const RouteLookup lookup_{directory_, &flags_, "", /*has_transactional_keys=*/true};
   std::uint64_t version_ = 0;
 };
 
@@ -44,12 +44,21 @@ TEST_F(RouteLookupTest, TheConnectionDecidesWhatAnEncodedKeyGets) {
     return lookup.Find(Encoded("meta")).value().region.end_key;
   };
   EXPECT_EQ(end_seen(lookup_), Encoded("sessions"));
-  EXPECT_EQ(end_seen(RouteLookup(directory_, &flags_, codec::kExactBoundariesCaller)),
+  EXPECT_EQ(end_seen(RouteLookup(directory_, &flags_, codec::kExactBoundariesCaller, true)),
             "sessions/1");
   EXPECT_EQ(lookup_.Find("sessions/0").value().region.end_key, "sessions/1");
   EXPECT_EQ(end_seen(lookup_), "sessions/1");
   RecordTimestampRequest(&flags_);
   EXPECT_EQ(end_seen(lookup_), Encoded("sessions"));
+}
+
+TEST_F(RouteLookupTest, WithoutTransactionalKeysOnlyTimestampsMakeAConnectionTransactional) {
+  SplitAt({"sessions/1"});
+  const RouteLookup lookup(directory_, &flags_, "", /*has_transactional_keys=*/false);
+  EXPECT_EQ(lookup.Find(Encoded("meta")).value().region.end_key, "sessions/1");
+  EXPECT_EQ(lookup.FindBefore(Encoded("sessions")).value().region.start_key, "sessions/1");
+  RecordTimestampRequest(&flags_);
+  EXPECT_EQ(lookup.Find(Encoded("meta")).value().region.end_key, Encoded("sessions"));
 }
 
 TEST_F(RouteLookupTest, AnEncodedKeyWithTheShapeOfARawBoundaryIsRaw) {

@@ -49,6 +49,8 @@ inline constexpr std::uint64_t kTenantLimits = 7;
 inline constexpr std::uint64_t kBrLog = 7;
 // Adds the record of a single node's downtime, which lets its timestamps follow its clock.
 inline constexpr std::uint64_t kDowntimeRecord = 8;
+// The same version rounds raw region boundaries for transactional clients.
+inline constexpr std::uint64_t kRoundedBoundaries = 8;
 inline constexpr std::uint64_t kNewest = kDowntimeRecord;
 
 }  // namespace rutile::placement::cluster_version

@@ -82,6 +82,11 @@ void Heartbeats::SetLoad(const NodeLoad& load) {
   load_ = load;
 }
 
+void Heartbeats::ReportTransactionalKeys() {
+  MutexLock lock(mutex_);
+  has_transactional_keys_ = true;
+}
+
 void Heartbeats::SetProcessInfo(ProcessInfo process) {
   {
     MutexLock lock(mutex_);
@@ -121,6 +126,7 @@ StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
     heartbeat.process_info = process_info_;
     heartbeat.load = load_;
     heartbeat.is_stopping = is_stopping_;
+    heartbeat.has_transactional_keys = has_transactional_keys_;
   }
   if (deps_.clock_sync.IsTrusted()) {
     heartbeat.cluster_ms = deps_.clock.WallMillis();

@@ -85,6 +85,7 @@ class Heartbeats {
   // These set fields of all later store heartbeats.
   void SetStatusAddress(std::string address);
   void SetLoad(const NodeLoad& load);
+  void ReportTransactionalKeys();
   // Announces the process immediately, and in all later store heartbeats.
   void SetProcessInfo(ProcessInfo process);
   ProcessInfo process_info() const;
@@ -141,6 +142,7 @@ class Heartbeats {
   ProcessInfo process_info_ GUARDED_BY(mutex_);
   NodeLoad load_ GUARDED_BY(mutex_);
   bool is_stopping_ GUARDED_BY(mutex_) = false;
+  bool has_transactional_keys_ GUARDED_BY(mutex_) = false;
   // The stores for which a registration is in flight.
   std::set<StoreId> registering_ GUARDED_BY(mutex_);
 };

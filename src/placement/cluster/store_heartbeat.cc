@@ -40,6 +40,7 @@ enum HeartbeatField : std::uint64_t {
   kDeployPath = 40,
   kMonotonicMs = 41,
   kEcho = 42,
+  kHasTransactionalKeys = 43,
 };
 
 // A condition that only a later release knows counts as the worst.
@@ -98,6 +99,8 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
     PutField(kMonotonicMs, codec::EncodeFields(*heartbeat.monotonic_ms), &out);
   if (const std::optional<StoreHeartbeat::Echo>& echo = heartbeat.echo)
     PutField(kEcho, codec::EncodeFields(echo->process, echo->monotonic_ms), &out);
+  if (heartbeat.has_transactional_keys)
+    PutField(kHasTransactionalKeys, codec::EncodeFields(1), &out);
   if (heartbeat.leader_time) {
     PutField(kLeaderTerm, codec::EncodeFields(heartbeat.leader_time->term), &out);
     PutField(kLeaderMs, codec::EncodeFields(heartbeat.leader_time->ms), &out);
@@ -130,6 +133,7 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kClusterMs: heartbeat.cluster_ms = number.Varint(); break;
       case kMonotonicMs: heartbeat.monotonic_ms = number.Varint(); break;
       case kEcho: heartbeat.echo = {number.Varint(), number.Varint()}; break;
+      case kHasTransactionalKeys: heartbeat.has_transactional_keys = number.Varint() != 0; break;
       case kLeaderTerm: leader.term = Term(number.Varint()); break;
       case kLeaderMs: leader.ms = number.Varint(); break;
       case kClusterVersionField: heartbeat.cluster_version = number.Varint(); break;

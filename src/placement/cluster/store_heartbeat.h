@@ -96,6 +96,8 @@ struct StoreHeartbeat {
   // A heartbeat without `cluster_ms` is answered at once, so that its sender can tell how old the
   // times in the answer are.
   std::optional<Echo> echo = {};
+  // This process has found transactional keys in its engine. Only nodes with API V1 report it.
+  bool has_transactional_keys = false;
 
   // Returns the address that PD reports as the store's status address.
   const std::string& config_address() const {

@@ -30,7 +30,8 @@ TEST(StoreHeartbeat, RoundTrips) {
       .load = {.requests_per_second = 100'000, .write_p99_us = 900, .read_p99_us = 80},
       .is_slow = true,
       .was_slow = true,
-      .is_stopping = true};
+      .is_stopping = true,
+      .has_transactional_keys = true};
   EXPECT_EQ(DecodeStoreHeartbeat(Encode(heartbeat)), heartbeat);
   heartbeat.leader_time = {.term = Term(3), .ms = 99};
   heartbeat.process_info = {.started_ms = 12,

@@ -38,6 +38,7 @@ std::string VersionAgreement::ExplainBelow(std::uint64_t needed) const {
 }
 
 bool StoreTracker::OnStoreHeartbeat(const StoreHeartbeat& heartbeat, Instant now) {
+  if (heartbeat.has_transactional_keys) has_transactional_keys_ = true;
   MutexLock lock(mutex_);
   const LastHeartbeat previous =
       std::exchange(heartbeats_[heartbeat.store], {.heartbeat = heartbeat, .at = now});

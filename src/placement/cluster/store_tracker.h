@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -77,6 +78,8 @@ class StoreTracker {
   // Returns the stores that have sent this node a region report, whether registered or not.
   std::vector<StoreInfo> Reporters() const;
   std::size_t CountReporters() const;
+  // Returns whether any store has reported transactional keys since this node started.
+  bool HasTransactionalKeys() const { return has_transactional_keys_.load(); }
 
   // A store whose version is unknown counts as supporting only the first one.
   VersionAgreement AgreedVersion() const;
@@ -98,6 +101,7 @@ class StoreTracker {
   const ClockSync& clock_sync_;
   const Clock& clock_;
 
+  std::atomic<bool> has_transactional_keys_ = false;
   mutable Mutex mutex_;
   // A store of the first release sends region reports but no store heartbeats.
   std::map<StoreId, LastReport> reports_ GUARDED_BY(mutex_);

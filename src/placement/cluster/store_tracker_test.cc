@@ -27,6 +27,14 @@ TEST_F(StoreTrackerTest, DetectsRestartsAndGaps) {
   EXPECT_TRUE(stores_.OnStoreHeartbeat({.store = StoreId(2), .process = 2}, now + Seconds(6)));
 }
 
+TEST_F(StoreTrackerTest, OneStoreWithTransactionalKeysCountsForTheCluster) {
+  stores_.OnStoreHeartbeat({.store = StoreId(2)}, clock_.Now());
+  EXPECT_FALSE(stores_.HasTransactionalKeys());
+  stores_.OnStoreHeartbeat({.store = StoreId(3), .has_transactional_keys = true}, clock_.Now());
+  stores_.OnStoreHeartbeat({.store = StoreId(2)}, clock_.Now());
+  EXPECT_TRUE(stores_.HasTransactionalKeys());
+}
+
 TEST_F(StoreTrackerTest, OldestStoreDecidesTheVersionUnlessItIsExcluded) {
   Report(2, cluster_version::kMoves);
   Report(3, cluster_version::kSplits);

@@ -39,16 +39,6 @@ constexpr std::size_t kMaxRotationLength = 60;
 
 // A size check reads at most this much of a region to confirm that its only key is large.
 constexpr std::uint64_t kMaxVerifiedBytes = std::uint64_t{8} << 20;
-// From this cluster version on, every node rounds raw boundaries for transactional clients.
-constexpr std::uint64_t kRoundedBoundariesVersion = 8;
-
-// Nodes of earlier releases would show a raw boundary to transactional clients, which cannot decode
-// it. Such nodes may run, or return, until the cluster version excludes them.
-bool WouldBreakClients(const std::vector<std::string>& keys, const RegionSplitter::Deps& deps) {
-  return deps.placement.View()->cluster_version < kRoundedBoundariesVersion &&
-         std::ranges::any_of(keys, codec::IsRawBoundary) &&
-         kv::MayHaveTransactionalKeys(*deps.engine.GetSnapshot());
-}
 
 // Rounds the sorted `keys` up to encoded ones, unless none of those lies within the region.
 void PreferEncodedKeys(const store::Region& region, std::vector<std::string>* keys) {
@@ -65,6 +55,7 @@ void PreferEncodedKeys(const store::Region& region, std::vector<std::string>* ke
 }  // namespace
 
 void RegionSplitter::Start() {
+  deps_.executor.Post([this] { FindTransactionalKeys(); });
   deps_.executor.PostAfter(options_.check_interval, [this] { CheckSizes(); });
 }
 
@@ -73,6 +64,22 @@ placement::KeyspaceBounds RegionSplitter::keyspace_bounds() const {
   if (!splits_keyspaces() || state->cluster_version < placement::cluster_version::kSplits)
     return {};
   return placement::KeyspaceBounds(state->keyspaces);
+}
+
+void RegionSplitter::FindTransactionalKeys() {
+  if (has_transactional_keys_ || deps_.api != codec::ApiVersion::kV1) return;
+  if (!kv::MayHaveTransactionalKeys(*deps_.engine.GetSnapshot())) return;
+  has_transactional_keys_ = true;
+  deps_.placement.heartbeats().ReportTransactionalKeys();
+}
+
+// Nodes of earlier releases would show a raw boundary to transactional clients, which cannot decode
+// it. Such nodes may run, or return, until the cluster version excludes them.
+bool RegionSplitter::WouldBreakClients(const std::vector<std::string>& keys) {
+  if (std::ranges::none_of(keys, codec::IsRawBoundary)) return false;
+  FindTransactionalKeys();
+  return deps_.placement.View()->cluster_version < placement::cluster_version::kRoundedBoundaries &&
+         (has_transactional_keys_ || deps_.placement.store_tracker().HasTransactionalKeys());
 }
 
 void RegionSplitter::CheckSizes() {
@@ -118,7 +125,7 @@ void RegionSplitter::SplitBySize(const store::Region& region, std::uint64_t byte
     if (!is_large.ok() || !is_large.value()) return;
     return oversized_.Add(region.id, region.epoch.version, bytes, /*has_split_key=*/false);
   }
-  if (WouldBreakClients(keys.value(), deps_)) PreferEncodedKeys(region, &keys.value());
+  if (WouldBreakClients(keys.value())) PreferEncodedKeys(region, &keys.value());
   oversized_.Add(region.id, region.epoch.version, bytes, /*has_split_key=*/true);
   const auto record_failure = [this, id = region.id](const store::SplitOutcome& outcome) {
     std::string error;
@@ -153,8 +160,10 @@ void RegionSplitter::SplitNearNow(RegionId region, const std::string& key) {
                                             ? Result<std::string>(codec::RoundUpBoundary(key))
                                             : kv::AlignSplitKey(*deps_.engine.GetSnapshot(), key);
   if (!split_key.ok()) return;
+  std::vector<std::string> keys = {split_key.value()};
+  if (WouldBreakClients(keys)) PreferEncodedKeys(*replica->region, &keys);
   Split(
-      {.region = region, .epoch = replica->region->epoch}, {split_key.value()},
+      {.region = region, .epoch = replica->region->epoch}, std::move(keys),
       [](const store::SplitOutcome&) {}, "load");
 }
 
@@ -199,8 +208,8 @@ void RegionSplitter::Attempt(SplitTaskPtr task) {
     return;
   }
   const std::uint64_t ids = store::IdsForSplit(*replica->region, task->keys.size());
-  const std::uint64_t version = WouldBreakClients(task->keys, deps_)
-                                    ? kRoundedBoundariesVersion
+  const std::uint64_t version = WouldBreakClients(task->keys)
+                                    ? placement::cluster_version::kRoundedBoundaries
                                     : placement::cluster_version::kSplits;
   deps_.placement.version_raiser().ReachVersion(
       version, [this, task = std::move(task), ids](const Status& reached) {
