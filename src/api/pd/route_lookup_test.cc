@@ -56,7 +56,7 @@ TEST_F(RouteLookupTest, WithoutTransactionalKeysOnlyTimestampsMakeAConnectionTra
   SplitAt({"sessions/1"});
   const RouteLookup lookup(directory_, &flags_, "", /*has_transactional_keys=*/false);
   EXPECT_EQ(lookup.Find(Encoded("meta")).value().region.end_key, "sessions/1");
-  EXPECT_EQ(lookup.FindBefore(Encoded("sessions")).value().region.start_key, "sessions/1");
+  EXPECT_EQ(lookup.FindBefore(Encoded("sessions")).value().region.end_key, "sessions/1");
   RecordTimestampRequest(&flags_);
   EXPECT_EQ(lookup.Find(Encoded("meta")).value().region.end_key, Encoded("sessions"));
 }
