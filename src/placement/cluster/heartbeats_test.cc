@@ -92,7 +92,7 @@ TEST_F(HeartbeatsTest, NodeWithoutTheTimeIsAnsweredButAnAnswerIsNot) {
   executor_.RunAll();
   EXPECT_EQ(DecodeStoreHeartbeat(store_.sent.at(0).second)->echo, (StoreHeartbeat::Echo{8, 77}));
   TakeSent();
-  heartbeat.echo.emplace();
+  heartbeat.echo = StoreHeartbeat::Echo();
   heartbeats_.OnReport(Encode(heartbeat));
   executor_.RunAll();
   EXPECT_EQ(TakeSent(), "");
