@@ -118,7 +118,7 @@ StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
                            .replicas = deps_.store.CountReplicas(),
                            .is_encrypted = options_.is_encrypted,
                            .accepts_fenced_steps = true,
-                           .monotonic_ms = MonotonicMillis(deps_.clock.Now())};
+                           .timing = {.monotonic_ms = MonotonicMillis(deps_.clock.Now())}};
   deps_.store.DescribeDisk(&heartbeat);
   {
     MutexLock lock(mutex_);
@@ -185,6 +185,12 @@ void Heartbeats::SendToOthers(const std::string& payload) {
   for (const Member& node : deps_.membership.nodes()) {
     if (node.store != self().id) deps_.store.Send(node.store, payload);
   }
+  // A joining node may not know placement's leader, which gives it a replica only if it reports.
+  if (deps_.group.View()->stores.contains(self().id)) return;
+  for (const StoreInfo& sender : deps_.stores.Reporters()) {
+    if (sender.id != self().id && !deps_.membership.FindNode(sender.id))
+      deps_.store.Send(sender.id, payload);
+  }
 }
 
 // --- Receiving.
@@ -214,17 +220,17 @@ void Heartbeats::HandleStoreHeartbeat(const StoreHeartbeat& heartbeat) {
 // recognize one by its times, and the keys that it then wrote would expire early by that delay.
 void Heartbeats::HandleTimes(const StoreHeartbeat& heartbeat, Instant now) {
   const bool is_own = heartbeat.store == self().id;
-  const std::optional<StoreHeartbeat::Echo>& echo = heartbeat.echo;
+  const std::optional<HeartbeatTiming::Echo>& echo = heartbeat.timing.echo;
   const bool is_timely = echo && echo->process == process_ &&
                          MonotonicMillis(now) - echo->monotonic_ms <= kMaxEchoDelayMs;
-  if (is_own || is_timely || !heartbeat.monotonic_ms || deps_.clock_sync.is_established()) {
+  if (is_own || is_timely || !heartbeat.timing.monotonic_ms || deps_.clock_sync.is_established()) {
     deps_.clock_sync.OnHeartbeat(heartbeat, is_own, now);
   }
-  if (is_own || echo || !heartbeat.monotonic_ms || heartbeat.cluster_ms != 0) return;
-  const StoreHeartbeat::Echo query{heartbeat.process, *heartbeat.monotonic_ms};
+  if (is_own || echo || !heartbeat.timing.monotonic_ms || heartbeat.cluster_ms != 0) return;
+  const HeartbeatTiming::Echo query{heartbeat.process, *heartbeat.timing.monotonic_ms};
   deps_.executor.Post([this, store = heartbeat.store, query] {
     StoreHeartbeat answer = NextStoreHeartbeat();
-    answer.echo = query;
+    answer.timing.echo = query;
     deps_.store.Send(store, Encode(answer));
   });
 }

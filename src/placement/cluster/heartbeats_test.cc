@@ -69,15 +69,16 @@ TEST_F(HeartbeatsTest, BurstOfChangesCausesOneRound) {
 TEST_F(HeartbeatsTest, StartingNodeTakesTheTimeOnlyFromAPromptAnswer) {
   heartbeats_.Broadcast();
   const StoreHeartbeat query = DecodeStoreHeartbeat(store_.sent.at(0).second).value();
-  const auto receive = [this](std::optional<StoreHeartbeat::Echo> echo) {
-    heartbeats_.OnReport(Encode(
-        StoreHeartbeat{.store = StoreId(3), .cluster_ms = 1234, .monotonic_ms = 1, .echo = echo}));
+  const auto receive = [this](std::optional<HeartbeatTiming::Echo> echo) {
+    heartbeats_.OnReport(Encode(StoreHeartbeat{
+        .store = StoreId(3), .cluster_ms = 1234, .timing = {.monotonic_ms = 1, .echo = echo}}));
     return clock_sync_.is_established();
   };
   EXPECT_FALSE(receive({})) << "it may have been delayed";
-  EXPECT_FALSE(receive({{query.process + 1, *query.monotonic_ms}})) << "an earlier process asked";
-  EXPECT_FALSE(receive({{query.process, *query.monotonic_ms - 6000}})) << "it is late";
-  EXPECT_TRUE(receive({{query.process, *query.monotonic_ms}}));
+  EXPECT_FALSE(receive({{query.process + 1, *query.timing.monotonic_ms}}))
+      << "an earlier process asked";
+  EXPECT_FALSE(receive({{query.process, *query.timing.monotonic_ms - 6000}})) << "it is late";
+  EXPECT_TRUE(receive({{query.process, *query.timing.monotonic_ms}}));
   EXPECT_EQ(clock_.WallMillis(), 1234U);
 }
 
@@ -87,12 +88,13 @@ TEST_F(HeartbeatsTest, StartingNodeTakesTheTimeFromAnEarlierRelease) {
 }
 
 TEST_F(HeartbeatsTest, NodeWithoutTheTimeIsAnsweredButAnAnswerIsNot) {
-  StoreHeartbeat heartbeat{.store = StoreId(3), .process = 8, .monotonic_ms = 77};
+  StoreHeartbeat heartbeat{.store = StoreId(3), .process = 8, .timing = {.monotonic_ms = 77}};
   heartbeats_.OnReport(Encode(heartbeat));
   executor_.RunAll();
-  EXPECT_EQ(DecodeStoreHeartbeat(store_.sent.at(0).second)->echo, (StoreHeartbeat::Echo{8, 77}));
+  EXPECT_EQ(DecodeStoreHeartbeat(store_.sent.at(0).second)->timing.echo,
+            (HeartbeatTiming::Echo{8, 77}));
   TakeSent();
-  heartbeat.echo = StoreHeartbeat::Echo();
+  heartbeat.timing.echo = HeartbeatTiming::Echo();
   heartbeats_.OnReport(Encode(heartbeat));
   executor_.RunAll();
   EXPECT_EQ(TakeSent(), "");

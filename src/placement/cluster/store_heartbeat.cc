@@ -95,9 +95,9 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
   }
   if (heartbeat.cluster_ms != 0)
     PutField(kClusterMs, codec::EncodeFields(heartbeat.cluster_ms), &out);
-  if (heartbeat.monotonic_ms)
-    PutField(kMonotonicMs, codec::EncodeFields(*heartbeat.monotonic_ms), &out);
-  if (const std::optional<StoreHeartbeat::Echo>& echo = heartbeat.echo)
+  if (heartbeat.timing.monotonic_ms)
+    PutField(kMonotonicMs, codec::EncodeFields(*heartbeat.timing.monotonic_ms), &out);
+  if (const std::optional<HeartbeatTiming::Echo>& echo = heartbeat.timing.echo)
     PutField(kEcho, codec::EncodeFields(echo->process, echo->monotonic_ms), &out);
   if (heartbeat.has_transactional_keys)
     PutField(kHasTransactionalKeys, codec::EncodeFields(1), &out);
@@ -131,8 +131,8 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kStatusAddress: heartbeat.status_address = Printable(value, kMaxAddressBytes); break;
       case kWallMs: heartbeat.wall_ms = number.Varint(); break;
       case kClusterMs: heartbeat.cluster_ms = number.Varint(); break;
-      case kMonotonicMs: heartbeat.monotonic_ms = number.Varint(); break;
-      case kEcho: heartbeat.echo = {number.Varint(), number.Varint()}; break;
+      case kMonotonicMs: heartbeat.timing.monotonic_ms = number.Varint(); break;
+      case kEcho: heartbeat.timing.echo = {number.Varint(), number.Varint()}; break;
       case kHasTransactionalKeys: heartbeat.has_transactional_keys = number.Varint() != 0; break;
       case kLeaderTerm: leader.term = Term(number.Varint()); break;
       case kLeaderMs: leader.ms = number.Varint(); break;

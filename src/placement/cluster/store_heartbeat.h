@@ -42,6 +42,23 @@ struct ProcessInfo {
   friend bool operator==(const ProcessInfo&, const ProcessInfo&) = default;
 };
 
+// Lets a starting node tell how old the times in a heartbeat are. A heartbeat without the cluster
+// time is answered at once, and the answer echoes it.
+struct HeartbeatTiming {
+  // Identifies the heartbeat that another one answers.
+  struct Echo {
+    std::uint64_t process = 0;
+    std::uint64_t monotonic_ms = 0;
+    friend bool operator==(const Echo&, const Echo&) = default;
+  };
+
+  // The sender's monotonic clock. Earlier releases send neither this nor echoes.
+  std::optional<std::uint64_t> monotonic_ms = {};
+  std::optional<Echo> echo = {};
+
+  friend bool operator==(const HeartbeatTiming&, const HeartbeatTiming&) = default;
+};
+
 // The status that a node sends to all nodes once a second, along with its region report. It is not
 // persisted. The encoded fields are tagged, so a receiver skips those that it does not know.
 struct StoreHeartbeat {
@@ -53,13 +70,6 @@ struct StoreHeartbeat {
     Term term = {};
     std::uint64_t ms = 0;
     friend bool operator==(const LeaderTime&, const LeaderTime&) = default;
-  };
-
-  // Identifies the heartbeat that another one answers.
-  struct Echo {
-    std::uint64_t process = 0;
-    std::uint64_t monotonic_ms = 0;
-    friend bool operator==(const Echo&, const Echo&) = default;
   };
 
   StoreId store = {};
@@ -87,17 +97,13 @@ struct StoreHeartbeat {
   // True if the node can decode an operator step that carries the placement leader's term. Earlier
   // releases drop such a step.
   bool accepts_fenced_steps = false;
+  // This process has found transactional keys in its engine. Only nodes with API V1 report it.
+  bool has_transactional_keys = false;
   ProcessInfo process_info = {};
   // The node's copy of the cluster time. It is zero until that is established, and in earlier
   // releases.
   std::uint64_t cluster_ms = 0;
-  // The sender's monotonic clock. Earlier releases send neither this nor echoes.
-  std::optional<std::uint64_t> monotonic_ms = {};
-  // A heartbeat without `cluster_ms` is answered at once, so that its sender can tell how old the
-  // times in the answer are.
-  std::optional<Echo> echo = {};
-  // This process has found transactional keys in its engine. Only nodes with API V1 report it.
-  bool has_transactional_keys = false;
+  HeartbeatTiming timing = {};
 
   // Returns the address that PD reports as the store's status address.
   const std::string& config_address() const {
