@@ -142,13 +142,14 @@ Result<bool> HoldsAtLeast(const engine::KvEngine& engine, const store::Region& r
   return false;
 }
 
-bool MayHaveTransactionalKeys(const engine::Snapshot& snapshot) {
-  return std::ranges::any_of(std::array{engine::ColumnFamily::kWrite, engine::ColumnFamily::kLock},
-                             [&](engine::ColumnFamily family) {
-                               const auto iterator = snapshot.NewIterator(family, {});
-                               iterator->Seek(codec::DataKey(""));  // This skips raw history.
-                               return iterator->Valid() || !iterator->status().ok();
-                             });
+Result<bool> HasTransactionalKeys(const engine::Snapshot& snapshot) {
+  for (const auto family : {engine::ColumnFamily::kWrite, engine::ColumnFamily::kLock}) {
+    const auto iterator = snapshot.NewIterator(family, {});
+    iterator->Seek(codec::DataKey(""));  // This skips raw history.
+    RUTILE_RETURN_IF_ERROR(iterator->status());
+    if (iterator->Valid()) return true;
+  }
+  return false;
 }
 
 Result<std::string> AlignSplitKey(const engine::Snapshot& snapshot, std::string_view key) {

@@ -30,8 +30,8 @@ Result<std::vector<std::string>> FindSplitKeys(const engine::KvEngine& engine,
 Result<bool> HoldsAtLeast(const engine::KvEngine& engine, const store::Region& region,
                           std::uint64_t bytes);
 
-// Returns whether the engine has a lock or a write record, or cannot rule that out.
-bool MayHaveTransactionalKeys(const engine::Snapshot& snapshot);
+// Returns whether the engine has a lock or a write record.
+Result<bool> HasTransactionalKeys(const engine::Snapshot& snapshot);
 
 // Returns `key` if a split there keeps the records of every transactional key together, and
 // otherwise the encoded key whose records it would separate.

@@ -3,12 +3,15 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/random.h"
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
+#include "engine/memory/damaged_engine.h"
 #include "engine/memory/memory_engine.h"
 #include "env/sim/sim_files.h"
 #include "mvcc/keys.h"
@@ -33,6 +36,18 @@ class SplitKeys : public ::testing::Test {
   std::unique_ptr<engine::KvEngine> engine_ = engine::OpenMemoryEngine(files_, "kv").value();
   store::Region region_{.id = RegionId(2)};
 };
+
+TEST_F(SplitKeys, AnUnreadableEngineDoesNotCountAsTransactional) {
+  const auto damage = std::make_shared<engine::DamagedSsts>();
+  engine_ = engine::WithDamagedSsts(std::move(engine_), damage).value();
+  Put(engine::ColumnFamily::kDefault, codec::DataKey("raw"), 1);
+  EXPECT_FALSE(HasTransactionalKeys(*engine_->GetSnapshot()).value());
+  Put(engine::ColumnFamily::kLock, codec::DataKey("a"), 1);
+  EXPECT_TRUE(HasTransactionalKeys(*engine_->GetSnapshot()).value());
+  damage->push_back(
+      {.family = engine::ColumnFamily::kWrite, .first = "a", .last = "zz", .is_level0 = true});
+  EXPECT_FALSE(HasTransactionalKeys(*engine_->GetSnapshot()).ok());
+}
 
 TEST_F(SplitKeys, ChildrenHaveAboutTheRequestedSize) {
   SeededRandom random(5);

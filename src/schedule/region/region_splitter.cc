@@ -67,23 +67,27 @@ placement::KeyspaceBounds RegionSplitter::keyspace_bounds() const {
 }
 
 void RegionSplitter::FindTransactionalKeys() {
-  if (has_transactional_keys_ || deps_.api != codec::ApiVersion::kV1) return;
-  if (!kv::MayHaveTransactionalKeys(*deps_.engine.GetSnapshot())) return;
-  has_transactional_keys_ = true;
-  deps_.placement.heartbeats().ReportTransactionalKeys();
+  if (deps_.api != codec::ApiVersion::kV1) return;
+  // A report lasts until the process exits, so a read error must not cause one.
+  const Result<bool> found = kv::HasTransactionalKeys(*deps_.engine.GetSnapshot());
+  if (found.ok() && found.value()) deps_.placement.heartbeats().ReportTransactionalKeys();
 }
 
 // Nodes of earlier releases would show a raw boundary to transactional clients, which cannot decode
 // it. Such nodes may run, or return, until the cluster version excludes them.
-bool RegionSplitter::WouldBreakClients(const std::vector<std::string>& keys) {
-  if (std::ranges::none_of(keys, codec::IsRawBoundary)) return false;
-  FindTransactionalKeys();
-  return deps_.placement.View()->cluster_version < placement::cluster_version::kRoundedBoundaries &&
-         (has_transactional_keys_ || deps_.placement.store_tracker().HasTransactionalKeys());
+bool RegionSplitter::WouldBreakClients(const std::vector<std::string>& keys) const {
+  if (deps_.placement.View()->cluster_version >= placement::cluster_version::kRoundedBoundaries ||
+      deps_.api != codec::ApiVersion::kV1 || std::ranges::none_of(keys, codec::IsRawBoundary)) {
+    return false;
+  }
+  if (deps_.placement.store_tracker().HasTransactionalKeys()) return true;
+  const Result<bool> found = kv::HasTransactionalKeys(*deps_.engine.GetSnapshot());
+  return !found.ok() || found.value();
 }
 
 void RegionSplitter::CheckSizes() {
-  Start();
+  deps_.executor.PostAfter(options_.check_interval, [this] { CheckSizes(); });
+  FindTransactionalKeys();
   const std::vector<MeasuredSize> before = std::exchange(sizes_, {});
   // Compactions change a region's size even without writes, so idle regions are also measured, in
   // rotation.

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -110,7 +109,7 @@ class RegionSplitter {
   // Checks whether the engine has transactional keys, and from then on reports that to all nodes.
   void FindTransactionalKeys();
   // Returns whether a split at `keys` must wait for cluster_version::kRoundedBoundaries.
-  bool WouldBreakClients(const std::vector<std::string>& keys);
+  bool WouldBreakClients(const std::vector<std::string>& keys) const;
   void CheckSizes();
   void SplitNearNow(RegionId region, const std::string& key);
   // Starts a split if the region is too large. Returns its size in KiB.
@@ -124,7 +123,6 @@ class RegionSplitter {
 
   Options options_;
   const Deps deps_;
-  std::atomic<bool> has_transactional_keys_ = false;
   // The sizes of the regions that are led here, sorted by id. It and the fields below are used
   // only on the executor.
   std::vector<MeasuredSize> sizes_;
