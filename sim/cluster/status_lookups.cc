@@ -10,7 +10,7 @@ namespace rutile::sim {
 StatusLookups::StatusLookups(World& world, Cluster& cluster)
     : cluster_(cluster),
       network_(world, cluster, Milliseconds(1)),
-      source_(rpc::NewTxnStatusSource({.endpoints = network_.Endpoints(0)}, validator_,
+      source_(rpc::NewTxnStatusSource({.endpoints = network_.Endpoints(0)},
                                       network_.Connector([](StoreId) {}), network_.clock(),
                                       world.NewRandom().Next(), network_.executor())) {}
 

@@ -7,7 +7,6 @@
 #include "base/task.h"
 #include "env/sim/world.h"
 #include "kv/txn/status_guard.h"
-#include "kv/txn/txn_validator.h"
 #include "sim/cluster/client_network.h"
 
 namespace rutile::sim {
@@ -30,7 +29,6 @@ class StatusLookups {
  private:
   Cluster& cluster_;
   ClientNetwork network_;
-  const kv::TxnValidator validator_{{.max_key_bytes = SIZE_MAX}};  // Workloads use short keys.
   const kv::TxnStatusSource source_;
 };
 

@@ -9,6 +9,7 @@
 #include "config/setting.h"
 #include "env/posix/cpu_limit.h"
 #include "env/posix/memory_limit.h"
+#include "kv/txn/lockable_key.h"
 
 namespace rutile::config {
 namespace {
@@ -231,7 +232,7 @@ std::vector<Setting> StorageSettings(ServerOptions& o, std::uint64_t memory) {
 std::vector<Setting> RequestLimitSettings(ServerOptions& o) {
   return {
       {.name = "max-key-bytes", .field = &o.raw.max_key_bytes, .scope = kLive,
-       .range = Range{.min = 5, .max = kMiB, .tolerated_min = 1,
+       .range = Range{.min = 5, .max = kv::kHighestKeyLimit, .tolerated_min = 1,
                       .note = "in a keyspace, each key has a prefix of four bytes"},
        .tikv_name = "storage.max-key-size", .is_number_in_tikv = true,
        .help = "Maximum size of a key"},

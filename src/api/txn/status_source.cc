@@ -13,6 +13,7 @@
 #include "base/random.h"
 #include "client/txn/status_lookup.h"
 #include "codec/api_version.h"
+#include "kv/txn/lockable_key.h"
 
 namespace rutile::rpc {
 namespace {
@@ -28,11 +29,10 @@ constexpr Duration kTxnStatusTimeout = Seconds(5);
 // Only Query() is thread-safe. The rest runs on the client's executor.
 class TxnStatusClient : public std::enable_shared_from_this<TxnStatusClient> {
  public:
-  TxnStatusClient(const client::TxnClientOptions& options, const kv::TxnValidator& validator,
-                  const client::Connect& connect, const Clock& clock, std::uint64_t seed,
-                  Executor& executor)
-      : is_valid_key_([&validator, api = options.api](std::string_view key) {
-          return validator.CheckKey(key).ok() &&
+  TxnStatusClient(const client::TxnClientOptions& options, const client::Connect& connect,
+                  const Clock& clock, std::uint64_t seed, Executor& executor)
+      : is_valid_key_([api = options.api](std::string_view key) {
+          return kv::CheckLockableKey(key).ok() &&
                  (api == codec::ApiVersion::kV1 ||
                   codec::CheckKeyMode(codec::KeyMode::kTransactional, key).ok());
         }),
@@ -89,12 +89,10 @@ class TxnStatusClient : public std::enable_shared_from_this<TxnStatusClient> {
 }  // namespace
 
 kv::TxnStatusSource NewTxnStatusSource(const client::TxnClientOptions& options,
-                                       const kv::TxnValidator& validator,
                                        const client::Connect& connect, const Clock& clock,
                                        std::uint64_t seed, Executor& executor) {
-  return std::bind_front(
-      &TxnStatusClient::Query,
-      std::make_shared<TxnStatusClient>(options, validator, connect, clock, seed, executor));
+  return std::bind_front(&TxnStatusClient::Query, std::make_shared<TxnStatusClient>(
+                                                      options, connect, clock, seed, executor));
 }
 
 }  // namespace rutile::rpc

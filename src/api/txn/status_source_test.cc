@@ -45,9 +45,8 @@ class TxnStatusSourceTest : public client::WithFakeStores {
     stores_.replies["KvCheckTxnStatus"].emplace_back(response.SerializeAsString());
   }
 
-  const kv::TxnValidator validator_{{.max_key_bytes = 8192}};
-  const kv::TxnStatusSource source_ = NewTxnStatusSource({.endpoints = {"pd"}}, validator_,
-                                                         stores_.Connector(), clock_, 1, executor_);
+  const kv::TxnStatusSource source_ =
+      NewTxnStatusSource({.endpoints = {"pd"}}, stores_.Connector(), clock_, 1, executor_);
 };
 
 TEST_F(TxnStatusSourceTest, AStoreThatCannotReadAKeyDecidesNothing) {
@@ -60,12 +59,17 @@ TEST_F(TxnStatusSourceTest, AStoreThatCannotReadAKeyDecidesNothing) {
 
 TEST_F(TxnStatusSourceTest, ALockThatNoStoreCanCheckStaysRemovable) {
   EXPECT_EQ(Ask(stores_.Now(), ""), "undecided");
-  EXPECT_EQ(Ask(stores_.Now(), std::string(100'000, 'p')), "undecided");
+  EXPECT_EQ(Ask(stores_.Now(), std::string(2'000'000, 'p')), "undecided");
   EXPECT_THAT(stores_.calls, IsEmpty());
   LockPrimaryWithSecondary("");
   EXPECT_EQ(Ask(stores_.Now()), "undecided");
   Abort<kvrpcpb::CheckTxnStatusResponse>("KvCheckTxnStatus");
   EXPECT_EQ(Ask(stores_.Now() * 1000), "undecided");
+}
+
+TEST_F(TxnStatusSourceTest, APrimaryAboveTheCurrentKeyLimitIsChecked) {
+  stores_.replies["KvCheckTxnStatus"] = {client::CommittedAt(9)};
+  EXPECT_EQ(Ask(5, std::string(100'000, 'p')), "9");
 }
 
 TEST_F(TxnStatusSourceTest, ARollbackIsLookedUpOnce) {

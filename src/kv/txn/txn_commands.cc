@@ -10,6 +10,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "kv/txn/async_prewrite.h"
+#include "kv/txn/lockable_key.h"
 #include "store/busy_backoff.h"
 
 namespace rutile::kv {
@@ -31,6 +32,11 @@ std::vector<std::string> KeysOf(const Request& request) {
   } else {
     return {request.primary};
   }
+}
+
+Status CheckLockableKeys(const std::vector<std::string>& keys) {
+  for (const std::string& key : keys) RUTILE_RETURN_IF_ERROR(CheckLockableKey(key));
+  return {};
 }
 
 // Replaces `reply` with Undetermined if GC may have removed the records of an earlier attempt. The
@@ -74,7 +80,11 @@ template <class T, class Request, class F>
 void TxnCommands::Schedule(const store::RequestHeader& header, Request request, F act,
                            TxnDone<T> done) {
   std::vector<std::string> keys = KeysOf(request);
-  if (Status status = validator_.CheckKeys(keys); !status.ok()) return done(std::move(status));
+  constexpr bool kIsPrewrite = std::is_same_v<Request, txn::PrewriteRequest>;
+  if (Status status = kIsPrewrite ? validator_.CheckKeys(keys) : CheckLockableKeys(keys);
+      !status.ok()) {
+    return done(std::move(status));
+  }
   struct Execution {
     T result = {};
     std::vector<PessimisticLocks::LockChange> lock_changes = {};  // These wake lock waiters.
@@ -84,7 +94,7 @@ void TxnCommands::Schedule(const store::RequestHeader& header, Request request, 
   // reserves of the disk and of the queues.
   // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the next lines change it.
   store::RequestHeader with_reserve = header;
-  if constexpr (!std::is_same_v<Request, txn::PrewriteRequest>) {
+  if constexpr (!kIsPrewrite) {
     with_reserve.uses_reserve = true;
     with_reserve.requester.level = admission::Level::kHigh;
   }

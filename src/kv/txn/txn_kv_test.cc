@@ -297,6 +297,25 @@ TEST_F(TxnKvTest, CommandsOnOneKeyAreSerialized) {
   EXPECT_EQ(0u, kv().scheduler().waiting());
 }
 
+TEST_F(TxnKvTest, ALoweredKeyLimitLetsTransactionsFinish) {
+  const std::string committed = Key(std::string(100, 'c'));
+  const std::string abandoned = Key(std::string(100, 'r'));
+  const mvcc::Timestamp first = Now();
+  const mvcc::Timestamp second = Now();
+  Await(&TxnKv::Prewrite, Puts({committed}, "x", first));
+  Await(&TxnKv::Prewrite, Puts({abandoned}, "x", second));
+  kv().SetLimits({.max_key_bytes = 50});
+  const auto commit =
+      Await(&TxnKv::Commit,
+            txn::CommitRequest{.keys = {committed}, .start_ts = first, .commit_ts = Now()});
+  EXPECT_TRUE(std::get<txn::Outcome>(commit).errors.empty());
+  const auto rollback =
+      Await(&TxnKv::Rollback, txn::RollbackRequest{.keys = {abandoned}, .start_ts = second});
+  EXPECT_TRUE(std::get<txn::Outcome>(rollback).errors.empty());
+  EXPECT_TRUE(
+      std::holds_alternative<Status>(Await(&TxnKv::Prewrite, Puts({abandoned}, "x", Now()))));
+}
+
 TEST_F(TxnKvTest, RejectsInvalidRequests) {
   const auto error_of = [](const auto& reply) {
     return std::holds_alternative<Status>(reply) ? std::string(std::get<Status>(reply).message())

@@ -106,9 +106,9 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   raw_ = std::make_unique<rpc::RawService>(
       node.raw(), served, std::bind_front(br::RestoreSchemaVersions, std::ref(node)));
   raw_->Register(methods);
-  node.txn().SetStatusSource(rpc::NewTxnStatusSource(
-      {.endpoints = membership_.Addresses(), .api = identity.api}, node.txn().validator(),
-      deps_.connect, clock_, posix::RandomSeed(), threads_.client_loop()));
+  node.txn().SetStatusSource(
+      rpc::NewTxnStatusSource({.endpoints = membership_.Addresses(), .api = identity.api},
+                              deps_.connect, clock_, posix::RandomSeed(), threads_.client_loop()));
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
   txn_->Register(methods);
   store_ = std::make_unique<rpc::StoreService>(node.regions(), node.txn(), served, split,
