@@ -27,9 +27,15 @@ target_link_libraries(rutile_request_driver PRIVATE rutile_node rutile_api rutil
                       rutile_proto fmt::fmt rutile_options rutile_warnings)
 rutile_allocator(rutile_request_driver)
 
-# For bench/slow-disk.
+# LD_PRELOAD libraries, for bench/slow-disk and bench/compare.
 add_library(rutile_slow_sync MODULE fault/slow_sync.cc)
-target_link_libraries(rutile_slow_sync PRIVATE rutile_options rutile_warnings dl)
+add_library(rutile_disk_model MODULE fault/disk_model.cc)
+add_library(rutile_lock_timer MODULE fault/lock_timer.cc)
+foreach(name slow_sync disk_model lock_timer)
+  target_link_libraries(rutile_${name} PRIVATE rutile_options rutile_warnings dl)
+  # The C library's checked wrappers would conflict with the functions that these define.
+  target_compile_options(rutile_${name} PRIVATE -U_FORTIFY_SOURCE)
+endforeach()
 
 # Compares the WAL with a bare file and with RocksDB's WAL. The driver is used by bench/compare-logs.
 find_package(CLI11 REQUIRED)

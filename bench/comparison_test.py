@@ -3,7 +3,7 @@
 import json
 import unittest
 
-from comparison import cases, rounds, sysbench, systems
+from comparison import cases, rounds, shares, sysbench, systems
 
 
 def block(operations, cpu=1.0, **more):
@@ -59,6 +59,13 @@ class RoundsTest(unittest.TestCase):
             self.assertIsNone(document['cpu_us'])
             self.assertEqual(document['p99_ms']['ratio'], 1)
             self.assertEqual(document['rounds'][1]['baseline']['server_cpu_seconds'], cpu)
+
+
+class SharesTest(unittest.TestCase):
+    def test_a_thread_of_a_pool_has_twins_and_a_new_thread_counts_from_zero(self):
+        before = {('1', 'client'): 100, ('2', 'client-1'): 0, ('3', 'peer'): 500}
+        after = {('1', 'client'): 160, ('2', 'client-1'): 20, ('3', 'peer'): 515, ('4', 'log'): 5}
+        self.assertEqual(shares.thread_shares(before, after), ((0.6, 'client'), (0.15, 'peer')))
 
 
 class ParsingTest(unittest.TestCase):

@@ -14,6 +14,7 @@ import typing
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'tests' / 'cluster'))
 import harness as harness  # type: ignore[import]  # noqa: E402
+import juicefs as juicefs  # type: ignore[import]  # noqa: E402, F401
 import streams as streams  # type: ignore[import]  # noqa: E402, F401
 import wire as wire  # type: ignore[import]  # noqa: E402
 
@@ -36,6 +37,23 @@ class Cluster(harness.Cluster):  # type: ignore[misc]
         """As `rutile node list --json` does. Starting that again and again would disturb what is measured."""
         answer: Json = json.loads(self.page(self.running()[0], '/cluster'))
         return answer
+
+
+class EtcdNode(harness.Node):  # type: ignore[misc]
+    def __init__(self, *arguments: object, **named: object) -> None:
+        super().__init__(*arguments, **named)
+        self.peer_url = f'http://127.0.0.1:{harness.free_port()}'
+
+    def command(self) -> list[str]:
+        client = f'http://{self.address}'
+        return [self.program or 'etcd', '--name', self.name, '--data-dir', self.directory,
+                '--listen-client-urls', client, '--advertise-client-urls', client,
+                '--listen-peer-urls', self.peer_url, '--initial-advertise-peer-urls', self.peer_url,
+                '--initial-cluster-state', 'new', '--quota-backend-bytes', str(8 << 30), '--logger', 'zap', *self.flags]
+
+    def await_listening(self) -> Node:
+        """etcd may log nothing, so the caller does the waiting."""
+        return self
 
 
 @contextlib.contextmanager

@@ -9,7 +9,7 @@ import fnmatch
 class DataSet:
     """The contents of a cluster. Each data set gets new clusters, because raw and transactional keys cannot share one,
     and regions cannot be merged on request."""
-    kind: str  # It is 'raw', 'txn' or 'sql'.
+    kind: str  # It is 'raw', 'txn', 'sql' or 'juicefs'.
     regions: int = 1  # The keys are split into this many regions. TiDB splits its own tables.
     application: str = ''  # Applications share no cluster, where one's flushes would remove another's tombstones.
     value_bytes: int = 256
@@ -50,6 +50,17 @@ CASES = [
     Case('sql-filter', 'Filter on strings and dates', SQL,
          "SELECT COUNT(*), SUM(amount) FROM sales WHERE UPPER(SUBSTRING(note, 1, 1)) = 'A' "
          'AND YEAR(sold) = 2021 AND MONTH(sold) <= 6', 1),
+]
+# These cases run only if they are named.
+SLOW_DISK, JUICEFS = DataSet('txn', 1, 'slow disk', 200), DataSet('juicefs')
+ON_REQUEST = [
+    Case('disk-get', 'Slow disk: get', SLOW_DISK, 'get', 256),
+    Case('disk-batch-get', 'Slow disk: batch get of 100 keys', SLOW_DISK, 'batch-get', 16),
+    Case('disk-scan', 'Slow disk: scan of 1,000 keys', SLOW_DISK, 'scan', 32),
+    Case('disk-txn', 'Slow disk: transaction that writes 1 key', SLOW_DISK, 'write1', 256),
+    *(Case(f'juicefs-{name}', f'JuiceFS: {title}', JUICEFS, name, 1) for name, title in {
+        'stat': 'stat', 'list': 'list 10 files', 'rename': 'rename and back', 'create': 'create',
+        'unlink': 'create and unlink'}.items()),
 ]
 
 HOT_ROW, LARGE = DataSet('txn', 1, 'hot row', 1000), DataSet('raw', 1, 'large values', 1 << 20)

@@ -37,7 +37,7 @@ class KvClient:
     def __init__(self, stack: contextlib.ExitStack, system: System, data: DataSet, command: list[str]) -> None:
         self._data = data
         self._log = system.directory / 'kvload.log'
-        with open(self._log, 'wb') as log:
+        with open(self._log, 'ab') as log:
             self._process = stack.enter_context(subprocess.Popen(
                 [*command, '-pd', system.endpoints, f'-txn={data.kind == "txn"}'], text=True, stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE, stderr=log))
@@ -85,4 +85,11 @@ class KvClient:
         self.run(case, 0.2)
 
     def run(self, case: Case, seconds: float) -> Block:
-        return Block(**self._call('run', case.operation, case.concurrency, seconds))
+        return self.run_operation(case.operation, case.concurrency, seconds)
+
+    def run_operation(self, operation: str, concurrency: int, seconds: float) -> Block:
+        return Block(**self._call('run', operation, concurrency, seconds))
+
+    def restrict(self, keys: int, per_second: float = 0) -> None:
+        """Makes later runs use only the first keys, and begin operations at this rate unless it is zero."""
+        self._call('restrict', keys, per_second)

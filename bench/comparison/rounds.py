@@ -19,6 +19,7 @@ class Block:
     p99_ms: float
     failures: int = 0
     failure: str = ''  # It describes one of the failures.
+    longest_ms: float | None = None
     server_cpu_seconds: float | None = None
     client_cpu_seconds: float | None = None  # The client is kvload or TiDB.
     idle_cpu_seconds: float | None = None  # The other system's servers have used this much in the meantime.

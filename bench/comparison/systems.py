@@ -16,7 +16,7 @@ import tempfile
 import typing
 import urllib.request
 
-from local_cluster import Json, harness, peak_mib, process_cpu_seconds, started
+from local_cluster import Cluster, EtcdNode, Json, harness, peak_mib, process_cpu_seconds, started
 
 BLOCK_CACHE_MIB = 900
 
@@ -34,6 +34,7 @@ class System:
     initial_sql: str = ''  # TiDB must run this when it bootstraps.
     written_bytes: typing.Callable[[], int] = lambda: 0  # Returns all servers' disk writes, or 0 if they are unknown.
     peak_mib: typing.Callable[[], int | None] = lambda: None  # Returns the highest resident memory of a Rutile node.
+    protocol: str = 'tikv'  # The scheme of its URL in JuiceFS.
 
 
 def executable(path: str) -> str:
@@ -56,17 +57,35 @@ def log_tail(log: pathlib.Path) -> str:
     return log.read_text(errors='replace')[-1500:]
 
 
+def of_cluster(cluster: Cluster) -> System:
+    return System(cluster.endpoints(), pathlib.Path(cluster.directory),
+                  lambda: sum(process_cpu_seconds(node.process.pid) for node in cluster.nodes),
+                  written_bytes=lambda: sum(_written_bytes(node.process.pid) for node in cluster.nodes),
+                  peak_mib=lambda: max(peak_mib(node) for node in cluster.nodes))
+
+
+@contextlib.contextmanager
+def etcd(binary: str, parent: str) -> typing.Iterator[System]:
+    with tempfile.TemporaryDirectory(dir=parent) as directory:
+        cluster = Cluster(directory, new_node=EtcdNode)
+        members = ','.join(f'{node.name}={node.peer_url}' for node in cluster.nodes)
+        for node in cluster.nodes:
+            node.program, node.flags = binary, ('--initial-cluster', members)
+        with cluster:
+            for node in cluster.nodes:
+                node.await_log('serving client traffic')
+            yield dataclasses.replace(of_cluster(cluster), protocol='etcd')
+
+
 @contextlib.contextmanager
 def rutile(binary: str, parent: str, stops_gracefully: bool = False,
            cache_bytes: int = BLOCK_CACHE_MIB << 20) -> typing.Iterator[System]:
     with started(3, '--block-cache-bytes', str(cache_bytes), '--merge-after-seconds', '0', program=binary,
                  parent=parent) as cluster:
+        harness.await_leader(cluster.nodes)
         # An older binary needs TiDB to push down only the functions that it supports.
-        yield System(cluster.endpoints(), pathlib.Path(cluster.directory),
-                     lambda: sum(process_cpu_seconds(node.process.pid) for node in cluster.nodes),
-                     subprocess.check_output([binary, 'tidb-sql'], text=True),
-                     lambda: sum(_written_bytes(node.process.pid) for node in cluster.nodes),
-                     lambda: max(peak_mib(node) for node in cluster.nodes))
+        yield dataclasses.replace(of_cluster(cluster),
+                                  initial_sql=subprocess.check_output([binary, 'tidb-sql'], text=True))
         if stops_gracefully:
             for node in cluster.nodes:
                 if code := node.stop():

@@ -4,18 +4,15 @@
 // The environment variable RUTILE_SLOW_SYNC names a control file, which another process may change
 // at any time. It holds three 8-byte integers in the layout of `SlowSyncControl`.
 
-#include <dlfcn.h>
-#include <fcntl.h>
 #include <pthread.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include <array>
 #include <atomic>
 #include <cstdint>
-#include <cstdlib>
 #include <cstring>
-#include <ctime>
+
+#include "bench/fault/preload.h"
 
 namespace {
 
@@ -24,17 +21,6 @@ struct SlowSyncControl {
   std::atomic<std::uint64_t> delay_us = 0;  // The delay of each such call.
   std::atomic<std::uint64_t> once_us = 0;   // Delays the next call, which resets it to zero.
 };
-
-SlowSyncControl* MapControlFile() {
-  const char* path = std::getenv("RUTILE_SLOW_SYNC");
-  if (path == nullptr) return nullptr;
-  const int file = open(path, O_RDWR | O_CLOEXEC);
-  if (file < 0) return nullptr;
-  void* const mapped =
-      mmap(nullptr, sizeof(SlowSyncControl), PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-  close(file);
-  return mapped == MAP_FAILED ? nullptr : static_cast<SlowSyncControl*>(mapped);
-}
 
 bool IsLogThread() {
   thread_local const bool is_log = [] {
@@ -46,9 +32,7 @@ bool IsLogThread() {
 }
 
 void Sleep(std::uint64_t micros) {
-  const timespec span{.tv_sec = static_cast<time_t>(micros / 1'000'000),
-                      .tv_nsec = static_cast<long>(micros % 1'000'000 * 1000)};
-  nanosleep(&span, nullptr);
+  rutile::bench::SleepNanos(static_cast<std::int64_t>(micros) * 1000);
 }
 
 // Returns true for about `permille` calls in 1,000. The seed is fixed, so every run delays the same
@@ -62,9 +46,10 @@ bool IsSlow(std::uint64_t permille) {
 }  // namespace
 
 extern "C" int fdatasync(int file) {
-  static const auto real = reinterpret_cast<int (*)(int)>(dlsym(RTLD_NEXT, "fdatasync"));
+  static const auto real = rutile::bench::Hidden(fdatasync, "fdatasync");
   // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): shared memory.
-  static SlowSyncControl* const control = MapControlFile();
+  static SlowSyncControl* const control =
+      rutile::bench::MapSharedFile<SlowSyncControl>("RUTILE_SLOW_SYNC");
   if (control != nullptr && IsLogThread()) {
     if (const std::uint64_t once = control->once_us.exchange(0)) Sleep(once);
     if (IsSlow(control->permille)) Sleep(control->delay_us);

@@ -10,11 +10,17 @@ import (
 	"sync"
 
 	"github.com/pingcap/kvproto/pkg/metapb"
+	"github.com/tikv/client-go/v2/config"
+	"github.com/tikv/client-go/v2/oracle"
 	"github.com/tikv/client-go/v2/rawkv"
 	"github.com/tikv/client-go/v2/txnkv"
 )
 
-const scanLength = 1000
+const (
+	scanLength     = 1000
+	longScanLength = 10000
+	batchGetKeys   = 100
+)
 
 // A dataSet is a range of numbered keys in a cluster, either raw or transactional. After connect,
 // it is safe for concurrent use.
@@ -27,6 +33,7 @@ type dataSet struct {
 }
 
 func (d *dataSet) connect(endpoints []string) (err error) {
+	config.UpdateGlobal(func(c *config.Config) { c.TiKVClient.GrpcConnectionCount = d.connections })
 	d.noise = make([]byte, 4<<20+d.valueBytes)
 	rand.NewChaCha8([32]byte{}).Read(d.noise)
 	if d.txn, err = txnkv.NewClient(endpoints); err == nil && !d.transactional {
@@ -91,10 +98,25 @@ func (d *dataSet) transact(ctx context.Context, keys [][]byte, readFirst bool) e
 	return txn.Commit(ctx)
 }
 
-// count scans the keys in [start, end), and returns how many it has found.
-func (d *dataSet) count(ctx context.Context, start, end []byte) (int, error) {
+// readRandom reads keys from a new snapshot.
+func (d *dataSet) readRandom(ctx context.Context, count int) error {
+	keys := make([][]byte, count)
+	for i := range keys {
+		keys[i] = d.randomKey()
+	}
+	txn, err := d.txn.Begin()
+	if err != nil {
+		return err
+	}
+	defer txn.Rollback()
+	return d.read(ctx, txn, keys)
+}
+
+// count scans `length` keys from the number `first` on, and returns how many it has found.
+func (d *dataSet) count(ctx context.Context, first, length int) (int, error) {
+	start, end := key(first), key(first+length)
 	if !d.transactional {
-		keys, _, err := d.raw.Scan(ctx, start, end, scanLength)
+		keys, _, err := d.raw.Scan(ctx, start, end, length)
 		return len(keys), err
 	}
 	txn, err := d.txn.Begin()
@@ -102,7 +124,7 @@ func (d *dataSet) count(ctx context.Context, start, end []byte) (int, error) {
 		return 0, err
 	}
 	defer txn.Rollback()
-	txn.GetSnapshot().SetScanBatchSize(scanLength + 1)
+	txn.GetSnapshot().SetScanBatchSize(length + 1)
 	found := 0
 	it, err := txn.Iter(start, end)
 	for ; err == nil && it.Valid(); err = it.Next() {
@@ -111,17 +133,22 @@ func (d *dataSet) count(ctx context.Context, start, end []byte) (int, error) {
 	return found, err
 }
 
-func (d *dataSet) scan(ctx context.Context, _ int) error {
-	first := rand.IntN(d.keys - scanLength + 1)
-	found, err := d.count(ctx, key(first), key(first+scanLength))
-	if err == nil && found != scanLength {
-		return fmt.Errorf("a scan found %d keys instead of %d", found, scanLength)
+func (d *dataSet) scan(length int) (operation, error) {
+	if d.keys < length {
+		return nil, fmt.Errorf("this scan needs at least %d keys", length)
 	}
-	return err
+	return func(ctx context.Context, _ int) error {
+		found, err := d.count(ctx, rand.IntN(d.keys-length+1), length)
+		if err == nil && found != length {
+			return fmt.Errorf("a scan found %d keys instead of %d", found, length)
+		}
+		return err
+	}, nil
 }
 
 func (d *dataSet) operation(name string, workers int) (operation, error) {
-	size, _ := strconv.Atoi(strings.TrimPrefix(name, "txn"))
+	kind := strings.TrimRight(name, "0123456789")
+	size, _ := strconv.Atoi(name[len(kind):])
 	switch {
 	case workers < 1 || workers > d.keys:
 		return nil, fmt.Errorf("the concurrency must be between 1 and %d", d.keys)
@@ -131,22 +158,31 @@ func (d *dataSet) operation(name string, workers int) (operation, error) {
 		return func(ctx context.Context, _ int) error { return d.lockRow(ctx, key(0), true) }, nil
 	case name == "hot-lock" && d.transactional:
 		return func(ctx context.Context, _ int) error { return d.lockRow(ctx, key(d.keys-1), false) }, nil
-	case name == "scan" && d.keys < scanLength:
-		return nil, fmt.Errorf("a scan needs at least %d keys", scanLength)
 	case name == "scan":
-		return d.scan, nil
+		return d.scan(scanLength)
+	case name == "long-scan":
+		return d.scan(longScanLength)
+	case name == "timestamp":
+		return func(context.Context, int) error {
+			_, err := d.txn.CurrentTimestamp(oracle.GlobalTxnScope)
+			return err
+		}, nil
+	case name == "get" && d.transactional:
+		return func(ctx context.Context, _ int) error { return d.readRandom(ctx, 1) }, nil
+	case name == "batch-get" && d.transactional:
+		return func(ctx context.Context, _ int) error { return d.readRandom(ctx, batchGetKeys) }, nil
 	case name == "put" && !d.transactional:
 		return func(ctx context.Context, _ int) error { return d.raw.Put(ctx, d.randomKey(), d.randomValue()) }, nil
 	case name == "get" && !d.transactional:
 		return func(ctx context.Context, _ int) error { return d.checkValue(d.raw.Get(ctx, d.randomKey())) }, nil
-	case strings.HasPrefix(name, "txn") && size > 0 && d.transactional:
+	case (kind == "txn" || kind == "write") && size > 0 && d.transactional:
 		return func(ctx context.Context, worker int) error {
 			// Each worker has its own keys throughout the range, so transactions do not conflict.
 			keys := make([][]byte, size)
 			for i := range keys {
 				keys[i] = key(rand.IntN(d.keys/workers)*workers + worker)
 			}
-			return d.transact(ctx, keys, true)
+			return d.transact(ctx, keys, kind == "txn")
 		}, nil
 	}
 	return nil, fmt.Errorf("there is no operation %q for this kind of keys", name)
@@ -156,7 +192,7 @@ func (d *dataSet) batchKeys() int { return min(500, max(1, (1<<20)/d.valueBytes)
 
 func (d *dataSet) warm(ctx context.Context) (err error) {
 	for first := 0; first < d.keys && err == nil; first += d.batchKeys() {
-		_, err = d.count(ctx, key(first), key(first+d.batchKeys()))
+		_, err = d.count(ctx, first, d.batchKeys())
 	}
 	return err
 }

@@ -1,6 +1,6 @@
 // Command kvload generates load through client-go, for bench/compare and bench/applications.
 //
-//	kvload -pd HOST:PORT[,...] [-txn] [-one-phase] [-keys N] [-value BYTES] [COMMAND...]
+//	kvload -pd HOST:PORT[,...] [-txn] [-one-phase] [-keys N] [-value BYTES] [-connections N] [COMMAND...]
 //
 // Without a command, it reads one from each line of its input, so that its connections and its
 // region cache stay warm between runs. It answers each command with one line of JSON.
@@ -9,8 +9,10 @@
 //	warm                          read the keys into the block cache
 //	split N                       split the keys into N equal regions, and scatter them
 //	regions                       count the keys' regions, and their leaders on each store
-//	run OP CONCURRENCY SECONDS    OP is put, get, scan or queue; with -txn it is scan, queue,
-//	                              hot-update, hot-lock, or txnN for N keys
+//	restrict KEYS PER_SECOND      make later commands use only the first keys, at this rate (0: any)
+//	run OP CONCURRENCY SECONDS    OP is get, scan, long-scan, queue or timestamp; without -txn also
+//	                              put; with -txn also batch-get, hot-update, hot-lock, and txnN or
+//	                              writeN, which write N keys with and without reading them first
 package main
 
 import (
@@ -20,6 +22,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
@@ -45,14 +48,17 @@ type options struct {
 	onePhase      bool
 	keys          int
 	valueBytes    int
+	connections   uint
+	perSecond     float64
 }
 
 // An operation is what one worker repeats. It fails unless it reads the expected data.
 type operation func(ctx context.Context, worker int) error
 
 // run repeats op on each of the workers until the duration has passed. It counts the operations
-// that are still in flight then, so the reply covers all the work that the servers have done.
-func run(ctx context.Context, op operation, workers int, duration time.Duration) (reply, error) {
+// that are still in flight then, so the reply covers all the work that the servers have done. Unless
+// perSecond is zero, operations begin at that average rate, at random times.
+func run(ctx context.Context, op operation, workers int, duration time.Duration, perSecond float64) (reply, error) {
 	var (
 		group     sync.WaitGroup
 		latencies = make([][]time.Duration, workers)
@@ -61,7 +67,16 @@ func run(ctx context.Context, op operation, workers int, duration time.Duration)
 	)
 	for worker := range workers {
 		group.Go(func() {
+			due := start
 			for begin := start; begin.Sub(start) < duration; begin = time.Now() {
+				if perSecond > 0 {
+					due = due.Add(time.Duration(rand.ExpFloat64() * float64(workers) / perSecond * float64(time.Second)))
+					if due.Sub(start) > duration {
+						break
+					}
+					time.Sleep(time.Until(due))
+					begin = time.Now()
+				}
 				if err := op(ctx, worker); err != nil {
 					errs[worker] = append(errs[worker], err)
 					time.Sleep(10 * time.Millisecond)
@@ -85,7 +100,7 @@ func run(ctx context.Context, op operation, workers int, duration time.Duration)
 	}
 	percentile := func(p int) float64 { return sorted[(len(sorted)-1)*p/100].Seconds() * 1000 }
 	return reply{"operations": len(sorted), "seconds": elapsed.Seconds(), "p50_ms": percentile(50),
-		"p99_ms": percentile(99), "failures": len(failures), "failure": failure}, nil
+		"p99_ms": percentile(99), "longest_ms": percentile(100), "failures": len(failures), "failure": failure}, nil
 }
 
 // withTimeout returns a context that outlives its command, because a transaction commits its
@@ -110,6 +125,9 @@ func execute(data *dataSet, words []string) (reply, error) {
 			return nil, err
 		}
 		return reply{}, data.split(withTimeout(timeout), count)
+	case len(words) == 3 && words[0] == "restrict":
+		_, err := fmt.Sscan(words[1]+" "+words[2], &data.keys, &data.perSecond)
+		return reply{}, err
 	case len(words) == 4 && words[0] == "run":
 		workers, workersErr := strconv.Atoi(words[2])
 		duration, durationErr := time.ParseDuration(words[3] + "s")
@@ -117,7 +135,7 @@ func execute(data *dataSet, words []string) (reply, error) {
 		if err := errors.Join(workersErr, durationErr, opErr); err != nil {
 			return nil, err
 		}
-		return run(withTimeout(duration+timeout), op, workers, duration)
+		return run(withTimeout(duration+timeout), op, workers, duration, data.perSecond)
 	}
 	return nil, fmt.Errorf("unknown command %q", words)
 }
@@ -144,6 +162,7 @@ func main() {
 	flag.BoolVar(&data.onePhase, "one-phase", false, "use one-phase and async commit, as TiDB does")
 	flag.IntVar(&data.keys, "keys", 100000, "number of keys")
 	flag.IntVar(&data.valueBytes, "value", 256, "value size in bytes")
+	flag.UintVar(&data.connections, "connections", 4, "connections to each store")
 	flag.Parse()
 	if *pd == "" || data.keys < 1 || data.valueBytes < 1 {
 		flag.Usage()

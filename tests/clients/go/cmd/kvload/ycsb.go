@@ -47,9 +47,9 @@ func (d *dataSet) connect(endpoints []string) (err error) {
 	if d.transactional {
 		mode = "txn"
 	}
-	// Four connections are client-go's default. go-ycsb's 128 would leave nothing to batch.
-	p := settings("tikv.pd=%s tikv.type=%s tikv.conncount=4 tikv.one_pc=%t tikv.async_commit=%[3]t",
-		strings.Join(endpoints, ","), mode, d.onePhase)
+	// go-ycsb's default of 128 connections would leave nothing to batch.
+	p := settings("tikv.pd=%s tikv.type=%s tikv.conncount=%d tikv.one_pc=%t tikv.async_commit=%[4]t",
+		strings.Join(endpoints, ","), mode, d.connections, d.onePhase)
 	measurement.InitMeasure(p)
 	d.DB, err = ycsb.GetDBCreator("tikv").Create(p)
 	return err
