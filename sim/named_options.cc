@@ -128,7 +128,6 @@ NamedOption FeedClientsOption() {
           [](const Options& o) { return static_cast<std::int64_t>(o.feeds.clients); },
           [](Options* o, std::int64_t value) {
             o->feeds.clients = static_cast<std::size_t>(value);
-            o->cluster.has_feed_executor = value > 0;
             o->transactions.large_keys = value > 0 ? 30 : 0;
           }};
 }

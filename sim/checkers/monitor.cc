@@ -12,6 +12,7 @@
 #include "codec/crc64.h"
 #include "codec/keys.h"
 #include "engine/kv_engine.h"
+#include "env/disk_wait.h"
 #include "kv/changes/raw_history.h"
 #include "kv/consistency/shared_data.h"
 #include "kv/gc/safe_point.h"
@@ -172,6 +173,11 @@ void Monitor::Poll() {
 }
 
 void Monitor::CheckReplicaState(std::size_t node, RegionId group) {
+  // A region executor calls this, but the reads are not the node's own.
+  struct Unrestricted final : DiskPolicy {
+    Unrestricted() : DiskPolicy(Mode::kAllow) {}
+  };
+  const Unrestricted policy;
   if (!cluster_.is_up(node)) return;
   const auto snapshot = cluster_.node(node)->engine().GetSnapshot();
   const auto stored = snapshot->Get(engine::ColumnFamily::kMeta, codec::RegionKey(group));

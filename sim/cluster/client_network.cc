@@ -83,20 +83,33 @@ class ServerCall final : public rpc::Done::Call {
   }
 
  private:
+  class Stream final : public Interruptible {
+   public:
+    explicit Stream(Reply send) : send_(std::move(send)) {}
+    void Interrupt(const Status& status) override { End(status, {}); }
+    void End(Status status, std::string response) {
+      if (send_) std::exchange(send_, nullptr)(std::move(status), std::move(response));
+    }
+
+   private:
+    Reply send_;
+  };
+
   ServerCall(const rpc::Methods::Unary& method, Reply send)
       : request_(method.request->New()),
         response_(method.response->New()),
-        send_(std::move(send)) {}
+        stream_(std::make_shared<Stream>(std::move(send))) {}
 
+  std::weak_ptr<Interruptible> interruptible() override { return stream_; }
   void Complete(Status status) override {
     const std::unique_ptr<ServerCall> done(this);
     std::string bytes = status.ok() ? response_->SerializeAsString() : std::string();
-    send_(std::move(status), std::move(bytes));
+    stream_->End(std::move(status), std::move(bytes));
   }
 
   const std::unique_ptr<transport::Message> request_;
   const std::unique_ptr<transport::Message> response_;
-  const Reply send_;
+  const std::shared_ptr<Stream> stream_;
 };
 
 }  // namespace

@@ -146,8 +146,9 @@ void Cluster::Recover(std::size_t node) {
 
 Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenEngine(std::size_t node) {
   Process& process = processes_[node];
-  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<engine::KvEngine> engine,
-                          engine::OpenMemoryEngine(process.machine->disk(), "kv"));
+  RUTILE_ASSIGN_OR_RETURN(
+      std::unique_ptr<engine::KvEngine> engine,
+      engine::OpenMemoryEngine(process.machine->disk(), "kv", process.is_cold.get()));
   SimFileSystem& disk = process.machine->disk();
   // The damaged SSTs were moved aside with the rest of the engine.
   if (disk.Exists("kv/damaged") && !disk.Exists("kv/image")) process.damage->clear();
@@ -161,10 +162,18 @@ Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenEngine(std::size_t node) 
       }));
 }
 
+// Returns an executor on which a read that may wait for the disk aborts the run.
+static SimExecutor& NewServingExecutor(Machine& machine, std::string name) {
+  SimExecutor& executor = machine.NewExecutor(std::move(name));
+  executor.MarkServing();
+  return executor;
+}
+
 store::Store::Executors Cluster::NewExecutors(std::size_t node) {
   Machine& host = machine(node);
   store::Store::Executors executors;
-  executors.regions = {&host.NewExecutor("region-1"), &host.NewExecutor("region-2")};
+  executors.regions = {&NewServingExecutor(host, "region-1"),
+                       &NewServingExecutor(host, "region-2")};
   for (std::size_t i = 0; i < options_.apply_threads; ++i) {
     executors.apply.push_back(&host.NewExecutor("apply"));
   }
@@ -202,7 +211,7 @@ Status Cluster::Open(std::size_t index) {
   SimFileSystem& files = machine.disk();
   RUTILE_ASSIGN_OR_RETURN(process.lock, files.Lock("LOCK"));
   RUTILE_ASSIGN_OR_RETURN(node::Identity identity, IdentityOf(index, files));
-  process.requests = &machine.NewExecutor("requests");
+  process.requests = &NewServingExecutor(machine, "requests");
   const store::Store::Executors executors = NewExecutors(index);
   node::PeerRouter& router = NewRouter(index, *executors.regions.front());
   std::vector<Executor*> imports;
@@ -240,7 +249,7 @@ Status Cluster::Open(std::size_t index) {
            },
            .probe_files = options_.probes_disks ? &files : nullptr,
            .imports = imports,
-           .feeds = options_.has_feed_executor ? &machine.NewExecutor("feeds") : nullptr}));
+           .feeds = &machine.NewExecutor("feeds")}));
   node->problems().AddSource([&router] { return router.Problems(); });
   process.recovered = std::move(node);
   // Recovery consumed simulated time, and the node runs only after that time has passed. An earlier

@@ -53,8 +53,6 @@ class Cluster {
     kv::Imports::Options imports = {};
     // Whether imports have their own executors, as in production. Only SSTs need them.
     bool has_import_executors = false;
-    // Whether change feeds have their own executor, as in production.
-    bool has_feed_executor = false;
     std::size_t feed_memory_bytes = std::size_t{256} << 20;
     bool keeps_raw_history = false;  // The setting `raw-history`, on all nodes from the start.
     kv::GcWorker::Options gc = {};
@@ -159,6 +157,8 @@ class Cluster {
   placement::Labels labels(std::size_t node) const {
     return node < options_.labels.size() ? options_.labels[node] : placement::Labels();
   }
+  // Makes every read of the node miss the caches, or stops doing so.
+  void SetCold(std::size_t node, bool is_cold) { *processes_[node].is_cold = is_cold; }
   Machine& machine(std::size_t node) { return *processes_[node].machine; }
   bool has_detours() const { return options_.has_detours; }
   SimNetwork& network() { return network_; }
@@ -194,6 +194,7 @@ class Cluster {
     Executor* requests = nullptr;
     bool may_fail = false;  // See ExpectFailure().
     std::optional<std::uint64_t> write_headroom = {};
+    std::unique_ptr<bool> is_cold = std::make_unique<bool>(false);
     // The following fields survive restarts.
     std::uint64_t times_up = 0;
     bool has_joined = false;

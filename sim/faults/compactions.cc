@@ -24,13 +24,14 @@ void Compactions::ScheduleNext() {
 void Compactions::Compact(std::size_t node) {
   if (!cluster_.is_up(node)) return;
   // Run on one of the node's executors, so that the disk I/O takes simulated time.
-  cluster_.requests(node).Post([this, node, boot = cluster_.machine(node).boots()] {
-    if (!cluster_.is_up(node) || cluster_.machine(node).boots() != boot) return;
-    node::Node& running = *cluster_.node(node);
-    const engine::Bounds range = RandomRange(*running.engine().GetSnapshot());
-    // A compaction that fails leaves the data unchanged, so errors are ignored.
-    static_cast<void>(running.Compact(ColumnFamily::kWrite, range));
-  });
+  cluster_.node(node)->store().read_pool().Post(
+      [this, node, boot = cluster_.machine(node).boots()] {
+        if (!cluster_.is_up(node) || cluster_.machine(node).boots() != boot) return;
+        node::Node& running = *cluster_.node(node);
+        const engine::Bounds range = RandomRange(*running.engine().GetSnapshot());
+        // A compaction that fails leaves the data unchanged, so errors are ignored.
+        static_cast<void>(running.Compact(ColumnFamily::kWrite, range));
+      });
 }
 
 engine::Bounds Compactions::RandomRange(const engine::Snapshot& snapshot) {

@@ -288,7 +288,6 @@ class AQuorumIsEnough : public ::testing::TestWithParam<LinkFault> {
                    {.machines = std::vector<Machine::Options>(kNodes),
                     .wal = {.segment_bytes = 1 << 17},
                     .has_import_executors = true,
-                    .has_feed_executor = true,
                     .keeps_raw_history = true,
                     .register_calls = RegisterCalls}};
   ClientNetwork calls_{world_, cluster_, Milliseconds(1)};

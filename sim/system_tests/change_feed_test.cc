@@ -74,7 +74,6 @@ class WatchedCluster {
         cluster_(world_, {.machines = std::vector<Machine::Options>(3),
                           .replica = {.kept_log_entries = 0},
                           .wal = {.segment_bytes = 1 << 16},
-                          .has_feed_executor = true,
                           .feed_memory_bytes = kMemoryBytes,
                           .gc = {.safe_point_delay = {}}}),
         watched_node_(seed % 3) {

@@ -62,7 +62,7 @@ Duration BackgroundPacer::Charge(Work work, Instant began) {
   return std::max(Duration::zero(), end - now);
 }
 
-void BackgroundPacer::Continue(Work work, Instant began, Executor& executor, Task next) {
+void BackgroundPacer::Continue(Work work, Instant began, TaskPool& executor, Task next) {
   const Duration pause = Charge(work, began);
   if (pause == Duration::zero()) return executor.Post(std::move(next));
   executor.PostAfter(pause, std::move(next));

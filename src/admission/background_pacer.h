@@ -58,7 +58,7 @@ class BackgroundPacer {
   // Charges a step that has run from `began` until now. Returns the pause that must follow it.
   Duration Charge(Work work, Instant began);
   // Charges such a step, and runs `next` on `executor` after the pause.
-  void Continue(Work work, Instant began, Executor& executor, Task next);
+  void Continue(Work work, Instant began, TaskPool& executor, Task next);
   // Returns what is left of the latest pause.
   Duration RemainingPause(Work work) const;
 

@@ -61,11 +61,11 @@ bool Controller::TryAdmit(const Request& request) {
 
 void Controller::Enqueue(const Request& request, Decision decide) {
   // The rejection must reach the client before it gives up and no longer knows the outcome.
-  const Duration patience = request.time_limit > Duration::zero()
-                                ? std::min(options_.max_wait, request.time_limit / 2)
-                                : options_.max_wait;
-  Waiting waiting{
-      .request = request, .deadline = deps_.clock.Now() + patience, .decide = std::move(decide)};
+  const Instant now = deps_.clock.Now();
+  const Duration patience = request.deadline == Instant::max()
+                                ? options_.max_wait
+                                : std::min(options_.max_wait, (request.deadline - now) / 2);
+  Waiting waiting{.request = request, .deadline = now + patience, .decide = std::move(decide)};
   {
     const AbortOnException guard("queueing a request for admission");
     const MutexLock lock(mutex_);

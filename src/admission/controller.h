@@ -50,7 +50,7 @@ class Controller {
     Requester who = {};  // Its tenant is not null.
     bool is_write = false;
     std::size_t bytes = 0;
-    Duration time_limit = {};  // The client's timeout, or zero if it has none.
+    Instant deadline = Instant::max();  // When the client gives up.
   };
   struct Rejection {
     std::string reason = {};

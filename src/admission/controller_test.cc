@@ -148,7 +148,7 @@ TEST_F(ControllerTest, ReadsDoNotWaitForABacklog) {
 TEST_F(ControllerTest, ARequestIsRejectedBeforeItsClientGivesUp) {
   unflushed_ = 128 * kMiB;
   Client writer = NewClient("a", Level::kMedium, 100);
-  writer.request.time_limit = Seconds(1);
+  writer.request.deadline = clock_.Now() + Seconds(1);
   Send(writer, false);
   world_.RunFor(Milliseconds(700));
   ASSERT_EQ(writer.rejections.size(), 1U);

@@ -17,6 +17,7 @@ rutile_library(api
     common/admission_gate.cc
     common/convert.cc
     common/exec_details.cc
+    common/request_exit.cc
     common/request_validation.cc
     common/rounded_regions.cc
     etcd/etcd_convert.cc
@@ -150,6 +151,7 @@ rutile_test(api
   SOURCES
     cdc/conversion_test.cc
     common/matched_errors_test.cc
+    common/request_exit_test.cc
     etcd/etcd_service_test.cc
     etcd/etcd_watch_test.cc
     pd/keyspace_calls_test.cc

@@ -165,12 +165,13 @@ std::vector<Setting> RaftSettings(ServerOptions& o, std::uint64_t memory) {
                               "at most three quarters of the node's memory"},
        .help = "Memory limit for the Raft log entries of all regions (default: 256 MiB or a "
                "twelfth of the memory, whichever is less)"},
-      {.name = "log-streams", .field = &o.log_streams,
-       .range = Range{.min = 1, .max = 16, .excess = kRejected},
+      {.name = "log-streams", .field = Default(&o.log_streams, 0),
+       .range = Range{.min = 0, .max = 16, .excess = kRejected},
        .tikv_name = "raftstore.store-io-pool-size",
        .help = "Number of Raft log streams over which regions are distributed. Each has its own "
                "thread and directory (wal, wal.1, ...), which a symlink or mount can put on a "
-               "separate disk"},
+               "separate disk. 0 means 1, or 3 from 16 CPUs and 5 from 32 if wal is on the data "
+               "disk"},
       {.name = "log-compress-from-bytes", .field = &o.log.compress_from_bytes, .scope = kNextStart,
        .range = Range{.max = kGiB}, .tikv_name = "raft-engine.batch-compression-threshold",
        .help = "Compress a region's batch of Raft log entries if it is at least this large; 0 "

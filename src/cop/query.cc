@@ -157,6 +157,17 @@ Result<Query::Progress> Query::Step() {
   return Progress{.is_done = true};
 }
 
+std::vector<std::string> Query::NextPointKeys(std::size_t limit) const {
+  if (scan_) {
+    return scan_->NextPointKeys(
+        std::min({limit, handler_->wanted_rows(), MaxBatchKeys(page_keys_, scan_->stats())}));
+  }
+  if (!lookups_) return {};
+  const auto keys = index_lookup_->keys().first(
+      std::min({limit, index_lookup_->table_side().wanted_rows(), lookups_->keys_left}));
+  return {keys.begin(), keys.end()};
+}
+
 bool Query::is_complete() const {
   if (lock_ || index_lookup_ == nullptr || index_lookup_->table_side().wanted_rows() == 0) {
     return true;

@@ -97,6 +97,8 @@ class Query {
 
   // Reads and processes one batch.
   Result<Progress> Step();
+  // Returns up to `limit` of the keys that the next Step() is likely to look up one by one.
+  std::vector<std::string> NextPointKeys(std::size_t limit = SIZE_MAX) const;
   // Returns whether no further read is needed. This and all methods below but stats() may be called
   // only between reads.
   bool is_complete() const;

@@ -36,6 +36,8 @@ rutile_library(engine
     memory/image.cc
     memory/memory_engine.cc
     memory/memory_sst.cc
+    memory/simulated_misses.cc
+    preloaded_snapshot.cc
     range_guard.cc
     rocks/blob/blob_catalog.cc
     rocks/blob/blob_files.cc
@@ -51,6 +53,7 @@ rutile_library(engine
     rocks/rocks_boundaries.cc
     rocks/rocks_compaction_filter.cc
     rocks/rocks_crc.cc
+    rocks/rocks_disk_waits.cc
     rocks/rocks_encryption.cc
     rocks/rocks_engine.cc
     rocks/rocks_flush_trigger.cc
@@ -82,6 +85,7 @@ rutile_test(engine
   SOURCES
     cache/read_cache_test.cc
     cache/resident_records_test.cc
+    cached_reads_test.cc
     contract_random_test.cc
     contract_test.cc
     delete_range_test.cc

@@ -7,6 +7,8 @@
 
 namespace rutile::engine {
 
+Status MissedCacheError() { return Status(Code::kDeadlineExceeded, "not cached"); }
+
 std::string_view ToString(ColumnFamily family) {
   switch (family) {
     case ColumnFamily::kDefault: return "default";

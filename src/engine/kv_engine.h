@@ -102,13 +102,20 @@ struct Bounds {
   bool verifies_ssts = false;
 };
 
+// Returns the error of a read that was not allowed to wait for the disk.
+Status MissedCacheError();
+// Returns whether a read has given up because of that, or because of Bounds::max_skipped. It can be
+// repeated on the same snapshot by a thread that may take longer.
+inline bool IsInterrupted(const Status& status) { return status.code() == Code::kDeadlineExceeded; }
+
 class DeadSpans;
 class RangeGuardSource;
 
 // A consistent point-in-time view of the engine. It is thread-safe and must not outlive the engine.
 //
 // A read fails with kOutOfRange if KvEngine::DeleteRanges() or KvEngine::Ingest() has made a range
-// that it reaches unreadable for this snapshot. A later snapshot can read that range.
+// that it reaches unreadable for this snapshot. A later snapshot can read that range. Under
+// CachedReadsOnly, any read and any move of a cursor may fail with MissedCacheError().
 class Snapshot {
  public:
   virtual ~Snapshot() = default;

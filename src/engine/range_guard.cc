@@ -26,8 +26,8 @@ class RangeGuardedCursor : public Base {
   Base& base() { return *base_; }
   // Records that the last move has covered [begin, end).
   void Cover(ColumnFamily family, std::string_view begin, std::string_view end) {
-    // A move that has exceeded Bounds::max_skipped claims nothing, and the caller repeats it.
-    const bool gave_up = !base_->Valid() && base_->status().code() == Code::kDeadlineExceeded;
+    // An interrupted move claims nothing, and the caller repeats it.
+    const bool gave_up = !base_->Valid() && IsInterrupted(base_->status());
     failure_ = gave_up ? Status() : guard_.Check(family, begin, end);
   }
 

@@ -1,5 +1,6 @@
 rutile_library(env
   SOURCES
+    disk_wait.cc
     env.cc
     handoff_batch.cc
     posix/cgroups.cc
@@ -14,6 +15,7 @@ rutile_library(env
     posix/read_file.cc
     posix/text_lines.cc
     posix/thread_executor.cc
+    posix/thread_pool.cc
     posix/thread_priority.cc
     sim/disk_faults.cc
     sim/machine.cc
@@ -39,6 +41,7 @@ rutile_test(env
     posix/posix_clock_test.cc
     posix/posix_files_test.cc
     posix/text_lines_test.cc
+    posix/thread_pool_test.cc
     posix/threads_test.cc
     sim/disk_faults_test.cc
     sim/sim_files_test.cc

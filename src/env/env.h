@@ -40,21 +40,26 @@ inline Status UnknownTimeError() {
   return Status(Code::kUnavailable, "this node has not learned the cluster time yet; try again");
 }
 
-// Runs tasks one at a time, in the order in which they were posted. An Executor is one logical
-// thread, so its tasks need no locks against each other.
+// Runs tasks, possibly several at a time. They start in the order in which they were posted.
 //
-// All methods are thread-safe. Post() and PostAfter() never block or run the task inline. After an
-// executor has been shut down, tasks that are posted to it are destroyed without being run.
-class Executor {
+// All methods are thread-safe. Post() and PostAfter() never block or run the task inline. After a
+// pool has been shut down, tasks that are posted to it are destroyed without being run.
+class TaskPool {
  public:
-  virtual ~Executor() = default;
+  virtual ~TaskPool() = default;
   virtual void Post(Task task) = 0;
+  // Runs `task` no earlier than `delay` from now. Delayed tasks start in the order of their due
+  // times.
+  virtual void PostAfter(Duration delay, Task task) = 0;
+};
+
+// A TaskPool that runs its tasks one at a time. An Executor is one logical thread, so its tasks
+// need no locks against each other.
+class Executor : public TaskPool {
+ public:
   // Like Post(), but an idle executor may run the task on the calling thread before returning,
   // which saves a thread switch. The caller must hold no lock that the task might acquire.
   virtual void Dispatch(Task task) { Post(std::move(task)); }
-  // Runs `task` no earlier than `delay` from now. Delayed tasks run in the order of their due
-  // times.
-  virtual void PostAfter(Duration delay, Task task) = 0;
 };
 
 // File and FileSystem return kResourceExhausted when space, quota, descriptors or memory run out.

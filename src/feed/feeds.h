@@ -112,6 +112,7 @@ class Feeds {
     std::function<bool()> keeps_raw_history;
     std::function<std::uint64_t()> now_seconds;  // The time by which raw values expire.
     bool are_raw_keys_encoded = false;           // This is the case in API V2.
+    TaskPool* reads = nullptr;  // If it is set, it reads ahead of a feed that misses the caches.
   };
 
   Feeds(const Options& options, Deps deps);

@@ -4,8 +4,10 @@
 #include <iterator>
 #include <utility>
 
+#include "env/disk_wait.h"
 #include "feed/errors.h"
 #include "feed/row_reader.h"
+#include "store/read/warm_up.h"
 
 namespace rutile::feed {
 namespace {
@@ -137,6 +139,30 @@ Result<std::optional<RegionFeed::Step>> RegionFeed::BeginStep(Instant now) {
   return std::optional(std::move(step));
 }
 
+// New versions are in the memtables, but their predecessors are as cold as any other key.
+void RegionFeed::ReadAhead(Step& step, std::size_t end) {
+  constexpr std::size_t kWindowVersions = 64;
+  TaskPool* const pool = context_.deps.reads;
+  const std::size_t begin = std::max(step.read_ahead, step.next + 1);
+  if (pool == nullptr || begin >= end || begin > step.next + kWindowVersions / 2) return;
+  step.read_ahead = std::min(end, begin + kWindowVersions);
+  const auto read = [snapshot = step.view.snapshot, region = region_,
+                     is_encoded = context_.deps.are_raw_keys_encoded](const std::string& key) {
+    static_cast<void>(RowReader(*snapshot, region, is_encoded).Read(key, /*wants_old_value=*/true));
+  };
+  {
+    const CachedReadsOnly cached;
+    read(step.versions[begin]);
+    if (!cached.has_missed()) return;
+  }
+  const auto first = step.versions.begin();
+  std::vector<std::string> keys(first + static_cast<std::ptrdiff_t>(begin),
+                                first + static_cast<std::ptrdiff_t>(step.read_ahead));
+  store::WarmUp(
+      *pool, step.read_ahead - begin,
+      [read, keys = std::move(keys)](std::size_t i) { read(keys[i]); }, [] {});
+}
+
 Status RegionFeed::OfferRows(Step& step) {
   RowReader reader(*step.view.snapshot, region_, context_.deps.are_raw_keys_encoded);
   std::vector<std::pair<Row, std::vector<Registration*>>> rows;
@@ -155,6 +181,7 @@ Status RegionFeed::OfferRows(Step& step) {
       wants_old_value = wants_old_value || request.wants_old_values;
     }
     if (takers.empty()) continue;
+    if (wants_old_value) ReadAhead(step, end);
     RUTILE_ASSIGN_OR_RETURN(std::optional<Row> row, reader.Read(engine_key, wants_old_value));
     if (!row && step.deletes_range) {
       for (Registration* registration : takers) registration->OnCommitsDestroyed();

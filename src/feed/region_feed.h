@@ -50,6 +50,7 @@ class RegionFeed {
     std::vector<std::string> versions =
         {};  // The engine keys of new versions, and the next to read.
     std::size_t next = 0;
+    std::size_t read_ahead = 0;  // The versions before this one have been passed to the read pool.
     std::optional<mvcc::Timestamp> confirmed = {};
     bool has_later_commands = false;
     bool deletes_range = false;
@@ -66,6 +67,8 @@ class RegionFeed {
   Result<std::optional<Step>> BeginStep(Instant now);
   // Offers the next rows of the step, up to a limit.
   Status OfferRows(Step& step);
+  // Has the read pool load the next rows of the step, unless they are cached.
+  void ReadAhead(Step& step, std::size_t end);
   // Ends the registrations whose changes GC may have removed.
   Status CheckSafePoint();
   // Removes the confirmations that hold at `applied`, and returns their highest bound.

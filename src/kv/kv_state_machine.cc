@@ -110,6 +110,20 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
   return store::WriteOutcome(std::move(result));
 }
 
+void KvStateMachine::ListReads(std::string_view bytes, std::vector<std::string>* keys) const {
+  if (!store::MayReadWhenApplied(bytes)) return;
+  const Result<store::Command> command = store::DecodeCommand(bytes);
+  if (!command.ok() || command.value().is_import) return;
+  for (const store::Mutation& mutation : command.value().mutations) {
+    // A raw write with a timestamp reads the old value for the history.
+    if (mutation.family == engine::ColumnFamily::kDefault &&
+        mutation.kind != store::Mutation::Kind::kDeleteRange &&
+        mutation.kind != store::Mutation::Kind::kIngest) {
+      keys->push_back(codec::DataKey(mutation.key, mutation.raw_cf));
+    }
+  }
+}
+
 void KvStateMachine::RecordExpiry(const store::Command& command) const {
   ExpiringBytes written;
   for (const store::Mutation& mutation : command.mutations) {

@@ -32,6 +32,7 @@ class KvStateMachine final : public store::StateMachine {
 
   Result<store::WriteOutcome> Apply(LogId id, std::string_view command,
                                     store::ApplyBatch& batch) override;
+  void ListReads(std::string_view command, std::vector<std::string>* keys) const override;
   std::vector<store::DataRange> Ranges(const store::Region& region) const override;
   std::optional<store::RegionError> CheckMergeAllowed() const override;
   Status CommitMerge(const store::Region& source, store::ApplyBatch& batch) override;

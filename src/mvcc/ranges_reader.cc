@@ -11,9 +11,17 @@ namespace rutile::mvcc {
 RangesReader::RangesReader(const engine::Snapshot& snapshot, Options options)
     : snapshot_(snapshot), options_(std::move(options)), point_reader_(snapshot) {}
 
-const RangesReader::Range& RangesReader::range() const {
-  const std::size_t last = options_.ranges.size() - 1;
-  return options_.ranges[options_.is_descending ? last - finished_ranges_ : finished_ranges_];
+const RangesReader::Range& RangesReader::range(std::size_t ahead) const {
+  const std::size_t index = finished_ranges_ + ahead;
+  return options_.ranges[options_.is_descending ? options_.ranges.size() - 1 - index : index];
+}
+
+std::vector<std::string> RangesReader::NextPointKeys(std::size_t count) const {
+  std::vector<std::string> keys;
+  for (std::size_t i = 0; i < std::min(count, options_.ranges.size() - finished_ranges_); ++i) {
+    if (range(i).is_point) keys.push_back(range(i).keys.lower);
+  }
+  return keys;
 }
 
 Status RangesReader::Read(std::size_t max_pairs, PairSink& sink, std::size_t max_bytes) {

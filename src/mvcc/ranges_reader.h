@@ -38,6 +38,8 @@ class RangesReader {
   // `max_bytes`. Skipped keys count against the limit too, so a call may yield nothing although
   // is_done() is false. It must not be called again after an error.
   Status Read(std::size_t max_pairs, PairSink& sink, std::size_t max_bytes = std::size_t{1} << 20);
+  // Returns the keys of the point ranges among the next `count` ranges.
+  std::vector<std::string> NextPointKeys(std::size_t count) const;
   // Returns the total size of the pairs from the last Read().
   std::size_t batch_bytes() const { return batch_bytes_; }
   // Returns the work of all calls of Read().
@@ -58,7 +60,7 @@ class RangesReader {
   Status CheckLatest() const;
 
  private:
-  const Range& range() const;
+  const Range& range(std::size_t ahead = 0) const;
   void Emit(const std::string& key, const std::string& value, Timestamp commit_ts, PairSink& sink);
   // These return how much of the `max_pairs` budget they used.
   Result<std::size_t> ReadPoint(PairSink& sink);

@@ -273,17 +273,17 @@ void Node::OpenServices(const Environment& environment) {
   raw_ =
       std::make_unique<kv::RawKv>(*store_, placement_->timekeeper().trusted_clock(), options_.raw,
                                   options_.identity.api, writes, &txn_->scheduler());
-  Executor* const reads = environment.executors.reads;
-  const std::vector<Executor*>& low_priority = environment.executors.low_priority;
+  TaskPool* exports = environment.executors.low_priority;
+  if (exports == nullptr) exports = environment.executors.reads;
   raw_snapshots_ = std::make_unique<kv::RawSnapshots>(
       kv::RawSnapshots::Options{.is_encoded = options_.identity.api == codec::ApiVersion::kV2},
       kv::RawSnapshots::Deps{.store = *store_,
                              .engine = *engine_,
                              .writes = raw_->hold(),
-                             .executor = reads != nullptr ? *reads : background_,
+                             .executor = environment.requests,
                              .clock = placement_->timekeeper().trusted_clock(),
                              .timestamped_writes = writes,
-                             .exports = low_priority.empty() ? nullptr : low_priority.back()});
+                             .exports = exports != nullptr ? exports : &background_});
   OpenFeeds(environment);
 }
 
@@ -313,8 +313,6 @@ kv::TimestampSource Node::Timestamps() {
 }
 
 void Node::OpenFeeds(const Environment& environment) {
-  Executor* executor = environment.feeds;
-  if (executor == nullptr) executor = environment.executors.reads;
   const auto safe_point = [state = placement_state_] {
     return mvcc::Timestamp(placement::EffectiveGcSafePoint(*state->View()));
   };
@@ -328,7 +326,7 @@ void Node::OpenFeeds(const Environment& environment) {
           .concurrency = txn_->concurrency(),
           .statuses = txn_->statuses(),
           .timestamped_writes = *changes_->timestamped_writes,
-          .executor = executor != nullptr ? *executor : background_,
+          .executor = environment.feeds != nullptr ? *environment.feeds : background_,
           .logger = environment.logger,
           .timestamps = Timestamps(),
           .safe_point = safe_point,
@@ -336,7 +334,8 @@ void Node::OpenFeeds(const Environment& environment) {
           .keeps_raw_history = [this] { return raw_->keeps_history(); },
           .now_seconds =
               [this] { return placement_->timekeeper().trusted_clock().ExpirySeconds(); },
-          .are_raw_keys_encoded = options_.identity.api == codec::ApiVersion::kV2});
+          .are_raw_keys_encoded = options_.identity.api == codec::ApiVersion::kV2,
+          .reads = &store_->read_pool()});
 }
 
 feed::Feeds& Node::feeds() { return *changes_->feeds; }
@@ -347,7 +346,7 @@ const kv::TimestampedWrites& Node::timestamped_writes() const {
 
 Status Node::OpenImports(const Environment& environment, std::uint64_t process) {
   std::vector<Executor*> executors = environment.imports;
-  if (executors.empty()) executors.push_back(&environment.requests);
+  if (executors.empty()) executors.push_back(&background_);
   const auto all_nodes_ingest_ssts =
       VersionGate(placement_state_, placement::cluster_version::kIngestion);
   imports_ = std::make_shared<kv::Imports>(

@@ -104,9 +104,9 @@ class Node {
     // Supplies the process's part of the status. Called on any thread.
     std::function<ProcessStatus()> process_status = [] { return ProcessStatus(); };
     FileSystem* probe_files = nullptr;  // See store::StoreDeps.
-    // The executors of kv::Imports. If there are none, it uses `requests`.
+    // The executors of kv::Imports. If there are none, it uses the background executor.
     std::vector<Executor*> imports = {};
-    Executor* feeds = nullptr;  // Runs the change feeds. It defaults to the store's read executor.
+    Executor* feeds = nullptr;  // Runs the change feeds. It defaults to the background executor.
   };
 
   // Recovers the node from its data directory. The WAL gets one stream for each log executor.

@@ -25,6 +25,7 @@ rutile_library(rpc
     server/health.cc
     server/listener.cc
     server/server_connection.cc
+    server/unary_call.cc
     server/waiting_server.cc
   DEPS base env crypto access proto rpc_dispatch transport transport_h2 transport_http
   LIBS Nghttp2::nghttp2)

@@ -286,7 +286,7 @@ void Server::Impl::CreatePeerNetwork() {
                            .has_large_rows = has_large_rows,
                            .queue_bytes = options_.memory.peer_queue},
       PeerNetwork::Deps{.identity_guard = *identity_guard_,
-                        .raft_loop = threads_.peer_loop(),
+                        .region_loops = threads_.region_loops(),
                         .snapshot_loop = threads_.bulk_loop(),
                         .clock = clock_,
                         .logger = logger_});
@@ -311,7 +311,7 @@ Status Server::Impl::OpenNode(const Process& process, std::size_t max_engine_fil
       .random = random_,
       .files = directory_.data_files(),
       .transport = peers_->node_transport(),
-      .executors = threads_.StartForStore(options_.log_streams),
+      .executors = threads_.StartForStore(LogStreamsFor(options_)),
       .requests = threads_.client_loop(),
       .logger = logger_,
       .open_engine = [engine_options] { return engine::OpenRocksEngine(engine_options); },

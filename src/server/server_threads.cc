@@ -4,17 +4,33 @@
 
 #include <string>
 
+#include "env/posix/memory_limit.h"
 #include "env/posix/thread_priority.h"
 
 namespace rutile::server {
 namespace {
 
 constexpr int kBackgroundNice = 5;
-constexpr int kLowPriorityNice = 10;
+// Cached requests and commits get a CPU before the reads that take long anyway.
+constexpr int kReadNice = 3;
+constexpr int kLowPriorityNice = 13;
 constexpr int kDiagnosticsNice = 2;
-// Client loops may block on engine reads, so no other thread runs their tasks.
-constexpr posix::EventLoop::Options kClientLoop = {.batches_handoffs = true};
-constexpr posix::EventLoop::Options kRegionLoop = {.batches_handoffs = true, .runs_inline = true};
+// A disk that takes 1 ms for each read delivers 64,000 reads a second at this queue depth.
+constexpr std::size_t kDiskWaits = 64;
+// With fewer CPUs, a client's four connections have enough threads.
+constexpr std::size_t kMinCpusToShareCommands = 8;
+// A round of a client loop may read for a millisecond, so no other thread runs its tasks.
+constexpr posix::EventLoop::Options kClientLoop = {.batches_handoffs = true, .is_serving = true};
+constexpr posix::EventLoop::Options kRegionLoop = {
+    .batches_handoffs = true, .runs_inline = true, .is_serving = true};
+
+// Under `ulimit`, fewer stacks may fit. The low-priority pool gets a quarter as many threads.
+std::size_t DiskWaitsFor(const ThreadCounts& counts) {
+  const std::size_t others = ServerThreads::EstimateTotal(counts);
+  std::size_t waits = kDiskWaits;
+  while (waits > 0 && !posix::CheckStacksFit(others + waits + waits / 4).ok()) --waits;
+  return waits;
+}
 
 std::string ThreadName(const std::string& pool, std::size_t index) {
   return index == 0 ? pool : fmt::format("{}-{}", pool, index);
@@ -44,26 +60,28 @@ std::vector<As*> PointersTo(const std::vector<std::unique_ptr<Owned>>& all) {
 ServerThreads::ServerThreads(const ThreadCounts& counts)
     : client_loops_(NewPool<posix::EventLoop>("client", counts.client, kClientLoop)),
       region_loops_(NewPool<posix::EventLoop>("region", counts.region, kRegionLoop)),
-      peer_loop_(counts.has_peer_thread ? std::make_unique<posix::EventLoop>("peer") : nullptr),
       apply_(NewPool<posix::ThreadExecutor>("apply", counts.apply)),
       blocking_(NewPool<posix::ThreadExecutor>("blocking", counts.blocking)),
       background_("background", kBackgroundNice),
-      queries_(NewPool<posix::ThreadExecutor>("query", counts.query)),
-      low_priority_(NewPool<posix::ThreadExecutor>("low-reads", counts.query)),
+      read_cpus_(counts.reads),
+      reads_("reads", {.cpus = counts.reads, .disk_waits = DiskWaitsFor(counts), .nice = kReadNice},
+             control_),
+      low_priority_(
+          "low-reads",
+          {.cpus = counts.reads, .disk_waits = DiskWaitsFor(counts) / 4, .nice = kLowPriorityNice},
+          control_),
       imports_(NewPool<posix::ThreadExecutor>("import", 1 + counts.blocking)),
       br_(NewPool<posix::ThreadExecutor>("br", 2 + counts.blocking, kBackgroundNice)),
       diagnostics_("diagnostics", kDiagnosticsNice) {
   bulk_loop_.Post([] { posix::RunInBackground(kBackgroundNice); });
   for (const auto& thread : imports_) thread->Post([] { posix::RunInBackground(kBackgroundNice); });
-  for (const auto& thread : low_priority_)
-    thread->Post([] { posix::RunInBackground(kLowPriorityNice); });
 }
 
 std::size_t ServerThreads::EstimateTotal(const ThreadCounts& counts) {
   constexpr std::size_t kFixedThreads = 32;
   // The engine has about as many background jobs as there are client threads.
   return kFixedThreads + 2 * counts.client + counts.region + counts.apply + 3 * counts.blocking +
-         2 * counts.query;
+         2 * counts.reads;
 }
 
 store::StoreExecutors ServerThreads::StartForStore(std::size_t log_streams) {
@@ -75,11 +93,11 @@ store::StoreExecutors ServerThreads::StartForStore(std::size_t log_streams) {
           .background = &background_,
           .cold_reads = &cold_reads_,
           .reads = &reads_,
-          .queries = PointersTo<Executor>(queries_),
           .control = &control_,
           .disk = &disk_,
           .system_apply = &system_apply_,
-          .low_priority = PointersTo<Executor>(low_priority_)};
+          .low_priority = &low_priority_,
+          .cpus = read_cpus_};
 }
 
 void ServerThreads::Shutdown() {
@@ -98,12 +116,19 @@ void ServerThreads::Shutdown() {
   control_.Shutdown();
   disk_.Shutdown();
   reads_.Shutdown();
-  for (const auto& executor : queries_) executor->Shutdown();
-  for (const auto& executor : low_priority_) executor->Shutdown();
+  low_priority_.Shutdown();
   for (const auto& loop : region_loops_) loop->Shutdown();
-  if (peer_loop_ != nullptr) peer_loop_->Shutdown();
   bulk_loop_.Shutdown();
   for (const auto& loop : client_loops_) loop->Shutdown();
+}
+
+TaskPool* ServerThreads::IdlePool() {
+  return read_cpus_ >= kMinCpusToShareCommands && reads_.load() < read_cpus_ / 2 ? &reads_
+                                                                                 : nullptr;
+}
+
+std::vector<posix::EventLoop*> ServerThreads::region_loops() const {
+  return PointersTo<posix::EventLoop>(region_loops_);
 }
 
 std::vector<Executor*> ServerThreads::imports() const { return PointersTo<Executor>(imports_); }

@@ -7,6 +7,7 @@
 #include "env/env.h"
 #include "env/posix/event_loop.h"
 #include "env/posix/thread_executor.h"
+#include "env/posix/thread_pool.h"
 #include "server/sizing.h"
 #include "store/store_deps.h"
 
@@ -22,6 +23,7 @@ namespace rutile::server {
 class ServerThreads {
  public:
   explicit ServerThreads(const ThreadCounts& counts);
+  ~ServerThreads() { Shutdown(); }
   // Returns about how many threads a node has, including those of its engine and its ports.
   static std::size_t EstimateTotal(const ThreadCounts& counts);
 
@@ -33,8 +35,10 @@ class ServerThreads {
   std::vector<posix::EventLoop*> client_loops() const;
   // The first client loop also carries the calls that the node itself makes.
   posix::EventLoop& client_loop() { return *client_loops_.front(); }
-  // Carries the streams to other nodes. On a small machine, this is the first region loop.
-  posix::EventLoop& peer_loop() { return peer_loop_ ? *peer_loop_ : *region_loops_.front(); }
+  // Each of these also carries its regions' streams to other nodes.
+  std::vector<posix::EventLoop*> region_loops() const;
+  // Returns the read pool if it can take work from a client loop at once, or else null.
+  TaskPool* IdlePool();
   posix::EventLoop& bulk_loop() { return bulk_loop_; }
   Executor& background() { return background_; }
   // Tasks on the control thread must never use the engine or a file.
@@ -57,7 +61,6 @@ class ServerThreads {
 
   const Loops client_loops_;
   const Loops region_loops_;
-  const std::unique_ptr<posix::EventLoop> peer_loop_;  // May be null.
   posix::EventLoop bulk_loop_{"bulk"};
   Threads log_;
   const Threads apply_;
@@ -67,11 +70,11 @@ class ServerThreads {
   const Threads blocking_;
   posix::ThreadExecutor background_;
   posix::ThreadExecutor cold_reads_{"cold-reads"};
-  posix::ThreadExecutor control_{"control"};
+  posix::EventLoop control_{"control", {.is_serving = true}};
   posix::ThreadExecutor disk_{"disk"};
-  posix::ThreadExecutor reads_{"reads"};
-  const Threads queries_;
-  const Threads low_priority_;
+  const std::size_t read_cpus_;
+  posix::ThreadPool reads_;
+  posix::ThreadPool low_priority_;
   const Threads imports_;
   const Threads br_;
   posix::ThreadExecutor br_log_{"br-log"};

@@ -1,5 +1,7 @@
 #include "server/sizing.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 
 namespace rutile::server {
@@ -31,8 +33,21 @@ ThreadCounts ThreadCountsFor(std::size_t cpus) {
           .region = std::clamp<std::size_t>(cpus / 4, 1, 16),
           .apply = std::clamp<std::size_t>(cpus / 4, 1, 16),
           .blocking = std::clamp<std::size_t>(cpus / 4, 2, 16),
-          .query = std::clamp<std::size_t>(cpus, 1, 64),
-          .has_peer_thread = cpus >= 16};
+          .reads = std::clamp<std::size_t>(cpus, 1, 64)};
+}
+
+// The number is odd, because the ids of older regions lie four apart.
+std::size_t LogStreamsFor(const ServerOptions& options) {
+  if (options.log_streams != 0) return options.log_streams;
+  // Further streams would not be on the disk that the operator has chosen for the first.
+  struct stat data = {};
+  struct stat log = {};
+  if (::stat(options.data.c_str(), &data) == 0 &&
+      ::stat((options.data + "/" + options.log.directory).c_str(), &log) == 0 &&
+      log.st_dev != data.st_dev) {
+    return 1;
+  }
+  return 1 + 2 * std::min<std::size_t>(options.cpus / 16, 2);
 }
 
 void SizeEngine(const ServerOptions& options, std::uint64_t disk_bytes,

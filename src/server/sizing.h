@@ -16,12 +16,13 @@ struct ThreadCounts {
   std::size_t region = 0;
   std::size_t apply = 0;
   std::size_t blocking = 0;
-  std::size_t query = 0;
-  // Whether a thread of its own sends to other nodes, instead of the first region thread.
-  bool has_peer_thread = false;
+  std::size_t reads = 0;  // Not counting the threads that wait for the disk.
 };
 
 ThreadCounts ThreadCountsFor(std::size_t cpus);
+
+// Returns the number of WAL streams, which `options` may leave open.
+std::size_t LogStreamsFor(const ServerOptions& options);
 
 // Sets the sizes of the memtables and the SSTs, and the number of background jobs. `disk_bytes` is
 // the capacity of the engine's file system, or zero if it is unknown.

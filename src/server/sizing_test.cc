@@ -18,7 +18,6 @@ TEST(Sizing, TwoCpusGetOneThreadForEachStageOfAWrite) {
   EXPECT_EQ(threads.client, 1u);
   EXPECT_EQ(threads.region, 1u);
   EXPECT_EQ(threads.apply, 1u);
-  EXPECT_FALSE(threads.has_peer_thread);
   EXPECT_EQ(SizedEngine({.cpus = 2}).write_buffer_bytes >> 20, 16u);
   EXPECT_EQ(SizedEngine({.cpus = 2}).background_jobs, 3);
 }
@@ -57,6 +56,19 @@ TEST(Sizing, SstsFollowTheDisk) {
   EXPECT_EQ(SizedEngine({}, 0).sst_bytes >> 20, 16u);
   EXPECT_EQ(SizedEngine({}, 1024).sst_bytes >> 20, 64u);
   EXPECT_EQ(SizedEngine({}, 8192).sst_bytes >> 20, 128u);
+}
+
+TEST(Sizing, ALargeMachineHasSeveralLogStreamsUnlessTheSettingSaysOtherwise) {
+  const auto streams = [](std::size_t cpus, std::size_t setting) {
+    ServerOptions options;
+    options.cpus = cpus;
+    options.log_streams = setting;
+    return LogStreamsFor(options);
+  };
+  EXPECT_EQ(streams(15, 0), 1U);
+  EXPECT_EQ(streams(16, 0), 3U);
+  EXPECT_EQ(streams(128, 0), 5U);
+  EXPECT_EQ(streams(128, 2), 2U);
 }
 
 }  // namespace

@@ -22,6 +22,7 @@ rutile_library(store
     lifecycle/membership_exchange.cc
     lifecycle/replica_creator.cc
     lifecycle/replica_destroyer.cc
+    lifecycle/replica_map.cc
     lifecycle/replica_registry.cc
     lifecycle/replica_runtime.cc
     lifecycle/startup_recovery.cc
@@ -45,6 +46,7 @@ rutile_library(store
     read/read_admission.cc
     read/read_queue.cc
     read/read_scheduler.cc
+    read/warm_up.cc
     redirection.cc
     region/peer_addresses.cc
     region/region.cc

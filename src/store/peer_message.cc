@@ -326,6 +326,13 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
   return codec::EncodeTagged(kind, heartbeat);
 }
 
+RegionId RegionOfMessage(std::string_view message) {
+  codec::Reader reader(message);
+  const auto kind = static_cast<MessageKind>(reader.Fixed8());
+  const bool is_raft = kind == MessageKind::kRaft || kind == MessageKind::kRaftWithPromise;
+  return RegionId(is_raft ? reader.Varint() : 0);
+}
+
 Lane LaneOf(std::string_view message) {
   constexpr std::size_t kMaxUrgentBytes = std::size_t{16} << 10;
   codec::Reader reader(message);

@@ -1,9 +1,5 @@
 #include "store/redirection.h"
 
-#include <utility>
-
-#include "store/busy_backoff.h"
-
 namespace rutile::store {
 
 NotLeader NotLeaderIn(const Region& region, PeerId self, PeerId leader) {
@@ -14,18 +10,11 @@ NotLeader NotLeaderIn(const Region& region, PeerId self, PeerId leader) {
   return error;
 }
 
-std::optional<RegionError> RedirectionFrom(const LeaseState& state) {
-  if (state.is_retired) return RegionNotFound{state.region->id};
-  if (state.is_leader) return std::nullopt;
-  return NotLeaderIn(*state.region, state.self, state.leader);
-}
-
-RegionError BusyOrRedirection(RegionId region, const std::optional<LeaseState>& state,
-                              std::string reason, bool is_follower_read) {
-  if (!state) return RegionNotFound{region};
-  std::optional<RegionError> redirection = RedirectionFrom(*state);
-  if (redirection && !is_follower_read) return *std::move(redirection);
-  return ServerIsBusy{.reason = std::move(reason), .backoff = kBusyBackoff};
+std::optional<RegionError> RedirectionFrom(RegionId region, const std::optional<LeaseState>& state,
+                                           bool is_busy_follower_read) {
+  if (!state || state->is_retired) return RegionNotFound{region};
+  if (state->is_leader || is_busy_follower_read) return std::nullopt;
+  return NotLeaderIn(*state->region, state->self, state->leader);
 }
 
 }  // namespace rutile::store

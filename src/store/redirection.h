@@ -2,10 +2,10 @@
 
 // Clients retry ServerIsBusy and Merging at the same replica. A replica that is cut off or stalled
 // may give these answers indefinitely while another one serves the region, so only a leader may ask
-// clients to wait. Follower reads are the exception, because clients retry them elsewhere.
+// clients to wait. The stages of a request only report that they are busy. Where its response
+// leaves the node, rpc::RequestExit asks RedirectionFrom() whether the client should wait.
 
 #include <optional>
-#include <string>
 
 #include "base/ids.h"
 #include "store/read/read_delegate.h"
@@ -17,12 +17,10 @@ namespace rutile::store {
 // Returns the error of the replica `self`. It names `leader` if that is another member of `region`.
 NotLeader NotLeaderIn(const Region& region, PeerId self, PeerId leader);
 
-// Returns the error that sends a client to another replica, or nothing if this one leads.
-std::optional<RegionError> RedirectionFrom(const LeaseState& state);
-
-// Returns ServerIsBusy with `reason` if the store's replica may serve the request later, and a
-// redirection otherwise. `state` is unset if the store has no replica of `region`.
-RegionError BusyOrRedirection(RegionId region, const std::optional<LeaseState>& state,
-                              std::string reason, bool is_follower_read = false);
+// Returns the error that sends a waiting client elsewhere, or nothing if this store's replica may
+// serve it later. `state` is unset if the store has no replica of `region`. A follower read may
+// wait at a busy follower, because clients retry it elsewhere anyway.
+std::optional<RegionError> RedirectionFrom(RegionId region, const std::optional<LeaseState>& state,
+                                           bool is_busy_follower_read = false);
 
 }  // namespace rutile::store

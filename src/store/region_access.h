@@ -49,13 +49,13 @@ class RegionAccess {
   // If the leader steps down before the entry is decided, the outcome stays open until this store
   // hears from the next leader, however long it is partitioned. In that case `on_step_down`, if
   // given, runs immediately, and `done` runs later. By the time `on_step_down` runs, this store no
-  // longer serves reads in that term.
+  // longer serves reads in that term. The client need not wait as long; see RequestContext::call.
   virtual void Write(const RequestHeader& header, Command command, WriteDone done,
                      Task on_step_down = {}) = 0;
   // Serves a linearizable read. `reader` runs on the caller's thread if the lease holds, and
-  // otherwise on the read executor after a ReadIndex round. Time slices after the first always run
-  // in LongReads. If the leader is contacted, a non-empty `admission_request` is passed to the
-  // ReadAdmission of its store.
+  // otherwise in the read pool after a ReadIndex round. Its first time slice reads only cached
+  // data, and later ones run in LongReads. If the leader is contacted, a non-empty
+  // `admission_request` is passed to the ReadAdmission of its store.
   virtual void Read(const RequestHeader& header, Reader reader,
                     std::string admission_request = {}) = 0;
   // Runs `reader` on whatever the replica has applied, however stale. The first time slice runs on
@@ -64,7 +64,7 @@ class RegionAccess {
   virtual bool ReadApplied(const RequestHeader& header, Reader& reader) = 0;
   // Runs `done` once this store's replica of `region`, which may be a system group, has applied
   // every write acknowledged before the call. It runs on the caller's thread if the lease holds,
-  // and otherwise on the read executor.
+  // and otherwise in the read pool.
   virtual void CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionError>)> done) = 0;
 
   // Returns the state that the region's replica last published, or nothing if the region has no

@@ -1,13 +1,11 @@
 #pragma once
 
-#include <memory>
 #include <optional>
 
-#include "admission/requester.h"
-#include "base/diagnostics/request_trace.h"
 #include "base/ids.h"
 #include "base/time.h"
 #include "store/region/region.h"
+#include "store/request_context.h"
 
 namespace rutile::store {
 
@@ -29,14 +27,11 @@ struct RequestHeader {
   // The write may use the disk's reserved space. This is set for writes that finish transactions,
   // and for those that the client allows on a full disk.
   bool uses_reserve = false;
-  // The read is a query, so its time slices after the first run on the query executors.
-  bool is_query = false;
+  bool is_query = false;  // Queries have their own queue, so that other reads do not wait for them.
   bool fills_cache = true;  // The read adds the blocks that it loads to the block cache.
-  // For a transactional request, this is how long it may wait after its arrival; zero means
-  // indefinitely. For any read, it also limits how long the read may run once it has begun.
-  Duration time_limit = {};
-  std::shared_ptr<RequestTrace> trace = {};  // Null if the request is not traced.
-  admission::Requester requester = {};
+  // The caller's thread may wait for the disk, so the read's first time slice does too.
+  bool waits_in_place = false;
+  RequestContext context = {};
   // A long read that would wait longer than this for its next time slice is rejected, so that the
   // client can try another replica. Zero means no limit.
   Duration busy_threshold = {};

@@ -173,10 +173,10 @@ Result<std::unique_ptr<Store>> Store::Open(Options options, Deps deps,
                                            wal::LogStreams::Opened opened,
                                            const std::vector<Region>& initial, Observer observer) {
   Executors& executors = deps.executors;
-  for (Executor** optional :
-       {&executors.cold_reads, &executors.reads, &executors.control, &executors.disk}) {
+  for (Executor** optional : {&executors.cold_reads, &executors.control, &executors.disk}) {
     if (*optional == nullptr) *optional = executors.background;
   }
+  if (executors.reads == nullptr) executors.reads = executors.background;
   std::unique_ptr<Store> store(
       new Store(std::move(options), std::move(deps), std::move(opened.logs), std::move(observer)));
   RUTILE_RETURN_IF_ERROR(store->unsafe_recovery_->LoadFence());
@@ -270,7 +270,8 @@ void Store::Write(const RequestHeader& header, Command command, WriteDone done, 
     if (samples_.ShouldSample()) samples_.AddWrite(header.region, command);
     const Flow flow{.bytes = payload.size(), .keys = command.mutations.size(), .requests = 1};
     registry_->CountTraffic(*replica, {.written = flow});
-    if (admission::Tenant* tenant = header.requester.tenant) tenant->CountWritten(payload.size());
+    if (admission::Tenant* tenant = header.context.requester.tenant)
+      tenant->CountWritten(payload.size());
   }
   if (disk_.RecordWrite(payload.size())) disk_monitor_->MeasureSoon();
   WritePayload(header, std::move(payload), std::move(done), std::move(on_step_down));
@@ -291,19 +292,20 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
         .region = header.region, .entry_bytes = payload.size(), .limit_bytes = limit}));
   }
   registry_->CountRequest(*replica);
-  if (header.trace) {
-    header.trace->Enter(RequestTrace::Stage::kQueue, deps_.clock.Now());
-    header.trace->Add(RequestTrace::Counter::kBytesProposed, payload.size());
+  if (header.context.trace) {
+    header.context.trace->Enter(RequestTrace::Stage::kQueue, deps_.clock.Now());
+    header.context.trace->Add(RequestTrace::Counter::kBytesProposed, payload.size());
   }
   const AbortOnException guard("handing a write to the Raft log");
   replica->Write({.payload = std::move(payload),
                   .epoch = header.epoch,
                   .peer = header.peer,
                   .term = header.term,
-                  .priority = header.requester.level,
+                  .priority = header.context.requester.level,
                   .done = std::move(done),
                   .on_step_down = std::move(on_step_down),
-                  .trace = header.trace});
+                  .trace = header.context.trace,
+                  .call = header.context.call});
 }
 
 bool Store::HasDiskSpace(RegionId region, bool uses_reserve) const {

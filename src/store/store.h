@@ -108,6 +108,7 @@ class Store final : public RegionAccess, private ReplicaHost {
   bool IsRebuilding() const override;
   void SendDatagram(StoreId to, const Datagram& datagram) override;
   admission::BackgroundPacer& pacer() override { return pacer_; }
+  TaskPool& read_pool() const { return *deps_.executors.reads; }
   bool AdmitBulkWrite(std::uint64_t bytes) override;
   bool HasDiskSpace(RegionId region, bool uses_reserve) const override;
   Duration LongestLogWait() const override { return logs_->LongestWait(); }
@@ -211,8 +212,7 @@ class Store final : public RegionAccess, private ReplicaHost {
   LogMemory log_memory_;
   LogMetrics log_metrics_;
   LoadSamples samples_;
-  // There is one query executor for each CPU.
-  admission::BackgroundPacer pacer_{deps_.clock, deps_.executors.queries.size()};
+  admission::BackgroundPacer pacer_{deps_.clock, deps_.executors.cpus};
 
   // The components are never null after construction. They refer to each other, but their
   // destructors do not, so only one thing matters for their order: the registry releases the

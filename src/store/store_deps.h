@@ -37,8 +37,8 @@ struct StoreOptions {
   StoreId id = {};
   ReplicaOptions replica = {};
   LongReads::Options long_reads = {};
-  // The limits for each query executor. They are higher because one response may hold all rows of a
-  // region, in a wider encoding.
+  // The limits for queries, whose `max_reads` is per CPU. They are higher because one response may
+  // hold all rows of a region, in a wider encoding.
   LongReads::Options queries = {.max_response_bytes = std::size_t{1} << 30,
                                 .max_bytes = std::size_t{1} << 30};
   wal::LogWriter::Options log_writer = {};
@@ -82,11 +82,9 @@ struct StoreExecutors {
   // Reads evicted log entries for followers, for which a commit may wait, and encodes large
   // appends. Defaults to `background`.
   Executor* cold_reads = nullptr;
-  // Runs reads that need more than one time slice or had to wait for a read index. Defaults to
-  // `background`.
-  Executor* reads = nullptr;
-  // Run the long reads of queries. If there are none, queries run on `reads`.
-  std::vector<Executor*> queries = {};
+  // Runs reads that miss the caches, need more than one time slice or had to wait for a read index.
+  // Defaults to `background`.
+  TaskPool* reads = nullptr;
   // Runs store heartbeats, scheduling and merge rollback. Its tasks must never use the engine or a
   // file, so that it keeps running when the disk hangs. Defaults to `background`.
   Executor* control = nullptr;
@@ -95,9 +93,10 @@ struct StoreExecutors {
   // Applies the entries of placement's group, which must not wait behind a stalled user region. If
   // it is null, that group uses `apply`.
   Executor* system_apply = nullptr;
-  // Run the long reads and queries below admission::Level::kMedium, on the CPU time that other
-  // threads leave. If there are none, those run on `reads` and `queries`.
-  std::vector<Executor*> low_priority = {};
+  // Takes the place of `reads` below admission::Level::kMedium, on the CPU time that other threads
+  // leave. Defaults to `reads`.
+  TaskPool* low_priority = nullptr;
+  std::size_t cpus = 1;  // How many tasks each of the two pools computes at a time.
 };
 
 // The dependencies of a store. They must all outlive it.

@@ -66,6 +66,10 @@ class PartialMessageHandler {
   // reading pauses. It is called again when all output has been written, and after
   // StreamSender::RequestResume().
   virtual bool ProcessPending() = 0;
+  // If this returns true for a whole message of `bytes`, it goes to OnKeptMessage() instead of
+  // OnMessage(). The handler may then use it for as long as it likes, on any thread.
+  virtual bool WantsToKeep(std::size_t /*bytes*/) const { return false; }
+  virtual void OnKeptMessage(const std::shared_ptr<const Message>& /*message*/) {}
 };
 
 // Receives the events of a stream. The transport owns the handler and destroys it after OnClosed().

@@ -1,58 +1,71 @@
 #pragma once
 
+#include <array>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <list>
+#include <memory>
 #include <string>
 #include <unordered_map>
 #include <vector>
 
-#include "base/strong_id.h"
+#include "base/small_mutex.h"
 
 namespace rutile::txn {
-
-// Identifies a running transactional command within a store.
-using CommandId = StrongId<struct CommandIdTag>;
 
 // Serializes commands that touch the same keys, so that what a command reads stays valid until its
 // changes are applied. Each key has a FIFO queue, and a command runs when it is at the front of all
 // its queues. A command joins all its queues at once, so latches cannot deadlock.
 //
 // As in TiKV, a key is identified by its 64-bit hash. A collision only makes a command wait for an
-// unrelated one. Not thread-safe. No method blocks.
+// unrelated one. The queues are divided into shards by that hash. Shards by region would not do,
+// because during a split one key has commands in two regions.
+//
+// Thread-safe. No method waits for another command.
 class Latches {
  public:
+  // The base class of a command. The latches share its ownership while it is in a queue.
+  class Holder {
+   private:
+    friend class Latches;
+    std::vector<std::size_t> hashes_;  // They are unique, and in the order of their shards.
+    std::atomic<std::size_t> blocked_keys_ = 0;  // The number of queues in which it is not first.
+    std::uint64_t arrival_ = 0;                  // It is set only if the command has to wait.
+  };
+  using HolderPtr = std::shared_ptr<Holder>;
+
   // Queues `command` for all its keys, and returns whether it holds them all and may run. If not,
-  // the Release() that frees its last key returns it. Keys may be unsorted and repeated. REQUIRES:
-  // `command` is not already queued or running.
-  bool Acquire(CommandId command, const std::vector<std::string>& keys);
+  // the Release() that frees its last key returns it. Keys may be unsorted and repeated. A command
+  // may be passed only once.
+  bool Acquire(const HolderPtr& command, const std::vector<std::string>& keys);
+  // Removes a running or waiting command, once. Returns the commands that may now run, in order of
+  // arrival. Among them may be one that another thread is removing. REQUIRES: the caller owns
+  // `command` too.
+  std::vector<HolderPtr> Release(const Holder& command);
 
-  // Removes a running or waiting command. Returns the commands that may now run, in order of
-  // arrival. REQUIRES: `command` was passed to Acquire() and has not been released.
-  std::vector<CommandId> Release(CommandId command);
-
-  std::size_t commands() const { return commands_.size(); }
-  std::size_t waiting() const { return waiting_; }
+  // Returns the commands that have a key, including all that are queued during the whole call.
+  std::vector<HolderPtr> List() const;
 
  private:
-  using KeyHash = std::size_t;
+  static constexpr std::size_t kShardBits = 6;
+
   struct Queue {
-    CommandId holder = {};
-    std::list<CommandId> waiters = {};
-
-    CommandId last() const { return waiters.empty() ? holder : waiters.back(); }
+    HolderPtr holder = {};
+    std::list<HolderPtr> waiters = {};
   };
-  struct Command {
-    std::vector<KeyHash> keys = {};  // They are unique.
-    std::size_t blocked_keys = 0;    // The number of queues in which it is not first.
-    std::uint64_t arrival = 0;
+  struct alignas(64) Shard {
+    mutable SmallMutex mutex;  // Several are locked in the order of their indexes.
+    // Looked up only, except by List(). A key has a queue only while a command holds it.
+    std::unordered_map<std::size_t, Queue> queues;
   };
 
-  // Looked up only. A key has a queue only while a command holds it.
-  std::unordered_map<CommandId, Command> commands_;
-  std::unordered_map<KeyHash, Queue> queues_;
-  std::size_t waiting_ = 0;  // The number of commands with blocked keys.
-  std::uint64_t arrivals_ = 0;
+  Shard& ShardOf(std::size_t hash) { return shards_[hash >> (8 * sizeof hash - kShardBits)]; }
+  // Locks or unlocks each shard of the sorted `hashes` once.
+  void SetLocked(const std::vector<std::size_t>& hashes, bool is_locked);
+
+  std::array<Shard, std::size_t{1} << kShardBits> shards_;
+  std::atomic<std::uint64_t> arrivals_ = 0;
 };
 
 }  // namespace rutile::txn

@@ -62,6 +62,7 @@ set(soak_cases
     test_kept.Kept.test_on_a_disk_that_it_fills_by_itself
     test_large_rows.Largest
     test_links.AllFaults
+    test_links.IsolatedLeader
     test_memory_limit.MemoryLimit.test_four_gibibytes
     test_memory_limit.MemoryLimit.test_limited_address_space
     test_migrate.Promises

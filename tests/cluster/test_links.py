@@ -1,7 +1,10 @@
 """Real nodes with a broken link or a frozen node. sim/system_tests/broken_link_test.cc asserts the time limit."""
 import itertools
 import json
+import pathlib
+import shutil
 import signal
+import subprocess
 import time
 
 import features
@@ -13,6 +16,7 @@ from test_console_api import complete
 
 # A command that waits for an unreachable node until its timeout exceeds the test's patience.
 FOREVER = ('--timeout-ms', '3600000')
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
 class LinksTest(ClusterTest):
@@ -157,3 +161,36 @@ class AllFaults(LinksTest):
             self.report(f'{node.name} frozen', node)
             node.process.send_signal(signal.SIGCONT)
             self.await_health()
+
+
+class IsolatedLeader(LinksTest):
+    """Cuts a leader off from its peers while client-go can still reach it, and prints how long the writes pause."""
+
+    def setUp(self):
+        super().setUp()
+        if not shutil.which('go'):
+            self.skipTest('there is no Go toolchain')
+        self.kvload = ROOT / 'build/clients/bin/kvload'
+        subprocess.run(['go', '-C', ROOT / 'tests/clients/go', 'build', '-o', self.kvload, './cmd/kvload'], check=True)
+
+    def longest_write_ms(self, operation, *flags):
+        with subprocess.Popen([self.kvload, '-pd', self.at, '-keys=1000', *flags], text=True, stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as client:
+            print('preload', f'run {operation} 4 12', sep='\n', file=client.stdin, flush=True)
+            self.assertEqual({}, json.loads(client.stdout.readline()))
+            leader = await_leader(self.nodes)
+            others = [node for node in self.nodes if node is not leader]
+            self.bridge.cut(*((leader, node) for node in others), *((node, leader) for node in others))
+            result = json.loads(client.stdout.readline())
+        self.bridge.heal()
+        self.await_health()
+        self.assertEqual(0, result['failures'], result['failure'])
+        return result['longest_ms']
+
+    @in_namespace(Bridge.SETUP)
+    def test_client_go_does_not_wait_for_its_own_timeout(self):
+        self.start()
+        for operation, flags in ('put', ()), ('write1', ('-txn',)):
+            seconds = self.longest_write_ms(operation, *flags) / 1000
+            print(f'{operation}: the longest call took {seconds:.1f} s', flush=True)
+            self.assertLess(seconds, 20)  # The timeout is 30 s.

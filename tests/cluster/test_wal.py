@@ -212,5 +212,5 @@ class Streams(ClusterTest):
         self.assert_ok(run('get', 'key', at=node.address), 'value\n')
 
     def test_numbers_that_make_no_sense(self):
-        for number in ('0', '17', 'two'):
+        for number in ('17', 'two'):
             self.assert_error(self.refused('--log-streams', number), 2, '--log-streams')

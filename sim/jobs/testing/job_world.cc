@@ -59,7 +59,6 @@ JobWorld::Site::Site(World& world, const std::string& name, std::size_t feed_mem
     : cluster(world, {.machines = std::vector<Machine::Options>(kSiteNodes),
                       .wal = {.segment_bytes = 1 << 17},
                       .has_import_executors = true,
-                      .has_feed_executor = true,
                       .feed_memory_bytes = feed_memory_bytes,
                       .keeps_raw_history = true,
                       .gc = {.safe_point_delay = {}},

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "api/common/convert.h"
+#include "api/common/request_exit.h"
 #include "kv/raw/raw_kv.h"
 #include "store/store.h"
 
@@ -169,7 +171,18 @@ Result<std::size_t> ClusterLevel::StartCall(std::size_t node, std::string key, R
 void ClusterLevel::Send(std::size_t index, std::size_t node, bool follower) {
   const Call& call = *calls_[index];
   store::RequestHeader header{.region = RegionOf(node, call.key)};
-  const auto done = [this, index](auto reply) {
+  kvrpcpb::Context route;
+  route.set_region_id(header.region.value());
+  route.set_replica_read(follower);
+  const rpc::RequestExit exit(cluster_->node(node - 1)->regions(), route, follower);
+  const auto done = [this, index, exit](auto reply) {
+    if (const auto* error = std::get_if<store::RegionError>(&reply)) {
+      errorpb::Error sent;
+      rpc::ToProto(*error, &sent);
+      exit.Apply(&sent);
+      const bool is_unknown = sent.has_undetermined_result();
+      return CompleteCall(index, (is_unknown ? "unknown: " : "refused: ") + sent.message(), {});
+    }
     std::optional<std::string> seen;
     if constexpr (std::is_same_v<decltype(reply), kv::RawReply<std::optional<std::string>>>) {
       if (reply.index() == 0) seen = std::get<0>(reply);
@@ -257,8 +270,8 @@ std::uint64_t ClusterLevel::SegmentsOf(std::size_t node) {
 
 void ClusterLevel::SetPaused(const Worker& worker, bool paused) {
   static const std::map<std::string, std::string> kExecutors = {
-      {"writer", "log"},      {"apply", "apply"},   {"reader", "background"},
-      {"control", "control"}, {"import", "import"}, {"process", ""}};
+      {"writer", "log"},    {"apply", "apply"}, {"reader", "background"}, {"control", "control"},
+      {"import", "import"}, {"reads", "reads"}, {"process", ""}};
   for (const auto& executor : cluster_->machine(worker.second - 1).executors()) {
     const std::string& name = kExecutors.at(worker.first);
     if (!name.empty() && executor->name() != name) continue;

@@ -213,6 +213,14 @@ void ClusterLevel::AddNetworkVerbs() {
 }
 
 void ClusterLevel::AddDiskVerbs() {
+  AddVerb("caches", "NODE cold|warm",
+          "while they are cold, a read of a new key continues in the read pool",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+            const bool is_cold = words.Accept("cold");
+            if (!is_cold) RUTILE_RETURN_IF_ERROR(words.Require("warm"));
+            return MakeAction([=, this] { cluster_->SetCold(node - 1, is_cold); });
+          });
   AddVerb("crash", "NODE losing nothing|unsynced|some",
           "with `nothing`, kills the process. Otherwise cuts the power, which loses all or some of "
           "the unsynced data",
@@ -288,29 +296,30 @@ void ClusterLevel::AddSpaceVerbs() {
 }
 
 Result<ClusterLevel::Worker> ClusterLevel::ReadWorker(ScenarioWords& words) const {
-  for (const char* name : {"writer", "apply", "reader", "control", "import", "process"}) {
+  for (const char* name : {"writer", "apply", "reader", "control", "import", "reads", "process"}) {
     if (!words.Peek().starts_with(std::string(name) + "(")) continue;
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.NodeIn(name));
     return Worker(name, node);
   }
   return words.Expected(
-      "writer(NODE), apply(NODE), reader(NODE), control(NODE), import(NODE) or process(NODE)");
+      "writer(NODE), apply(NODE), reader(NODE), control(NODE), import(NODE), reads(NODE) or "
+      "process(NODE)");
 }
 
 void ClusterLevel::AddProcessVerbs() {
   for (const bool pause : {true, false}) {
-    AddVerb(
-        pause ? "pause" : "resume",
-        "writer(NODE) | apply(NODE) | reader(NODE) | control(NODE) | import(NODE) | process(NODE)",
-        pause ? "pauses one thread of the node, or the whole process" : "undoes `pause`",
-        [this, pause](ScenarioWords& words) -> Result<ScenarioAction> {
-          RUTILE_ASSIGN_OR_RETURN(const Worker worker, ReadWorker(words));
-          return MakeAction([=, this]() -> Status {
-            RUTILE_RETURN_IF_ERROR(RequireUp(worker.second));
-            SetPaused(worker, pause);
-            return {};
-          });
-        });
+    AddVerb(pause ? "pause" : "resume",
+            "writer(NODE) | apply(NODE) | reader(NODE) | control(NODE) | import(NODE) | "
+            "reads(NODE) | process(NODE)",
+            pause ? "pauses one thread of the node, or the whole process" : "undoes `pause`",
+            [this, pause](ScenarioWords& words) -> Result<ScenarioAction> {
+              RUTILE_ASSIGN_OR_RETURN(const Worker worker, ReadWorker(words));
+              return MakeAction([=, this]() -> Status {
+                RUTILE_RETURN_IF_ERROR(RequireUp(worker.second));
+                SetPaused(worker, pause);
+                return {};
+              });
+            });
   }
   AddVerb("flush", "NODE", "flushes the engine, so that its current contents survive a power cut",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {

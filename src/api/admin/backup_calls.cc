@@ -4,6 +4,7 @@
 
 #include "api/admin/services.h"
 #include "api/common/convert.h"
+#include "api/common/request_exit.h"
 #include "api/txn/txn_errors.h"
 #include "api/txn/txn_requests.h"
 #include "codec/keys.h"
@@ -60,11 +61,14 @@ void HandleCut(node::Node& node, const CutRequest& request, CutResponse* respons
   kv::RawSnapshots& snapshots = node.raw_snapshots();
   switch (request.step()) {
     case CutRequest::MEASURE:
-      response->set_disk_bytes(EstimateLeaderBytes(node, request));
-      response->set_has_extra_raw_cfs(HasExtraRawCfs(node, request));
-      response->set_cluster_id(node.identity().cluster.value());
-      response->set_api_version(static_cast<std::uint32_t>(node.identity().api));
-      return done();
+      return node.store().read_pool().Post(
+          [&node, &request, response, done = std::move(done)]() mutable {
+            response->set_disk_bytes(EstimateLeaderBytes(node, request));
+            response->set_has_extra_raw_cfs(HasExtraRawCfs(node, request));
+            response->set_cluster_id(node.identity().cluster.value());
+            response->set_api_version(static_cast<std::uint32_t>(node.identity().api));
+            done();
+          });
     case CutRequest::HOLD: return snapshots.Hold(request.cut(), std::move(done));
     case CutRequest::KEEP: return snapshots.KeepAlive(request.cut(), std::move(done));
     case CutRequest::RELEASE: return snapshots.Release(request.cut(), std::move(done));
@@ -112,10 +116,12 @@ void HandleExport(node::Node& node, const ExportRequest& request, ExportResponse
                          .known = std::move(known).value(),
                          .seed = request.seed()};
   auto respond = [&node, range = request.range(), response,
+                  exit = RequestExit(node.regions(), request.context(), /*is_read=*/true),
                   done = std::move(done)](kv::TxnReply<kv::ExportPage> reply) mutable {
     if (auto* status = std::get_if<Status>(&reply)) return done(std::move(*status));
     if (const auto* error = std::get_if<store::RegionError>(&reply)) {
       ToProto(*error, response->mutable_region_error());
+      exit.Apply(response);
     } else {
       FillExport(node, std::move(range), std::get<kv::ExportPage>(std::move(reply)), response);
     }
@@ -131,9 +137,9 @@ void HandleExport(node::Node& node, const ExportRequest& request, ExportResponse
   Result<mvcc::View> view =
       ToView(request.context(), request.timestamp(), /*needs_commit_ts=*/true);
   if (!view.ok()) return respond(view.status());
-  store::RequestHeader header = ToHeader(request.context());
+  store::RequestHeader header = ToHeader(request.context(), node.regions().clock());
   if (request.since() == 0) {
-    header.requester.level = admission::Level::kBackground;
+    header.context.requester.level = admission::Level::kBackground;
     if (auto error =
             kv::ErrorForEarlierWrites(node.timestamped_writes(), header.region, view.value().at)) {
       return respond(*std::move(error));
@@ -181,15 +187,18 @@ void HandleIngestStaged(node::Node& node, const IngestStagedRequest& request,
   if (!node.imports().can_ingest_ssts()) {
     return done(Status(Code::kUnimplemented, "the cluster version does not allow ingesting SSTs"));
   }
-  auto respond = [response, done = std::move(done)](kv::TxnReply<kv::Ingested> reply) mutable {
+  auto respond = [response,
+                  exit = RequestExit(node.regions(), request.context(), /*is_read=*/false),
+                  done = std::move(done)](kv::TxnReply<kv::Ingested> reply) mutable {
     if (const auto* error = std::get_if<store::RegionError>(&reply)) {
       ToProto(*error, response->mutable_region_error());
+      exit.Apply(response);
     } else if (const auto* status = std::get_if<Status>(&reply)) {
       response->set_error(status->ToString());
     }
     done();
   };
-  const store::RequestHeader header = ToHeader(request.context());
+  const store::RequestHeader header = ToHeader(request.context(), node.regions().clock());
   if (!request.id().empty()) {
     return node.imports().Ingest(header, {request.id()}, std::move(respond));
   }

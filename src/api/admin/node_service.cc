@@ -11,7 +11,6 @@
 #include "base/diagnostics/event.h"
 #include "codec/api_version.h"
 #include "codec/boundaries.h"
-#include "kv/split_keys.h"
 #include "node/status_json.h"
 #include "proto/rutile/node.pb.h"
 #include "store/admin/member_change.h"
@@ -169,15 +168,7 @@ void HandleSplitRegion(node::Node& node, const SplitRegionRequest& request,
                           "clients of this cluster could not decode that region boundary: name the "
                           "keyspace (--keyspace)"));
   }
-  const Result<std::string> aligned =
-      kv::AlignSplitKey(*node.engine().GetSnapshot(), request.key());
-  if (!aligned.ok()) return respond(aligned.status());
-  if (aligned.value() != request.key()) {
-    return respond(Status(Code::kFailedPrecondition,
-                          "that region boundary would separate the versions of a transactional "
-                          "key: give the key itself, with --txn"));
-  }
-  node.splitter().Split(header, {request.key()}, std::move(respond));
+  node.splitter().SplitIfAligned(header, request.key(), std::move(respond));
 }
 
 }  // namespace

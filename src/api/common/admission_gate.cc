@@ -45,23 +45,25 @@ std::optional<admission::Level> LevelOf(const kvrpcpb::Context& context, bool ha
 }
 
 AdmissionGate::Ticket AdmissionGate::Check(const transport::Message& request,
-                                           const kvrpcpb::Context& context, bool is_write,
-                                           std::string_view key, const Client& client) const {
+                                           const kvrpcpb::Context& route, bool is_write,
+                                           std::string_view key, const Client& client,
+                                           RequestContext* context) const {
   const std::string user =
       client.caller != nullptr && deps_.user_of ? deps_.user_of(*client.caller) : std::string();
   admission::Origin origin{.user = user,
                            .keyspace = KeyspaceOfRequestKey(key),
-                           .level = LevelOf(context, deps_.tenants.has_low_group()),
+                           .level = LevelOf(route, deps_.tenants.has_low_group()),
                            .connection = client.connection};
-  if (context.has_resource_control_context()) {
-    origin.group = context.resource_control_context().resource_group_name();
-    origin.source = context.request_source();
+  if (route.has_resource_control_context()) {
+    origin.group = route.resource_control_context().resource_group_name();
+    origin.source = route.request_source();
   }
-  Ticket ticket{.request = {.who = deps_.tenants.Identify(origin), .is_write = is_write}};
+  context->requester = deps_.tenants.Identify(origin);
+  Ticket ticket{
+      .request = {.who = context->requester, .is_write = is_write, .deadline = context->deadline}};
   ticket.is_admitted = deps_.controller.TryAdmitUnchecked(ticket.request.who, is_write);
   if (ticket.is_admitted) return ticket;
   ticket.request.bytes = request.ByteSizeLong();
-  ticket.request.time_limit = ToTimeLimit(context.max_execution_duration_ms());
   ticket.is_admitted = deps_.controller.TryAdmit(ticket.request);
   return ticket;
 }
@@ -69,14 +71,11 @@ AdmissionGate::Ticket AdmissionGate::Check(const transport::Message& request,
 void AdmissionGate::Wait(const Ticket& ticket, std::shared_ptr<RequestTrace> trace,
                          Resume resume) const {
   if (trace) trace->Enter(RequestTrace::Stage::kQueue, deps_.clock.Now());
-  auto decide = [&clock = deps_.clock, who = ticket.request.who, trace = std::move(trace),
-                 resume =
-                     std::move(resume)](const admission::Controller::Rejection* rejection) mutable {
+  auto decide = [&clock = deps_.clock, trace = std::move(trace), resume = std::move(resume)](
+                    const admission::Controller::Rejection* rejection) mutable {
     static_cast<void>(CatchExceptions("starting a request that has waited", [&] {
       Resume owned = std::move(resume);
       if (trace) trace->Enter(RequestTrace::Stage::kWork, clock.Now());
-      const RequestTrace::Scope traced(trace);
-      const RequesterScope scope(who);
       if (rejection == nullptr) return owned(nullptr);
       // Without an estimate, client-go would take the whole store for slow.
       const Duration wait = std::max(rejection->estimated_wait, store::kBusyBackoff);

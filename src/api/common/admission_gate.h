@@ -16,6 +16,7 @@
 #include "codec/api_version.h"
 #include "proto/coprocessor.pb.h"
 #include "proto/kvrpcpb.pb.h"
+#include "store/request_context.h"
 #include "transport/caller.h"
 #include "transport/stream.h"
 
@@ -30,39 +31,24 @@ concept PacedRequest =
     OneOf<Request, kvrpcpb::PrewriteRequest, kvrpcpb::FlushRequest, kvrpcpb::RawPutRequest,
           kvrpcpb::RawBatchPutRequest, kvrpcpb::RawDeleteRequest, kvrpcpb::RawBatchDeleteRequest,
           kvrpcpb::RawCASRequest>;
+// A follower may serve these requests.
+template <class Request>
+concept ReadRequest =
+    OneOf<Request, kvrpcpb::GetRequest, kvrpcpb::BatchGetRequest, kvrpcpb::ScanRequest,
+          kvrpcpb::BufferBatchGetRequest, coprocessor::Request, kvrpcpb::RawGetRequest,
+          kvrpcpb::RawBatchGetRequest, kvrpcpb::RawScanRequest, kvrpcpb::RawBatchScanRequest,
+          kvrpcpb::RawGetKeyTTLRequest, kvrpcpb::RawChecksumRequest>;
 // These requests pass through admission. All others finish transactions, resolve locks, free whole
 // ranges or are administrative, so they never wait.
 template <class Request>
-concept GatedRequest =
-    PacedRequest<Request> ||
-    OneOf<Request, kvrpcpb::GetRequest, kvrpcpb::BatchGetRequest, kvrpcpb::ScanRequest,
-          kvrpcpb::BufferBatchGetRequest, kvrpcpb::PessimisticLockRequest, coprocessor::Request,
-          kvrpcpb::RawGetRequest, kvrpcpb::RawBatchGetRequest, kvrpcpb::RawScanRequest,
-          kvrpcpb::RawBatchScanRequest, kvrpcpb::RawGetKeyTTLRequest, kvrpcpb::RawChecksumRequest>;
+concept GatedRequest = PacedRequest<Request> || ReadRequest<Request> ||
+                       std::is_same_v<Request, kvrpcpb::PessimisticLockRequest>;
 
 // Returns the level of a resource group's priority, which is from 1 to 16, or 0 for the default.
 admission::Level LevelOfGroupPriority(std::uint64_t priority);
 // Returns the level that a request asks for, if any. The priority of its resource group comes
 // first. `has_low_group` says whether the cluster has a group of low priority.
 std::optional<admission::Level> LevelOf(const kvrpcpb::Context& context, bool has_low_group);
-
-// Makes a requester the current one of this thread, while a handler decodes its request.
-class RequesterScope {
- public:
-  explicit RequesterScope(const admission::Requester& who)
-      : outer_(std::exchange(current_, &who)) {}
-  ~RequesterScope() { current_ = outer_; }
-  RequesterScope(const RequesterScope&) = delete;
-  RequesterScope& operator=(const RequesterScope&) = delete;
-
-  // Returns null outside a scope.
-  static const admission::Requester* Current() { return current_; }
-
- private:
-  // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for each thread.
-  static inline thread_local const admission::Requester* current_ = nullptr;
-  const admission::Requester* const outer_;
-};
 
 // Presents the requests of TiKV's protocol to a node's admission::Controller. Thread-safe.
 class AdmissionGate {
@@ -89,14 +75,15 @@ class AdmissionGate {
 
   explicit AdmissionGate(Deps deps) : deps_(std::move(deps)) {}
 
+  // Also sets the requester of `context`.
   template <GatedRequest Request>
-  Ticket Check(const Request& request, const Client& client) const {
+  Ticket Check(const Request& request, const Client& client, store::RequestContext* context) const {
     const bool has_keyspaces = deps_.api == codec::ApiVersion::kV2;
     return Check(request, request.context(), PacedRequest<Request>,
-                 has_keyspaces ? AnyKeyOf(request) : std::string_view(), client);
+                 has_keyspaces ? AnyKeyOf(request) : std::string_view(), client, context);
   }
-  // Queues a request that Check() has not admitted. `resume` runs in the scopes of its requester
-  // and of `trace`, which may be null. An exception destroys it.
+  // Queues a request that Check() has not admitted. `trace` may be null. An exception destroys
+  // `resume`.
   void Wait(const Ticket& ticket, std::shared_ptr<RequestTrace> trace, Resume resume) const;
 
  private:
@@ -123,8 +110,8 @@ class AdmissionGate {
     }
   }
 
-  Ticket Check(const transport::Message& request, const kvrpcpb::Context& context, bool is_write,
-               std::string_view key, const Client& client) const;
+  Ticket Check(const transport::Message& request, const kvrpcpb::Context& route, bool is_write,
+               std::string_view key, const Client& client, store::RequestContext* context) const;
 
   const Deps deps_;
 };

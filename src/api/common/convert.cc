@@ -140,35 +140,37 @@ void ToProto(const store::RegionError& error, errorpb::Error* out) {
   std::visit(ErrorWriter{out}, error);
 }
 
-Duration ToTimeLimit(std::uint64_t millis) {
+RequestContext ContextOf(const kvrpcpb::Context& context, Instant arrival) {
+  // A longer limit counts as none, so that adding it to the clock cannot overflow.
   constexpr std::uint64_t kDay = std::uint64_t{24} * 60 * 60 * 1000;
-  return millis > kDay ? Duration() : Milliseconds(static_cast<std::int64_t>(millis));
+  RequestContext result;
+  if (const std::uint64_t millis = context.max_execution_duration_ms();
+      millis > 0 && millis <= kDay) {
+    result.deadline = arrival + Milliseconds(static_cast<std::int64_t>(millis));
+  }
+  result.requester.level =
+      LevelOf(context, /*has_low_group=*/false).value_or(admission::Level::kMedium);
+  return result;
 }
 
-store::RequestHeader ToHeader(const kvrpcpb::Context& context) {
-  store::RequestHeader header{.region = codec::ResolveRegionAlias(context.region_id()),
-                              .epoch = {},
-                              .peer = PeerId(context.peer().id()),
-                              .store = StoreId(context.peer().store_id()),
-                              .term = Term(context.term()),
-                              .from_follower = context.replica_read() || context.stale_read(),
-                              .stale = context.stale_read(),
-                              .is_retry = context.is_retry_request(),
-                              .uses_reserve = context.disk_full_opt() != kvrpcpb::NotAllowedOnFull,
-                              .fills_cache = !context.not_fill_cache(),
-                              .time_limit = ToTimeLimit(context.max_execution_duration_ms())};
-  header.trace = RequestTrace::Current();
-  if (const admission::Requester* requester = RequesterScope::Current()) {
-    header.requester = *requester;
-  } else {
-    header.requester.level =
-        LevelOf(context, /*has_low_group=*/false).value_or(admission::Level::kMedium);
-  }
-  header.busy_threshold = std::chrono::milliseconds(context.busy_threshold_ms());
-  if (header.trace) header.trace->SetRegion(header.region);
-  if (context.has_region_epoch()) {
-    header.epoch = store::RegionEpoch{.conf_version = context.region_epoch().conf_ver(),
-                                      .version = context.region_epoch().version()};
+store::RequestHeader ToHeader(const kvrpcpb::Context& route, const RequestContext& context) {
+  store::RequestHeader header{
+      .region = codec::ResolveRegionAlias(route.region_id()),
+      .epoch = {},
+      .peer = PeerId(route.peer().id()),
+      .store = StoreId(route.peer().store_id()),
+      .term = Term(route.term()),
+      .from_follower = route.replica_read() || route.stale_read(),
+      .stale = route.stale_read(),
+      .is_retry = route.is_retry_request(),
+      .uses_reserve = route.disk_full_opt() != kvrpcpb::NotAllowedOnFull,
+      .fills_cache = !route.not_fill_cache(),
+      .context = context,
+      .busy_threshold = std::chrono::milliseconds(route.busy_threshold_ms())};
+  if (context.trace) context.trace->SetRegion(header.region);
+  if (route.has_region_epoch()) {
+    header.epoch = store::RegionEpoch{.conf_version = route.region_epoch().conf_ver(),
+                                      .version = route.region_epoch().version()};
   }
   return header;
 }

@@ -37,11 +37,17 @@ std::vector<std::string> ToVector(const Strings& strings) {
   return {strings.begin(), strings.end()};
 }
 
-// Treats a limit of more than a day as no limit, so that adding it to the clock cannot overflow.
-Duration ToTimeLimit(std::uint64_t millis);
+using store::RequestContext;
 
-// Extracts what the store needs from a request's context, and attaches the current trace and the
-// current requester.
-store::RequestHeader ToHeader(const kvrpcpb::Context& context);
+// Returns the context of a request that arrived at `arrival`. The caller adds what only it knows:
+// the trace, the call, and the requester that admission has identified.
+RequestContext ContextOf(const kvrpcpb::Context& context, Instant arrival);
+
+// Extracts what the store needs from a request's `route`.
+store::RequestHeader ToHeader(const kvrpcpb::Context& route, const RequestContext& context);
+// Does the same for a call that has just arrived, and does not pass through admission.
+inline store::RequestHeader ToHeader(const kvrpcpb::Context& route, const Clock& clock) {
+  return ToHeader(route, ContextOf(route, clock.Now()));
+}
 
 }  // namespace rutile::rpc

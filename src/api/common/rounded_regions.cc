@@ -38,10 +38,11 @@ void ToRoundedProto(const store::RegionError& error, errorpb::Error* out) {
   ToProto(rounded, out);
 }
 
-store::RequestHeader ToRawRangeHeader(const kvrpcpb::Context& context) {
-  store::RequestHeader header = ToHeader(context);
+store::RequestHeader ToRawRangeHeader(const kvrpcpb::Context& route,
+                                      const RequestContext& context) {
+  store::RequestHeader header = ToHeader(route, context);
   // No initialized region has the epoch zero.
-  if (codec::IsRegionAlias(context.region_id())) header.epoch = store::RegionEpoch();
+  if (codec::IsRegionAlias(route.region_id())) header.epoch = store::RegionEpoch();
   return header;
 }
 

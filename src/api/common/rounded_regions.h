@@ -28,6 +28,7 @@ void ToRoundedProto(const store::RegionError& error, errorpb::Error* out);
 // Returns the header of a raw request for a key range. A raw client that knows the region by its
 // alias would continue at a rounded boundary and skip keys, so its request gets EpochNotMatch with
 // the exact region.
-store::RequestHeader ToRawRangeHeader(const kvrpcpb::Context& context);
+store::RequestHeader ToRawRangeHeader(const kvrpcpb::Context& route,
+                                      const store::RequestContext& context);
 
 }  // namespace rutile::rpc

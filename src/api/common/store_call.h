@@ -5,49 +5,65 @@
 #include <utility>
 
 #include "api/common/admission_gate.h"
+#include "api/common/convert.h"
+#include "api/common/request_exit.h"
 #include "api/common/request_validation.h"
 #include "base/task.h"
 #include "rpc/dispatch/methods.h"
 
 namespace rutile::rpc {
 
+// Returns the route of any request of tikvpb.Tikv. It is empty if the request concerns no region.
+template <class Request>
+const kvrpcpb::Context& RouteOf(const Request& request) {
+  if constexpr (requires { request.context(); }) return request.context();
+  return kvrpcpb::Context::default_instance();
+}
+
 // Registers a method of `service` as the unary call `name` of tikvpb.Tikv. The method fills the
 // response and then runs its callback, after which it may take the client's identity. The call
-// checks the cluster id, and passes through admission if it is a GatedRequest. `config` outlives
-// the server.
+// checks the cluster id, passes through admission if it is a GatedRequest, and ends in RequestExit.
+// `config` outlives the server.
 template <class Service, class Request, class Response, class... Caller>
 void HandleStoreCall(Methods* methods, const char* name, const ServingConfig& config,
                      Service* service,
-                     void (Service::*call)(const Request&, Response*, Task, Caller...)) {
-  const auto start = [service, call](const Request& request, Response* response, Done done) {
-    if constexpr (sizeof...(Caller) == 0) {
-      (service->*call)(request, response, std::move(done));
-    } else {
-      std::shared_ptr<const transport::Caller> caller = done.caller();
-      (service->*call)(request, response, std::move(done), std::move(caller));
-    }
-  };
-  const auto serve = [start, &config](const Request& request, Response* response, Done done) {
+                     void (Service::*call)(const RequestContext&, const Request&, Response*, Task,
+                                           Caller...)) {
+  const auto serve = [service, call, &config](const Request& request, Response* response,
+                                              Done done) {
     if (Status status = ClusterCheck{config.cluster}(request); !status.ok()) {
       return done(std::move(status));
     }
+    const store::RegionAccess& regions = service->regions();
+    RequestContext context = ContextOf(RouteOf(request), regions.clock().Now());
+    context.trace = done.trace();
+    if constexpr (!ReadRequest<Request>) context.call = done.interruptible();
+    [[maybe_unused]] const std::shared_ptr<const transport::Caller> caller = done.caller();
+    [[maybe_unused]] const std::uintptr_t connection = done.connection();
+    Task finish = [exit = RequestExit(regions, RouteOf(request), ReadRequest<Request>), response,
+                   done = std::move(done)]() mutable {
+      exit.Apply(response);
+      done();
+    };
     if constexpr (GatedRequest<Request>) {
-      if (const AdmissionGate* gate = config.gate) {
-        const auto ticket = gate->Check(request, {done.caller().get(), done.connection()});
-        if (ticket.is_admitted) {
-          const RequesterScope scope(ticket.request.who);
-          return start(request, response, std::move(done));
-        }
-        return gate->Wait(ticket, RequestTrace::Current(),
-                          [start, &request, response,
-                           done = std::move(done)](const errorpb::Error* error) mutable {
-                            if (error == nullptr) return start(request, response, std::move(done));
+      const AdmissionGate* const gate = config.gate;
+      const auto ticket = gate == nullptr
+                              ? AdmissionGate::Ticket{.is_admitted = true}
+                              : gate->Check(request, {caller.get(), connection}, &context);
+      if (!ticket.is_admitted) {
+        return gate->Wait(ticket, context.trace,
+                          [service, call, context, &request, response,
+                           finish = std::move(finish)](const errorpb::Error* error) mutable {
+                            if (error == nullptr) {
+                              return (service->*call)(context, request, response,
+                                                      std::move(finish));
+                            }
                             *response->mutable_region_error() = *error;
-                            done();
+                            finish();
                           });
       }
     }
-    start(request, response, std::move(done));
+    (service->*call)(context, request, response, std::move(finish), Caller(caller)...);
   };
   methods->Handle<Request, Response>(std::string("/tikvpb.Tikv/") + name, serve);
 }

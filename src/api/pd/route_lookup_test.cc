@@ -92,10 +92,10 @@ TEST_F(RouteLookupTest, OnlyARegionWithRoundedBoundariesHasAnAlias) {
   context.mutable_region_epoch()->set_conf_ver(alias.epoch.conf_version);
   context.mutable_region_epoch()->set_version(alias.epoch.version);
   context.set_region_id(3);
-  EXPECT_EQ(ToRawRangeHeader(context).epoch, alias.epoch);
+  EXPECT_EQ(ToRawRangeHeader(context, {}).epoch, alias.epoch);
   context.set_region_id(alias.id.value());
-  EXPECT_EQ(ToRawRangeHeader(context).region, RegionId(3));
-  EXPECT_NE(ToRawRangeHeader(context).epoch, alias.epoch);
+  EXPECT_EQ(ToRawRangeHeader(context, {}).region, RegionId(3));
+  EXPECT_NE(ToRawRangeHeader(context, {}).epoch, alias.epoch);
 }
 
 TEST_F(RouteLookupTest, ErrorsOfTransactionsHaveRoundedBoundaries) {

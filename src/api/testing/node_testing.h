@@ -51,11 +51,11 @@ class LocalNet {
 // One node of a test cluster, with its own threads and data directory.
 class TestNode {
  public:
-  TestNode(const node::ClusterSpec& spec, const std::string& name, LocalNet& net)
+  // Election timeouts keep their defaults. Shorter ones cause leader changes on a busy machine.
+  TestNode(const node::ClusterSpec& spec, const std::string& name, LocalNet& net,
+           const store::ReplicaOptions& replica = {.park_time = Milliseconds(10)},
+           const kv::TxnLimits& txn = {})
       : transport_(net, spec.Find(name)->store), random_(spec.Find(name)->store.value()) {
-    store::ReplicaOptions replica;
-    // Election timeouts keep their defaults. Shorter ones cause leader changes on a busy machine.
-    replica.park_time = Milliseconds(10);
     wal::Options wal;
     wal.segment_bytes = std::uint64_t{1} << 20;
     node_ = node::Node::Open(
@@ -66,6 +66,7 @@ class TestNode {
                               .log_streams = 1,
                               .api = spec.api},
                  .replica = replica,
+                 .txn = txn,
                  .wal = wal},
                 {.clock = clock_,
                  .random = random_,

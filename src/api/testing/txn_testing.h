@@ -38,8 +38,8 @@ class TxnServiceFixture : public ::testing::Test {
   // Calls a method of the service and waits for its response. `caller` is passed to the methods
   // that take one.
   template <class Request, class Response, class... OptionalCaller>
-  static Response Call(void (TxnService::*call)(const Request&, Response*, TxnService::Finished,
-                                                OptionalCaller...),
+  static Response Call(void (TxnService::*call)(const RequestContext&, const Request&, Response*,
+                                                TxnService::Finished, OptionalCaller...),
                        Request request,
                        const std::shared_ptr<const transport::Caller>& caller = nullptr) {
     if (request.context().region_id() == 0) {
@@ -47,8 +47,11 @@ class TxnServiceFixture : public ::testing::Test {
     }
     Response response;
     std::promise<void> finished;
+    RequestContext context = ContextOf(request.context(), service_->regions().clock().Now());
+    context.trace = trace_;
     (service_->*call)(
-        request, &response, [&finished] { finished.set_value(); }, OptionalCaller(caller)...);
+        context, request, &response, [&finished] { finished.set_value(); },
+        OptionalCaller(caller)...);
     finished.get_future().wait();
     return response;
   }
@@ -122,6 +125,7 @@ class TxnServiceFixture : public ::testing::Test {
   static inline LocalNet* net_ = nullptr;
   static inline TestNode* node_ = nullptr;
   static inline TxnService* service_ = nullptr;
+  static inline std::shared_ptr<RequestTrace> trace_;  // If it is set, calls are traced.
 };
 
 }  // namespace rutile::rpc

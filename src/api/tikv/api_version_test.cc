@@ -201,13 +201,14 @@ class ApiV2Test : public ::testing::Test {
 
   template <class Service, class Request, class Response>
   static Response Call(Service& service,
-                       void (Service::*call)(const Request&, Response*, UniqueFunction<void()>),
+                       void (Service::*call)(const RequestContext&, const Request&, Response*,
+                                             UniqueFunction<void()>),
                        Request request) {
     request.mutable_context()->set_region_id(store::kFirstUserRegion.value());
     request.mutable_context()->set_api_version(kvrpcpb::V2);
     Response response;
     std::promise<void> finished;
-    (service.*call)(request, &response, [&finished] { finished.set_value(); });
+    (service.*call)({}, request, &response, [&finished] { finished.set_value(); });
     finished.get_future().wait();
     EXPECT_FALSE(response.has_region_error()) << response.ShortDebugString();
     return response;

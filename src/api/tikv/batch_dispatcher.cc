@@ -7,6 +7,7 @@
 #include <string_view>
 #include <type_traits>
 
+#include "api/common/store_call.h"
 #include "api/tikv/field_encoder.h"
 #include "base/exceptions.h"
 
@@ -58,11 +59,13 @@ template <class Response>
 class PendingResponse {
  public:
   PendingResponse(int command, std::shared_ptr<BatchResponses> responses,
-                  BatchResponses::Destination destination, const BatchResponses::Charge& charge)
+                  BatchResponses::Destination destination, const BatchResponses::Charge& charge,
+                  const RequestExit& exit)
       : command_(command),
         responses_(std::move(responses)),
         destination_(std::move(destination)),
-        charge_(charge) {}
+        charge_(charge),
+        exit_(exit) {}
   PendingResponse(const PendingResponse&) = delete;
   PendingResponse& operator=(const PendingResponse&) = delete;
   ~PendingResponse() {
@@ -70,6 +73,7 @@ class PendingResponse {
   }
 
   Response* response() { return &response_; }
+  const RequestExit& exit() const { return exit_; }
   // The fields that the handler serializes itself. They precede those of response().
   transport::ByteChain* leading() { return &leading_; }
 
@@ -96,6 +100,7 @@ class PendingResponse {
   std::shared_ptr<BatchResponses> responses_;  // It is null once the response is sent.
   const BatchResponses::Destination destination_;
   const BatchResponses::Charge charge_;
+  const RequestExit exit_;
   transport::ByteChain leading_;
   Response response_;
 };
@@ -144,8 +149,11 @@ void BatchDispatcher::RecordRejection(int command, int code) const {
 }
 
 bool BatchDispatcher::Start(const Request& request, BatchResponses::Destination destination,
-                            const BatchResponses::Charge& charge) {
-  Command command{.request = request, .destination = std::move(destination), .charge = charge};
+                            const BatchResponses::Charge& charge, Instant arrival) {
+  Command command{.request = request,
+                  .destination = std::move(destination),
+                  .charge = charge,
+                  .arrival = arrival};
   Dispatch(command);
   return !command.has_ended_stream;
 }
@@ -170,7 +178,8 @@ void BatchDispatcher::Dispatch(Command& command) {
 
 template <class Service, class In, class Out, class... More>
 bool BatchDispatcher::Call(Command& command, Service& service,
-                           void (Service::*call)(const In&, Out*, Task, More...),
+                           void (Service::*call)(const RequestContext&, const In&, Out*, Task,
+                                                 More...),
                            const In& request) {
   static const std::string_view name = CallNameOf(*In::descriptor());
   const ServingConfig& config = deps_.raw.config();
@@ -178,63 +187,69 @@ bool BatchDispatcher::Call(Command& command, Service& service,
     EndStream(status, command);
     return true;
   }
-  AdmissionGate::Ticket ticket;
-  std::optional<RequesterScope> requester;
-  if constexpr (GatedRequest<In>) {
-    if (config.gate != nullptr && !command.has_waited) {
-      ticket = config.gate->Check(request, {caller_.get(), reinterpret_cast<std::uintptr_t>(this)});
-      if (!ticket.is_admitted) {
-        Wait(command, ticket);
-        return true;
+  const RequestExit exit(service.regions(), RouteOf(request), ReadRequest<In>);
+  RequestContext context = command.admitted != nullptr
+                               ? *command.admitted
+                               : ContextOf(RouteOf(request), command.arrival);
+  if (command.admitted == nullptr) {
+    if (deps_.slow != nullptr) context.trace = deps_.slow->Begin();
+    if constexpr (!ReadRequest<In>) context.call = weak_from_this();
+    if constexpr (GatedRequest<In>) {
+      const AdmissionGate::Client client{caller_.get(), reinterpret_cast<std::uintptr_t>(this)};
+      if (config.gate != nullptr) {
+        if (const auto ticket = config.gate->Check(request, client, &context);
+            !ticket.is_admitted) {
+          Wait(command, ticket, std::move(context), exit);
+          return true;
+        }
       }
-      requester.emplace(ticket.request.who);
     }
   }
   // An exception destroys the pending response, which notifies the client.
   static_cast<void>(CatchExceptions("starting a command of BatchCommands", [&] {
     const int number = command.request.cmd_case();
     auto owned = std::make_unique<PendingResponse<Out>>(
-        number, responses_, std::move(command.destination), command.charge);
+        number, responses_, std::move(command.destination), command.charge, exit);
     PendingResponse<Out>& pending = *owned;
-    const std::shared_ptr<RequestTrace> trace = deps_.slow == nullptr ? nullptr
-                                                : command.has_waited  ? RequestTrace::Current()
-                                                                      : deps_.slow->Begin();
-    const RequestTrace::Scope scope(trace);
     Task done = [owned = std::move(owned), slow = deps_.slow, recorder = RecorderOf(number),
-                 trace]() mutable {
+                 trace = context.trace]() mutable {
+      owned->exit().Apply(owned->response());
       const Duration time = trace ? slow->End(*trace, name) : Duration();
       if (recorder != nullptr) recorder->Record(grpc_code::kOk, time, ErrorsOf(*owned->response()));
       std::exchange(owned, nullptr)->Send();
     };
     if constexpr (sizeof...(More) == 0) {
-      (service.*call)(request, pending.response(), std::move(done));
+      (service.*call)(context, request, pending.response(), std::move(done));
     } else if constexpr ((std::is_same_v<More, transport::ByteChain*> && ...)) {
-      (service.*call)(request, pending.response(), std::move(done), pending.leading());
+      (service.*call)(context, request, pending.response(), std::move(done), pending.leading());
     } else {
-      (service.*call)(request, pending.response(), std::move(done), caller_);
+      (service.*call)(context, request, pending.response(), std::move(done), caller_);
     }
   }));
   return true;
 }
 
-void BatchDispatcher::Wait(Command& command, const AdmissionGate::Ticket& ticket) {
-  auto resume = [self = shared_from_this(), request = command.request,
-                 destination =
-                     std::move(command.destination)](const errorpb::Error* error) mutable {
+void BatchDispatcher::Wait(Command& command, const AdmissionGate::Ticket& ticket,
+                           RequestContext context, const RequestExit& exit) {
+  std::shared_ptr<RequestTrace> trace = context.trace;
+  auto resume = [self = shared_from_this(), request = command.request, context = std::move(context),
+                 exit, destination = std::move(command.destination)](
+                    const errorpb::Error* error) mutable {
     BatchResponses& responses = *self->responses_;
     if (error != nullptr) {
-      return responses.Add(destination, RegionErrorResponse(request.cmd_case(), *error), {});
+      errorpb::Error rejection = *error;
+      exit.Apply(&rejection);
+      return responses.Add(destination, RegionErrorResponse(request.cmd_case(), rejection), {});
     }
     Command admitted{
         .request = request,
         .destination = std::move(destination),
         .charge = responses.Reserve(StartedCommandBytes(request), EstimateResponseBytes(request)),
-        .has_waited = true};
+        .admitted = &context};
     self->Dispatch(admitted);
   };
   responses_->Release(command.charge);
-  deps_.raw.config().gate->Wait(ticket, deps_.slow == nullptr ? nullptr : deps_.slow->Begin(),
-                                std::move(resume));
+  deps_.raw.config().gate->Wait(ticket, std::move(trace), std::move(resume));
 }
 
 void BatchDispatcher::EndStream(const Status& status, Command& command) {

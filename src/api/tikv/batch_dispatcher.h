@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "api/common/admission_gate.h"
+#include "api/common/request_exit.h"
 #include "api/tikv/batch_responses.h"
 #include "api/tikv/batch_service.h"
 #include "proto/tikvpb.pb.h"
@@ -28,7 +29,8 @@ std::size_t EstimateResponseBytes(const tikvpb::BatchCommandsRequest::Request& r
 // node would stop reading the stream, and commits would wait behind it.
 //
 // Thread-safe. Create it with std::make_shared, because waiting commands share its ownership.
-class BatchDispatcher : public std::enable_shared_from_this<BatchDispatcher> {
+class BatchDispatcher final : public Interruptible,
+                              public std::enable_shared_from_this<BatchDispatcher> {
  public:
   using Request = tikvpb::BatchCommandsRequest::Request;
 
@@ -44,7 +46,8 @@ class BatchDispatcher : public std::enable_shared_from_this<BatchDispatcher> {
 
   // Returns false if the command names another cluster, which ends the stream.
   bool Start(const Request& request, BatchResponses::Destination destination,
-             const BatchResponses::Charge& charge);
+             const BatchResponses::Charge& charge, Instant arrival);
+  void Interrupt(const Status& status) override { sender_->Finish(status); }
   void RecordRejection(int command, int code) const;
 
  private:
@@ -52,7 +55,8 @@ class BatchDispatcher : public std::enable_shared_from_this<BatchDispatcher> {
     const Request& request;
     BatchResponses::Destination destination = {};
     BatchResponses::Charge charge = {};
-    bool has_waited = false;  // It is admitted, and in the scopes of AdmissionGate::Wait().
+    Instant arrival = {};
+    const RequestContext* admitted = nullptr;  // It is set if the command has waited for admission.
     bool has_ended_stream = false;
   };
 
@@ -65,8 +69,10 @@ class BatchDispatcher : public std::enable_shared_from_this<BatchDispatcher> {
   // caller, or a chain for the fields that it serializes itself.
   template <class Service, class In, class Out, class... More>
   bool Call(Command& command, Service& service,
-            void (Service::*call)(const In&, Out*, Task, More...), const In& request);
-  void Wait(Command& command, const AdmissionGate::Ticket& ticket);
+            void (Service::*call)(const RequestContext&, const In&, Out*, Task, More...),
+            const In& request);
+  void Wait(Command& command, const AdmissionGate::Ticket& ticket, RequestContext context,
+            const RequestExit& exit);
   void EndStream(const Status& status, Command& command);
   // Returns null if the command is not recorded.
   CallRecorder* RecorderOf(int command) const;

@@ -14,6 +14,7 @@
 
 #include "api/tikv/batch_dispatcher.h"
 #include "api/tikv/batch_responses.h"
+#include "env/handoff_batch.h"
 #include "proto/tikvpb.pb.h"
 
 namespace rutile::rpc {
@@ -21,6 +22,16 @@ namespace {
 
 using google::protobuf::internal::WireFormatLite;
 using tikvpb::BatchCommandsRequest;
+
+// Waking a thread costs about as much as two cached gets, so it gets this many commands at once.
+constexpr std::size_t kSharedCommands = 8;
+constexpr std::size_t kMinSharedMessageBytes = 1024;
+
+// Raw writes start in the order of their stream. They need little of its thread anyway.
+bool IsRawWrite(const BatchCommandsRequest::Request& request) {
+  return request.has_rawput() || request.has_rawbatchput() || request.has_rawdelete() ||
+         request.has_rawbatchdelete() || request.has_rawdeleterange();
+}
 
 // Returns the number of the first field within the field that `bytes` begins with. Returns 0 unless
 // that outer field has the number `outer`.
@@ -51,17 +62,7 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
             std::make_shared<BatchDispatcher>(deps, std::move(recorders), responses_, sender)),
         sender_(std::move(sender)) {}
 
-  void OnTyped(const BatchCommandsRequest& batch) override {
-    if (!CheckIds(static_cast<std::size_t>(batch.requests_size()),
-                  static_cast<std::size_t>(batch.request_ids_size()))) {
-      return;
-    }
-    responses_->Cork(batch.requests_size());
-    for (int i = 0; i < batch.requests_size(); ++i) {
-      Accept(batch.requests(i), {.id = batch.request_ids(i)});
-    }
-    responses_->Uncork();
-  }
+  void OnTyped(const BatchCommandsRequest& batch) override { AcceptAll(batch, nullptr); }
   void OnDrained() override { responses_->OnDrained(); }
   void OnHalfClosed() override { responses_->OnHalfClosed(); }
   void OnClosed(const Status& /*status*/) override { responses_->Close(); }
@@ -71,6 +72,12 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   void OnLargeField(std::string_view head, std::size_t bytes) override;
   void OnPartsEnd() override;
   bool ProcessPending() override;
+  bool WantsToKeep(std::size_t bytes) const override {
+    return deps_.idle_pool && bytes >= kMinSharedMessageBytes && deps_.idle_pool() != nullptr;
+  }
+  void OnKeptMessage(const std::shared_ptr<const transport::Message>& message) override {
+    AcceptAll(static_cast<const BatchCommandsRequest&>(*message), message);
+  }
 
  private:
   using Request = BatchCommandsRequest::Request;
@@ -80,6 +87,13 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
     Request request;
     Destination destination;
     QuotaCharge charge;
+    Instant arrival;
+  };
+  // A command that has its memory, and will start in the pool.
+  struct Shared {
+    const Request* request;
+    Destination destination;
+    BatchResponses::Charge charge;
   };
 
   // Ends the stream unless there is one id for each request, because the responses could not be
@@ -96,8 +110,12 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
     return held + more <= deps_.limits.deferred &&
            (held == 0 || quotas_->deferred.used_bytes() < quotas_->deferred.limit_bytes());
   }
-  // Checks access, and then starts the command or defers it.
-  void Accept(const Request& request, Destination destination);
+  // `kept` is null, or keeps `batch` alive so that other threads can start its commands.
+  void AcceptAll(const BatchCommandsRequest& batch, const std::shared_ptr<const void>& kept);
+  // Checks access, and then starts the command, adds it to `shared` if that is set, or defers it.
+  void Accept(const Request& request, Destination destination, Instant arrival,
+              std::vector<Shared>* shared = nullptr);
+  Instant Now() const { return deps_.store.regions().clock().Now(); }
   void Reject(int command, const Destination& destination, const std::string& why);
 
   const BatchDeps deps_;
@@ -146,7 +164,8 @@ void BatchStream::OnPart(const transport::Message& message) {
                    partial_ids_ + static_cast<std::size_t>(part.request_ids_size())))) {
     return;
   }
-  for (const Request& request : part.requests()) Accept(request, NextDestination());
+  const Instant now = Now();
+  for (const Request& request : part.requests()) Accept(request, NextDestination(), now);
   if (part.request_ids_size() == 0 || partial_ == nullptr) return;
   partial_ids_ += static_cast<std::size_t>(part.request_ids_size());
   responses_->AddIds(*partial_, {part.request_ids().begin(), part.request_ids().end()});
@@ -178,14 +197,46 @@ bool BatchStream::ProcessPending() {
     next.charge.Reset();
     deferred_bytes_ -= bytes;
     const auto charge = responses_->Reserve(bytes, EstimateResponseBytes(next.request));
-    if (!dispatcher_->Start(next.request, std::move(next.destination), charge)) has_ended_ = true;
+    if (!dispatcher_->Start(next.request, std::move(next.destination), charge, next.arrival))
+      has_ended_ = true;
   }
   // A partial message must be read to its end, because its ids are needed to answer its first
   // commands.
   return responses_->CanAcceptCommands() && (partial_ != nullptr || CanDefer(deferred_bytes_, 0));
 }
 
-void BatchStream::Accept(const Request& request, Destination destination) {
+void BatchStream::AcceptAll(const BatchCommandsRequest& batch,
+                            const std::shared_ptr<const void>& kept) {
+  const auto count = static_cast<std::size_t>(batch.requests_size());
+  if (!CheckIds(count, static_cast<std::size_t>(batch.request_ids_size()))) return;
+  const Instant now = Now();
+  TaskPool* pool = nullptr;
+  std::vector<Shared> shared;
+  const auto post = [&] {
+    std::exchange(pool, nullptr)
+        ->Post([dispatcher = dispatcher_, kept, now, commands = std::exchange(shared, {})] {
+          const HandoffBatch handoffs;
+          for (const Shared& one : commands) {
+            dispatcher->Start(*one.request, one.destination, one.charge, now);
+          }
+        });
+  };
+  responses_->Cork(batch.requests_size());
+  for (int i = 0; i < batch.requests_size(); ++i) {
+    // This thread keeps the last commands for itself.
+    const std::size_t left = count - static_cast<std::size_t>(i);
+    if (kept != nullptr && pool == nullptr && left >= 2 * kSharedCommands) pool = deps_.idle_pool();
+    const Request& request = batch.requests(i);
+    Accept(request, {.id = batch.request_ids(i)}, now,
+           pool != nullptr && !IsRawWrite(request) ? &shared : nullptr);
+    if (shared.size() == kSharedCommands) post();
+  }
+  if (!shared.empty()) post();
+  responses_->Uncork();
+}
+
+void BatchStream::Accept(const Request& request, Destination destination, Instant arrival,
+                         std::vector<Shared>* shared) {
   if (has_ended_) return responses_->Forget();
   if (const auto denial = caller_ ? caller_->Admit(kBatchCommands, &request) : std::nullopt) {
     dispatcher_->RecordRejection(request.cmd_case(), grpc_code::kPermissionDenied);
@@ -195,7 +246,8 @@ void BatchStream::Accept(const Request& request, Destination destination) {
   const std::size_t response_bytes = EstimateResponseBytes(request);
   if (response_bytes == 0 || (destination.message == nullptr && deferred_.empty())) {
     if (const auto charge = responses_->TryReserve(StartedCommandBytes(request), response_bytes)) {
-      if (!dispatcher_->Start(request, std::move(destination), *charge)) has_ended_ = true;
+      if (shared != nullptr) return shared->push_back({&request, std::move(destination), *charge});
+      if (!dispatcher_->Start(request, std::move(destination), *charge, arrival)) has_ended_ = true;
       return;
     }
   }
@@ -212,7 +264,8 @@ void BatchStream::Accept(const Request& request, Destination destination) {
   deferred_bytes_ += bytes;
   deferred_.push_back({.request = request,
                        .destination = std::move(destination),
-                       .charge = QuotaCharge::Force(quotas_->deferred, bytes)});
+                       .charge = QuotaCharge::Force(quotas_->deferred, bytes),
+                       .arrival = arrival});
 }
 
 void BatchStream::Reject(int command, const Destination& destination, const std::string& why) {

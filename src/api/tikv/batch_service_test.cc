@@ -348,6 +348,31 @@ TEST_F(BatchTest, AMessageReportsTheTransportLoad) {
   EXPECT_EQ(sent->messages.Take().transport_layer_load(), 230U);
 }
 
+TEST_F(BatchTest, AnIdlePoolStartsMostReadsOfALargeMessage) {
+  class HeldPool final : public TaskPool {
+   public:
+    void Post(Task task) override { tasks.Put(std::move(task)); }
+    void PostAfter(Duration /*delay*/, Task task) override { Post(std::move(task)); }
+    Inbox<Task> tasks;
+  } pool;
+  Methods methods;
+  RegisterBatchService(
+      {.raw = *raw_, .txn = *txn_, .store = *store_, .idle_pool = [&] { return &pool; }}, &methods);
+  server_ = StartLocal(std::move(methods), {});
+  channel_ = NewChannel(LocalAddress(*server_));
+  stream_ = channel_->OpenStream(kStream, BatchCommandsResponse::default_instance(),
+                                 std::make_unique<ClientHandler>(client_));
+  const std::string key(100, 's');
+  std::vector<Command> commands(24, Get(key));
+  commands.insert(commands.begin(), {Put(key, 1), Put(key, 2)});
+  Send(std::move(commands));
+  EXPECT_THAT(Receive(10), SizeIs(10)) << "the writes and the last reads start in place";
+  for (int task = 0; task < 2; ++task) {
+    pool.tasks.Take()();
+    for (const CommandResponse& response : Receive(8)) EXPECT_EQ(response.rawget().value(), "vv");
+  }
+}
+
 // Regression test: such reads were rejected permanently when earlier reads had used up the limit
 // for deferred reads.
 TEST_F(BatchTest, ReadsOfALargeMessageWaitBehindOthers) {

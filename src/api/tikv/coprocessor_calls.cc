@@ -16,15 +16,15 @@ namespace {
 // thread starts the tasks, and they may finish on any thread.
 class MultiRegionQuery : public std::enable_shared_from_this<MultiRegionQuery> {
  public:
-  MultiRegionQuery(int regions, UniqueFunction<void()> done)
-      : tasks_left_(regions), done_(std::move(done)) {}
+  MultiRegionQuery(store::RequestContext context, int regions, UniqueFunction<void()> done)
+      : context_(std::move(context)), tasks_left_(regions), done_(std::move(done)) {}
 
   template <class Response>
-  void StartTask(const std::shared_ptr<CoprocessorTask>& task, const kvrpcpb::Context& context,
+  void StartTask(const std::shared_ptr<CoprocessorTask>& task, const kvrpcpb::Context& route,
                  const CoprocessorTask::ProtoRanges& ranges, cop::Request query,
                  const mvcc::View& view, Response* response) {
     tasks_.push_back(task);
-    task->Start(context, ranges, std::move(query), view,
+    task->Start(route, context_, ranges, std::move(query), view,
                 [self = shared_from_this(), task, response] {
                   task->Fill(response);
                   if (--self->tasks_left_ == 0) self->done_();
@@ -32,6 +32,7 @@ class MultiRegionQuery : public std::enable_shared_from_this<MultiRegionQuery> {
   }
 
  private:
+  const store::RequestContext context_;
   // A finished task keeps its memory until the whole response is handed over.
   std::vector<std::shared_ptr<CoprocessorTask>> tasks_;
   std::atomic<int> tasks_left_;
@@ -61,8 +62,9 @@ void StartBatchedTasks(CoprocessorDeps deps, const coprocessor::Request& request
 
 }  // namespace
 
-void HandleCoprocessorRequest(const CoprocessorDeps& deps, const coprocessor::Request& request,
-                              coprocessor::Response* response, UniqueFunction<void()> done) {
+void HandleCoprocessorRequest(const CoprocessorDeps& deps, const store::RequestContext& context,
+                              const coprocessor::Request& request, coprocessor::Response* response,
+                              UniqueFunction<void()> done) {
   const Result<mvcc::View> view = ViewOfQuery(deps.config, request);
   if (!view.ok()) {
     response->set_other_error(std::string(view.status().message()));
@@ -77,7 +79,7 @@ void HandleCoprocessorRequest(const CoprocessorDeps& deps, const coprocessor::Re
     return done();
   }
   const auto regions =
-      std::make_shared<MultiRegionQuery>(1 + request.tasks_size(), std::move(done));
+      std::make_shared<MultiRegionQuery>(context, 1 + request.tasks_size(), std::move(done));
   cop::Request query = QueryOf(request);
   if (request.tasks_size() > 0) {
     StartBatchedTasks(deps, request, query, view.value(), *regions, response);

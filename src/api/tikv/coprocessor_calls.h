@@ -28,12 +28,13 @@ struct CoprocessorDeps {
 };
 
 // Runs a coprocessor request as a transactional read of its region, and of the region of each
-// batched task, on the store's query executors. `request` is used only during the call. `response`
+// batched task, in the store's read pool. `request` is used only during the call. `response`
 // is filled later, and then `done` runs, on any thread.
 //
 // A task that could never fit into memory fails with an error. One that does not fit because
 // of other queries gets ServerIsBusy.
-void HandleCoprocessorRequest(const CoprocessorDeps& deps, const coprocessor::Request& request,
-                              coprocessor::Response* response, UniqueFunction<void()> done);
+void HandleCoprocessorRequest(const CoprocessorDeps& deps, const store::RequestContext& context,
+                              const coprocessor::Request& request, coprocessor::Response* response,
+                              UniqueFunction<void()> done);
 
 }  // namespace rutile::rpc

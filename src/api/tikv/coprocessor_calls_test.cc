@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "api/common/convert.h"
 #include "api/testing/coprocessor_cache.h"
 #include "api/tikv/coprocessor_stream.h"
 #include "codec/keys.h"
@@ -59,8 +60,9 @@ class CoprocessorCalls : public kv::testing::TxnStores {
     auto pending = std::make_shared<std::optional<coprocessor::Response>>();
     auto response = std::make_shared<coprocessor::Response>();
     HandleCoprocessorRequest(
-        {.txn = *kv_[i], .config = config_, .clock = store(i).clock(), .memory = memory_}, request,
-        response.get(), [pending, response] { *pending = *response; });
+        {.txn = *kv_[i], .config = config_, .clock = store(i).clock(), .memory = memory_},
+        ContextOf(request.context(), store(i).clock().Now()), request, response.get(),
+        [pending, response] { *pending = *response; });
     return pending;
   }
   coprocessor::Response RunQuery(const coprocessor::Request& request) {
@@ -742,7 +744,6 @@ class CoprocessorStreams : public CoprocessorCalls {
     std::vector<coprocessor::Response> sent;
     std::optional<Status> end;
   };
-
   // Returns when the call has sent what it can without the client reading.
   void Open(coprocessor::Request request) {
     request.set_paging_size(100);

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "api/common/admission_gate.h"
+#include "api/common/convert.h"
+#include "api/common/request_exit.h"
 #include "api/tikv/coprocessor_task.h"
 #include "base/mutex.h"
 #include "base/random.h"
@@ -49,20 +51,17 @@ class PagePump : public std::enable_shared_from_this<PagePump> {
 
   // Each page passes through admission like a request of its own.
   void RequestPage() {
+    context_ = ContextOf(head_.context(), deps_.clock.Now());
     const AdmissionGate* const gate = deps_.config.gate;
     if (gate == nullptr) return ComputePage();
-    AdmissionGate::Ticket ticket = gate->Check(head_, {caller_.get()});
-    if (ticket.is_admitted) {
-      const RequesterScope scope(ticket.request.who);
-      return ComputePage();
-    }
+    AdmissionGate::Ticket ticket = gate->Check(head_, {caller_.get()}, &context_);
+    if (ticket.is_admitted) return ComputePage();
     ticket.request.bytes = request_bytes_;
     gate->Wait(ticket, /*trace=*/nullptr, [self = shared_from_this()](const errorpb::Error* error) {
       if (error == nullptr) return self->ComputePage();
       coprocessor::Response response;
       *response.mutable_region_error() = *error;
-      self->sender_->Send(response);
-      self->sender_->Finish(Status());
+      self->Send(response, /*is_last=*/true);
     });
   }
 
@@ -81,7 +80,7 @@ class PagePump : public std::enable_shared_from_this<PagePump> {
     deps_.seed = seeds_.Next();
     const std::shared_ptr<CoprocessorTask> task = CoprocessorTask::Main(deps_);
     if (!task->Reserve(query_.data->size())) return SendPage(task);
-    task->Start(head_.context(), ranges_, query_, view_,
+    task->Start(head_.context(), context_, ranges_, query_, view_,
                 [self = shared_from_this(), task] { self->SendPage(task); });
   }
 
@@ -101,8 +100,13 @@ class PagePump : public std::enable_shared_from_this<PagePump> {
       unsent_ = task;
       awaits_drain_ = has_more;
     }
+    Send(response, /*is_last=*/!has_more);
+  }
+
+  void Send(coprocessor::Response& response, bool is_last) {
+    RequestExit(deps_.txn.regions(), head_.context(), /*is_read=*/true).Apply(&response);
     sender_->Send(response);
-    if (!has_more) sender_->Finish(Status());
+    if (is_last) sender_->Finish(Status());
   }
 
   // Moves on past a page that has read `keys` keys, and returns whether there is another.
@@ -121,6 +125,7 @@ class PagePump : public std::enable_shared_from_this<PagePump> {
   CoprocessorDeps deps_;
   SeededRandom seeds_;
   coprocessor::Request head_;  // The request's context and first range, which identify its tenant.
+  RequestContext context_;     // That of the current page.
   const std::size_t request_bytes_;
   const mvcc::View view_;
   const std::shared_ptr<transport::StreamSender> sender_;

@@ -16,6 +16,7 @@
 #include "api/txn/txn_errors.h"
 #include "api/txn/txn_requests.h"
 #include "codec/memcomparable.h"
+#include "env/disk_wait.h"
 #include "kv/txn/txn_scheduler.h"
 #include "store/busy_backoff.h"
 #include "store/read/data_version.h"
@@ -152,11 +153,13 @@ class CoprocessorTask::Walker {
   Result<bool> operator()(const store::ReadView& data, const mvcc::View& view,
                           const mvcc::LockMap& locks) {
     CoprocessorTask& task = *task_;
-    // The first time slice runs on a thread that serves point reads, so the query yields it.
-    if (data.time_slice->is_first()) {
-      if (task.has_begun_) return false;
-      return task.OnSnapshot(data, locks);
+    if (!task.has_snapshot_) {
+      RUTILE_ASSIGN_OR_RETURN(const bool is_hit, task.OnSnapshot(data, locks));
+      task.has_snapshot_ = true;
+      if (is_hit) return true;
     }
+    // The first time slice runs on a thread that serves point reads, so the query yields it.
+    if (data.time_slice->is_first()) return false;
     const Instant begin = task.deps_.clock.Now();
     if (!std::exchange(task.has_begun_, true)) {
       task.times_.wait = begin - task.created_;
@@ -176,12 +179,36 @@ class CoprocessorTask::Walker {
                     const mvcc::LockMap& locks) {
     if (query_ == nullptr) {
       RUTILE_ASSIGN_OR_RETURN(query_, task_->BeginRead(data, view, locks));
+      is_cold_ = IsCold(data.snapshot, query_->NextPointKeys(2), view);
     }
-    return task_->Step(data, query_);
+    if (is_cold_ && !std::exchange(is_preloaded_, true)) {
+      if (std::vector<std::string> keys = query_->NextPointKeys(); keys.size() > 1) {
+        data.time_slice->SetPreload(
+            {.keys = std::move(keys), .load = kv::ValueLoader(view, nullptr)});
+        return false;
+      }
+    }
+    is_preloaded_ = false;
+    const std::size_t misses = DiskPolicy::Misses();
+    Result<bool> is_done = task_->Step(data, query_);
+    if (DiskPolicy::Misses() > misses) is_cold_ = true;
+    return is_done;
+  }
+
+  // Returns whether there are several keys, and the first is not cached.
+  static bool IsCold(const engine::Snapshot& snapshot, const std::vector<std::string>& keys,
+                     const mvcc::View& view) {
+    if (keys.size() < 2) return false;
+    const CachedReadsOnly cached;
+    static_cast<void>(mvcc::Reader(snapshot).Get(keys.front(), view));
+    return cached.has_missed();
   }
 
   std::shared_ptr<CoprocessorTask> task_;
   std::unique_ptr<cop::Query> query_;
+  bool is_cold_ =
+      false;  // The read has missed the caches, so its point keys are loaded in parallel.
+  bool is_preloaded_ = false;  // That has happened for the next step.
 };
 
 std::shared_ptr<CoprocessorTask> CoprocessorTask::Main(const CoprocessorDeps& deps) {
@@ -223,8 +250,9 @@ void CoprocessorTask::UseClientCache(std::uint64_t cached_version) {
   cache_ = ClientCache{.cached_version = cached_version};
 }
 
-void CoprocessorTask::Start(const kvrpcpb::Context& context, const ProtoRanges& ranges,
-                            cop::Request request, mvcc::View view, Finished done) {
+void CoprocessorTask::Start(const kvrpcpb::Context& route, const RequestContext& context,
+                            const ProtoRanges& ranges, cop::Request request, mvcc::View view,
+                            Finished done) {
   if (!Reserve(TaskBytes(ranges, view))) return done();
   request_ = std::move(request);
   request_.ranges.reserve(static_cast<std::size_t>(ranges.size()));
@@ -235,16 +263,14 @@ void CoprocessorTask::Start(const kvrpcpb::Context& context, const ProtoRanges& 
   if (ranges.empty()) request_.ranges.push_back(kv::TxnReads::NoKeys());
   span_ = SpanOf(request_.ranges);
   view_ = std::move(view);
-  header_ = ToHeader(context);
+  header_ = ToHeader(route, context);
   header_.is_query = true;
-  if (header_.time_limit == Duration()) header_.time_limit = kDefaultQueryTimeout;
+  if (!context.has_deadline()) header_.context.deadline = created_ + kDefaultQueryTimeout;
   Read(std::move(done));
 }
 
 void CoprocessorTask::Read(Finished done) {
-  store::RequestHeader header = lookup_ ? lookup_->header : header_;
-  // All reads share the request's time limit. Zero would mean that there is none.
-  header.time_limit = std::max(header_.time_limit - (deps_.clock.Now() - created_), Duration(1));
+  const store::RequestHeader header = lookup_ ? lookup_->header : header_;
   const KeyRange span = lookup_ ? lookup_->span : span_;
   deps_.txn.Walk(
       header, span, view_, Walker(shared_from_this()),
@@ -272,10 +298,10 @@ void CoprocessorTask::OnRead(kv::TxnReply<kv::Walked> reply, Finished done) {
 // part of the data version, so the query must run to see whether one of them blocks it.
 Result<bool> CoprocessorTask::OnSnapshot(const store::ReadView& data, const mvcc::LockMap& locks) {
   times_.snapshot = deps_.clock.Now() - created_;
-  if (header_.trace) {
+  if (header_.context.trace) {
     // The tasks of a request share its trace.
     times_.read_index =
-        std::min(header_.trace->spent(RequestTrace::Stage::kLease), times_.snapshot);
+        std::min(header_.context.trace->spent(RequestTrace::Stage::kLease), times_.snapshot);
   }
   if (!cache_) return false;
   RUTILE_ASSIGN_OR_RETURN(cache_->data_version,
@@ -351,7 +377,8 @@ std::optional<CoprocessorTask::Lookup> CoprocessorTask::PlanLookup(cop::Query& q
                    .epoch = region.epoch,
                    .is_query = true,
                    .fills_cache = header_.fills_cache,
-                   .requester = header_.requester},
+                   .context = {.deadline = header_.context.deadline,
+                               .requester = header_.context.requester}},
         .span = {.lower = std::string(keys[begin]), .upper = std::string(keys[end - 1]) + '\0'},
         .keys = end - begin};
   }

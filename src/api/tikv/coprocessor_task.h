@@ -43,10 +43,10 @@ class CoprocessorTask : public std::enable_shared_from_this<CoprocessorTask> {
   // Makes the response report the region's data version. If that is `cached_version`, the query is
   // skipped; zero matches none. It must be called before Start().
   void UseClientCache(std::uint64_t cached_version);
-  // Runs `request` on `ranges`, and then calls `done` on any thread. `context` and `ranges` are
+  // Runs `request` on `ranges`, and then calls `done` on any thread. `route` and `ranges` are
   // used only during the call.
-  void Start(const kvrpcpb::Context& context, const ProtoRanges& ranges, cop::Request request,
-             mvcc::View view, Finished done);
+  void Start(const kvrpcpb::Context& route, const store::RequestContext& context,
+             const ProtoRanges& ranges, cop::Request request, mvcc::View view, Finished done);
 
   // These methods may be called once the task has finished or failed. Fill() moves the data out of
   // the result, which is empty after a failure.
@@ -109,7 +109,8 @@ class CoprocessorTask : public std::enable_shared_from_this<CoprocessorTask> {
   kv::TxnReply<kv::Walked> outcome_;
   cop::Response result_;
   const Instant created_;
-  bool has_begun_ = false;  // The first step has begun, so `times_.wait` is final.
+  bool has_snapshot_ = false;  // OnSnapshot() has succeeded.
+  bool has_begun_ = false;     // The first step has begun, so `times_.wait` is final.
   ExecTimes times_;
   cop::QueryStats stats_;
   engine::ReadCounts engine_counts_;

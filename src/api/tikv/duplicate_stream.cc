@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "api/common/convert.h"
+#include "api/common/request_exit.h"
 #include "api/common/rounded_regions.h"
 #include "base/mutex.h"
 #include "proto/import_sstpb.pb.h"
@@ -24,9 +25,9 @@ using import_sstpb::DuplicateDetectResponse;
 // page is being read. Thread-safe.
 class DuplicatePump : public std::enable_shared_from_this<DuplicatePump> {
  public:
-  DuplicatePump(std::shared_ptr<kv::DuplicateScan> scan, std::shared_ptr<MemoryQuota> quota,
-                std::shared_ptr<transport::StreamSender> sender)
-      : scan_(std::move(scan)), quota_(std::move(quota)), sender_(std::move(sender)) {}
+  DuplicatePump(std::shared_ptr<kv::DuplicateScan> scan, const RequestExit& exit,
+                std::shared_ptr<MemoryQuota> quota, std::shared_ptr<transport::StreamSender> sender)
+      : scan_(std::move(scan)), exit_(exit), quota_(std::move(quota)), sender_(std::move(sender)) {}
 
   void ReadPage() {
     {
@@ -88,6 +89,7 @@ class DuplicatePump : public std::enable_shared_from_this<DuplicatePump> {
   void Fail(const store::RegionError& error) {
     DuplicateDetectResponse response;
     ToRoundedProto(error, response.mutable_region_error());
+    exit_.Apply(&response);
     SendLast(response);
   }
 
@@ -97,6 +99,7 @@ class DuplicatePump : public std::enable_shared_from_this<DuplicatePump> {
   }
 
   const std::shared_ptr<kv::DuplicateScan> scan_;
+  const RequestExit exit_;
   const std::shared_ptr<MemoryQuota> quota_;
   const std::shared_ptr<transport::StreamSender> sender_;
   Mutex mutex_;
@@ -128,12 +131,14 @@ class DuplicateStream final : public SingleRequestStream<DuplicateDetectRequest>
       return sender_->Finish(std::move(status));
     }
     auto scan = std::make_shared<kv::DuplicateScan>(
-        deps_.store, ToHeader(request.context()),
+        deps_.store, ToHeader(request.context(), deps_.store.clock()),
         kv::DuplicateRequest{.range = {.lower = request.start_key(), .upper = request.end_key()},
                              .min_commit = mvcc::Timestamp(request.min_commit_ts()),
                              .key_only = request.key_only()},
         deps_.limits);
-    pump_ = std::make_shared<DuplicatePump>(std::move(scan), deps_.unsent, sender_);
+    pump_ = std::make_shared<DuplicatePump>(
+        std::move(scan), RequestExit(deps_.store, request.context(), /*is_read=*/true),
+        deps_.unsent, sender_);
     pump_->ReadPage();
   }
 

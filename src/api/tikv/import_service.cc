@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "api/common/convert.h"
+#include "api/common/request_exit.h"
 #include "api/tikv/duplicate_stream.h"
 #include "codec/boundaries.h"
 #include "kv/ingest/import_sst_writer.h"
@@ -163,21 +164,23 @@ std::string_view ApiVersionHint(const std::vector<kv::Imports::Choice>& choices,
                : ". A raw backup in API V1 or V1TTL cannot be restored into this API V2 cluster";
 }
 
-void Ingest(kv::Imports& imports, codec::ApiVersion api, const kvrpcpb::Context& context,
-            std::vector<kv::Imports::Choice> choices, IngestResponse* response, Done done) {
+void Ingest(const store::RegionAccess& store, kv::Imports& imports, codec::ApiVersion api,
+            const kvrpcpb::Context& context, std::vector<kv::Imports::Choice> choices,
+            IngestResponse* response, Done done) {
   const std::string_view hint = ApiVersionHint(choices, api);
-  imports.IngestChoices(
-      ToHeader(context), std::move(choices),
-      [response, hint, done = std::move(done)](kv::TxnReply<kv::Ingested> reply) mutable {
-        if (const auto* error = std::get_if<store::RegionError>(&reply)) {
-          ToProto(*error, response->mutable_error());
-        } else if (const auto* status = std::get_if<Status>(&reply)) {
-          std::string message(status->message());
-          if (status->code() == Code::kNotFound) message += hint;
-          response->mutable_error()->set_message(message);
-        }
-        done();
-      });
+  imports.IngestChoices(ToHeader(context, store.clock()), std::move(choices),
+                        [response, hint, exit = RequestExit(store, context, /*is_read=*/false),
+                         done = std::move(done)](kv::TxnReply<kv::Ingested> reply) mutable {
+                          if (const auto* error = std::get_if<store::RegionError>(&reply)) {
+                            ToProto(*error, response->mutable_error());
+                            exit.Apply(response->mutable_error());
+                          } else if (const auto* status = std::get_if<Status>(&reply)) {
+                            std::string message(status->message());
+                            if (status->code() == Code::kNotFound) message += hint;
+                            response->mutable_error()->set_message(message);
+                          }
+                          done();
+                        });
 }
 
 // Registers the calls with which importers tune TiKV's compactions. They change no data.
@@ -225,15 +228,17 @@ void RegisterImportService(store::RegionAccess& store, kv::Imports& imports,
   HandleImportWrites<import_sstpb::RawWriteRequest, import_sstpb::RawWriteResponse>(
       kImportRawWriteCall, imports, config, methods);
   methods->Handle<import_sstpb::IngestRequest, IngestResponse>(
-      service + "Ingest", [&imports, api](const auto& request, auto* response, Done done) {
-        Ingest(imports, api, request.context(), {ChoiceOf(request.sst())}, response,
+      service + "Ingest", [&store, &imports, api](const auto& request, auto* response, Done done) {
+        Ingest(store, imports, api, request.context(), {ChoiceOf(request.sst())}, response,
                std::move(done));
       });
   methods->Handle<import_sstpb::MultiIngestRequest, IngestResponse>(
-      service + "MultiIngest", [&imports, api](const auto& request, auto* response, Done done) {
+      service + "MultiIngest",
+      [&store, &imports, api](const auto& request, auto* response, Done done) {
         std::vector<kv::Imports::Choice> choices;
         for (const import_sstpb::SSTMeta& meta : request.ssts()) choices.push_back(ChoiceOf(meta));
-        Ingest(imports, api, request.context(), std::move(choices), response, std::move(done));
+        Ingest(store, imports, api, request.context(), std::move(choices), response,
+               std::move(done));
       });
   methods->HandleStream<import_sstpb::DuplicateDetectRequest>(
       service + "DuplicateDetect",

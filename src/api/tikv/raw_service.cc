@@ -125,11 +125,11 @@ std::uint64_t CommonTtl(const kvrpcpb::RawBatchPutRequest& request) { return req
 
 }  // namespace
 
-void RawService::Get(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetResponse* response,
-                     Finished done) {
+void RawService::Get(const RequestContext& context, const kvrpcpb::RawGetRequest& request,
+                     kvrpcpb::RawGetResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Get(
-      ToHeader(request.context()), request.key(),
+      ToHeader(request.context(), context), request.key(),
       RawCallback<std::optional<std::string>>(response, std::move(done),
                                               [](std::optional<std::string>&& value, auto* out) {
                                                 if (value) {
@@ -141,11 +141,11 @@ void RawService::Get(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetRespo
       RawCfOf(request.cf()));
 }
 
-void RawService::BatchGet(const kvrpcpb::RawBatchGetRequest& request,
+void RawService::BatchGet(const RequestContext& context, const kvrpcpb::RawBatchGetRequest& request,
                           kvrpcpb::RawBatchGetResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.BatchGet(
-      ToHeader(request.context()), ToVector(request.keys()),
+      ToHeader(request.context(), context), ToVector(request.keys()),
       RawCallback<std::vector<kv::KeyValue>>(response, std::move(done),
                                              [](std::vector<kv::KeyValue> found, auto* out) {
                                                FillPairs(std::move(found), out->mutable_pairs());
@@ -153,16 +153,16 @@ void RawService::BatchGet(const kvrpcpb::RawBatchGetRequest& request,
       RawCfOf(request.cf()));
 }
 
-void RawService::Put(const kvrpcpb::RawPutRequest& request, kvrpcpb::RawPutResponse* response,
-                     Finished done) {
+void RawService::Put(const RequestContext& context, const kvrpcpb::RawPutRequest& request,
+                     kvrpcpb::RawPutResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   std::vector<kv::RawPair> pairs;
   pairs.push_back({request.key(), request.value(), request.ttl()});
-  raw_.Put(ToHeader(request.context()), std::move(pairs), RawCallback(response, std::move(done)),
-           RawCfOf(request.cf()));
+  raw_.Put(ToHeader(request.context(), context), std::move(pairs),
+           RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
 
-void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
+void RawService::BatchPut(const RequestContext& context, const kvrpcpb::RawBatchPutRequest& request,
                           kvrpcpb::RawBatchPutResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   if (restore_schema_ && !request.pairs().empty() &&
@@ -188,54 +188,58 @@ void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
                                   : request.ttls(request.ttls_size() == 1 ? 0 : i);
     pairs.push_back({request.pairs(i).key(), request.pairs(i).value(), ttl});
   }
-  raw_.Put(ToHeader(request.context()), std::move(pairs), RawCallback(response, std::move(done)),
-           RawCfOf(request.cf()));
+  raw_.Put(ToHeader(request.context(), context), std::move(pairs),
+           RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
 
-void RawService::Delete(const kvrpcpb::RawDeleteRequest& request,
+void RawService::Delete(const RequestContext& context, const kvrpcpb::RawDeleteRequest& request,
                         kvrpcpb::RawDeleteResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  raw_.Delete(ToHeader(request.context()), {request.key()}, RawCallback(response, std::move(done)),
-              RawCfOf(request.cf()));
-}
-
-void RawService::BatchDelete(const kvrpcpb::RawBatchDeleteRequest& request,
-                             kvrpcpb::RawBatchDeleteResponse* response, Finished done) {
-  if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  raw_.Delete(ToHeader(request.context()), ToVector(request.keys()),
+  raw_.Delete(ToHeader(request.context(), context), {request.key()},
               RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
 
-void RawService::DeleteRange(const kvrpcpb::RawDeleteRangeRequest& request,
-                             kvrpcpb::RawDeleteRangeResponse* response, Finished done) {
+void RawService::BatchDelete(const RequestContext& context,
+                             const kvrpcpb::RawBatchDeleteRequest& request,
+                             kvrpcpb::RawBatchDeleteResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  raw_.DeleteRange(ToRawRangeHeader(request.context()), request.start_key(), request.end_key(),
-                   RawCallback(response, std::move(done)), RawCfOf(request.cf()));
+  raw_.Delete(ToHeader(request.context(), context), ToVector(request.keys()),
+              RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
 
-void RawService::ScanInto(const kvrpcpb::RawScanRequest& request,
+void RawService::DeleteRange(const RequestContext& context,
+                             const kvrpcpb::RawDeleteRangeRequest& request,
+                             kvrpcpb::RawDeleteRangeResponse* response, Finished done) {
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  raw_.DeleteRange(ToRawRangeHeader(request.context(), context), request.start_key(),
+                   request.end_key(), RawCallback(response, std::move(done)),
+                   RawCfOf(request.cf()));
+}
+
+void RawService::ScanInto(const RequestContext& context, const kvrpcpb::RawScanRequest& request,
                           std::unique_ptr<kv::RawPairSink> sink, kvrpcpb::RawScanResponse* response,
                           Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Scan(
-      ToRawRangeHeader(request.context()), {{request.start_key(), request.end_key()}},
+      ToRawRangeHeader(request.context(), context), {{request.start_key(), request.end_key()}},
       {.limit = request.limit(), .key_only = request.key_only(), .reverse = request.reverse()},
       std::move(sink), RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
 
-void RawService::Scan(const kvrpcpb::RawScanRequest& request, kvrpcpb::RawScanResponse* response,
-                      Finished done) {
-  ScanInto(request, std::make_unique<MessagePairSink>(response->mutable_kvs()), response,
+void RawService::Scan(const RequestContext& context, const kvrpcpb::RawScanRequest& request,
+                      kvrpcpb::RawScanResponse* response, Finished done) {
+  ScanInto(context, request, std::make_unique<MessagePairSink>(response->mutable_kvs()), response,
            std::move(done));
 }
 
-void RawService::EncodedScan(const kvrpcpb::RawScanRequest& request,
+void RawService::EncodedScan(const RequestContext& context, const kvrpcpb::RawScanRequest& request,
                              kvrpcpb::RawScanResponse* response, Finished done,
                              transport::ByteChain* pairs) {
-  ScanInto(request, std::make_unique<EncodingPairSink>(pairs), response, std::move(done));
+  ScanInto(context, request, std::make_unique<EncodingPairSink>(pairs), response, std::move(done));
 }
 
-void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,
+void RawService::BatchScan(const RequestContext& context,
+                           const kvrpcpb::RawBatchScanRequest& request,
                            kvrpcpb::RawBatchScanResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   std::optional<std::vector<kv::RawRange>> ranges = BatchScanRangesOf(request);
@@ -247,16 +251,17 @@ void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,
     return done();
   }
   raw_.Scan(
-      ToRawRangeHeader(request.context()), *std::move(ranges),
+      ToRawRangeHeader(request.context(), context), *std::move(ranges),
       {.limit = request.each_limit(), .key_only = request.key_only(), .reverse = request.reverse()},
       std::make_unique<MessagePairSink>(response->mutable_kvs()),
       RawCallback(response, std::move(done)), RawCfOf(request.cf()));
 }
 
-void RawService::GetKeyTtl(const kvrpcpb::RawGetKeyTTLRequest& request,
+void RawService::GetKeyTtl(const RequestContext& context,
+                           const kvrpcpb::RawGetKeyTTLRequest& request,
                            kvrpcpb::RawGetKeyTTLResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
-  raw_.GetTtl(ToHeader(request.context()), request.key(),
+  raw_.GetTtl(ToHeader(request.context(), context), request.key(),
               RawCallback<kv::RawTtl>(response, std::move(done),
                                       [](const kv::RawTtl& ttl, auto* out) {
                                         out->set_not_found(!ttl.found);
@@ -265,7 +270,8 @@ void RawService::GetKeyTtl(const kvrpcpb::RawGetKeyTTLRequest& request,
               RawCfOf(request.cf()));
 }
 
-void RawService::CompareAndSwap(const kvrpcpb::RawCASRequest& request,
+void RawService::CompareAndSwap(const RequestContext& context,
+                                const kvrpcpb::RawCASRequest& request,
                                 kvrpcpb::RawCASResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   kv::RawCompareAndSwap swap{.key = request.key(),
@@ -275,7 +281,7 @@ void RawService::CompareAndSwap(const kvrpcpb::RawCASRequest& request,
                              .delete_key = request.delete_()};
   if (!request.previous_not_exist()) swap.expected = request.previous_value();
   raw_.CompareAndSwap(
-      ToHeader(request.context()), std::move(swap),
+      ToHeader(request.context(), context), std::move(swap),
       RawCallback<store::CommandResult>(response, std::move(done),
                                         [](store::CommandResult result, auto* out) {
                                           out->set_succeed(result.swapped);
@@ -286,14 +292,14 @@ void RawService::CompareAndSwap(const kvrpcpb::RawCASRequest& request,
       RawCfOf(request.cf()));
 }
 
-void RawService::Checksum(const kvrpcpb::RawChecksumRequest& request,
+void RawService::Checksum(const RequestContext& context, const kvrpcpb::RawChecksumRequest& request,
                           kvrpcpb::RawChecksumResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   if (request.algorithm() != kvrpcpb::Crc64_Xor) {
     SetRawError("unknown checksum algorithm; use Crc64_Xor", response);
     return done();
   }
-  raw_.Checksum(ToRawRangeHeader(request.context()), RawRangesOf(request),
+  raw_.Checksum(ToRawRangeHeader(request.context(), context), RawRangesOf(request),
                 RawCallback<kv::RawChecksum>(response, std::move(done),
                                              [](const kv::RawChecksum& sum, auto* out) {
                                                out->set_checksum(sum.crc64_xor);
@@ -302,7 +308,8 @@ void RawService::Checksum(const kvrpcpb::RawChecksumRequest& request,
                                              }));
 }
 
-void RawService::Coprocessor(const kvrpcpb::RawCoprocessorRequest& request,
+void RawService::Coprocessor(const RequestContext& /*context*/,
+                             const kvrpcpb::RawCoprocessorRequest& request,
                              kvrpcpb::RawCoprocessorResponse* response, Finished done) {
   response->set_error("coprocessor '" + request.copr_name() +
                       "' is not supported: Rutile does not run coprocessor plugins");

@@ -15,14 +15,15 @@ using ::testing::HasSubstr;
 class RawServiceTest : public TxnServiceFixture {
  protected:
   template <class Request, class Response>
-  Response CallRaw(void (RawService::*call)(const Request&, Response*, RawService::Finished),
+  Response CallRaw(void (RawService::*call)(const RequestContext&, const Request&, Response*,
+                                            RawService::Finished),
                    Request request) {
     request.mutable_context()->set_region_id(store::kFirstUserRegion.value());
     if constexpr (requires { request.cf(); }) request.set_cf(cf_);
     RawService service(node_->node().raw(), config_);
     Response response;
     std::promise<void> finished;
-    (service.*call)(request, &response, [&finished] { finished.set_value(); });
+    (service.*call)({}, request, &response, [&finished] { finished.set_value(); });
     finished.get_future().wait();
     EXPECT_FALSE(response.has_region_error());
     return response;

@@ -62,7 +62,8 @@ void FillSplitResponse(const store::SplitOutcome& outcome, bool is_raw,
 
 }  // namespace
 
-void StoreService::SplitRegion(const kvrpcpb::SplitRegionRequest& request,
+void StoreService::SplitRegion(const RequestContext& context,
+                               const kvrpcpb::SplitRegionRequest& request,
                                kvrpcpb::SplitRegionResponse* response, Finished done) {
   const bool is_raw = request.is_raw_kv();
   const codec::KeyMode mode = is_raw ? codec::KeyMode::kRaw : codec::KeyMode::kTransactional;
@@ -76,7 +77,7 @@ void StoreService::SplitRegion(const kvrpcpb::SplitRegionRequest& request,
     FillSplitResponse(status, is_raw, response);
     return done();
   }
-  store::RequestHeader header = ToHeader(request.context());
+  store::RequestHeader header = ToHeader(request.context(), context);
   header.from_follower = false;
   // Read first, so that a client with stale routing gets the region error before any error about
   // its keys.
@@ -108,7 +109,8 @@ void StoreService::SplitRegion(const kvrpcpb::SplitRegionRequest& request,
   });
 }
 
-void StoreService::GetStoreSafeTs(const kvrpcpb::StoreSafeTSRequest& request,
+void StoreService::GetStoreSafeTs(const RequestContext& /*context*/,
+                                  const kvrpcpb::StoreSafeTSRequest& request,
                                   kvrpcpb::StoreSafeTSResponse* response, Finished done) {
   const kvrpcpb::KeyRange& range = request.key_range();
   response->set_safe_ts(txn_.MinResolvedTs(range.start_key(), range.end_key()).value());
@@ -128,7 +130,8 @@ void StoreService::FillHealth(kvrpcpb::HealthFeedback* out) const {
   out->set_slow_score(SlowScore());
 }
 
-void StoreService::GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest& /*request*/,
+void StoreService::GetHealthFeedback(const RequestContext& /*context*/,
+                                     const kvrpcpb::GetHealthFeedbackRequest& /*request*/,
                                      kvrpcpb::GetHealthFeedbackResponse* response, Finished done) {
   FillHealth(response->mutable_health_feedback());
   done();
@@ -149,9 +152,9 @@ CoprocessorDeps StoreService::NextQueryDeps() {
           .metrics = query_metrics_};
 }
 
-void StoreService::Coprocessor(const coprocessor::Request& request, coprocessor::Response* response,
-                               Finished done) {
-  HandleCoprocessorRequest(NextQueryDeps(), request, response, std::move(done));
+void StoreService::Coprocessor(const RequestContext& context, const coprocessor::Request& request,
+                               coprocessor::Response* response, Finished done) {
+  HandleCoprocessorRequest(NextQueryDeps(), context, request, response, std::move(done));
 }
 
 void StoreService::Register(Methods* methods) {

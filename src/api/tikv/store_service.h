@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/common/convert.h"
 #include "api/common/request_validation.h"
 #include "api/tikv/coprocessor_calls.h"
 #include "base/quota.h"
@@ -49,18 +50,20 @@ class StoreService {
   // before the first query.
   void ShareQueryMemory(IdleMemory& idle);
   void Register(Methods* methods);
+  const store::RegionAccess& regions() const { return store_; }
 
   // Ignores a split key that equals the region's start key. The response lists all resulting
   // regions in key order.
-  void SplitRegion(const kvrpcpb::SplitRegionRequest&, kvrpcpb::SplitRegionResponse*,
-                   Finished done);
+  void SplitRegion(const RequestContext&, const kvrpcpb::SplitRegionRequest&,
+                   kvrpcpb::SplitRegionResponse*, Finished done);
   // Returns the timestamp up to which this store can serve stale reads locally.
-  void GetStoreSafeTs(const kvrpcpb::StoreSafeTSRequest&, kvrpcpb::StoreSafeTSResponse*,
-                      Finished done);
-  void GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest&,
+  void GetStoreSafeTs(const RequestContext&, const kvrpcpb::StoreSafeTSRequest&,
+                      kvrpcpb::StoreSafeTSResponse*, Finished done);
+  void GetHealthFeedback(const RequestContext&, const kvrpcpb::GetHealthFeedbackRequest&,
                          kvrpcpb::GetHealthFeedbackResponse*, Finished done);
   // See HandleCoprocessorRequest().
-  void Coprocessor(const coprocessor::Request&, coprocessor::Response*, Finished done);
+  void Coprocessor(const RequestContext&, const coprocessor::Request&, coprocessor::Response*,
+                   Finished done);
 
   // The slow score rates the Raft log's disk by how long its oldest pending write has waited. It
   // ranges from 1 (healthy) to 100 (a second or more). Clients read from other replicas at 80 and

@@ -22,11 +22,12 @@ using ::testing::SizeIs;
 class StoreServiceTest : public TxnServiceFixture {
  protected:
   template <class Request, class Response>
-  Response CallStore(void (StoreService::*call)(const Request&, Response*, StoreService::Finished),
+  Response CallStore(void (StoreService::*call)(const RequestContext&, const Request&, Response*,
+                                                StoreService::Finished),
                      const Request& request) {
     Response response;
     std::promise<void> finished;
-    (calls_.*call)(request, &response, [&finished] { finished.set_value(); });
+    (calls_.*call)({}, request, &response, [&finished] { finished.set_value(); });
     finished.get_future().wait();
     return response;
   }

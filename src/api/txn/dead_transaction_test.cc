@@ -98,12 +98,13 @@ class DeadTransactionTest : public ::testing::Test {
     return (clock_.WallMillis() - kHourMs) << client::kTimestampCountBits;
   }
   template <class Request, class Response>
-  Response Call(void (TxnService::*call)(const Request&, Response*, TxnService::Finished),
+  Response Call(void (TxnService::*call)(const RequestContext&, const Request&, Response*,
+                                         TxnService::Finished),
                 Request request) {
     request.mutable_context()->set_region_id(store::kFirstUserRegion.value());
     Response response;
     Inbox<bool> finished;
-    (txn_.*call)(request, &response, [&finished] { finished.Put(true); });
+    (txn_.*call)({}, request, &response, [&finished] { finished.Put(true); });
     finished.Take();
     return response;
   }

@@ -68,7 +68,7 @@ TEST_F(ReadResponsesTest, AnEncodedScanHasTheBytesOfTheMessage) {
     kvrpcpb::ScanResponse rest;
     std::promise<void> finished;
     service_->EncodedScan(
-        request, &rest, [&finished] { finished.set_value(); }, &encoded);
+        {}, request, &rest, [&finished] { finished.set_value(); }, &encoded);
     finished.get_future().wait();
     encoded.Append(rest.SerializeAsString());
     EXPECT_EQ(std::string(encoded.Flatten()), Call(&TxnService::Scan, request).SerializeAsString())

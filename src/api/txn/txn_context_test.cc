@@ -146,11 +146,11 @@ TEST_F(TxnContextTest, AnExceededTimeLimitIsServerIsBusy) {
 
 TEST(Context, HasAPriority) {
   kvrpcpb::Context context;
-  EXPECT_EQ(ToHeader(context).requester.level, admission::Level::kMedium);
+  EXPECT_EQ(ContextOf(context, {}).requester.level, admission::Level::kMedium);
   context.set_priority(kvrpcpb::Low);
-  EXPECT_EQ(ToHeader(context).requester.level, admission::Level::kLow);
+  EXPECT_EQ(ContextOf(context, {}).requester.level, admission::Level::kLow);
   context.set_priority(kvrpcpb::High);
-  EXPECT_EQ(ToHeader(context).requester.level, admission::Level::kHigh);
+  EXPECT_EQ(ContextOf(context, {}).requester.level, admission::Level::kHigh);
 }
 
 TEST(Context, ThePriorityOfTheResourceGroupComesFirst) {
@@ -177,10 +177,10 @@ TEST(Context, ThePriorityOfTheResourceGroupComesFirst) {
 
 TEST(Context, DiskFullOptAllowsUsingTheReserve) {
   kvrpcpb::Context context;
-  EXPECT_FALSE(ToHeader(context).uses_reserve);
+  EXPECT_FALSE(ToHeader(context, RequestContext()).uses_reserve);
   for (const auto allowed : {kvrpcpb::AllowedOnAlmostFull, kvrpcpb::AllowedOnAlreadyFull}) {
     context.set_disk_full_opt(allowed);
-    EXPECT_TRUE(ToHeader(context).uses_reserve);
+    EXPECT_TRUE(ToHeader(context, RequestContext()).uses_reserve);
   }
 }
 

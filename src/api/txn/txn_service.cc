@@ -209,9 +209,10 @@ std::uint64_t SourceToRecord(const kvrpcpb::Context& context, const ServingConfi
 }  // namespace
 
 template <class T, class Response, class Fill>
-kv::TxnDone<T> TxnService::TxnCallback(Response* response, Finished done, Fill fill) const {
+kv::TxnDone<T> TxnService::TxnCallback(const RequestContext& context, Response* response,
+                                       Finished done, Fill fill) const {
   return [response, done = std::move(done), fill = std::move(fill), &clock = txn_.clock(),
-          trace = RequestTrace::Current()](TxnReply<T> reply) mutable {
+          trace = context.trace](TxnReply<T> reply) mutable {
     if (auto* error = std::get_if<store::RegionError>(&reply)) {
       ToRoundedProto(*error, response->mutable_region_error());
     } else if (const auto* status = std::get_if<Status>(&reply)) {
@@ -227,55 +228,58 @@ kv::TxnDone<T> TxnService::TxnCallback(Response* response, Finished done, Fill f
 }
 
 template <class Response>
-kv::TxnDone<txn::Outcome> TxnService::OutcomeCallback(Response* response, Finished done) const {
+kv::TxnDone<txn::Outcome> TxnService::OutcomeCallback(const RequestContext& context,
+                                                      Response* response, Finished done) const {
   return TxnCallback<txn::Outcome>(
-      response, std::move(done),
+      context, response, std::move(done),
       [](const txn::Outcome& outcome, Response* out) { FillErrors(outcome.errors, out); });
 }
 
-void TxnService::Get(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* response,
-                     Finished done) {
+void TxnService::Get(const RequestContext& context, const kvrpcpb::GetRequest& request,
+                     kvrpcpb::GetResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<mvcc::View> view = ToView(request.context(), request.version(), request.need_commit_ts());
   if (RejectIfFailed(view, response, done)) return;
   const ReadResponder respond = ResponderFor(config_, view.value(), request.need_commit_ts());
-  txn_.Get(ToHeader(request.context()), request.key(), std::move(view).value(),
-           TxnCallback<mvcc::ReadResult>(response, std::move(done), respond));
+  txn_.Get(ToHeader(request.context(), context), request.key(), std::move(view).value(),
+           TxnCallback<mvcc::ReadResult>(context, response, std::move(done), respond));
 }
 
-void TxnService::BatchGet(const kvrpcpb::BatchGetRequest& request,
+void TxnService::BatchGet(const RequestContext& context, const kvrpcpb::BatchGetRequest& request,
                           kvrpcpb::BatchGetResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<mvcc::View> view = ToView(request.context(), request.version(), request.need_commit_ts());
   if (RejectIfFailed(view, response, done)) return;
   const ReadResponder respond = ResponderFor(config_, view.value(), request.need_commit_ts());
-  txn_.BatchGet(ToHeader(request.context()), ToVector(request.keys()), std::move(view).value(),
-                TxnCallback<kv::TxnKv::Items>(response, std::move(done), respond));
+  txn_.BatchGet(ToHeader(request.context(), context), ToVector(request.keys()),
+                std::move(view).value(),
+                TxnCallback<kv::TxnKv::Items>(context, response, std::move(done), respond));
 }
 
-void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response,
-                      Finished done) {
-  ScanInto(request, nullptr, response, std::move(done));
+void TxnService::Scan(const RequestContext& context, const kvrpcpb::ScanRequest& request,
+                      kvrpcpb::ScanResponse* response, Finished done) {
+  ScanInto(context, request, nullptr, response, std::move(done));
 }
 
-void TxnService::EncodedScan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response,
-                             Finished done, transport::ByteChain* pairs) {
+void TxnService::EncodedScan(const RequestContext& context, const kvrpcpb::ScanRequest& request,
+                             kvrpcpb::ScanResponse* response, Finished done,
+                             transport::ByteChain* pairs) {
   auto owned_sink = std::make_unique<EncodingPairSink>(pairs);
   EncodingPairSink* const sink = owned_sink.get();
-  ScanInto(request, sink, response,
+  ScanInto(context, request, sink, response,
            [owned_sink = std::move(owned_sink), response, done = std::move(done)]() mutable {
              if (response->has_region_error() || response->has_error()) owned_sink->Clear();
              done();
            });
 }
 
-void TxnService::ScanInto(const kvrpcpb::ScanRequest& request, mvcc::PairSink* sink,
-                          kvrpcpb::ScanResponse* response, Finished done) {
+void TxnService::ScanInto(const RequestContext& context, const kvrpcpb::ScanRequest& request,
+                          mvcc::PairSink* sink, kvrpcpb::ScanResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<mvcc::View> view = ToView(request.context(), request.version(), false);
   if (RejectIfFailed(view, response, done)) return;
   const ReadResponder respond = ResponderFor(config_, view.value(), /*with_commit_ts=*/false);
-  txn_.Scan(ToHeader(request.context()),
+  txn_.Scan(ToHeader(request.context(), context),
             {.start = request.start_key(),
              .end = request.end_key(),
              .limit = request.limit(),
@@ -284,54 +288,58 @@ void TxnService::ScanInto(const kvrpcpb::ScanRequest& request, mvcc::PairSink* s
              .sample_step = request.sample_step(),
              .sink = sink},
             std::move(view).value(),
-            TxnCallback<kv::TxnKv::Items>(response, std::move(done), respond));
+            TxnCallback<kv::TxnKv::Items>(context, response, std::move(done), respond));
 }
 
-void TxnService::Prewrite(const kvrpcpb::PrewriteRequest& request,
+void TxnService::Prewrite(const RequestContext& context, const kvrpcpb::PrewriteRequest& request,
                           kvrpcpb::PrewriteResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<txn::PrewriteRequest> prewrite = ToPrewrite(request);
   if (RejectIfFailed(prewrite, response, done)) return;
   prewrite.value().source = SourceToRecord(request.context(), config_);
-  txn_.Prewrite(ToHeader(request.context()), std::move(prewrite).value(),
-                TxnCallback<txn::PrewriteOutcome>(
-                    response, std::move(done), [](const txn::PrewriteOutcome& result, auto* out) {
-                      FillErrors(result.outcome.errors, out);
-                      out->set_min_commit_ts(result.min_commit_ts.value());
-                      out->set_one_pc_commit_ts(result.one_pc_commit_ts.value());
-                    }));
+  txn_.Prewrite(
+      ToHeader(request.context(), context), std::move(prewrite).value(),
+      TxnCallback<txn::PrewriteOutcome>(
+          context, response, std::move(done), [](const txn::PrewriteOutcome& result, auto* out) {
+            FillErrors(result.outcome.errors, out);
+            out->set_min_commit_ts(result.min_commit_ts.value());
+            out->set_one_pc_commit_ts(result.one_pc_commit_ts.value());
+          }));
 }
 
-void TxnService::Flush(const kvrpcpb::FlushRequest& request, kvrpcpb::FlushResponse* response,
-                       Finished done) {
+void TxnService::Flush(const RequestContext& context, const kvrpcpb::FlushRequest& request,
+                       kvrpcpb::FlushResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<txn::PrewriteRequest> flush = ToPrewrite(request);
   if (RejectIfFailed(flush, response, done)) return;
   flush.value().source = SourceToRecord(request.context(), config_);
-  txn_.Prewrite(ToHeader(request.context()), std::move(flush).value(),
-                TxnCallback<txn::PrewriteOutcome>(
-                    response, std::move(done), [](const txn::PrewriteOutcome& result, auto* out) {
-                      FillErrors(result.outcome.errors, out);
-                    }));
+  txn_.Prewrite(
+      ToHeader(request.context(), context), std::move(flush).value(),
+      TxnCallback<txn::PrewriteOutcome>(context, response, std::move(done),
+                                        [](const txn::PrewriteOutcome& result, auto* out) {
+                                          FillErrors(result.outcome.errors, out);
+                                        }));
 }
 
-void TxnService::BufferBatchGet(const kvrpcpb::BufferBatchGetRequest& request,
+void TxnService::BufferBatchGet(const RequestContext& context,
+                                const kvrpcpb::BufferBatchGetRequest& request,
                                 kvrpcpb::BufferBatchGetResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   using Flushed = std::vector<kv::FlushedKey>;
-  txn_.GetFlushed(ToHeader(request.context()), ToVector(request.keys()),
-                  Timestamp(request.version()),
-                  TxnCallback<Flushed>(response, std::move(done), [](Flushed flushed, auto* out) {
-                    for (kv::FlushedKey& flushed_key : flushed) {
-                      kvrpcpb::KvPair* pair = out->add_pairs();
-                      pair->set_key(std::move(flushed_key.key));
-                      if (flushed_key.value) pair->set_value(*std::move(flushed_key.value));
-                    }
-                  }));
+  txn_.GetFlushed(
+      ToHeader(request.context(), context), ToVector(request.keys()), Timestamp(request.version()),
+      TxnCallback<Flushed>(context, response, std::move(done), [](Flushed flushed, auto* out) {
+        for (kv::FlushedKey& flushed_key : flushed) {
+          kvrpcpb::KvPair* pair = out->add_pairs();
+          pair->set_key(std::move(flushed_key.key));
+          if (flushed_key.value) pair->set_value(*std::move(flushed_key.value));
+        }
+      }));
 }
 
 // A broadcast rollback is ignored, because only the primary key decides a transaction's status.
-void TxnService::BroadcastTxnStatus(const kvrpcpb::BroadcastTxnStatusRequest& request,
+void TxnService::BroadcastTxnStatus(const RequestContext& /*context*/,
+                                    const kvrpcpb::BroadcastTxnStatusRequest& request,
                                     kvrpcpb::BroadcastTxnStatusResponse* /*response*/,
                                     Finished done) {
   // The cache holds no more hints than this, and each eviction searches all of it.
@@ -348,7 +356,8 @@ void TxnService::BroadcastTxnStatus(const kvrpcpb::BroadcastTxnStatusRequest& re
   done();
 }
 
-void TxnService::GetLockWaitInfo(const kvrpcpb::GetLockWaitInfoRequest& request,
+void TxnService::GetLockWaitInfo(const RequestContext& /*context*/,
+                                 const kvrpcpb::GetLockWaitInfoRequest& request,
                                  kvrpcpb::GetLockWaitInfoResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   for (const auto& [wait, waited] : txn_.locks().Waits()) {
@@ -359,31 +368,34 @@ void TxnService::GetLockWaitInfo(const kvrpcpb::GetLockWaitInfoRequest& request,
   done();
 }
 
-void TxnService::PrepareFlashbackToVersion(const kvrpcpb::PrepareFlashbackToVersionRequest& request,
+void TxnService::PrepareFlashbackToVersion(const RequestContext& context,
+                                           const kvrpcpb::PrepareFlashbackToVersionRequest& request,
                                            kvrpcpb::PrepareFlashbackToVersionResponse* response,
                                            Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  txn_.PrepareFlashback(ToHeader(request.context()),
+  txn_.PrepareFlashback(ToHeader(request.context(), context),
                         {.lower = request.start_key(),
                          .upper = request.end_key(),
                          .version = Timestamp(request.version()),
                          .start_ts = Timestamp(request.start_ts())},
-                        TxnCallback<kv::FlashbackDone>(response, std::move(done)));
+                        TxnCallback<kv::FlashbackDone>(context, response, std::move(done)));
 }
 
-void TxnService::FlashbackToVersion(const kvrpcpb::FlashbackToVersionRequest& request,
+void TxnService::FlashbackToVersion(const RequestContext& context,
+                                    const kvrpcpb::FlashbackToVersionRequest& request,
                                     kvrpcpb::FlashbackToVersionResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  txn_.Flashback(ToHeader(request.context()),
+  txn_.Flashback(ToHeader(request.context(), context),
                  {.lower = request.start_key(),
                   .upper = request.end_key(),
                   .version = Timestamp(request.version()),
                   .start_ts = Timestamp(request.start_ts()),
                   .commit_ts = Timestamp(request.commit_ts())},
-                 TxnCallback<kv::FlashbackDone>(response, std::move(done)));
+                 TxnCallback<kv::FlashbackDone>(context, response, std::move(done)));
 }
 
-void TxnService::UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& request,
+void TxnService::UnsafeDestroyRange(const RequestContext& context,
+                                    const kvrpcpb::UnsafeDestroyRangeRequest& request,
                                     kvrpcpb::UnsafeDestroyRangeResponse* response, Finished done) {
   // This call destroys whole keyspaces and tables, raw or transactional, so the key mode follows
   // from the start key.
@@ -393,13 +405,13 @@ void TxnService::UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& re
                                   : codec::KeyMode::kTransactional;
   if (RejectIfInvalidTxn(request, config_, response, done, mode)) return;
   txn_.DestroyRange(request.start_key(), request.end_key(), /*is_raw=*/mode == codec::KeyMode::kRaw,
-                    TxnCallback<kv::RangeRemoved>(response, std::move(done)));
+                    TxnCallback<kv::RangeRemoved>(context, response, std::move(done)));
 }
 
-void TxnService::Commit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResponse* response,
-                        Finished done) {
+void TxnService::Commit(const RequestContext& context, const kvrpcpb::CommitRequest& request,
+                        kvrpcpb::CommitResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  const store::RequestHeader header = ToHeader(request.context());
+  const store::RequestHeader header = ToHeader(request.context(), context);
   if (request.commit_role() == kvrpcpb::Secondary) {
     done = [this, header, response, finish = std::move(done)]() mutable {
       AddDebugInfo(txn_, header, response, std::move(finish));
@@ -410,22 +422,22 @@ void TxnService::Commit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitRe
                .start_ts = Timestamp(request.start_version()),
                .commit_ts = Timestamp(request.commit_version())},
               TxnCallback<txn::Outcome>(
-                  response, std::move(done),
+                  context, response, std::move(done),
                   [commit = request.commit_version()](const txn::Outcome& outcome, auto* out) {
                     FillErrors(outcome.errors, out);
                     if (outcome.errors.empty()) out->set_commit_version(commit);
                   }));
 }
 
-void TxnService::Cleanup(const kvrpcpb::CleanupRequest& request, kvrpcpb::CleanupResponse* response,
-                         Finished done) {
+void TxnService::Cleanup(const RequestContext& context, const kvrpcpb::CleanupRequest& request,
+                         kvrpcpb::CleanupResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  txn_.Cleanup(ToHeader(request.context()),
+  txn_.Cleanup(ToHeader(request.context(), context),
                {.keys = {request.key()},
                 .start_ts = Timestamp(request.start_version()),
                 .current_ts = Timestamp(request.current_ts())},
                TxnCallback<txn::Outcome>(
-                   response, std::move(done), [](const txn::Outcome& outcome, auto* out) {
+                   context, response, std::move(done), [](const txn::Outcome& outcome, auto* out) {
                      if (outcome.errors.empty()) return;
                      const txn::KeyError& error = outcome.errors.front();
                      if (const auto* committed = std::get_if<txn::AlreadyCommitted>(&error)) {
@@ -435,52 +447,56 @@ void TxnService::Cleanup(const kvrpcpb::CleanupRequest& request, kvrpcpb::Cleanu
                    }));
 }
 
-void TxnService::BatchRollback(const kvrpcpb::BatchRollbackRequest& request,
+void TxnService::BatchRollback(const RequestContext& context,
+                               const kvrpcpb::BatchRollbackRequest& request,
                                kvrpcpb::BatchRollbackResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  txn_.Rollback(ToHeader(request.context()),
+  txn_.Rollback(ToHeader(request.context(), context),
                 {.keys = DistinctKeys(ToVector(request.keys())),
                  .start_ts = Timestamp(request.start_version())},
-                OutcomeCallback(response, std::move(done)));
+                OutcomeCallback(context, response, std::move(done)));
 }
 
-void TxnService::ScanLock(const kvrpcpb::ScanLockRequest& request,
+void TxnService::ScanLock(const RequestContext& context, const kvrpcpb::ScanLockRequest& request,
                           kvrpcpb::ScanLockResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   using Locks = std::vector<mvcc::KeyIsLocked>;
-  txn_.ScanLocks(ToHeader(request.context()),
-                 {.lower = request.start_key(),
-                  .upper = request.end_key(),
-                  .latest = Timestamp(request.max_version()),
-                  .limit = request.limit()},
-                 TxnCallback<Locks>(response, std::move(done), [](const Locks& locks, auto* out) {
-                   for (const mvcc::KeyIsLocked& locked : locks) {
-                     ToProto(locked, out->add_locks());
-                   }
-                 }));
+  txn_.ScanLocks(
+      ToHeader(request.context(), context),
+      {.lower = request.start_key(),
+       .upper = request.end_key(),
+       .latest = Timestamp(request.max_version()),
+       .limit = request.limit()},
+      TxnCallback<Locks>(context, response, std::move(done), [](const Locks& locks, auto* out) {
+        for (const mvcc::KeyIsLocked& locked : locks) {
+          ToProto(locked, out->add_locks());
+        }
+      }));
 }
 
-void TxnService::ResolveLock(const kvrpcpb::ResolveLockRequest& request,
+void TxnService::ResolveLock(const RequestContext& context,
+                             const kvrpcpb::ResolveLockRequest& request,
                              kvrpcpb::ResolveLockResponse* response, Finished done,
                              std::shared_ptr<const transport::Caller> caller) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   if (request.keys_size() > 0) {
-    return txn_.Resolve(ToHeader(request.context()),
+    return txn_.Resolve(ToHeader(request.context(), context),
                         {.keys = DistinctKeys(ToVector(request.keys())),
                          .start_ts = Timestamp(request.start_version()),
                          .commit_ts = Timestamp(request.commit_version()),
                          .has_named_keys = true},
-                        OutcomeCallback(response, std::move(done)));
+                        OutcomeCallback(context, response, std::move(done)));
   }
-  kv::RegionResolver::Run(txn_, ToHeader(request.context()), ToTxnStatuses(request),
-                          OutcomeCallback(response, std::move(done)),
+  kv::RegionResolver::Run(txn_, ToHeader(request.context(), context), ToTxnStatuses(request),
+                          OutcomeCallback(context, response, std::move(done)),
                           KeyFilterOf(std::move(caller)));
 }
 
-void TxnService::CheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
+void TxnService::CheckTxnStatus(const RequestContext& context,
+                                const kvrpcpb::CheckTxnStatusRequest& request,
                                 kvrpcpb::CheckTxnStatusResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  txn_.CheckStatus(ToHeader(request.context()),
+  txn_.CheckStatus(ToHeader(request.context(), context),
                    {.primary = request.primary_key(),
                     .start_ts = Timestamp(request.lock_ts()),
                     .caller_start_ts = Timestamp(request.caller_start_ts()),
@@ -490,13 +506,14 @@ void TxnService::CheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
                     .force_sync_commit = request.force_sync_commit(),
                     .resolving_pessimistic = request.resolving_pessimistic_lock()},
                    TxnCallback<txn::StatusOutcome>(
-                       response, std::move(done),
+                       context, response, std::move(done),
                        [primary = request.primary_key()](txn::StatusOutcome result, auto* out) {
                          FillStatus(primary, std::move(result), out);
                        }));
 }
 
-void TxnService::PessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
+void TxnService::PessimisticLock(const RequestContext& context,
+                                 const kvrpcpb::PessimisticLockRequest& request,
                                  kvrpcpb::PessimisticLockResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   std::vector<std::size_t> positions;
@@ -508,9 +525,9 @@ void TxnService::PessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
   mode.set_wake_up_mode(request.wake_up_mode());
   mode.set_return_values(request.return_values());
   mode.set_check_existence(request.check_existence());
-  txn_.PessimisticLock(ToHeader(request.context()), std::move(lock).value(),
+  txn_.PessimisticLock(ToHeader(request.context(), context), std::move(lock).value(),
                        TxnCallback<txn::PessimisticLockOutcome>(
-                           response, std::move(done),
+                           context, response, std::move(done),
                            [mode = std::move(mode), positions = std::move(positions)](
                                txn::PessimisticLockOutcome outcome, auto* out) {
                              if (Status status = RepeatResults(positions, &outcome.keys);
@@ -521,76 +538,86 @@ void TxnService::PessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
                            }));
 }
 
-void TxnService::PessimisticRollback(const kvrpcpb::PessimisticRollbackRequest& request,
+void TxnService::PessimisticRollback(const RequestContext& context,
+                                     const kvrpcpb::PessimisticRollbackRequest& request,
                                      kvrpcpb::PessimisticRollbackResponse* response, Finished done,
                                      std::shared_ptr<const transport::Caller> caller) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   if (request.keys_size() == 0) {
     return kv::RegionResolver::RollBackPessimistic(
-        txn_, ToHeader(request.context()), Timestamp(request.start_version()),
-        Timestamp(request.for_update_ts()), OutcomeCallback(response, std::move(done)),
+        txn_, ToHeader(request.context(), context), Timestamp(request.start_version()),
+        Timestamp(request.for_update_ts()), OutcomeCallback(context, response, std::move(done)),
         KeyFilterOf(std::move(caller)));
   }
-  txn_.PessimisticRollback(ToHeader(request.context()),
+  txn_.PessimisticRollback(ToHeader(request.context(), context),
                            {.keys = DistinctKeys(ToVector(request.keys())),
                             .start_ts = Timestamp(request.start_version()),
                             .for_update_ts = Timestamp(request.for_update_ts())},
-                           OutcomeCallback(response, std::move(done)));
+                           OutcomeCallback(context, response, std::move(done)));
 }
 
-void TxnService::CheckSecondaryLocks(const kvrpcpb::CheckSecondaryLocksRequest& request,
+void TxnService::CheckSecondaryLocks(const RequestContext& context,
+                                     const kvrpcpb::CheckSecondaryLocksRequest& request,
                                      kvrpcpb::CheckSecondaryLocksResponse* response,
                                      Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   txn_.CheckSecondaryLocks(
-      ToHeader(request.context()),
+      ToHeader(request.context(), context),
       {.keys = ToVector(request.keys()), .start_ts = Timestamp(request.start_version())},
       TxnCallback<txn::SecondaryLocksOutcome>(
-          response, std::move(done), [](const txn::SecondaryLocksOutcome& result, auto* out) {
+          context, response, std::move(done),
+          [](const txn::SecondaryLocksOutcome& result, auto* out) {
             for (const mvcc::KeyIsLocked& locked : result.locks) ToProto(locked, out->add_locks());
             out->set_commit_ts(result.commit_ts.value());
           }));
 }
 
-void TxnService::TxnHeartBeat(const kvrpcpb::TxnHeartBeatRequest& request,
+void TxnService::TxnHeartBeat(const RequestContext& context,
+                              const kvrpcpb::TxnHeartBeatRequest& request,
                               kvrpcpb::TxnHeartBeatResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  txn_.Heartbeat(ToHeader(request.context()),
-                 {.primary = request.primary_lock(),
-                  .start_ts = Timestamp(request.start_version()),
-                  .ttl_ms = request.advise_lock_ttl(),
-                  .min_commit_ts = Timestamp(request.min_commit_ts())},
-                 TxnCallback<txn::HeartbeatOutcome>(
-                     response, std::move(done), [](const txn::HeartbeatOutcome& result, auto* out) {
-                       FillErrors(result.outcome.errors, out);
-                       if (result.outcome.errors.empty()) out->set_lock_ttl(result.ttl_ms);
-                     }));
+  txn_.Heartbeat(
+      ToHeader(request.context(), context),
+      {.primary = request.primary_lock(),
+       .start_ts = Timestamp(request.start_version()),
+       .ttl_ms = request.advise_lock_ttl(),
+       .min_commit_ts = Timestamp(request.min_commit_ts())},
+      TxnCallback<txn::HeartbeatOutcome>(context, response, std::move(done),
+                                         [](const txn::HeartbeatOutcome& result, auto* out) {
+                                           FillErrors(result.outcome.errors, out);
+                                           if (result.outcome.errors.empty())
+                                             out->set_lock_ttl(result.ttl_ms);
+                                         }));
 }
 
-void TxnService::DeleteRange(const kvrpcpb::DeleteRangeRequest& request,
+void TxnService::DeleteRange(const RequestContext& context,
+                             const kvrpcpb::DeleteRangeRequest& request,
                              kvrpcpb::DeleteRangeResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  txn_.DeleteRange(ToHeader(request.context()), request.start_key(), request.end_key(),
-                   request.notify_only(), TxnCallback<kv::RangeRemoved>(response, std::move(done)));
+  txn_.DeleteRange(ToHeader(request.context(), context), request.start_key(), request.end_key(),
+                   request.notify_only(),
+                   TxnCallback<kv::RangeRemoved>(context, response, std::move(done)));
 }
 
-void TxnService::MvccGetByKey(const kvrpcpb::MvccGetByKeyRequest& request,
+void TxnService::MvccGetByKey(const RequestContext& context,
+                              const kvrpcpb::MvccGetByKeyRequest& request,
                               kvrpcpb::MvccGetByKeyResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
-  txn_.Inspect(ToHeader(request.context()), request.key(),
-               TxnCallback<mvcc::KeyRecords>(response, std::move(done),
+  txn_.Inspect(ToHeader(request.context(), context), request.key(),
+               TxnCallback<mvcc::KeyRecords>(context, response, std::move(done),
                                              [](const mvcc::KeyRecords& records, auto* out) {
                                                ToProto(records, out->mutable_info());
                                              }));
 }
 
-void TxnService::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& request,
+void TxnService::MvccGetByStartTs(const RequestContext& context,
+                                  const kvrpcpb::MvccGetByStartTsRequest& request,
                                   kvrpcpb::MvccGetByStartTsResponse* response, Finished done) {
   if (RejectIfInvalidTxn(request, config_, response, done)) return;
   using Found = std::optional<kv::InspectedKey>;
   txn_.InspectFirst(
-      ToHeader(request.context()), Timestamp(request.start_ts()),
-      TxnCallback<Found>(response, std::move(done), [](const Found& found, auto* out) {
+      ToHeader(request.context(), context), Timestamp(request.start_ts()),
+      TxnCallback<Found>(context, response, std::move(done), [](const Found& found, auto* out) {
         // As in TiKV, `info` is present even if it is empty.
         kvrpcpb::MvccInfo* info = out->mutable_info();
         if (!found) return;

@@ -80,9 +80,10 @@ TEST_F(TxnServiceTest, TheSourceIsRecordedOnlyWhenAllNodesCanReadIt) {
 
 TEST_F(TxnServiceTest, ATracedResponseHasExecutionDetails) {
   const auto details_of = [](const auto& call) {
-    const auto trace = std::make_shared<RequestTrace>(node_->node().txn().clock().Now());
-    const RequestTrace::Scope scope(trace);
-    return kvrpcpb::ExecDetailsV2(call().exec_details_v2());
+    trace_ = std::make_shared<RequestTrace>(node_->node().txn().clock().Now());
+    kvrpcpb::ExecDetailsV2 details = call().exec_details_v2();
+    trace_ = nullptr;
+    return details;
   };
   const std::string a = Key("a");
   const std::uint64_t start = Now(), commit = Now();

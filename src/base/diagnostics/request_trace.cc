@@ -3,21 +3,6 @@
 #include <utility>
 
 namespace rutile {
-namespace {
-
-// NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for each thread.
-thread_local const std::shared_ptr<RequestTrace>* current_trace = nullptr;
-
-}  // namespace
-
-RequestTrace::Scope::Scope(const std::shared_ptr<RequestTrace>& trace)
-    : outer_(std::exchange(current_trace, &trace)) {}
-
-RequestTrace::Scope::~Scope() { current_trace = outer_; }
-
-std::shared_ptr<RequestTrace> RequestTrace::Current() {
-  return current_trace == nullptr ? nullptr : *current_trace;
-}
 
 void RequestTrace::Enter(Stage stage, Instant now) {
   constexpr auto kRelaxed = std::memory_order_relaxed;

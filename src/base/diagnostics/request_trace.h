@@ -3,7 +3,6 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
-#include <memory>
 #include <string>
 
 #include "base/ids.h"
@@ -40,20 +39,6 @@ class RequestTrace {
     kBlockReadNanos,
     kBytesProposed,
   };
-
-  // Makes a trace the current one of this thread, while a handler decodes its request.
-  class Scope {
-   public:
-    explicit Scope(const std::shared_ptr<RequestTrace>& trace);
-    ~Scope();
-    Scope(const Scope&) = delete;
-    Scope& operator=(const Scope&) = delete;
-
-   private:
-    const std::shared_ptr<RequestTrace>* const outer_;
-  };
-  // Returns the current trace of this thread, or null outside a Scope.
-  static std::shared_ptr<RequestTrace> Current();
 
   explicit RequestTrace(Instant begin) : begin_(begin), entered_(begin) {}
 

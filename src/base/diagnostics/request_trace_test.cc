@@ -18,19 +18,5 @@ TEST(RequestTrace, AddsUpTheTimeOfEachStage) {
             trace.Describe(begin + Microseconds(1'040'510)));
 }
 
-TEST(RequestTrace, IsCurrentWithinItsScope) {
-  const auto outer = std::make_shared<RequestTrace>(Instant());
-  const auto inner = std::make_shared<RequestTrace>(Instant());
-  {
-    const RequestTrace::Scope first(outer);
-    {
-      const RequestTrace::Scope second(inner);
-      EXPECT_EQ(inner, RequestTrace::Current());
-    }
-    EXPECT_EQ(outer, RequestTrace::Current());
-  }
-  EXPECT_EQ(nullptr, RequestTrace::Current());
-}
-
 }  // namespace
 }  // namespace rutile

@@ -5,6 +5,7 @@
 #include "engine/cache/gap_iterator.h"
 #include "engine/cache/newest_version_cursor.h"
 #include "engine/cache/page_iterator.h"
+#include "env/disk_wait.h"
 
 namespace rutile::engine {
 
@@ -16,6 +17,7 @@ CachedSnapshot::CachedSnapshot(PublishedData data, ReadCache& cache, bool is_bul
 
 Result<std::optional<std::string>> CachedSnapshot::Get(ColumnFamily family,
                                                        std::string_view key) const {
+  DiskPolicy::CheckMayUseDisk();
   const ResidentRecords& resident = data_.resident;
   if (family == ColumnFamily::kLock && resident.locks()) return resident.locks()->Get(key);
   if (family == ColumnFamily::kMeta) {
@@ -34,6 +36,7 @@ Result<std::optional<std::string>> CachedSnapshot::Get(ColumnFamily family,
 }
 
 std::unique_ptr<Iterator> CachedSnapshot::NewIterator(ColumnFamily family, Bounds bounds) const {
+  DiskPolicy::CheckMayUseDisk();
   const ResidentRecords& resident = data_.resident;
   if (bounds.verifies_ssts) return reader_.stored.NewIterator(family, std::move(bounds));
   if (family == ColumnFamily::kMeta) {
@@ -51,6 +54,7 @@ std::unique_ptr<Iterator> CachedSnapshot::NewIterator(ColumnFamily family, Bound
 }
 
 std::unique_ptr<Cursor> CachedSnapshot::NewVersionCursor() const {
+  DiskPolicy::CheckMayUseDisk();
   if (is_bulk_) return reader_.stored.NewVersionCursor();
   return std::make_unique<NewestVersionCursor>(reader_);
 }

@@ -18,19 +18,34 @@
 #include "engine/cache/resident_records.h"
 #include "engine/cache/write_rounds.h"
 #include "engine/forwarding_engine.h"
+#include "env/disk_wait.h"
 
 namespace rutile::engine {
 namespace {
 
 // A larger round updates a copy of the resident records, so that readers need not wait for it.
-constexpr std::size_t kMaxChangesUnderMutex = 256;
+constexpr std::size_t kMaxChangesUnderMutex = 8;
 
-using Families = std::vector<ColumnFamily>;
+// The keys [begin, end) of a column family. An empty `end` means no upper bound.
+struct FamilyRange {
+  ColumnFamily family = ColumnFamily::kDefault;
+  std::string begin = {};
+  std::string end = {};
+};
+using FamilyRanges = std::vector<FamilyRange>;
 
-Families FamiliesOf(const std::vector<SstFile>& ssts) {
-  Families families;
-  for (const SstFile& sst : ssts) families.push_back(sst.family);
-  return families;
+FamilyRanges RangesOfSsts(const KvEngine& engine, const std::vector<SstFile>& ssts) {
+  FamilyRanges ranges;
+  for (const SstFile& sst : ssts) {
+    if (sst.family == ColumnFamily::kMeta) continue;
+    FamilyRange& range = ranges.emplace_back(FamilyRange{.family = sst.family});
+    // After an error, the range stays unbounded.
+    if (Result<SstExtent> extent = engine.ExtentOf(sst); extent.ok()) {
+      range.begin = std::move(extent.value().begin);
+      range.end = std::move(extent.value().end);
+    }
+  }
+  return ranges;
 }
 
 // Implements WithCaches(). See KvEngine for the threading rules.
@@ -79,22 +94,23 @@ class CachingEngine final : public ForwardingEngine {
   }
 
   Status Ingest(const std::vector<SstFile>& ssts) override {
-    return Bypass(FamiliesOf(ssts), [&] { return backing_.Ingest(ssts); });
+    return Bypass(RangesOfSsts(backing_, ssts), [&] { return backing_.Ingest(ssts); });
   }
   Status IngestWithoutIsolation(const std::vector<SstFile>& ssts) override {
-    return Bypass(FamiliesOf(ssts), [&] { return backing_.IngestWithoutIsolation(ssts); });
+    return Bypass(RangesOfSsts(backing_, ssts),
+                  [&] { return backing_.IngestWithoutIsolation(ssts); });
   }
   Status Compact(ColumnFamily family, const Bounds& bounds) override {
-    return Bypass({family}, [&] { return backing_.Compact(family, bounds); });
+    return Bypass({{.family = family}}, [&] { return backing_.Compact(family, bounds); });
   }
   Status DropDamaged(const Damage& sst) override {
-    return Bypass({sst.family}, [&] { return backing_.DropDamaged(sst); });
+    return Bypass({{.family = sst.family}}, [&] { return backing_.DropDamaged(sst); });
   }
   Status Discard(ColumnFamily family, const std::string& begin, const std::string& end) override {
-    return Bypass({family}, [&] { return backing_.Discard(family, begin, end); });
+    return Bypass({{family, begin, end}}, [&] { return backing_.Discard(family, begin, end); });
   }
   Status DropFiles(ColumnFamily family, const std::string& begin, const std::string& end) override {
-    return Bypass({family}, [&] { return backing_.DropFiles(family, begin, end); });
+    return Bypass({{family, begin, end}}, [&] { return backing_.DropFiles(family, begin, end); });
   }
 
   // The scrubber's periodic call also lets the caches follow a resized block cache.
@@ -109,6 +125,7 @@ class CachingEngine final : public ForwardingEngine {
   }
 
   std::uint64_t ApproximateBytes(ColumnFamily family, const Bounds& bounds) const override {
+    DiskPolicy::CheckMayUseDisk();
     if (family == ColumnFamily::kLock) {
       MutexLock lock(mutex_);
       if (resident_.locks()) return resident_.locks()->BytesBetween(bounds.lower, bounds.upper);
@@ -212,19 +229,23 @@ class CachingEngine final : public ForwardingEngine {
     PublishResident(std::move(next));
   }
 
-  // Runs a `call` of the backing engine that may flush, and may change the data of `families`.
-  Status Bypass(const Families& families, const std::function<Status()>& call) {
+  // Runs a `call` of the backing engine that may flush, and may change the data in `ranges`.
+  Status Bypass(const FamilyRanges& ranges, const std::function<Status()>& call) {
     Status status;
+    std::vector<ReadCache::Suspension> suspended;
     rounds_.RunAlone([&] {
-      status = WriteBack(/*unloads_locks=*/std::ranges::count(families, ColumnFamily::kLock) > 0);
+      status = WriteBack(/*unloads_locks=*/std::ranges::count(ranges, ColumnFamily::kLock,
+                                                              &FamilyRange::family) > 0);
       if (!status.ok()) return;
       ++bypasses_;
-      for (const ColumnFamily family : families) cache_.Suspend(family);
+      for (const auto& [family, begin, end] : ranges) {
+        suspended.push_back(cache_.Suspend(family, begin, end));
+      }
     });
     RUTILE_RETURN_IF_ERROR(status);
     status = call();
     rounds_.RunAlone([&] {
-      for (const ColumnFamily family : families) cache_.Resume(family, version_ + 1);
+      for (const ReadCache::Suspension& one : suspended) cache_.Resume(one, version_ + 1);
       bypasses_ == 1 ? ResumeDeferring() : PublishResident(resident_);
       --bypasses_;
     });

@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <utility>
 
+#include "env/disk_wait.h"
+
 namespace rutile::engine {
 namespace {
 
@@ -51,7 +53,9 @@ void GapIterator::Prev() {
 bool GapIterator::FollowQuick() {
   explorer_.reset();
   Follow(*quick_);
-  return Valid() || status().code() != Code::kDeadlineExceeded;
+  // After a miss, an explorer would only miss again.
+  return Valid() || !IsInterrupted(status()) ||
+         (DiskPolicy::RefusesWaits() && DiskPolicy::Misses() > 0);
 }
 
 void GapIterator::CrossForward() {

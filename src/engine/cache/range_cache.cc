@@ -45,6 +45,10 @@ void RangeCache::Offer(Kind kind, KnownSpan span) {
   const AbortOnException guard("caching a key range");
   MutexLock lock(mutex_);
   if (version < oldest_version_ || !recent_writes_.HasAllAfter(version)) return;
+  const auto overlaps = [&span](const auto& range) {
+    return range->begin < span.end && (range->end.empty() || span.begin < range->end);
+  };
+  if (std::ranges::any_of(changing_, overlaps)) return;
   std::vector<std::pair<std::string_view, std::string_view>> written;
   recent_writes_.ForEachAfter(version, [&](std::string_view begin, std::string_view end) {
     if (begin < span.end && span.begin < end) written.emplace_back(begin, end);
@@ -63,12 +67,26 @@ void RangeCache::OnWrite(std::string_view begin, std::string_view end, CacheVers
   EvictAndCharge();
 }
 
-void RangeCache::SetOldestVersion(CacheVersion version) {
+void RangeCache::BeginChange(const std::shared_ptr<const ChangedRange>& range) {
   Maps forgotten;  // It is destroyed after the mutex is released.
   MutexLock lock(mutex_);
-  oldest_version_ = version;
-  maps_.swap(forgotten);
+  changing_.push_back(range);
+  if (range->end.empty()) {
+    maps_.swap(forgotten);
+  } else {
+    for (SpanMap& map : maps_) map.Cut(range->begin, range->end);
+  }
   EvictAndCharge();
+}
+
+void RangeCache::EndChange(const std::shared_ptr<const ChangedRange>& range) {
+  MutexLock lock(mutex_);
+  std::erase(changing_, range);
+  if (range->end.empty()) {
+    oldest_version_ = range->visible_from;
+  } else {
+    recent_writes_.Add(range->begin, range->end, range->visible_from);
+  }
 }
 
 void RangeCache::Trim() {

@@ -3,10 +3,13 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string_view>
+#include <vector>
 
 #include "base/mutex.h"
 #include "engine/cache/cache_budget.h"
+#include "engine/cache/changed_range.h"
 #include "engine/cache/recent_writes.h"
 #include "engine/cache/span_map.h"
 
@@ -40,8 +43,10 @@ class RangeCache {
   void Offer(Kind kind, KnownSpan span);
   // `end` must not be empty.
   void OnWrite(std::string_view begin, std::string_view end, CacheVersion version);
-  // Forgets everything, and rejects the offers of versions below `version`.
-  void SetOldestVersion(CacheVersion version);
+  // Forgets what it knows about `range`, and rejects all offers that overlap it until EndChange().
+  void BeginChange(const std::shared_ptr<const ChangedRange>& range);
+  // REQUIRES: the range's `visible_from` is set.
+  void EndChange(const std::shared_ptr<const ChangedRange>& range);
   // Evicts spans until the cache is within its limit.
   void Trim();
 
@@ -57,7 +62,8 @@ class RangeCache {
   RecentWrites recent_writes_ GUARDED_BY(mutex_);
   Maps maps_ GUARDED_BY(mutex_);
   CacheAdmission page_admission_ GUARDED_BY(mutex_){std::size_t{8} << 20};
-  CacheVersion oldest_version_ GUARDED_BY(mutex_) = 0;
+  CacheVersion oldest_version_ GUARDED_BY(mutex_) = 0;  // Older offers are rejected.
+  std::vector<std::shared_ptr<const ChangedRange>> changing_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::engine

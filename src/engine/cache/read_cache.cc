@@ -1,7 +1,9 @@
 #include "engine/cache/read_cache.h"
 
+#include <algorithm>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace rutile::engine {
 namespace {
@@ -26,7 +28,6 @@ void ReadCache::OnStored(Changes changes, CacheVersion version) {
   for (const WriteBatch::Change* change : changes) {
     if (change->family == ColumnFamily::kMeta) continue;
     Family& family = Of(change->family);
-    if (family.suspensions > 0) continue;
     const std::string_view key = change->key;
     const std::string_view row = RowOf(change->family, key);
     AssignEndOfRow(change->family, key, &end);
@@ -39,7 +40,7 @@ void ReadCache::OnStored(Changes changes, CacheVersion version) {
       case WriteBatch::Kind::kDeleteRange:
         // GC deletes the versions of one key as a range.
         if (change->value != end || row.size() == key.size()) {
-          OnRangeDeleted(*change, version);
+          Resume(Suspend(change->family, key, change->value), version);
           continue;
         }
         [[fallthrough]];
@@ -49,27 +50,27 @@ void ReadCache::OnStored(Changes changes, CacheVersion version) {
   }
 }
 
-void ReadCache::OnRangeDeleted(const WriteBatch::Change& range, CacheVersion version) {
-  if (!range.value.empty() && range.value <= range.key) return;
-  Family& family = Of(range.family);
-  // Rows are not ordered, so all of them go, including those that this round has updated.
-  family.rows.SetOldestVersion(version + 1);
-  if (range.value.empty()) return family.ranges.SetOldestVersion(version);
-  std::string end;
-  AssignEndOfRow(range.family, range.value, &end);
-  family.ranges.OnWrite(RowOf(range.family, range.key), end, version);
+ReadCache::Suspension ReadCache::Suspend(ColumnFamily family, std::string_view begin,
+                                         std::string_view end) {
+  if (family == ColumnFamily::kMeta || (!end.empty() && end <= begin)) return {};
+  std::string widened(end);
+  if (family == ColumnFamily::kWrite && !end.empty()) {
+    // The range must cover all versions of each key that it touches. Its bounds need not have a
+    // timestamp, so they are widened as if they ended in a whole one.
+    begin = begin.substr(0, begin.size() - std::min(begin.size(), kVersionBytes));
+    const std::size_t kept = end.size() - std::min(end.size(), kVersionBytes + 1);
+    widened.replace(kept, std::string::npos, 2 * (kVersionBytes + 1), '\xff');
+  }
+  const auto range = std::make_shared<ChangedRange>(std::string(begin), std::move(widened));
+  rows(family).Invalidate(range);
+  ranges(family).BeginChange(range);
+  return {.family = family, .range = range};
 }
 
-void ReadCache::Suspend(ColumnFamily family) {
-  if (family == ColumnFamily::kMeta || ++Of(family).suspensions > 1) return;
-  rows(family).SetOldestVersion(kNoCacheVersion);
-  ranges(family).SetOldestVersion(kNoCacheVersion);
-}
-
-void ReadCache::Resume(ColumnFamily family, CacheVersion version) {
-  if (family == ColumnFamily::kMeta || --Of(family).suspensions > 0) return;
-  rows(family).SetOldestVersion(version);
-  ranges(family).SetOldestVersion(version);
+void ReadCache::Resume(const Suspension& suspension, CacheVersion version) {
+  if (suspension.range == nullptr) return;
+  suspension.range->visible_from = version;
+  ranges(suspension.family).EndChange(suspension.range);
 }
 
 void ReadCache::Trim() {

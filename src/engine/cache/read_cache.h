@@ -2,6 +2,8 @@
 
 #include <array>
 #include <cstddef>
+#include <memory>
+#include <string_view>
 
 #include "engine/backing_engine.h"
 #include "engine/cache/cache_budget.h"
@@ -13,10 +15,15 @@ namespace rutile::engine {
 // The row and range caches of all column families except kMeta. It translates the changes of the
 // backing engine into their terms.
 //
-// Reads and Trim() are thread-safe. The writers of one round may call OnStored() concurrently. All
-// other calls must come between rounds.
+// Reads and Trim() are thread-safe. The writers of one round may call OnStored() concurrently.
+// Others must call Suspend() and Resume() between rounds.
 class ReadCache {
  public:
+  struct Suspension {
+    ColumnFamily family = ColumnFamily::kDefault;
+    std::shared_ptr<ChangedRange> range = {};  // It is null if nothing was suspended.
+  };
+
   // `backing` must outlive the cache.
   explicit ReadCache(BackingEngine& backing) : budget_(backing) {}
 
@@ -25,10 +32,10 @@ class ReadCache {
 
   // `version` must lie strictly between those of the snapshots that do and do not see `changes`.
   void OnStored(Changes changes, CacheVersion version);
-  // Between these calls, nothing of `family` is cached, so its data may change in any way. They
-  // may be nested. `version` is as for OnStored().
-  void Suspend(ColumnFamily family);
-  void Resume(ColumnFamily family, CacheVersion version);
+  // Between these calls, nothing in [begin, end) is cached, so its data may change in any way. An
+  // empty `end` means the end of the column family. `version` is as for OnStored().
+  Suspension Suspend(ColumnFamily family, std::string_view begin, std::string_view end);
+  void Resume(const Suspension& suspension, CacheVersion version);
 
   // Follows a change of the block cache's capacity, and returns unused memory to it.
   void Trim();
@@ -40,11 +47,9 @@ class ReadCache {
 
     RowCache rows;
     RangeCache ranges;
-    int suspensions = 0;
   };
 
   Family& Of(ColumnFamily family) { return families_.at(static_cast<std::size_t>(family)); }
-  void OnRangeDeleted(const WriteBatch::Change& range, CacheVersion version);
 
   CacheBudget budget_;
   std::array<Family, 3> families_ = {Family(budget_), Family(budget_), Family(budget_)};

@@ -67,6 +67,23 @@ TEST_F(ReadCacheTest, ARowStaysCachedThroughWrites) {
   EXPECT_EQ(Blocks(meter), 0u);
 }
 
+TEST_F(ReadCacheTest, AnIngestionInvalidatesOnlyItsOwnRange) {
+  Put(0, 2000);
+  ASSERT_TRUE(engine_->Flush().ok());
+  for (const std::uint64_t row : {0U, 1500U})
+    ASSERT_TRUE(engine_->Get(kFamily, DenseKey(row)).ok());
+  EXPECT_EQ(Scan(500), 500U);
+  const SstFile sst{kFamily, "ingested.sst"};
+  const auto writer = engine_->NewSstWriter(sst).value();
+  ASSERT_TRUE(writer->Put(DenseKey(1500), "ingested").ok() && writer->Finish().ok());
+  ASSERT_TRUE(engine_->Ingest({sst}).ok());
+  const ReadMeter meter;
+  EXPECT_EQ(engine_->Get(kFamily, DenseKey(0)).value(), std::string(100, 'v'));
+  EXPECT_EQ(Scan(500), 500U);
+  EXPECT_EQ(Blocks(meter), 0U);
+  EXPECT_EQ(engine_->Get(kFamily, DenseKey(1500)).value(), "ingested");
+}
+
 TEST_F(ReadCacheTest, RowsThatGrowAndShrinkStayRightAndWithinTheLimit) {
   block_cache_.Resize(std::size_t{2} << 20);
   EXPECT_TRUE(engine_->FindDamage().empty());

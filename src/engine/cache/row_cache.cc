@@ -35,11 +35,11 @@ bool RowCache::Find(std::string_view key, CacheVersion version, std::optional<st
 void RowCache::Offer(std::string_view key, CacheVersion version, std::string_view suffix,
                      std::optional<std::string_view> value) {
   const std::size_t bytes = key.size() + value.value_or("").size();
-  if (bytes > kMaxCachedRecordBytes || version < oldest_version_) return;
+  if (bytes > kMaxCachedRecordBytes) return;
   const KeyHash hash = HashOf(key);
   Shard& shard = ShardOf(hash);
   MutexLock lock(shard.mutex);
-  if (shard.LastWriteOf(hash) > version) return;
+  if (shard.LastWriteOf(hash) > version || IsOutdated(shard, key, version)) return;
   if (shard.admission.Admit(bytes + kRowOverheadBytes)) {
     Store(shard, hash, key, version, suffix, value);
   }
@@ -72,11 +72,46 @@ void RowCache::Trim() {
   }
 }
 
-RowCache::Row* RowCache::CurrentRow(Shard& shard, KeyHash hash, std::string_view key) const {
+void RowCache::Invalidate(const std::shared_ptr<const ChangedRange>& range) {
+  const AbortOnException guard("invalidating cached rows");
+  for (Shard& shard : shards_) {
+    MutexLock lock(shard.mutex);
+    shard.changed.push_back(range);
+    ++shard.changes;
+    shard.sees_all_changes = kNoCacheVersion;
+    while (shard.changed.size() > kMaxChangedRanges &&
+           shard.changed.front()->visible_from != kNoCacheVersion) {
+      shard.oldest_offer = std::max(shard.oldest_offer, shard.changed.front()->visible_from.load());
+      shard.changed.pop_front();
+    }
+  }
+}
+
+RowCache::Row* RowCache::CurrentRow(Shard& shard, KeyHash hash, std::string_view key) {
   Row* row = shard.index.Find(hash);
-  const bool is_current =
-      row != nullptr && row->version != kNoCacheVersion && row->version >= oldest_version_;
-  return is_current && row->key() == key ? row : nullptr;
+  if (row == nullptr || row->version == kNoCacheVersion || row->key() != key) return nullptr;
+  if (row->checked == shard.changes) return row;
+  const std::uint32_t unchecked = shard.changes - std::exchange(row->checked, shard.changes);
+  if (unchecked <= shard.changed.size() &&
+      std::none_of(shard.changed.end() - unchecked, shard.changed.end(),
+                   [key](const auto& range) { return range->Touches(key); })) {
+    return row;
+  }
+  row->version = kNoCacheVersion;
+  return nullptr;
+}
+
+bool RowCache::IsOutdated(Shard& shard, std::string_view key, CacheVersion version) {
+  if (version < shard.oldest_offer) return true;
+  if (version >= shard.sees_all_changes) return false;
+  CacheVersion latest = 0;
+  for (const auto& range : shard.changed) {
+    const CacheVersion visible_from = range->visible_from;
+    if (version < visible_from && range->Touches(key)) return true;
+    latest = std::max(latest, visible_from);
+  }
+  shard.sees_all_changes = latest;
+  return false;
 }
 
 void RowCache::Store(Shard& shard, KeyHash hash, std::string_view key, CacheVersion version,
@@ -86,6 +121,7 @@ void RowCache::Store(Shard& shard, KeyHash hash, std::string_view key, CacheVers
   char* end = row.bytes();
   for (const std::string_view part : {key, suffix, rest}) end = std::ranges::copy(part, end).out;
   row.version = version;
+  row.checked = shard.changes;
   row.key_size = static_cast<std::uint16_t>(key.size());
   row.value_size = static_cast<std::uint16_t>(suffix.size() + rest.size());
   row.exists = value.has_value();
@@ -95,11 +131,11 @@ void RowCache::Store(Shard& shard, KeyHash hash, std::string_view key, CacheVers
 RowCache::Row& RowCache::Reserve(Shard& shard, KeyHash hash, std::size_t bytes) {
   Row* const old = shard.index.Find(hash);
   if (old != nullptr && old->capacity >= bytes) return *old;
-  std::unique_ptr<Row> row(new (Row::ExtraBytes{bytes})
-                               Row{.hash = hash,
-                                   .position = old != nullptr ? old->position : shard.clock.size(),
-                                   .capacity = static_cast<std::uint16_t>(bytes),
-                                   .was_hit = old != nullptr && old->was_hit});
+  std::unique_ptr<Row> row(new (Row::ExtraBytes{bytes}) Row{
+      .hash = hash,
+      .position = old != nullptr ? old->position : static_cast<std::uint32_t>(shard.clock.size()),
+      .capacity = static_cast<std::uint16_t>(bytes),
+      .was_hit = old != nullptr && old->was_hit});
   const AbortOnException guard("caching a row");
   Resize(shard, old != nullptr ? old->memory() : 0, row->memory());
   if (old == nullptr) shard.clock.emplace_back();
@@ -120,7 +156,7 @@ void RowCache::Evict(Shard& shard) {
     Resize(shard, slot->memory(), 0);
     shard.index.Erase(slot->hash);
     slot.swap(shard.clock.back());
-    slot->position = shard.hand;
+    slot->position = static_cast<std::uint32_t>(shard.hand);
     shard.clock.pop_back();
   }
 }

@@ -1,9 +1,9 @@
 #pragma once
 
 #include <array>
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,6 +14,7 @@
 #include "base/mutex.h"
 #include "base/strong_id.h"
 #include "engine/cache/cache_budget.h"
+#include "engine/cache/changed_range.h"
 
 namespace rutile::engine {
 
@@ -39,13 +40,16 @@ class RowCache {
   void OnPut(std::string_view key, CacheVersion version, std::string_view suffix,
              std::string_view value);
   void OnDelete(std::string_view key, CacheVersion version);
-  // Disowns the rows and the offers of all versions below `version`, in constant time.
-  void SetOldestVersion(CacheVersion version) { oldest_version_ = version; }
+  // Disowns the rows in `range`, and the offers of snapshots that may not see its change. Rows are
+  // not ordered, so each is compared with the range when it is next used.
+  void Invalidate(const std::shared_ptr<const ChangedRange>& range);
   // Evicts rows until the cache is within its limit.
   void Trim();
 
  private:
   static constexpr std::size_t kShards = 16;
+  // A row that is not used during this many invalidations is dropped without a comparison.
+  static constexpr std::size_t kMaxChangedRanges = 256;
 
   using KeyHash = StrongId<struct KeyHashTag>;
 
@@ -65,7 +69,8 @@ class RowCache {
 
     KeyHash hash;
     CacheVersion version = kNoCacheVersion;
-    std::size_t position = 0;  // Its index in Shard::clock.
+    std::uint32_t position = 0;  // Its index in Shard::clock.
+    std::uint32_t checked = 0;   // The last value of Shard::changes at which it was current.
     std::uint16_t capacity = 0;
     std::uint16_t key_size = 0;
     std::uint16_t value_size = 0;
@@ -86,12 +91,21 @@ class RowCache {
     CacheAdmission admission GUARDED_BY(mutex){(std::size_t{8} << 20) / kShards};
     // The version of the last write to any key with a given hash. An older offer may be outdated.
     std::array<CacheVersion, 64> last_writes GUARDED_BY(mutex) = {};
+    // The latest invalidations, and the number of all so far, which may wrap around.
+    std::deque<std::shared_ptr<const ChangedRange>> changed GUARDED_BY(mutex);
+    std::uint32_t changes GUARDED_BY(mutex) = 0;
+    CacheVersion oldest_offer GUARDED_BY(mutex) = 0;  // Forgotten ranges may outdate older ones.
+    // Offers from this version on see all of `changed`. It is computed on demand.
+    CacheVersion sees_all_changes GUARDED_BY(mutex) = 0;
   };
 
   static KeyHash HashOf(std::string_view key);
   Shard& ShardOf(KeyHash hash) { return shards_[hash.value() % kShards]; }
   // Returns the row of `key` if it is up to date.
-  Row* CurrentRow(Shard& shard, KeyHash hash, std::string_view key) const REQUIRES(shard.mutex);
+  static Row* CurrentRow(Shard& shard, KeyHash hash, std::string_view key) REQUIRES(shard.mutex);
+  // Returns whether a snapshot with `version` may have missed an invalidation of `key`.
+  static bool IsOutdated(Shard& shard, std::string_view key, CacheVersion version)
+      REQUIRES(shard.mutex);
   void Store(Shard& shard, KeyHash hash, std::string_view key, CacheVersion version,
              std::string_view suffix, std::optional<std::string_view> value) REQUIRES(shard.mutex);
   // Returns the row with `hash`, after adding it or replacing it with a larger one if necessary.
@@ -100,7 +114,6 @@ class RowCache {
   void Resize(Shard& shard, std::size_t before, std::size_t after) REQUIRES(shard.mutex);
 
   CacheBudget& budget_;
-  std::atomic<CacheVersion> oldest_version_ = 0;
   std::array<Shard, kShards> shards_;
 };
 

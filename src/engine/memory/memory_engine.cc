@@ -11,6 +11,7 @@
 #include "engine/compaction_filter.h"
 #include "engine/memory/image.h"
 #include "engine/memory/memory_sst.h"
+#include "engine/memory/simulated_misses.h"
 
 namespace rutile::engine {
 namespace {
@@ -107,13 +108,14 @@ class OpenSnapshots {
 class MemorySnapshot final : public Snapshot {
  public:
   // `open` holds the engine's snapshots and must outlive this one.
-  MemorySnapshot(const Contents& contents, OpenSnapshots& open)
-      : open_(open), handle_(open.Add(contents)) {}
+  MemorySnapshot(const Contents& contents, OpenSnapshots& open, SimulatedMisses misses)
+      : open_(open), handle_(open.Add(contents)), misses_(misses) {}
   ~MemorySnapshot() override { open_.Remove(handle_); }
   MemorySnapshot(const MemorySnapshot&) = delete;
   MemorySnapshot& operator=(const MemorySnapshot&) = delete;
 
   Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
+    if (misses_.Misses()) return MissedCacheError();
     return open_.Of(handle_, family).Get(key);
   }
 
@@ -121,24 +123,27 @@ class MemorySnapshot final : public Snapshot {
     if (bounds.max_skipped != 0 && RUTILE_BUGGIFY("buggify engine: many deleted keys")) {
       return std::make_unique<SkipLimitIterator>();
     }
-    return open_.Of(handle_, family).NewIterator(std::move(bounds));
+    return misses_.Wrap(open_.Of(handle_, family).NewIterator(std::move(bounds)));
   }
 
   std::unique_ptr<Cursor> NewVersionCursor() const override {
-    return std::make_unique<MemoryVersionCursor>(open_.Of(handle_, ColumnFamily::kWrite));
+    return misses_.Wrap(std::unique_ptr<Cursor>(
+        std::make_unique<MemoryVersionCursor>(open_.Of(handle_, ColumnFamily::kWrite))));
   }
 
  private:
   OpenSnapshots& open_;
   const OpenSnapshots::Handle handle_;
+  const SimulatedMisses misses_;
 };
 
 // Keeps two versions of the data as persistent maps: the current contents and those of the image on
 // disk. Thread-safe. See OpenMemoryEngine().
 class MemoryEngine final : public BackingEngine {
  public:
-  MemoryEngine(FileSystem& files, std::string directory, Contents contents)
-      : files_(files),
+  MemoryEngine(FileSystem& files, std::string directory, Contents contents, const bool* is_cold)
+      : misses_(is_cold),
+        files_(files),
         directory_(std::move(directory)),
         contents_(std::move(contents)),
         durable_(contents_) {}
@@ -157,7 +162,7 @@ class MemoryEngine final : public BackingEngine {
   }
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
-    return std::make_unique<MemorySnapshot>(CurrentContents(), open_snapshots_);
+    return std::make_unique<MemorySnapshot>(CurrentContents(), open_snapshots_, misses_);
   }
 
   Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
@@ -355,6 +360,7 @@ class MemoryEngine final : public BackingEngine {
   }
 
   // These are constant after construction.
+  const SimulatedMisses misses_;
   FileSystem& files_;
   const std::string directory_;
 
@@ -373,7 +379,8 @@ class MemoryEngine final : public BackingEngine {
 
 }  // namespace
 
-Result<std::unique_ptr<KvEngine>> OpenMemoryEngine(FileSystem& files, std::string directory) {
+Result<std::unique_ptr<KvEngine>> OpenMemoryEngine(FileSystem& files, std::string directory,
+                                                   const bool* is_cold) {
   RUTILE_RETURN_IF_ERROR(files.CreateDirectories(directory));
   Result<std::string> image = files.ReadAll(directory + "/" + kImageName);
   Contents contents;
@@ -385,7 +392,7 @@ Result<std::unique_ptr<KvEngine>> OpenMemoryEngine(FileSystem& files, std::strin
     return image.status();
   }
   return WithCaches(
-      std::make_unique<MemoryEngine>(files, std::move(directory), std::move(contents)));
+      std::make_unique<MemoryEngine>(files, std::move(directory), std::move(contents), is_cold));
 }
 
 }  // namespace rutile::engine

@@ -21,7 +21,8 @@ namespace rutile::engine {
 // snapshots and brings back older values, as it may in RocksDB.
 //
 // `directory` is relative to the root of `files` and is created if missing. `files` must outlive
-// the engine.
-Result<std::unique_ptr<KvEngine>> OpenMemoryEngine(FileSystem& files, std::string directory);
+// the engine, and so must `is_cold` unless it is null; see SimulatedMisses.
+Result<std::unique_ptr<KvEngine>> OpenMemoryEngine(FileSystem& files, std::string directory,
+                                                   const bool* is_cold = nullptr);
 
 }  // namespace rutile::engine

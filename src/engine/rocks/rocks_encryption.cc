@@ -6,6 +6,8 @@
 
 #include <utility>
 
+#include "engine/rocks/rocks_disk_waits.h"
+
 namespace rutile::engine {
 namespace {
 
@@ -89,7 +91,7 @@ class WriteOnceFileSystem final : public rocksdb::FileSystemWrapper {
 
 std::shared_ptr<rocksdb::Env> NewEncryptedRocksEnv(const crypto::Keyring& keyring) {
   return rocksdb::NewCompositeEnv(std::make_shared<WriteOnceFileSystem>(rocksdb::NewEncryptedFS(
-      rocksdb::FileSystem::Default(), std::make_shared<KeyringProvider>(keyring))));
+      NewDiskWaitFileSystem(), std::make_shared<KeyringProvider>(keyring))));
 }
 
 }  // namespace rutile::engine

@@ -29,6 +29,7 @@
 #include "engine/rocks/rocks_boundaries.h"
 #include "engine/rocks/rocks_compaction_filter.h"
 #include "engine/rocks/rocks_compat.h"
+#include "engine/rocks/rocks_disk_waits.h"
 #include "engine/rocks/rocks_flush_trigger.h"
 #include "engine/rocks/rocks_iterator_pool.h"
 #include "engine/rocks/rocks_listener.h"
@@ -40,6 +41,7 @@
 #include "engine/rocks/rocks_space.h"
 #include "engine/rocks/rocks_sst_writer.h"
 #include "engine/rocks/rocks_status.h"
+#include "env/disk_wait.h"
 
 #if defined(RUTILE_THREAD_SANITIZER)
 // ThreadSanitizer cannot see the atomics of an uninstrumented library, and reports the accesses
@@ -59,6 +61,7 @@ template <class Read>
 auto WithMetaRepair(const RocksColumnFamilies& families, ColumnFamily family, Read read) {
   auto result = read();
   if (result.ok() || family != ColumnFamily::kMeta) return result;
+  if (DiskPolicy::RefusesWaits()) return decltype(result)(MissedCacheError());
   families.meta_copies.ReportMissing(families.db, families.meta_copies.RestoreAll());
   return read();
 }
@@ -498,8 +501,10 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
       .dropper = std::make_shared<RocksSstDropper>(&settings),
       .backlog = std::make_shared<RocksBacklog>(&settings),
       .flush_trigger = std::make_shared<RocksFlushTrigger>(&settings)};
-  std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(NewSpaceFileSystem(
-      NewBlobFileSystem(NewMeteredFileSystem(base_env.GetFileSystem())), helpers.space));
+  const std::shared_ptr<rocksdb::FileSystem> files =
+      options.env != nullptr ? base_env.GetFileSystem() : NewDiskWaitFileSystem();
+  std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(
+      NewSpaceFileSystem(NewBlobFileSystem(NewMeteredFileSystem(files)), helpers.space));
   settings.env = env.get();
   const std::vector<std::string> missing_ssts = helpers.meta_copies->RestoreAll();
   settings.listeners.push_back(NewRocksListener(helpers, *env->GetFileSystem(), options.directory));

@@ -56,7 +56,7 @@ struct RocksOptions {
   // Receives RocksDB's warnings and errors; null discards them. It must outlive the engine.
   Logger* logger = nullptr;
   // The Env through which RocksDB accesses files, or null for the default one. It must outlive the
-  // engine.
+  // engine. Reads obey the thread's DiskPolicy only if it is built on NewDiskWaitFileSystem().
   rocksdb::Env* env = nullptr;
 };
 

@@ -7,13 +7,24 @@
 
 #include "base/check.h"
 #include "engine/rocks/damage/rocks_damage.h"
+#include "engine/rocks/rocks_disk_waits.h"
 #include "engine/rocks/rocks_iterator_pool.h"
 #include "engine/rocks/rocks_range_tombstones.h"
 #include "engine/rocks/rocks_read_meter.h"
 #include "engine/rocks/rocks_status.h"
+#include "env/disk_wait.h"
 
 namespace rutile::engine {
 namespace {
+
+// Returns true if the thread may not wait for the disk, and a read of `family` cannot promise that.
+// In RocksDB 7.8, an iterator that honors range tombstones may also lose the error of a miss.
+bool MustLeaveToOtherThread(const RocksColumnFamily& family) {
+  if (!DiskPolicy::RefusesWaits() || (!IsRocksOpeningFile() && !family.may_have_range_tombstones)) {
+    return false;
+  }
+  return !DiskWait(0).is_allowed();
+}
 
 // Adapts a rocksdb::Iterator to the Cursor interface. `Base` is Cursor or Iterator.
 //
@@ -40,7 +51,9 @@ class RocksCursor : public Base {
     return value_;
   }
 
-  Status status() const final { return family_.ToReadStatus(iterator_->status()); }
+  Status status() const final {
+    return has_missed_ ? MissedCacheError() : family_.ToReadStatus(iterator_->status());
+  }
 
  protected:
   RocksCursor(const RocksColumnFamily& family, const rocksdb::Snapshot* snapshot, Bounds bounds,
@@ -51,6 +64,13 @@ class RocksCursor : public Base {
 
   rocksdb::Iterator& iterator() { return *iterator_; }
   const Bounds& bounds() const { return lease_.bounds(); }
+
+  // Every seek begins with this. If it returns false, the seek has failed.
+  bool BeginSeek() {
+    is_valid_ = false;
+    has_missed_ = MustLeaveToOtherThread(family_);
+    return !has_missed_;
+  }
 
   void LoadPosition() {
     is_valid_ = iterator_->Valid();
@@ -64,6 +84,7 @@ class RocksCursor : public Base {
   const RocksIteratorPool::Lease lease_;
   rocksdb::Iterator* const iterator_;
   bool is_valid_ = false;
+  bool has_missed_ = false;
   std::string_view key_;
   std::string_view value_;
 };
@@ -75,13 +96,13 @@ class RocksIterator final : public RocksCursor<Iterator> {
         is_empty_range_(!bounds().upper.empty() && bounds().upper <= bounds().lower) {}
 
   void Seek(std::string_view key) override {
-    if (is_empty_range_) return;
+    if (is_empty_range_ || !BeginSeek()) return;
     iterator().Seek(std::max<std::string_view>(key, bounds().lower));
     LoadPosition();
   }
 
   void SeekBefore(std::string_view key) override {
-    if (is_empty_range_) return;
+    if (is_empty_range_ || !BeginSeek()) return;
     if (key.empty() || (!bounds().upper.empty() && bounds().upper <= key)) {
       iterator().SeekToLast();
     } else {
@@ -108,6 +129,7 @@ class RocksVersionCursor final : public RocksCursor<Cursor> {
 
   void Seek(std::string_view key) override {
     RUTILE_CHECK(key.size() >= kVersionBytes);
+    if (!BeginSeek()) return;
     iterator().Seek(key);
     LoadPosition();
   }
@@ -116,6 +138,7 @@ class RocksVersionCursor final : public RocksCursor<Cursor> {
 }  // namespace
 
 Status RocksColumnFamily::ToReadStatus(const rocksdb::Status& status) const {
+  if (status.IsTimedOut()) return MissedCacheError();
   suspects.Record(status);
   Status ours = FromRocks(status, directory);
   // An I/O error from an unreadable sector counts as corruption too.
@@ -134,6 +157,7 @@ std::unique_ptr<rocksdb::Iterator> NewCheckedIterator(const RocksColumnFamily& f
 Result<std::optional<std::string>> GetFromRocks(const RocksColumnFamily& family,
                                                 const rocksdb::Snapshot* snapshot,
                                                 std::string_view key) {
+  if (MustLeaveToOtherThread(family)) return MissedCacheError();
   DisablePerfCounters();
   rocksdb::ReadOptions options;
   options.snapshot = snapshot;

@@ -124,6 +124,9 @@ void ConfigureSstFormat(const RocksOptions& options, rocksdb::Options* out) {
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.partition_filters = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
+  // After two adjacent blocks, a scan reads this far ahead, and then doubles the distance. A
+  // network disk delivers this much about as fast as one block.
+  table.initial_auto_readahead_size = std::size_t{64} << 10;
   out->table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   out->compression = FirstSupported({rocksdb::kLZ4Compression});
   // The bottommost level holds 90% of the data and is rewritten least often. Storing and reading a
@@ -156,6 +159,8 @@ void ConfigureRocks(const RocksOptions& options, rocksdb::Options* out) {
   // syncs of the Raft log would wait behind a compaction's whole output.
   out->bytes_per_sync = std::size_t{1} << 20;
   out->strict_bytes_per_sync = true;
+  // Otherwise the last reader of an obsolete SST would delete it, on whichever thread it runs.
+  out->avoid_unnecessary_blocking_io = true;
   out->allow_mmap_reads = false;
   out->allow_mmap_writes = false;
   // Preallocated space would be unavailable to other files, and btrfs never frees the unused part.
@@ -197,10 +202,9 @@ void ConfigureColumnFamily(ColumnFamily family, rocksdb::ColumnFamilyOptions* ou
     out->table_properties_collector_factories.push_back(
         std::make_shared<MaxTimestampCollector::Factory>());
     out->prefix_extractor = std::make_shared<VersionPrefixExtractor>();
-    // The filters contain one prefix for each key instead of one entry for each version.
+    // The filters contain one prefix for each key instead of one entry for each version. They are
+    // partitioned, so a prefix seek must never go backward: it could miss keys.
     table.whole_key_filtering = false;
-    // A backward prefix seek misses keys if filters are partitioned.
-    table.partition_filters = false;
   }
   out->table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
 }

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "env/disk_wait.h"
 #include "env/handoff_batch.h"
 #include "env/posix/posix_clock.h"
 
@@ -279,6 +280,8 @@ class EventLoop::Loop final : public HandoffBatch::Consumer,
 
   // Handles `events`, and runs the queued tasks and then the flushers. Only the owner may call it.
   void RunRound(std::span<const epoll_event> events, RoundHandoffs& handoffs) {
+    std::optional<ServingRound> serving;
+    if (options_.is_serving) serving.emplace();
     for (const epoll_event& event : events) {
       handoffs.RestartIfOld();
       HandleEvent(event);

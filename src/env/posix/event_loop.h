@@ -48,6 +48,7 @@ class EventLoop final : public Executor {
     // Lets a thread that ends a HandoffBatch run the loop's tasks instead of waking the loop. The
     // tasks must then never block.
     bool runs_inline = false;
+    bool is_serving = false;  // Makes each round a ServingRound.
   };
 
   // `name` is the thread's name in the operating system, and is truncated to 15 characters.

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "base/check.h"
+#include "env/disk_wait.h"
 
 namespace rutile::sim {
 namespace {
@@ -38,8 +40,12 @@ struct SimExecutor::State : std::enable_shared_from_this<State> {
     // Tasks that this task posts to the same executor are not scheduled until it has ended, which
     // includes the time that it spends in World::ConsumeTime().
     running = true;
-    task();
-    task = nullptr;
+    {
+      std::optional<ServingRound> serving;
+      if (is_serving) serving.emplace(/*is_strict=*/true);
+      task();
+      task = nullptr;
+    }
     running = false;
     busy_until = world.Now();
     Schedule();
@@ -88,6 +94,7 @@ struct SimExecutor::State : std::enable_shared_from_this<State> {
   bool running = false;
   bool paused = false;
   bool stopped = false;
+  bool is_serving = false;
 };
 
 SimExecutor::SimExecutor(World& world, const SimClock& clock, std::string name)
@@ -124,6 +131,11 @@ void SimExecutor::Resume() {
 }
 
 void SimExecutor::SetTaskDelay(Duration per_task) { state_->task_delay = per_task; }
+
+SimExecutor& SimExecutor::MarkServing() {
+  state_->is_serving = true;
+  return *this;
+}
 
 void SimExecutor::Shutdown() {
   state_->stopped = true;

@@ -43,6 +43,8 @@ class SimExecutor final : public Executor {
   void Resume();
   // Delays the start of every later task by `per_task`.
   void SetTaskDelay(Duration per_task);
+  // Makes every later task a strict ServingRound.
+  SimExecutor& MarkServing();
   // Destroys all queued and future tasks without running them. Idempotent.
   void Shutdown();
 

@@ -173,7 +173,7 @@ void RawSnapshots::Export(std::uint64_t id, ExportRequest request, PageDone done
     // A snapshot that was taken during a range deletion can never read that range. Dropping it
     // makes the backup take a new one.
     auto finish = [this, id, done = std::move(done)](Result<ExportPage> page) mutable {
-      if (page.status().code() == Code::kOutOfRange) Drop(id);
+      if (page.status().code() == Code::kOutOfRange) deps_.executor.Post([this, id] { Drop(id); });
       done(std::move(page));
     };
     exports().Post([this, pinned = found.value(), region = std::prev(after_key)->region,
@@ -200,7 +200,7 @@ void RawSnapshots::ExportTimeSlice(std::unique_ptr<Exporting> exporting) {
   }
   Result<ExportPage> page = std::move(exporting->exporter.page());
   if (!is_complete.ok()) page = is_complete.status();
-  pacer.Continue(admission::Work::kBackup, began, deps_.executor,
+  pacer.Continue(admission::Work::kBackup, began, exports(),
                  [done = std::move(exporting->done), page = std::move(page)]() mutable {
                    done(std::move(page));
                  });

@@ -28,7 +28,8 @@ class TimestampedWrites;
 // With raw history, Pin() first waits for the writes that had passed the hold. The snapshot then
 // has every write whose timestamp was issued before Pin(), so a log backup can continue from there.
 //
-// Thread-safe. `done` runs on `executor`, and so does all work except the reading of pages.
+// Thread-safe. Pages are read and delivered in `exports`. All other work, which never waits for the
+// disk, runs on `executor`.
 class RawSnapshots {
  public:
   struct Options {
@@ -45,7 +46,7 @@ class RawSnapshots {
     Executor& executor;
     const Clock& clock;  // The clock that decides whether a value has expired.
     const TimestampedWrites* timestamped_writes = nullptr;  // Null if no write has a timestamp.
-    Executor* exports = nullptr;  // It reads the pages. The default is `executor`.
+    TaskPool* exports = nullptr;  // It reads the pages. The default is `executor`.
   };
   using StatusDone = UniqueFunction<void(Status)>;
   using PinDone = UniqueFunction<void(Result<std::vector<KeyRange>>)>;
@@ -85,7 +86,7 @@ class RawSnapshots {
   void CatchUpWhenDrained(const std::shared_ptr<Pinning>& pinning,
                           std::vector<store::LeaseState> regions);
   void TakeSnapshot(Pinning& pinning);
-  Executor& exports() const { return deps_.exports != nullptr ? *deps_.exports : deps_.executor; }
+  TaskPool& exports() const { return deps_.exports != nullptr ? *deps_.exports : deps_.executor; }
   void ExportTimeSlice(std::unique_ptr<Exporting> exporting);
 
   const Options options_;

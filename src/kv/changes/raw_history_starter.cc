@@ -58,7 +58,7 @@ void RawHistoryStarter::Step() {
 // The read is linearizable, because a new leader may not have applied the last writes of its
 // predecessor yet.
 void RawHistoryStarter::ProposeIfUnstarted(RegionId region) {
-  store_.Read({.region = region},
+  store_.Read({.region = region, .waits_in_place = true},
               [this, region](const store::ReadView* view, const store::RegionError*) {
                 if (view == nullptr) return Finish(region, /*has_succeeded=*/false);
                 const Result<HistoryMetadata> history = ReadHistoryMetadata(view->snapshot, region);

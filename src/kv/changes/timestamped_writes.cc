@@ -5,7 +5,6 @@
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
 #include "store/busy_backoff.h"
-#include "store/redirection.h"
 
 namespace rutile::kv {
 
@@ -19,16 +18,14 @@ void WriteWithTimestamp(store::RegionAccess& store, TimestampedWrites* writes,
 
 void TimestampedWrites::Write(const store::RequestHeader& header, store::Command command,
                               store::WriteDone done) {
-  if (command.is_import && !raw_writes_.Admit(deps_.store, header.region, command, &done)) return;
+  if (command.is_import && !raw_writes_.Admit(header.region, command, &done)) return;
   if (is_supported()) return WriteTimestamped(header, std::move(command), std::move(done));
   // A watch would never learn of a write that wrongly has no timestamp.
   Pending write{.header = header, .command = std::move(command), .done = std::move(done)};
   deps_.refresh_version([this, write = std::move(write)](const Status& status) mutable {
     if (!status.ok()) {
-      const RegionId region = write.header.region;
-      return write.done(store::BusyOrRedirection(
-          region, deps_.store.GetLeaseState(region),
-          "the write needs the cluster version: " + std::string(status.message())));
+      return write.done(store::RegionError(store::BusyError(
+          "the write needs the cluster version: " + std::string(status.message()))));
     }
     deps_.executor.Dispatch([this, write = std::move(write)]() mutable {
       WriteWithTimestamp(deps_.store, is_supported() ? this : nullptr, write.header,

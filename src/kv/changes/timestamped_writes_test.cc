@@ -252,14 +252,14 @@ TEST_F(TimestampedWritesTest, ALeaderThatHasMissedTheClusterVersionStillRecordsA
   EXPECT_EQ(Metadata().bulk_changes.size(), 1u);
 }
 
-TEST_F(TimestampedWritesTest, AFollowerThatCannotLearnTheVersionRedirects) {
+TEST_F(TimestampedWritesTest, AStoreThatCannotLearnTheVersionIsBusy) {
   is_supported_ = false;
   refresh_ = [] { return Status(Code::kUnavailable, "no placement"); };
   std::string error;
   writes_[(leader_ + 1) % kStores]->Write(Header(), {}, [&](const store::WriteOutcome& outcome) {
     error = ToString(std::get<store::RegionError>(outcome));
   });
-  EXPECT_THAT(error, HasSubstr("not the leader"));
+  EXPECT_THAT(error, HasSubstr("the write needs the cluster version"));
 }
 
 TEST_F(TimestampedWritesTest, WriteWithoutHistoryRestartsIt) {

@@ -55,7 +55,8 @@ void ExpiryWorker::ScanBatch() {
     if (view == nullptr) return;
     batch = FindExpiredKeys(view->snapshot, view->region, next_batch_, &findings_);
   };
-  deps_.store.ReadApplied({.region = region_.region, .fills_cache = false}, reader);
+  deps_.store.ReadApplied({.region = region_.region, .fills_cache = false, .waits_in_place = true},
+                          reader);
   if (!batch || !batch->ok()) return RetryLater();
   if (region_.expects_expiry && !behind_since_) behind_since_ = began;
   const bool is_urgent = behind_since_ && began - *behind_since_ > kMaxPacedBacklog;

@@ -71,7 +71,7 @@ class RegionGc : public std::enable_shared_from_this<RegionGc> {
       : store_(store),
         scheduler_(scheduler),
         executor_(executor),
-        header_({.region = request.region}),
+        header_({.region = request.region, .waits_in_place = true}),
         request_(std::move(request)),
         options_(options),
         done_(std::move(done)) {}

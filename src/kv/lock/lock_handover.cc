@@ -30,7 +30,10 @@ void PersistMemoryLocks(store::RegionAccess& store, TxnScheduler& scheduler, Exe
   if (keys.empty()) return then();
   RUTILE_SOMETIMES(true, "store: in-memory locks are persisted before a handover");
   scheduler.Run(
-      {.region = region, .term = term, .time_limit = kPersistTimeout}, std::move(keys),
+      {.region = region,
+       .term = term,
+       .context = {.deadline = store.clock().Now() + kPersistTimeout}},
+      std::move(keys),
       [](mvcc::Reader& reader) -> Result<TxnScheduler::Plan> {
         TxnScheduler::Plan plan;
         for (const auto& [key, lock] : reader.in_memory()) {

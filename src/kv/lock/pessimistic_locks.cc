@@ -82,13 +82,11 @@ void PessimisticLocks::Lock(const store::RequestHeader& header, LockRequest requ
 }
 
 void PessimisticLocks::Run(const PendingPtr& pending, std::string woken_for) {
-  store::RequestHeader header = pending->header;
-  const std::optional<Duration> time_left = TimeLeft(*pending);
-  if (!time_left) {
+  const store::RequestHeader header = pending->header;
+  if (header.context.has_deadline() && store_.clock().Now() >= header.context.deadline) {
     std::exchange(pending->done, {})(store::RegionError(store::DeadlineExceededError()));
     return WakeNextAfterDelay(std::move(woken_for));
   }
-  header.time_limit = *time_left;
   if (RUTILE_BUGGIFY("buggify store: locks in memory are lost")) {
     scheduler_.memory_locks().Drop(header.region);
     OnLocksRemoved(header.region);
@@ -122,7 +120,8 @@ void PessimisticLocks::Run(const PendingPtr& pending, std::string woken_for) {
         if (!attempt->is_waiting) Respond(pending, *attempt, std::move(completion));
         WakeNextAfterDelay(woken_for);
       },
-      [this, attempt] { NotifyWaiters(attempt->lock_changes); });
+      {.finished = [this, attempt] { NotifyWaiters(attempt->lock_changes); },
+       .reads_values = pending->request.lock.return_values});
 }
 
 void PessimisticLocks::WakeNextAfterDelay(std::string key) {
@@ -172,10 +171,10 @@ void PessimisticLocks::EnqueueIfBlocked(const PendingPtr& pending, const LeaderS
   }
   FailVictimsAndReport(std::move(victims));
   if (needs_timer) {
-    const Duration limit = TimeLeft(*pending).value_or(Duration(1));
-    const Duration wait = WaitTimeoutOf(pending->request);
-    executor_.PostAfter(limit == Duration::zero() ? wait : std::min(wait, limit),
-                        [this, pending] { OnTimeout(pending); });
+    const store::RequestContext& context = pending->header.context;
+    Duration wait = WaitTimeoutOf(pending->request);
+    if (context.has_deadline()) wait = std::min(wait, context.deadline - store_.clock().Now());
+    executor_.PostAfter(wait, [this, pending] { OnTimeout(pending); });
   }
   // A change since the attempt started was announced before the request was queued.
   if (LeaderStateOf(pending->header.region) != leader_state) Wake(pending->id);
@@ -439,14 +438,6 @@ PessimisticLocks::LeaderState PessimisticLocks::LeaderStateOf(RegionId region) c
 Duration PessimisticLocks::WaitTimeoutOf(const LockRequest& request) const {
   if (request.wait_ms == 0) return std::min(options_.default_wait, options_.max_wait);
   return std::min(Milliseconds(request.wait_ms), options_.max_wait);
-}
-
-std::optional<Duration> PessimisticLocks::TimeLeft(const Pending& pending) const {
-  const Duration limit = pending.header.time_limit;
-  if (limit == Duration::zero()) return limit;
-  const Duration left = pending.since + limit - store_.clock().Now();
-  if (left <= Duration::zero()) return std::nullopt;
-  return left;
 }
 
 std::vector<PessimisticLocks::WaitInfo> PessimisticLocks::Waits() const {

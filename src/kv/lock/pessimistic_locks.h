@@ -199,9 +199,6 @@ class PessimisticLocks final : public store::StoreWatcher {
 
   LeaderState LeaderStateOf(RegionId region) const;
   Duration WaitTimeoutOf(const LockRequest& request) const;
-  // Returns the remaining time of the request, zero if it has no limit, or nullopt if it has
-  // expired.
-  std::optional<Duration> TimeLeft(const Pending& pending) const;
 
   store::RegionAccess& store_;
   TxnScheduler& scheduler_;

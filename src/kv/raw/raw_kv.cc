@@ -17,6 +17,7 @@
 #include "mvcc/dead_run.h"
 #include "mvcc/types.h"
 #include "store/busy_backoff.h"
+#include "store/read/key_walk.h"
 
 namespace rutile::kv {
 namespace {
@@ -111,7 +112,7 @@ std::optional<RawReply<bool>> HasTxnRecords(const store::ReadView& view, const K
                                            .max_skipped = view.time_slice->max_skipped()});
     records->Seek({});
     if (records->Valid()) return RawReply<bool>(true);
-    if (store::TimeSlice::HasSkippedTooMany(records->status())) return std::nullopt;
+    if (engine::IsInterrupted(records->status())) return std::nullopt;
     if (!records->status().ok()) return records->status();
   }
   return RawReply<bool>(false);
@@ -155,7 +156,7 @@ class RawRangeScanner {
         if (Status status = VisitOne(view, visit); !status.ok()) return status;
       }
       if (remaining_ > 0 && !iterator_->status().ok()) {
-        if (store::TimeSlice::HasSkippedTooMany(iterator_->status())) return std::nullopt;
+        if (engine::IsInterrupted(iterator_->status())) return std::nullopt;
         return iterator_->status();
       }
       expired_->End();
@@ -185,18 +186,20 @@ class RawRangeScanner {
     const std::string_view engine_key = iterator_->key();
     const std::string_view stored = iterator_->value();
     view.time_slice->CountRecord(engine_key.size() + stored.size());
+    // This lookup may be interrupted, so it comes before the entry counts as examined.
+    bool is_transactional = false;
+    if (!mode_.is_encoded && stored.size() > mvcc::kShortValueMaxBytes &&
+        mode_.cf == RawCf::kDefault && HasVersionSuffix(codec::UserKey(engine_key))) {
+      RUTILE_ASSIGN_OR_RETURN(is_transactional, IsTxnValue(view, engine_key, stored));
+    }
     if (view.time_slice->is_first()) {
       // Neighboring keys mostly have one length, and then this is cheaper than an assignment.
       if (last_key_.size() != engine_key.size()) last_key_.resize(engine_key.size());
       engine_key.copy(last_key_.data(), engine_key.size());
     }
-    if (!mode_.is_encoded && stored.size() > mvcc::kShortValueMaxBytes &&
-        mode_.cf == RawCf::kDefault && HasVersionSuffix(codec::UserKey(engine_key))) {
-      RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, IsTxnValue(view, engine_key, stored));
-      if (is_transactional) {
-        expired_->End();
-        return Step();
-      }
+    if (is_transactional) {
+      expired_->End();
+      return Step();
     }
     RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(stored));
     const bool may_expire = raw.expires_at != 0 && !mode_.includes_expired;
@@ -226,7 +229,7 @@ class RawRangeScanner {
   std::uint64_t remaining_ = 0;                 // Pairs that the current range may still return.
   std::unique_ptr<engine::Iterator> iterator_;  // Null until the current range is opened.
   // The last engine key of the current range that the first time slice has examined, if any. It is
-  // a copy, because an iterator that has skipped too many tombstones loses its position.
+  // a copy, because an iterator that is interrupted loses its position.
   std::string last_key_;
   std::optional<mvcc::DeadRun> expired_;  // Each range has its own, for all its time slices.
   codec::MemcomparableDecoder decoder_;
@@ -308,6 +311,7 @@ void RawKv::Read(const store::RequestHeader& header, RawDone<T> done, F read) {
     if (!reply) return view->time_slice->Yield();
     const auto* status = std::get_if<Status>(&*reply);
     if (status == nullptr) return done(*std::move(reply));
+    if (view->time_slice->WasInterrupted(*status)) return view->time_slice->Yield();
     if (status->code() == Code::kUnavailable) {
       return done(store::RegionError(store::ServerIsBusy{.reason = std::string(status->message()),
                                                          .backoff = store::kBusyBackoff}));
@@ -351,16 +355,25 @@ void RawKv::BatchGet(const store::RequestHeader& header, std::vector<std::string
   using Reply = RawReply<std::vector<KeyValue>>;
   Read<std::vector<KeyValue>>(
       header, std::move(done),
-      [this, cf, keys = std::move(keys), now = NowSeconds(), next = std::size_t{0},
+      [this, cf, keys = std::move(keys), now = NowSeconds(), walk = store::KeyWalk(),
        pairs =
            std::vector<KeyValue>()](const store::ReadView& view) mutable -> std::optional<Reply> {
-        for (; next < keys.size(); ++next) {
+        view.time_slice->ExpectLookups(keys.size());
+        for (; walk.position() < keys.size(); walk.Advance()) {
           if (view.time_slice->IsExhausted()) return std::nullopt;
-          std::string& key = keys[next];
+          std::string& key = keys[walk.position()];
           const std::string at = EncodeForStorage(key);
           if (auto error = NotInRegion(view.region, at)) return std::move(*error);
           std::string stored;
-          Result<std::optional<RawValue>> found = Find(view, cf, at, now, &stored);
+          const Result<std::optional<RawValue>> found =
+              walk.Read([&] { return Find(view, cf, at, now, &stored); });
+          if (!found.ok() && engine::IsInterrupted(found.status())) {
+            const auto load = [this, cf](const engine::Snapshot& snapshot, const std::string& one) {
+              static_cast<void>(snapshot.Get(kFamily, codec::DataKey(EncodeForStorage(one), cf)));
+            };
+            walk.Preload(keys, load, *view.time_slice);
+            return std::nullopt;
+          }
           if (!found.ok()) return found.status();
           view.time_slice->CountLookup(stored.size());
           if (!found.value()) continue;
@@ -398,7 +411,7 @@ void RawKv::Propose(const store::RequestHeader& header, std::vector<store::Mutat
                                        !deletes &&
                                        first.kind != store::Mutation::Kind::kDeleteRange;
     if (adds_among_txn_values && timestamped_writes_ != nullptr &&
-        !timestamped_writes_->raw_writes().Admit(store_, header.region, command, &reply)) {
+        !timestamped_writes_->raw_writes().Admit(header.region, command, &reply)) {
       return;
     }
     // A range deletion that began without history gets no timestamp, which restarts the history.

@@ -161,6 +161,7 @@ class RawKv {
   void SetLimits(const RawLimits& limits) { limits_ = limits; }
   // Returns whether writes get timestamps: the setting is on, and the cluster version allows it.
   bool keeps_history() const;
+  const store::RegionAccess& regions() const { return store_; }
   // Returns the hold through which all raw writes pass.
   WriteHold& hold() { return hold_; }
 
@@ -190,7 +191,8 @@ class RawKv {
   void Propose(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
                RawDone<T> done, std::shared_ptr<const std::vector<KeyRange>> fence = nullptr);
   // Runs `read(view)` and passes its reply to `done`. A `read` that may take long returns an
-  // optional reply. If that is nullopt, its time slice is over and it runs again.
+  // optional reply. If that is nullopt, its time slice is over and it runs again. So it does if it
+  // was interrupted.
   template <class T, class F>
   void Read(const store::RequestHeader& header, RawDone<T> done, F read);
   // Fails an invalid request with `reason`, unless there is a region error. That takes precedence,

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/exceptions.h"
-#include "store/redirection.h"
 
 namespace rutile::kv {
 namespace {
@@ -18,13 +17,13 @@ bool MayWriteTo(const store::Command& command, const KeyRange& range) {
 
 }  // namespace
 
-bool RawWriteTracker::Admit(const store::RegionAccess& store, RegionId region,
-                            const store::Command& command, store::WriteDone* done) {
+bool RawWriteTracker::Admit(RegionId region, const store::Command& command,
+                            store::WriteDone* done) {
   const AbortOnException guard("tracking a raw write");
   const std::uint64_t sequence = Begin(region, command);
   if (sequence == 0) {
-    (*done)(store::BusyOrRedirection(region, store.GetLeaseState(region),
-                                     "the transactional keys in this range are being deleted"));
+    (*done)(store::RegionError(
+        store::BusyError("the transactional keys in this range are being deleted")));
     return false;
   }
   *done = [this, region, sequence, reply = std::move(*done)](store::WriteOutcome outcome) mutable {

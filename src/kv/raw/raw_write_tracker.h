@@ -37,8 +37,7 @@ class RawWriteTracker {
   // Registers `command` as in progress until `*done` runs, which this wraps. An import counts as a
   // write to all keys of its region. If the command writes to a sealed range, this fails it by
   // running `*done`, and returns false.
-  bool Admit(const store::RegionAccess& store, RegionId region, const store::Command& command,
-             store::WriteDone* done);
+  bool Admit(RegionId region, const store::Command& command, store::WriteDone* done);
 
   // Starts `watch`. Returns true if the region has no command in progress. Otherwise `ready` runs
   // on the thread that ends the last of those commands.

@@ -47,7 +47,7 @@ class BoundSearch {
     Result<mvcc::LockScanResult> stored =
         mvcc::ScanLocksPage(data.snapshot, {.lower = next_, .latest = read_ts_},
                             store::BoundsOf(data), data.time_slice->records_left());
-    if (!stored.ok() && store::TimeSlice::HasSkippedTooMany(stored.status())) {
+    if (!stored.ok() && engine::IsInterrupted(stored.status())) {
       return std::optional<Timestamp>();
     }
     if (!stored.ok()) return stored.status();

@@ -11,7 +11,6 @@
 #include "kv/txn/txn_scheduler.h"
 #include "kv/txn/txn_types.h"
 #include "mvcc/types.h"
-#include "store/redirection.h"
 #include "store/region/region_error.h"
 #include "store/region_access.h"
 
@@ -43,7 +42,7 @@ class TimestampVerifier {
   bool Allows(mvcc::Timestamp timestamp) { return limit_.Allows(timestamp); }
 
   // Runs `(handler->*call)(header, args..., done)` once `timestamp` is confirmed. Otherwise `done`
-  // gets a Status if the timestamp is too far ahead, BusyOrRedirection() if that cannot be decided
+  // gets a Status if the timestamp is too far ahead, ServerIsBusy if that cannot be decided
   // now, or DeadlineExceededError if the request has no time left.
   template <class T, class Handler, class Call, class... Args>
   void VerifyAndRetry(mvcc::Timestamp timestamp, TxnDone<T> done, Handler* handler, Call call,
@@ -55,20 +54,14 @@ class TimestampVerifier {
   template <class T, class Handler, class Call, class... Args>
   auto MakeRetry(TxnDone<T> done, Handler* handler, Call call, const store::RequestHeader& header,
                  Args... args) {
-    return [this, handler, call, retry = store::RequestHeader(header),
-            deadline = DeadlineOf(header, store_.clock()), done = std::move(done),
+    return [this, handler, call, retry = store::RequestHeader(header), done = std::move(done),
             ... args = std::move(args)](Status status) mutable {
       if (status.code() == Code::kUnavailable) {
-        return done(store::BusyOrRedirection(retry.region, store_.GetLeaseState(retry.region),
-                                             std::string(status.message()),
-                                             retry.from_follower || retry.stale));
+        return done(store::RegionError(store::BusyError(std::string(status.message()))));
       }
       if (!status.ok()) return done(std::move(status));
-      if (deadline) {
-        retry.time_limit = *deadline - store_.clock().Now();
-        if (retry.time_limit <= Duration::zero()) {
-          return done(store::RegionError(store::DeadlineExceededError()));
-        }
+      if (store_.clock().Now() >= retry.context.deadline) {
+        return done(store::RegionError(store::DeadlineExceededError()));
       }
       (handler->*call)(retry, std::move(args)..., std::move(done));
     };

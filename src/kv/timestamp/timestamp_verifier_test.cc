@@ -27,6 +27,7 @@ class TimestampVerifierTest : public store::testing::SimulatedStores {
     ServeAt(AwaitLeaderOf(0));
   }
   void ServeAt(std::size_t i) {
+    clock_ = &store(i).clock();
     limit_ = std::make_unique<MaxTsLimit>(
         store(i).clock(), processes_[i].machine->NewExecutor("verifier"),
         [this](TimestampDone done) { oracle_request_ = std::move(done); }, MaxTsLimit::Options());
@@ -38,7 +39,7 @@ class TimestampVerifierTest : public store::testing::SimulatedStores {
   // Starts a call at kAhead and lets the oracle answer with `fresh` one second later.
   TxnReply<Duration> Call(Duration time_limit, Result<Timestamp> fresh) {
     EXPECT_FALSE(verifier_->Allows(kAhead));
-    header_.time_limit = time_limit;
+    if (time_limit != Duration::zero()) header_.context.deadline = clock_->Now() + time_limit;
     std::optional<TxnReply<Duration>> reply;
     verifier_->VerifyAndRetry<Duration>(
         kAhead, [&](TxnReply<Duration> got) { reply = std::move(got); }, this,
@@ -50,10 +51,11 @@ class TimestampVerifierTest : public store::testing::SimulatedStores {
     return reply.value();
   }
   void ReplyWithTimeLimit(const store::RequestHeader& header, TxnDone<Duration> done) {
-    done(header.time_limit);
+    done(header.context.has_deadline() ? header.context.deadline - clock_->Now() : Duration());
   }
 
   store::RequestHeader header_{.region = RegionOf(0)};
+  const Clock* clock_ = nullptr;
   TimestampDone oracle_request_;
   std::unique_ptr<MaxTsLimit> limit_;
   std::unique_ptr<TimestampVerifier> verifier_;
@@ -81,16 +83,6 @@ TEST_F(TimestampVerifierTest, ATimestampAheadOfTheOracleIsRejected) {
 
 TEST_F(TimestampVerifierTest, AnUnreachableOracleMakesTheClientRetry) {
   EXPECT_EQ(std::get<store::ServerIsBusy>(CallWithoutOracle()).backoff, store::kBusyBackoff);
-}
-
-TEST_F(TimestampVerifierTest, AStoreWithoutAnOracleRedirectsTheCallsThatItCouldNotServeAnyway) {
-  const std::size_t leader = AwaitLeaderOf(0);
-  ServeAt((leader + 1) % kStores);
-  EXPECT_EQ(std::get<store::NotLeader>(CallWithoutOracle()).leader.value().id, PeerOf(0, leader));
-  header_.from_follower = true;
-  EXPECT_TRUE(std::holds_alternative<store::ServerIsBusy>(CallWithoutOracle()));
-  header_.region = RegionOf(1);
-  EXPECT_TRUE(std::holds_alternative<store::RegionNotFound>(CallWithoutOracle()));
 }
 
 TEST(HighestTimestamp, TheMaximumIsSkipped) {

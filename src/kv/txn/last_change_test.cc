@@ -235,9 +235,9 @@ class HintsOnStores : public testing::TxnStores {
   }
   std::uint64_t ExaminedToRead(const std::string& expected) {
     store::RequestHeader header = Header();
-    header.trace = std::make_shared<RequestTrace>(store(leader_).clock().Now());
+    header.context.trace = std::make_shared<RequestTrace>(store(leader_).clock().Now());
     EXPECT_EQ(Read(Key("a"), Now(), header), expected);
-    return header.trace->count(RequestTrace::Counter::kVersionsExamined);
+    return header.context.trace->count(RequestTrace::Counter::kVersionsExamined);
   }
 
   bool is_enabled_ = false;

@@ -83,8 +83,9 @@ void RangeCommands::DestroyNextPart(const std::shared_ptr<Destruction>& destruct
   const RegionRange& part = destruction->parts[index];
   // The epoch may have changed while the part waited. It is enough that the region contains it.
   const RegionId region = part.header.region;
-  Remove({.region = region, .requester = {.level = admission::Level::kLow}}, part.range,
-         destruction->is_raw, [this, destruction, region](TxnReply<RangeRemoved> reply) {
+  Remove({.region = region, .context = {.requester = {.level = admission::Level::kLow}}},
+         part.range, destruction->is_raw,
+         [this, destruction, region](TxnReply<RangeRemoved> reply) {
            if (destruction->next < destruction->parts.size()) {
              executor_.Post([this, destruction] { DestroyNextPart(destruction); });
            }

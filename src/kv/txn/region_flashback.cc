@@ -79,6 +79,8 @@ void RegionFlashback::Read(ReadStep step, Task then) {
       header_, [self = shared_from_this(), step = std::move(step), then = std::move(then)](
                    const store::ReadView* view, const store::RegionError* error) mutable {
         if (view == nullptr) return self->done_(*error);
+        // A step may scan for long, and cannot be interrupted.
+        if (view->time_slice->is_first()) return view->time_slice->Yield();
         const Result<RegionMetadata> metadata = ReadRegionMetadata(*view);
         if (!metadata.ok()) return self->done_(metadata.status());
         std::optional<Completion> completion = step(*view, metadata.value());
@@ -150,7 +152,7 @@ void RegionFlashback::OnLocks(std::vector<std::string> keys) {
         }
         self->RollBackLocks();
       },
-      {}, request_.start_ts);
+      {.flashback = request_.start_ts});
 }
 
 void RegionFlashback::FindChangedKeys() {
@@ -202,7 +204,7 @@ void RegionFlashback::RestoreKeys() {
                           self->keys_.begin() + static_cast<std::ptrdiff_t>(*written));
         self->deps_.executor.Post([self] { self->RestoreKeys(); });
       },
-      {}, request_.start_ts);
+      {.flashback = request_.start_ts, .reads_values = true});
 }
 
 }  // namespace rutile::kv

@@ -196,6 +196,7 @@ class SharedRangeRemoval : public std::enable_shared_from_this<SharedRangeRemova
             return self->Finish(*std::move(outside));
           }
           const Result<bool> is_done = self->ScanSome(*view, visit, &next);
+          if (view->time_slice->WasInterrupted(is_done.status())) return view->time_slice->Yield();
           if (!is_done.ok()) {
             return self->Finish(
                 store::MakeDamageRetryable(view->region, TxnReply<RangeRemoved>(is_done.status())));
@@ -222,7 +223,7 @@ class SharedRangeRemoval : public std::enable_shared_from_this<SharedRangeRemova
       next->push_back('\0');
       if (view.time_slice->IsExhausted()) return false;
     }
-    if (store::TimeSlice::HasSkippedTooMany(entries->status())) return false;
+    if (engine::IsInterrupted(entries->status())) return false;
     RUTILE_RETURN_IF_ERROR(entries->status());
     return true;
   }

@@ -15,8 +15,10 @@ class TimeLimitTest : public testing::LockClients {
  protected:
   static constexpr const char* kTimeIsUp = "server is busy: deadline is exceeded";
 
-  static store::RequestHeader Within(Duration limit) {
-    return {.region = kRegion, .time_limit = limit};
+  // A `limit` of zero means none.
+  store::RequestHeader Within(Duration limit) {
+    if (limit == Duration::zero()) return {.region = kRegion};
+    return {.region = kRegion, .context = {.deadline = store(leader_).clock().Now() + limit}};
   }
   PendingResponse PrewriteWithin(Duration limit, Timestamp start) {
     auto response = std::make_shared<std::optional<std::string>>();

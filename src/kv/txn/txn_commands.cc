@@ -96,7 +96,7 @@ void TxnCommands::Schedule(const store::RequestHeader& header, Request request, 
   store::RequestHeader with_reserve = header;
   if constexpr (!kIsPrewrite) {
     with_reserve.uses_reserve = true;
-    with_reserve.requester.level = admission::Level::kHigh;
+    with_reserve.context.requester.level = admission::Level::kHigh;
   }
   scheduler_.Run(
       with_reserve, std::move(keys),
@@ -115,7 +115,7 @@ void TxnCommands::Schedule(const store::RequestHeader& header, Request request, 
         if (auto* status = std::get_if<Status>(&completion)) return done(std::move(*status));
         done(std::move(execution->result));
       },
-      [this, execution] { locks_->NotifyWaiters(execution->lock_changes); });
+      {.finished = [this, execution] { locks_->NotifyWaiters(execution->lock_changes); }});
 }
 
 template <class T, class Request>

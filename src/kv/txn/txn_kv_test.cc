@@ -341,14 +341,6 @@ TEST_F(TxnKvTest, RejectsInvalidRequests) {
   EXPECT_EQ("absent", Read(Key("a"), Now()));
 }
 
-TEST_F(TxnKvTest, AFollowerWithTooManyCommandsRedirects) {
-  limits_.scheduler.max_commands = 0;
-  leader_ = (leader_ + 1) % kStores;
-  Serve(leader_);
-  const auto reply = Await(&TxnKv::Prewrite, Puts({Key("a")}, "x", Now()));
-  EXPECT_TRUE(std::holds_alternative<store::NotLeader>(std::get<store::RegionError>(reply)));
-}
-
 TEST_F(TxnKvTest, AStoreWithTooManyCommandsIsBusy) {
   limits_.scheduler.max_commands = 2;
   Serve(leader_);
@@ -381,7 +373,7 @@ TEST_F(TxnKvTest, TheCommandLimitDependsOnPriority) {
   // All commands use the same key, so that they wait for each other.
   const auto count_admitted = [&](admission::Level priority, const std::string& key) {
     store::RequestHeader header = Header();
-    header.requester.level = priority;
+    header.context.requester.level = priority;
     int served = 0, answered = 0;
     for (int i = 0; i < 12; ++i) {
       kv().Prewrite(header, Puts({Key(key)}, "x", Now()),

@@ -14,16 +14,15 @@
 #include "kv/txn/range_removal.h"
 #include "kv/txn/txn_scan.h"
 #include "kv/txn/txn_scheduler.h"
+#include "store/read/key_walk.h"
 
 namespace rutile::kv {
 namespace {
 
 using Locks = txn::ConcurrencyManager::Locks;
 
-void TracePointReads(const mvcc::Reader& reader, const engine::ReadMeter& meter,
-                     RequestTrace* trace) {
+void TraceEngineReads(const engine::ReadMeter& meter, RequestTrace* trace) {
   if (trace == nullptr) return;
-  TraceReads(reader.stats(), trace);
   const engine::ReadCounts counts = meter.counts();
   trace->Add(RequestTrace::Counter::kTombstonesSkipped, counts.tombstones_skipped);
   trace->Add(RequestTrace::Counter::kKeysSkipped, counts.keys_skipped);
@@ -66,7 +65,75 @@ KeyRange RangeOf(const std::vector<std::string>& keys) {
   return {.lower = *first, .upper = *last + '\0'};
 }
 
+// Returns the put or deletion of `key` that the transaction `start` has flushed, if there is one.
+Result<std::optional<FlushedKey>> LoadFlushed(const engine::Snapshot& snapshot,
+                                              const std::string& key, mvcc::Timestamp start) {
+  mvcc::Reader reader(snapshot);
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Lock> lock, reader.LoadLock(key));
+  if (!lock || lock->start_ts != start ||
+      (lock->kind != mvcc::Lock::Kind::kPut && lock->kind != mvcc::Lock::Kind::kDelete)) {
+    return std::optional<FlushedKey>();
+  }
+  RUTILE_ASSIGN_OR_RETURN(std::optional<std::string> value, reader.LoadValue(key, *lock));
+  return std::optional(FlushedKey{.key = key, .value = std::move(value)});
+}
+
+// Reads the keys of a batch get, over one or more time slices. Not thread-safe.
+class BatchGetter {
+ public:
+  BatchGetter(std::vector<std::string> keys, std::shared_ptr<RequestTrace> trace)
+      : keys_(std::move(keys)), trace_(std::move(trace)) {}
+
+  // Returns nullopt if it needs another time slice.
+  std::optional<TxnReply<TxnItems>> operator()(const store::ReadView& data, const mvcc::View& view,
+                                               const Locks& memory_locks) {
+    store::TimeSlice& time_slice = *data.time_slice;
+    time_slice.ExpectLookups(keys_.size());
+    mvcc::Reader reader(data.snapshot);
+    const engine::ReadMeter meter;
+    for (; walk_.position() < keys_.size() && !time_slice.IsExhausted(); walk_.Advance()) {
+      const std::string& key = keys_[walk_.position()];
+      if (auto error = KeyOutside(data.region, key)) return *std::move(error);
+      if (auto locked = FindLock(memory_locks, key)) {
+        CountItem(items_.emplace_back(*std::move(locked)), time_slice);
+        continue;
+      }
+      time_slice.CountLookup(0);
+      SampleTxnKey(data, key);
+      Result<mvcc::ReadResult> result = walk_.Read([&] { return reader.Get(key, view); });
+      if (!result.ok()) {
+        if (!engine::IsInterrupted(result.status())) return result.status();
+        walk_.Preload(keys_, ValueLoader(view, trace_), time_slice);
+        break;
+      }
+      if (auto item = ItemOf(key, std::move(result).value())) {
+        CountItem(items_.emplace_back(*std::move(item)), time_slice);
+      }
+    }
+    TraceReads(reader.stats(), trace_.get());
+    TraceEngineReads(meter, trace_.get());
+    if (walk_.position() < keys_.size()) return std::nullopt;
+    return std::move(items_);
+  }
+
+ private:
+  std::vector<std::string> keys_;
+  std::shared_ptr<RequestTrace> trace_;
+  store::KeyWalk walk_;
+  TxnItems items_;
+};
+
 }  // namespace
+
+store::TimeSlice::Preload::Loader ValueLoader(const mvcc::View& view,
+                                              std::shared_ptr<RequestTrace> trace) {
+  return
+      [view, trace = std::move(trace)](const engine::Snapshot& snapshot, const std::string& key) {
+        const engine::ReadMeter meter;
+        static_cast<void>(mvcc::Reader(snapshot).Get(key, view));
+        TraceEngineReads(meter, trace.get());
+      };
+}
 
 TxnReads::TxnReads(const Deps& deps, const mvcc::InspectLimits& inspect_limits)
     : store_(deps.store),
@@ -93,18 +160,20 @@ void TxnReads::ReadAtLeader(const store::RequestHeader& header, mvcc::Timestamp 
 template <class T, class F>
 void TxnReads::Read(const store::RequestHeader& header, mvcc::View view, std::string context,
                     Locks locks, TxnDone<T> done, F read) {
-  const std::optional<Instant> deadline = DeadlineOf(header, store_.clock());
+  const Instant deadline = header.context.deadline;
   const bool is_resolved =
       header.stale && !view.must_be_latest && resolved_.IsResolved(header, view.at);
   store::Reader reader = [&clock = store_.clock(), deadline, view = std::move(view),
                           locks = std::move(locks), done = std::move(done), read = std::move(read)](
                              const store::ReadView* data, const store::RegionError* error) mutable {
     if (data == nullptr) return done(*error);
-    if (deadline && clock.Now() >= *deadline)
+    if (deadline != Instant::max() && clock.Now() >= deadline)
       return done(store::RegionError(store::DeadlineExceededError()));
     const Result<RegionMetadata> metadata = ReadRegionMetadata(*data);
-    if (!metadata.ok())
+    if (!metadata.ok()) {
+      if (data->time_slice->WasInterrupted(metadata.status())) return data->time_slice->Yield();
       return done(store::MakeDamageRetryable(data->region, TxnReply<T>(metadata.status())));
+    }
     if (!metadata.value().flashback.admits_read(view.at)) {
       return done(*CheckFlashback(metadata.value().flashback, data->region.id, {}));
     }
@@ -115,7 +184,10 @@ void TxnReads::Read(const store::RequestHeader& header, mvcc::View view, std::st
     if (!status.ok()) return done(std::move(status));
     view.hint_epoch = metadata.value().hint_epoch;
     std::optional<TxnReply<T>> reply = read(*data, view, locks);
-    if (!reply) return data->time_slice->Yield();
+    const Status* failure = reply ? std::get_if<Status>(&*reply) : nullptr;
+    if (!reply || (failure != nullptr && data->time_slice->WasInterrupted(*failure))) {
+      return data->time_slice->Yield();
+    }
     done(store::MakeDamageRetryable(data->region, *std::move(reply)));
   };
   if (is_resolved && store_.ReadApplied(header, reader)) {
@@ -146,16 +218,17 @@ void TxnReads::Get(const store::RequestHeader& header, std::string key, mvcc::Vi
       ReadIndexContextOf(header, view, [&] { return KeyRange{.lower = key, .upper = key + '\0'}; });
   Read<mvcc::ReadResult>(
       header, std::move(view), std::move(context), std::move(locks), std::move(done),
-      [key = std::move(key), trace = header.trace](const store::ReadView& data,
-                                                   const mvcc::View& read_view,
-                                                   const Locks& memory_locks) -> Reply {
+      [key = std::move(key), trace = header.context.trace](const store::ReadView& data,
+                                                           const mvcc::View& read_view,
+                                                           const Locks& memory_locks) -> Reply {
         if (auto error = KeyOutside(data.region, key)) return *std::move(error);
         if (auto locked = FindLock(memory_locks, key)) return mvcc::ReadResult(*std::move(locked));
         mvcc::Reader reader(data.snapshot);
         const engine::ReadMeter meter;
         Result<mvcc::ReadResult> result = reader.Get(key, read_view);
-        TracePointReads(reader, meter, trace.get());
         if (!result.ok()) return result.status();
+        TraceReads(reader.stats(), trace.get());
+        TraceEngineReads(meter, trace.get());
         const auto* found = std::get_if<std::optional<mvcc::FoundValue>>(&result.value());
         if (found != nullptr && *found) data.time_slice->CountRecord((*found)->value.size());
         SampleTxnKey(data, key);
@@ -169,38 +242,11 @@ void TxnReads::BatchGet(const store::RequestHeader& header, std::vector<std::str
     return verifier_.VerifyAndRetry(at, std::move(done), this, &TxnReads::BatchGet, header,
                                     std::move(keys), std::move(view));
   }
-  using Reply = TxnReply<TxnItems>;
   Locks locks = concurrency_.AdmitRead(view, keys);
   std::string context = ReadIndexContextOf(header, view, [&] { return RangeOf(keys); });
 
   Read<TxnItems>(header, std::move(view), std::move(context), std::move(locks), std::move(done),
-                 [keys = std::move(keys), next = std::size_t{0}, items = TxnItems(),
-                  trace = header.trace](const store::ReadView& data, const mvcc::View& read_view,
-                                        const Locks& memory_locks) mutable -> std::optional<Reply> {
-                   mvcc::Reader reader(data.snapshot);
-                   const engine::ReadMeter meter;
-                   for (; next < keys.size() && !data.time_slice->IsExhausted(); ++next) {
-                     const std::string& key = keys[next];
-                     if (auto error = KeyOutside(data.region, key)) return *std::move(error);
-                     if (auto locked = FindLock(memory_locks, key)) {
-                       items.emplace_back(*std::move(locked));
-                       CountItem(items.back(), *data.time_slice);
-                       continue;
-                     }
-                     data.time_slice->CountLookup(0);
-                     SampleTxnKey(data, key);
-                     Result<mvcc::ReadResult> result = reader.Get(key, read_view);
-                     if (!result.ok()) return result.status();
-                     std::optional<mvcc::Scanner::Item> item =
-                         ItemOf(key, std::move(result).value());
-                     if (!item) continue;
-                     items.push_back(*std::move(item));
-                     CountItem(items.back(), *data.time_slice);
-                   }
-                   TracePointReads(reader, meter, trace.get());
-                   if (next < keys.size()) return std::nullopt;
-                   return std::move(items);
-                 });
+                 BatchGetter(std::move(keys), header.context.trace));
 }
 
 void TxnReads::Scan(const store::RequestHeader& header, TxnScan scan, mvcc::View view,
@@ -296,7 +342,7 @@ void TxnReads::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan
         }
         auto found = mvcc::ScanLocksPage(data.snapshot, scan, store::BoundsOf(data),
                                          data.time_slice->records_left());
-        if (!found.ok() && store::TimeSlice::HasSkippedTooMany(found.status())) return std::nullopt;
+        if (!found.ok() && engine::IsInterrupted(found.status())) return std::nullopt;
         if (!found.ok()) return found.status();
         scan.limit -= found.value().locks.size();
         for (mvcc::KeyIsLocked& lock : found.value().locks) {
@@ -318,22 +364,24 @@ void TxnReads::GetFlushed(const store::RequestHeader& header, std::vector<std::s
   using Reply = TxnReply<std::vector<FlushedKey>>;
   ReadAtLeader<std::vector<FlushedKey>>(
       header, start, std::move(done),
-      [keys = std::move(keys), start, next = std::size_t{0}, found = std::vector<FlushedKey>()](
+      [keys = std::move(keys), start, walk = store::KeyWalk(), found = std::vector<FlushedKey>()](
           const store::ReadView& data) mutable -> std::optional<Reply> {
-        mvcc::Reader reader(data.snapshot);
-        for (; next < keys.size(); ++next) {
+        for (; walk.position() < keys.size(); walk.Advance()) {
           if (data.time_slice->IsExhausted()) return std::nullopt;
-          const std::string& key = keys[next];
+          const std::string& key = keys[walk.position()];
           if (auto error = KeyOutside(data.region, key)) return *std::move(error);
           data.time_slice->CountLookup(0);
-          Result<std::optional<mvcc::Lock>> lock = reader.LoadLock(key);
-          if (!lock.ok()) return lock.status();
-          if (!lock.value() || lock.value()->start_ts != start) continue;
-          const mvcc::Lock::Kind kind = lock.value()->kind;
-          if (kind != mvcc::Lock::Kind::kPut && kind != mvcc::Lock::Kind::kDelete) continue;
-          Result<std::optional<std::string>> value = reader.LoadValue(key, *lock.value());
-          if (!value.ok()) return value.status();
-          found.push_back({.key = key, .value = std::move(value).value()});
+          auto flushed = walk.Read([&] { return LoadFlushed(data.snapshot, key, start); });
+          if (!flushed.ok()) {
+            if (!engine::IsInterrupted(flushed.status())) return flushed.status();
+            const auto load = [start](const engine::Snapshot& snapshot, const std::string& one) {
+              static_cast<void>(LoadFlushed(snapshot, one, start));
+            };
+            walk.Preload(keys, load, *data.time_slice);
+            return std::nullopt;
+          }
+          if (!flushed.value()) continue;
+          found.push_back(*std::move(flushed).value());
           const std::size_t bytes = found.back().value ? found.back().value->size() : 0;
           data.time_slice->CountRecord(bytes);
           data.time_slice->CountResponseBytes(sizeof(FlushedKey) + key.size() + bytes);
@@ -345,10 +393,10 @@ void TxnReads::GetFlushed(const store::RequestHeader& header, std::vector<std::s
 void TxnReads::Inspect(const store::RequestHeader& header, std::string key,
                        TxnDone<mvcc::KeyRecords> done) {
   using Reply = TxnReply<mvcc::KeyRecords>;
-  auto inspect = [key = std::move(key), limits = inspect_limits_,
-                  is_first = true](const store::ReadView& data) mutable -> std::optional<Reply> {
+  auto inspect = [key = std::move(key),
+                  limits = inspect_limits_](const store::ReadView& data) -> std::optional<Reply> {
     if (auto error = KeyOutside(data.region, key)) return *std::move(error);
-    if (std::exchange(is_first, false)) return std::nullopt;
+    if (data.time_slice->is_first()) return std::nullopt;
     Result<mvcc::KeyRecords> found = mvcc::LoadKeyRecords(data.snapshot, key, limits);
     if (!found.ok()) return found.status();
     return std::move(found).value();
@@ -361,9 +409,8 @@ void TxnReads::InspectFirst(const store::RequestHeader& header, mvcc::Timestamp 
   using Reply = TxnReply<std::optional<InspectedKey>>;
   ReadAtLeader<std::optional<InspectedKey>>(
       header, mvcc::kMaxTimestamp, std::move(done),
-      [start, limits = inspect_limits_,
-       is_first = true](const store::ReadView& data) mutable -> std::optional<Reply> {
-        if (std::exchange(is_first, false)) return std::nullopt;
+      [start, limits = inspect_limits_](const store::ReadView& data) -> std::optional<Reply> {
+        if (data.time_slice->is_first()) return std::nullopt;
         auto key =
             mvcc::FindKeyByStartTs(data.snapshot, start, store::BoundsOf(data.region), limits);
         if (!key.ok()) return key.status();

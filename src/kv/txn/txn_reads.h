@@ -25,6 +25,10 @@
 
 namespace rutile::kv {
 
+// Returns a loader for gets at `view`. The engine's work is added to `trace`, which may be null.
+store::TimeSlice::Preload::Loader ValueLoader(const mvcc::View& view,
+                                              std::shared_ptr<RequestTrace> trace);
+
 // Serves the transactional reads of one store.
 //
 // A read at a timestamp first raises max_ts and collects the in-memory locks that block it, and
@@ -57,6 +61,7 @@ class TxnReads {
   TxnReads(const Deps& deps, const mvcc::InspectLimits& inspect_limits);
 
   const Clock& clock() const { return store_.clock(); }
+  const store::RegionAccess& regions() const { return store_; }
 
   // --- Snapshot reads.
 
@@ -114,9 +119,9 @@ class TxnReads {
 
  private:
   // Runs `read(data, view, locks)` on a snapshot that has every commit visible to `view`, and
-  // passes its reply to `done`. A `read` that returns nullopt runs again in the next time slice.
-  // `locks` are this store's in-memory locks. A follower adds those of the leader's reply to
-  // `context`.
+  // passes its reply to `done`. A `read` that returns nullopt, or is interrupted, runs again in the
+  // next time slice. `locks` are this store's in-memory locks. A follower adds those of the
+  // leader's reply to `context`.
   template <class T, class F>
   void Read(const store::RequestHeader& header, mvcc::View view, std::string context,
             txn::ConcurrencyManager::Locks locks, TxnDone<T> done, F read);

@@ -133,6 +133,7 @@ std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& da
   if (error) return *std::move(error);
   SampleTxnKey(data, scan_.start);
   data.time_slice->ExpectRecords(scan_.limit);
+  if (data.time_slice->IsExhausted()) return std::nullopt;
   if (scanner_ == nullptr) OpenScanner(data, view);
   // Items are large, so growing their vector would cost about as much as reading them.
   constexpr std::size_t kMaxReservedItems = 8192;
@@ -185,7 +186,7 @@ Result<bool> TxnScanner::FillItems(const mvcc::View& view, const Locks& locks,
       if (pairs > 0) continue;
     }
     Result<std::optional<mvcc::Scanner::Item>> next = scanner_->Next();
-    if (!next.ok() && store::TimeSlice::HasSkippedTooMany(next.status())) return false;
+    if (!next.ok() && engine::IsInterrupted(next.status())) return false;
     if (!next.ok()) return next.status();
     if (!next.value()) return !scanner_->has_paused();
     const bool is_pair = std::holds_alternative<mvcc::Scanner::Pair>(*next.value());

@@ -15,7 +15,6 @@
 #include "kv/txn/metered_snapshot.h"
 #include "mvcc/last_change.h"
 #include "store/apply/command.h"
-#include "store/redirection.h"
 
 namespace rutile::kv {
 namespace {
@@ -47,155 +46,169 @@ bool HasKeyIn(const std::vector<std::string>& keys, const std::vector<KeyRange>&
   });
 }
 
+// Returns a loader for what every action reads: a key's lock and its newest record.
+store::TimeSlice::Preload::Loader RecordLoader(bool reads_values) {
+  return [reads_values](const engine::Snapshot& snapshot, const std::string& key) {
+    mvcc::Reader reader(snapshot);
+    if (reads_values) {
+      static_cast<void>(reader.Get(key, {.at = mvcc::kMaxTimestamp, .ignores_locks = true}));
+    } else if (reader.LoadLock(key).ok()) {
+      static_cast<void>(reader.NewestRecord(key, mvcc::kMaxTimestamp));
+    }
+  };
+}
+
 }  // namespace
 
-std::optional<Instant> DeadlineOf(const store::RequestHeader& header, const Clock& clock) {
-  if (header.time_limit == Duration::zero()) return std::nullopt;
-  return clock.Now() + header.time_limit;
-}
+// A command's fields belong to the task that is currently processing it, except as noted.
+struct TxnScheduler::Command : txn::Latches::Holder {
+  store::RequestHeader header;
+  std::vector<std::string> keys;  // They are constant, and TryFence() reads them on any thread.
+  Action action;
+  Done done;
+  Extras extras;
+  txn::KeyLocks locks;
+  // The keys whose in-memory pessimistic locks the changes replace or remove.
+  std::vector<std::string> replaced_memory_locks;
+  std::atomic<bool> waits_for_latches = true;  // The task that clears it takes over the command.
+  bool is_released = false;
+};
 
 std::optional<store::RegionError> KeyOutside(const store::Region& region, const std::string& key) {
   if (region.Contains(codec::EncodeMemcomparable(key))) return std::nullopt;
   return store::KeyNotInRegionError(region, key);
 }
 
+// The store may keep commands for longer, but what they hold refers to the scheduler's neighbors.
+TxnScheduler::~TxnScheduler() {
+  for (const txn::Latches::HolderPtr& holder : latches_.List()) {
+    auto& command = static_cast<Command&>(*holder);
+    command.locks.Release();
+    command.action = nullptr;
+    command.done = nullptr;
+    command.extras = {};
+  }
+}
+
 void TxnScheduler::Run(const store::RequestHeader& header, std::vector<std::string> keys,
-                       Action action, Done done, Task finished, mvcc::Timestamp flashback) {
-  Command command{.header = header,
-                  .keys = std::move(keys),
-                  .action = std::move(action),
-                  .done = std::move(done),
-                  .finished = std::move(finished),
-                  .flashback = flashback,
-                  .deadline = DeadlineOf(header, store_.clock())};
-  if (header.trace) header.trace->Enter(RequestTrace::Stage::kLatch, store_.clock().Now());
-  const Result<Admitted> admitted = Admit(command);
-  if (!admitted.ok()) {
-    return command.done(store::BusyOrRedirection(header.region, store_.GetLeaseState(header.region),
-                                                 std::string(admitted.status().message())));
+                       Action action, Done done, Extras extras) {
+  const store::RequestContext& context = header.context;
+  if (context.trace) context.trace->Enter(RequestTrace::Stage::kLatch, store_.clock().Now());
+  const auto command = std::make_shared<Command>();
+  command->header = header;
+  command->keys = std::move(keys);
+  if (++commands_ > CommandLimitFor(header)) {
+    --commands_;
+    return done(store::RegionError(store::BusyError(fmt::format(
+        "too many transactional commands are in progress: {}", CommandLimitFor(header)))));
   }
-  RUTILE_SOMETIMES(!admitted.value().has_latches,
-                   "store: a transactional command waits for a latch");
-  if (admitted.value().has_latches) return Execute(admitted.value().id);
-  if (header.time_limit > Duration::zero()) {
-    executor_.PostAfter(header.time_limit,
-                        [this, id = admitted.value().id] { OnLatchTimeout(id); });
+  command->action = std::move(action);
+  command->done = std::move(done);
+  command->extras = std::move(extras);
+  bool has_latches = false;
+  {
+    const AbortOnException guard("acquiring latches");
+    has_latches = latches_.Acquire(command, command->keys);
   }
+  RUTILE_SOMETIMES(!has_latches, "store: a transactional command waits for a latch");
+  if (has_latches) return Execute(command);
+  ++waiting_;
+  if (!context.has_deadline()) return;
+  executor_.PostAfter(context.deadline - store_.clock().Now(),
+                      [this, weak = std::weak_ptr(command)] {
+                        const CommandPtr expired = weak.lock();
+                        if (expired == nullptr || !EndWait(*expired)) return;
+                        Finish(*expired, store::DeadlineExceededError());
+                      });
 }
 
 std::shared_ptr<const std::vector<KeyRange>> TxnScheduler::TryFence(std::vector<KeyRange> ranges) {
-  MutexLock lock(mutex_);
-  const auto is_fenced = [&](const auto& entry) { return HasKeyIn(entry.second.keys, ranges); };
-  if (std::ranges::any_of(commands_, is_fenced)) return nullptr;
-  std::erase_if(fences_, [](const auto& one) { return one.expired(); });
   auto fence = std::make_shared<const std::vector<KeyRange>>(std::move(ranges));
-  fences_.push_back(fence);
-  return fence;
-}
-
-Result<TxnScheduler::Admitted> TxnScheduler::Admit(Command& command) {
-  const AbortOnException guard("acquiring latches");
-  MutexLock lock(mutex_);
-  if (commands_.size() >= CommandLimitFor(command.header)) {
-    return Status(Code::kUnavailable,
-                  fmt::format("too many transactional commands are in progress: {}",
-                              CommandLimitFor(command.header)));
-  }
-  for (const std::weak_ptr<const std::vector<KeyRange>>& fence : fences_) {
-    if (const auto ranges = fence.lock(); ranges && HasKeyIn(command.keys, *ranges)) {
-      return Status(Code::kUnavailable, "the raw keys in this range are being written or deleted");
-    }
-  }
-  const txn::CommandId id(++last_id_);
-  const bool has_latches = latches_.Acquire(id, command.keys);
-  commands_.emplace(id, std::move(command));
-  return Admitted{.id = id, .has_latches = has_latches};
-}
-
-TxnScheduler::Command& TxnScheduler::Find(txn::CommandId id) {
-  MutexLock lock(mutex_);
-  return commands_.at(id);
-}
-
-void TxnScheduler::PostExecute(const std::vector<txn::CommandId>& commands) {
-  // Post them instead of calling them, or a queue of commands that each finish immediately would
-  // recurse as deep as it is long.
-  for (const txn::CommandId id : commands) {
-    executor_.Post([this, id] { Execute(id); });
-  }
-}
-
-void TxnScheduler::OnLatchTimeout(txn::CommandId id) {
-  Command command;
-  std::vector<txn::CommandId> next;
   {
-    MutexLock lock(mutex_);
-    const auto found = commands_.find(id);
-    if (found == commands_.end() || !found->second.waits_for_latches) return;
-    command = std::move(found->second);
-    commands_.erase(found);
-    next = latches_.Release(id);
+    MutexLock lock(fence_mutex_);
+    std::erase_if(fences_, [](const Fence& one) { return one.expired(); });
+    fences_.push_back(fence);
+    has_fences_ = true;
   }
-  PostExecute(next);
-  command.done(store::RegionError(store::DeadlineExceededError()));
+  const auto is_fenced = [&fence](const txn::Latches::HolderPtr& command) {
+    return HasKeyIn(static_cast<const Command&>(*command).keys, *fence);
+  };
+  return std::ranges::any_of(latches_.List(), is_fenced) ? nullptr : fence;
 }
 
-bool TxnScheduler::IsExpired(const Command& command) const {
-  return command.deadline && store_.clock().Now() >= *command.deadline;
-}
-
-TxnScheduler::Command* TxnScheduler::EndWait(txn::CommandId id) {
-  MutexLock lock(mutex_);
-  const auto found = commands_.find(id);
-  if (found == commands_.end()) return nullptr;
-  found->second.waits_for_latches = false;
-  return &found->second;
-}
-
-void TxnScheduler::Execute(txn::CommandId id) {
-  Command* const found = EndWait(id);
-  if (found == nullptr) return;
-  Command& command = *found;
-  if (const auto& trace = command.header.trace) {
-    trace->Enter(RequestTrace::Stage::kWork, store_.clock().Now());
-  }
-  // Record the term before the snapshot is taken. The class comment explains why.
-  const std::optional<store::LeaseState> lease_state = store_.GetLeaseState(command.header.region);
-  if (lease_state && command.header.term.IsZero()) command.header.term = lease_state->term;
-  store::RequestHeader header = command.header;
-  header.from_follower = false;
-  store_.Read(header, [this, id](const store::ReadView* view, const store::RegionError* error) {
-    if (error != nullptr) return Finish(id, *error);
-    Status status =
-        CatchExceptions("evaluating a transactional command", [&] { Evaluate(id, *view); });
-    if (status.ok()) return;
-    // Nothing was proposed: an exception from there on stops the process. Unless the command was
-    // being answered, it still holds its latches.
-    {
-      MutexLock lock(mutex_);
-      if (!commands_.contains(id)) return;
-    }
-    Finish(id, std::move(status));
+bool TxnScheduler::IsFenced(const std::vector<std::string>& keys) {
+  if (!has_fences_) return false;
+  MutexLock lock(fence_mutex_);
+  std::erase_if(fences_, [](const Fence& one) { return one.expired(); });
+  has_fences_ = !fences_.empty();
+  return std::ranges::any_of(fences_, [&keys](const Fence& fence) {
+    const auto ranges = fence.lock();
+    return ranges != nullptr && HasKeyIn(keys, *ranges);
   });
 }
 
-void TxnScheduler::Evaluate(txn::CommandId id, const store::ReadView& view) {
-  Command& command = Find(id);
-  if (IsExpired(command)) return Finish(id, store::DeadlineExceededError());
+bool TxnScheduler::EndWait(Command& command) {
+  if (!command.waits_for_latches.exchange(false)) return false;
+  --waiting_;
+  return true;
+}
+
+void TxnScheduler::Execute(const CommandPtr& command) {
+  if (IsFenced(command->keys)) {
+    return Finish(*command,
+                  store::BusyError("the raw keys in this range are being written or deleted"));
+  }
+  if (const auto& trace = command->header.context.trace) {
+    trace->Enter(RequestTrace::Stage::kWork, store_.clock().Now());
+  }
+  // Record the term before the snapshot is taken. The class comment explains why.
+  const std::optional<store::LeaseState> lease_state = store_.GetLeaseState(command->header.region);
+  if (lease_state && command->header.term.IsZero()) command->header.term = lease_state->term;
+  store::RequestHeader header = command->header;
+  header.from_follower = false;
+  header.waits_in_place = false;
+  store_.Read(header,
+              [this, command](const store::ReadView* view, const store::RegionError* error) {
+                if (error != nullptr) return Finish(*command, *error);
+                Status status = CatchExceptions("evaluating a transactional command",
+                                                [&] { Evaluate(command, *view); });
+                // Nothing was proposed: an exception from there on stops the process. Unless the
+                // command was being answered, it still holds its latches.
+                if (!status.ok() && !command->is_released) Finish(*command, std::move(status));
+              });
+}
+
+void TxnScheduler::Evaluate(const CommandPtr& shared, const store::ReadView& view) {
+  Command& command = *shared;
+  const store::RequestContext& context = command.header.context;
+  if (context.has_deadline() && store_.clock().Now() >= context.deadline) {
+    return Finish(command, store::DeadlineExceededError());
+  }
   for (const std::string& key : command.keys) {
     if (std::optional<store::RegionError> error = KeyOutside(view.region, key)) {
-      return Finish(id, *std::move(error));
+      return Finish(command, *std::move(error));
     }
   }
+  const auto fail = [&](const Status& status) {
+    store::TimeSlice& time_slice = *view.time_slice;
+    if (!time_slice.WasInterrupted(status)) {
+      return Finish(command, store::MakeDamageRetryable(view.region, Completion(status)));
+    }
+    RUTILE_SOMETIMES(true, "store: a transactional command misses the caches");
+    if (command.keys.size() > 1) {
+      time_slice.SetPreload({command.keys, RecordLoader(command.extras.reads_values)});
+    }
+    time_slice.Yield();
+  };
   // The keys belong to the region only as long as it has this epoch.
   command.header.epoch = view.region.epoch;
   const Result<RegionMetadata> metadata = ReadRegionMetadata(view);
-  if (!metadata.ok())
-    return Finish(id, store::MakeDamageRetryable(view.region, Completion(metadata.status())));
+  if (!metadata.ok()) return fail(metadata.status());
   // The state machine checks this again at apply time. This check keeps the command from returning
   // results that the flashback has invalidated.
-  if (auto error = CheckFlashback(metadata.value().flashback, view.region.id, command.flashback)) {
-    return Finish(id, *std::move(error));
+  if (auto error =
+          CheckFlashback(metadata.value().flashback, view.region.id, command.extras.flashback)) {
+    return Finish(command, *std::move(error));
   }
   const RegionId region = view.region.id;
   const Term term = command.header.term;
@@ -205,21 +218,20 @@ void TxnScheduler::Evaluate(txn::CommandId id, const store::ReadView& view) {
                       {.epoch = metadata.value().hint_epoch,
                        .may_add = options_.hints_enabled && options_.hints_enabled()});
   Result<Plan> plan = command.action(reader);
-  TraceReads(reader.stats(), command.header.trace.get());
-  if (!plan.ok())
-    return Finish(id, store::MakeDamageRetryable(view.region, Completion(plan.status())));
-  if (plan.value().changes.empty()) return Finish(id, Finished{});
-  if (StaysInMemory(command, reader, plan.value())) return Finish(id, Finished{});
+  if (!plan.ok()) return fail(plan.status());
+  TraceReads(reader.stats(), context.trace.get());
+  if (plan.value().changes.empty()) return Finish(command, Finished{});
+  if (StaysInMemory(command, reader, plan.value())) return Finish(command, Finished{});
   command.replaced_memory_locks = memory_locks_.AffectedKeys(region, term, plan.value().changes);
   command.locks = std::move(plan.value().locks);
   if (RUTILE_BUGGIFY("buggify store: a transaction's command stands still before its proposal")) {
     // The delay is long enough for another store to become leader.
     executor_.PostAfter(
         kInjectedProposalDelay,
-        [this, id, changes = std::move(plan.value().changes)] { Propose(id, Find(id), changes); });
+        [this, shared, changes = std::move(plan.value().changes)] { Propose(shared, changes); });
     return;
   }
-  Propose(id, command, plan.value().changes);
+  Propose(shared, plan.value().changes);
 }
 
 bool TxnScheduler::StaysInMemory(const Command& command, const mvcc::Reader& reader,
@@ -239,14 +251,14 @@ bool TxnScheduler::StaysInMemory(const Command& command, const mvcc::Reader& rea
   return stays;
 }
 
-void TxnScheduler::Propose(txn::CommandId id, const Command& command,
-                           const engine::WriteBatch& changes) {
+void TxnScheduler::Propose(const CommandPtr& shared, const engine::WriteBatch& changes) {
+  const Command& command = *shared;
   store::Command proposal;
   proposal.mutations.reserve(changes.changes().size() + 1);
-  if (!command.flashback.IsZero()) {
+  if (!command.extras.flashback.IsZero()) {
     proposal.mutations.push_back({.kind = store::Mutation::Kind::kFlashbackWrite,
                                   .key = codec::EncodeMemcomparable(command.keys.front()),
-                                  .value = EncodeCommandTimestamp(command.flashback)});
+                                  .value = EncodeCommandTimestamp(command.extras.flashback)});
   }
   for (const auto& change : changes.changes()) proposal.mutations.push_back(ToMutation(change));
   const auto has_first_hint = [](const store::Mutation& mutation) {
@@ -257,72 +269,55 @@ void TxnScheduler::Propose(txn::CommandId id, const Command& command,
     proposal.mutations.push_back({.kind = store::Mutation::Kind::kEnableHints,
                                   .key = codec::EncodeMemcomparable(command.keys.front())});
   }
-  const store::RequestHeader header = command.header;
   store_.Write(
-      header, std::move(proposal),
-      [this, id](store::WriteOutcome outcome) {
+      command.header, std::move(proposal),
+      [this, shared](store::WriteOutcome outcome) {
         Completion completion = Finished{};
         if (auto* error = std::get_if<store::RegionError>(&outcome)) completion = std::move(*error);
-        if (Done done = TakeUndeterminedCallback(id)) return done(std::move(completion));
+        if (shared->is_released) return std::exchange(shared->done, nullptr)(std::move(completion));
         const auto* error = std::get_if<store::RegionError>(&completion);
         RUTILE_SOMETIMES(
             error != nullptr && std::holds_alternative<store::StaleCommand>(*error),
             "store: the term changed between a transaction's snapshot and its proposal");
-        Finish(id, std::move(completion));
+        Finish(*shared, std::move(completion));
       },
-      [this, id] { OnLeadershipLost(id); });
+      // This store no longer leads in the term of the proposal, and serves no reads until it has
+      // applied the proposal's outcome. A command that waits for these latches either gets a region
+      // error or reads in a later term.
+      [this, shared] {
+        Release(*shared);
+        shared->action = nullptr;  // It holds the request, and the outcome may take long.
+      });
 }
 
-void TxnScheduler::OnLeadershipLost(txn::CommandId id) {
-  std::vector<txn::CommandId> next;
-  // This store no longer leads in the term of the proposal, and serves no reads until it has
-  // applied the proposal's outcome. A command that waits for these latches either gets a region
-  // error or reads in a later term.
-  Find(id).locks.Release();
-  {
-    MutexLock lock(mutex_);
-    undetermined_.emplace(id, std::move(commands_.extract(id).mapped().done));
-    next = latches_.Release(id);
+void TxnScheduler::Release(Command& command) {
+  // Release the in-memory locks before the latches, because the next command may lock the same
+  // keys.
+  command.locks.Release();
+  command.is_released = true;
+  --commands_;
+  // Post them instead of calling them, or a queue of commands that each finish immediately would
+  // recurse as deep as it is long.
+  for (txn::Latches::HolderPtr& next : latches_.Release(command)) {
+    executor_.Post([this, ready = std::static_pointer_cast<Command>(std::move(next))] {
+      if (EndWait(*ready)) Execute(ready);
+    });
   }
-  PostExecute(next);
 }
 
-TxnScheduler::Done TxnScheduler::TakeUndeterminedCallback(txn::CommandId id) {
-  MutexLock lock(mutex_);
-  if (undetermined_.empty()) return {};
-  auto found = undetermined_.extract(id);
-  return found.empty() ? Done() : std::move(found.mapped());
-}
-
-void TxnScheduler::Finish(txn::CommandId id, Completion completion) {
-  Command& command = Find(id);
+void TxnScheduler::Finish(Command& command, Completion completion) {
   if (std::holds_alternative<Finished>(completion)) {
     const AbortOnException guard("finishing a transactional command");
     memory_locks_.RemoveKeys(command.header.region, command.header.term,
                              command.replaced_memory_locks);
-    if (command.finished) command.finished();
+    if (command.extras.finished) command.extras.finished();
   }
-  if (const auto& trace = command.header.trace) {
+  if (const auto& trace = command.header.context.trace) {
     // A request that gets no response now is waiting for a lock.
     trace->Enter(RequestTrace::Stage::kLock, store_.clock().Now());
   }
-  // Release the in-memory locks before the latches, because the next command may lock the same
-  // keys.
-  command.locks.Release();
-  Done done = std::move(command.done);
-  std::vector<txn::CommandId> next;
-  {
-    MutexLock lock(mutex_);
-    commands_.erase(id);
-    next = latches_.Release(id);
-  }
-  PostExecute(next);
-  done(std::move(completion));
-}
-
-std::size_t TxnScheduler::waiting() const {
-  MutexLock lock(mutex_);
-  return latches_.waiting();
+  Release(command);
+  std::exchange(command.done, nullptr)(std::move(completion));
 }
 
 void TraceReads(const mvcc::ReadStats& stats, RequestTrace* trace) {

@@ -1,14 +1,13 @@
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
-#include <unordered_map>
 #include <variant>
 #include <vector>
 
@@ -37,10 +36,14 @@ namespace rutile::kv {
 //     snapshot or not at all. The first snapshot of a later term contains everything that earlier
 //     terms have committed.
 //
-// A command that waits for its latches or its snapshot beyond the header's time limit is rejected
-// and has no effect. Once its changes are proposed, it runs to completion. If the store loses
-// leadership meanwhile, the latches are released immediately, and `done` runs when the log has
-// decided the outcome.
+// A command that waits for its latches, its snapshot or for the disk beyond its deadline is
+// rejected and has no effect. Once its changes are proposed, it runs to completion. If the store
+// loses leadership meanwhile, the latches are released immediately, and `done` runs when the log
+// has decided the outcome.
+//
+// An action first reads only cached data. If it misses, it runs again in the store's read pool,
+// with the same snapshot and still under its latches. All its keys are loaded in parallel before
+// that.
 //
 // Thread-safe. An action that need not wait for latches runs on the caller's thread or on a thread
 // of the store. The others are started on `executor`.
@@ -63,12 +66,21 @@ class TxnScheduler {
     bool may_stay_in_memory = false;
   };
   // Computes a command's changes, only from what the reader shows. An error fails the command.
+  // It may run twice, so it must pass on the reader's errors and have no effect before its last
+  // read.
   using Action = UniqueFunction<Result<Plan>(mvcc::Reader& reader)>;
   // Finished means that the command's changes are applied, or that it had none. After an error
   // nothing was applied, except that the region error Undetermined leaves this open.
   struct Finished {};
   using Completion = std::variant<Finished, store::RegionError, Status>;
   using Done = UniqueFunction<void(Completion)>;
+  // The optional parts of a command.
+  struct Extras {
+    // If the command succeeds, this runs before `done` and before the latches are released.
+    Task finished = {};
+    mvcc::Timestamp flashback = {};  // The start_ts of the flashback that the command belongs to.
+    bool reads_values = false;  // The action reads the keys' values, and not only their records.
+  };
 
   // The store and the executor outlive the scheduler, and run none of its tasks after it is
   // destroyed.
@@ -77,13 +89,18 @@ class TxnScheduler {
         executor_(executor),
         options_(std::move(options)),
         memory_locks_(options_.memory_locks) {}
+  ~TxnScheduler();
+  TxnScheduler(const TxnScheduler&) = delete;
+  TxnScheduler& operator=(const TxnScheduler&) = delete;
 
   // Runs `action` under the latches of `keys`, the user keys that it reads or writes. They must all
-  // be in the region. `done` runs once. If the command succeeds, the optional `finished` runs
-  // before `done` and before the latches are released. `flashback` is the start_ts of the flashback
-  // that the command belongs to, or zero.
+  // be in the region. `done` runs once.
   void Run(const store::RequestHeader& header, std::vector<std::string> keys, Action action,
-           Done done, Task finished = {}, mvcc::Timestamp flashback = {});
+           Done done, Extras extras);
+  void Run(const store::RequestHeader& header, std::vector<std::string> keys, Action action,
+           Done done) {
+    Run(header, std::move(keys), std::move(action), std::move(done), Extras());
+  }
 
   // Rejects commands on keys in `ranges`, which are sorted and encoded like region boundaries, with
   // ServerIsBusy for as long as the result exists. Returns null if such a command is in progress.
@@ -101,54 +118,32 @@ class TxnScheduler {
   MemoryLockTotals memory_lock_totals() const { return {in_memory_.load(), in_log_.load()}; }
 
   // Returns the number of commands that wait for a latch.
-  std::size_t waiting() const;
+  std::size_t waiting() const {
+    return static_cast<std::size_t>(std::max<std::ptrdiff_t>(waiting_.load(), 0));
+  }
 
  private:
-  struct Command {
-    store::RequestHeader header = {};
-    std::vector<std::string> keys = {};
-    Action action = {};
-    Done done = {};
-    txn::KeyLocks locks = {};
-    // The keys whose in-memory pessimistic locks the changes replace or remove.
-    std::vector<std::string> replaced_memory_locks = {};
-    Task finished = {};
-    mvcc::Timestamp flashback = {};
-    std::optional<Instant> deadline = {};
-    bool waits_for_latches = true;  // Guarded by the mutex.
-  };
+  struct Command;
+  using CommandPtr = std::shared_ptr<Command>;
+  using Fence = std::weak_ptr<const std::vector<KeyRange>>;
 
-  struct Admitted {
-    txn::CommandId id = {};
-    bool has_latches = false;  // If not, it is started when it gets them.
-  };
   // Returns the limit on commands for a request of this header's priority.
   std::size_t CommandLimitFor(const store::RequestHeader& header) const {
-    return admission::LimitFor(header.requester.level, options_.max_commands);
+    return admission::LimitFor(header.context.requester.level, options_.max_commands);
   }
-  // Registers the command and requests its latches. Fails if the limit is reached or a key is
-  // fenced.
-  Result<Admitted> Admit(Command& command);
-  Command& Find(txn::CommandId id);
-  // Ends the wait for latches. Returns null if the command has timed out.
-  Command* EndWait(txn::CommandId id);
-  // Takes the snapshot for a command that has its latches. It does nothing if the command has timed
-  // out.
-  void Execute(txn::CommandId id);
-  // Fails the command if it is still waiting for its latches.
-  void OnLatchTimeout(txn::CommandId id);
-  bool IsExpired(const Command& command) const;
-  void PostExecute(const std::vector<txn::CommandId>& commands);
-  void Evaluate(txn::CommandId id, const store::ReadView& view);
+  bool IsFenced(const std::vector<std::string>& keys);
+  // Ends the wait for latches. Returns false if a timeout or a release has already done that.
+  bool EndWait(Command& command);
+  // Takes the snapshot for a command that has its latches.
+  void Execute(const CommandPtr& command);
+  // Runs the action, or yields the time slice if that misses the caches.
+  void Evaluate(const CommandPtr& command, const store::ReadView& view);
   // Applies the plan to the in-memory locks if possible, and returns whether it did.
   bool StaysInMemory(const Command& command, const mvcc::Reader& reader, const Plan& plan);
-  void Propose(txn::CommandId id, const Command& command, const engine::WriteBatch& changes);
-  void Finish(txn::CommandId id, Completion completion);
-  // Releases the latches of a proposed command whose outcome is not known yet, because the store
-  // has lost leadership. The command's callback moves to `undetermined_`.
-  void OnLeadershipLost(txn::CommandId id);
-  // Removes and returns the command's callback from `undetermined_`, or an empty one.
-  Done TakeUndeterminedCallback(txn::CommandId id);
+  void Propose(const CommandPtr& command, const engine::WriteBatch& changes);
+  // Releases the command's in-memory locks and its latches, and starts those that waited for them.
+  void Release(Command& command);
+  void Finish(Command& command, Completion completion);
 
   store::RegionAccess& store_;
   Executor& executor_;
@@ -157,20 +152,16 @@ class TxnScheduler {
   std::atomic<std::uint64_t> in_memory_ = 0;
   std::atomic<std::uint64_t> in_log_ = 0;
 
-  mutable Mutex mutex_;
-  txn::Latches latches_ GUARDED_BY(mutex_);
-  // The mutex guards the map. A command's fields belong to the task that is currently processing
-  // it. Looked up only, except by TryFence(), whose result does not depend on the order.
-  std::unordered_map<txn::CommandId, Command> commands_ GUARDED_BY(mutex_);
-  // The callbacks of commands whose store has lost leadership. The store's write admission bounds
-  // their number.
-  std::map<txn::CommandId, Done> undetermined_ GUARDED_BY(mutex_);
-  std::vector<std::weak_ptr<const std::vector<KeyRange>>> fences_ GUARDED_BY(mutex_);
-  std::uint64_t last_id_ GUARDED_BY(mutex_) = 0;
+  txn::Latches latches_;
+  std::atomic<std::size_t> commands_ = 0;    // Those that hold latches or wait for them.
+  std::atomic<std::ptrdiff_t> waiting_ = 0;  // A wait may end before it is counted.
+  // A command checks for fences once it has its latches, and a fence checks for commands
+  // after it has been added. So at least one of the two sees the other.
+  std::atomic<bool> has_fences_ = false;
+  Mutex fence_mutex_;
+  std::vector<Fence> fences_ GUARDED_BY(fence_mutex_);
 };
 
-// Returns the deadline of a request that arrives now, or nullopt if it has no time limit.
-std::optional<Instant> DeadlineOf(const store::RequestHeader& header, const Clock& clock);
 // Returns an error unless the region, whose boundaries are memcomparable-encoded, contains the
 // transactional user key.
 std::optional<store::RegionError> KeyOutside(const store::Region& region, const std::string& key);

@@ -11,11 +11,16 @@
 #include <utility>
 #include <variant>
 
+#include "base/interruptible.h"
 #include "base/status.h"
 #include "base/task.h"
 #include "base/time.h"
 #include "rpc/dispatch/response_errors.h"
 #include "transport/stream.h"
+
+namespace rutile {
+class RequestTrace;
+}  // namespace rutile
 
 namespace rutile::rpc {
 
@@ -34,6 +39,8 @@ class Done {
     virtual void Complete(Status status) = 0;
     virtual std::shared_ptr<const transport::Caller> caller() const { return nullptr; }
     virtual std::uintptr_t connection() const { return 0; }
+    virtual std::shared_ptr<RequestTrace> trace() const { return nullptr; }
+    virtual std::weak_ptr<Interruptible> interruptible() { return {}; }
   };
 
   explicit Done(Call* call) : call_(call) {}
@@ -49,6 +56,9 @@ class Done {
   std::shared_ptr<const transport::Caller> caller() const { return call_->caller(); }
   // Returns a number that is equal for the calls of one connection. The same restriction applies.
   std::uintptr_t connection() const { return call_->connection(); }
+  // These two are parts of a store::RequestContext. The same restriction applies.
+  std::shared_ptr<RequestTrace> trace() const { return call_->trace(); }
+  std::weak_ptr<Interruptible> interruptible() const { return call_->interruptible(); }
 
  private:
   Call* call_;

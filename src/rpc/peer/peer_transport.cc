@@ -3,11 +3,13 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <deque>
 #include <map>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "base/backoff.h"
 #include "base/check.h"
@@ -34,23 +36,33 @@ void IncrementCounter(std::atomic<std::uint64_t>& counter, std::uint64_t by = 1)
   counter.fetch_add(by, std::memory_order_relaxed);  // Only read as a statistic.
 }
 
-// The messages that wait for one lane, in order. Not thread-safe.
+// What the shards of a lane have in common. Thread-safe.
+struct LaneState {
+  std::atomic<std::size_t> whole_bytes = 0;  // These two count the queued messages.
+  std::atomic<std::size_t> fragmented_bytes = 0;
+  std::atomic<bool> had_backlog = false;
+};
+
+// The messages that wait for one stream, in order. Not thread-safe.
 class PeerQueue {
  public:
-  explicit PeerQueue(const PeerTransportOptions& options) : options_(options) {}
+  PeerQueue(const PeerTransportOptions& options, LaneState& lane)
+      : options_(options), lane_(lane) {}
 
   bool empty() const { return messages_.empty(); }
   std::size_t size() const { return messages_.size(); }
   std::size_t bytes() const { return whole_bytes_ + fragmented_bytes_; }
 
-  // Returns false if the queue is full. A large message takes no space from the small ones.
+  // Returns false if the lane is full. A large message takes no space from the small ones.
   bool TryPush(std::string&& message) {
     if (IsFragmented(message)) {
-      if (fragmented_bytes_ >= options_.queue_bytes) return false;
+      if (lane_.fragmented_bytes >= options_.queue_bytes) return false;
       fragmented_bytes_ += message.size();
+      lane_.fragmented_bytes += message.size();
     } else {
-      if (whole_bytes_ + message.size() > options_.queue_bytes) return false;
+      if (lane_.whole_bytes + message.size() > options_.queue_bytes) return false;
       whole_bytes_ += message.size();
+      lane_.whole_bytes += message.size();
     }
     messages_.push_back(std::move(message));
     return true;
@@ -68,11 +80,14 @@ class PeerQueue {
     } while (!empty() && taken + messages_.front().size() <= max_bytes &&
              !IsFragmented(messages_.front()));
     whole_bytes_ -= taken;
+    lane_.whole_bytes -= taken;
   }
 
   void Clear() {
     messages_.clear();
-    whole_bytes_ = fragmented_bytes_ = offset_ = 0;
+    lane_.whole_bytes -= std::exchange(whole_bytes_, 0);
+    lane_.fragmented_bytes -= std::exchange(fragmented_bytes_, 0);
+    offset_ = 0;
   }
 
  private:
@@ -85,11 +100,13 @@ class PeerQueue {
     batch->set_fragment(message.substr(offset_, options_.batch_bytes));
     offset_ += batch->fragment().size();
     if (offset_ < message.size()) return;
+    lane_.fragmented_bytes -= offset_;
     fragmented_bytes_ -= std::exchange(offset_, 0);
     messages_.pop_front();
   }
 
   const PeerTransportOptions& options_;
+  LaneState& lane_;
   std::deque<std::string> messages_;
   std::size_t whole_bytes_ = 0;
   std::size_t fragmented_bytes_ = 0;
@@ -139,7 +156,8 @@ struct PeerTransport::Shared {
     std::size_t batch_bytes = 0;
   };
   const LaneOptions normal;
-  // These two are constant once `peers` has an entry.
+  // These three are constant once `stores` has an entry.
+  std::deque<LaneOptions> shards;  // The normal lane's streams after the first.
   LaneOptions bulk;
   LaneOptions heartbeats;
 
@@ -167,8 +185,22 @@ struct PeerTransport::Shared {
   Mutex mutex;
   const std::unique_ptr<Random> random GUARDED_BY(mutex);
   std::map<StoreId, Instant> last_logged GUARDED_BY(mutex);
-  // The key is the store and whether the lane is for bulk data.
-  std::map<std::pair<StoreId, bool>, std::shared_ptr<Peer>> peers GUARDED_BY(mutex);
+  struct Store {
+    StoreId id;
+    std::shared_ptr<Peer> normal;
+    std::shared_ptr<Peer> bulk;
+    const Store* next;  // The next one in its bucket.
+  };
+  std::deque<Store> stores GUARDED_BY(mutex);
+  // A hash table of `stores` that only grows, so that senders need no lock.
+  std::array<std::atomic<const Store*>, 64> buckets = {};
+
+  std::atomic<const Store*>& BucketOf(StoreId id) { return buckets[id.value() % buckets.size()]; }
+  const Store* Find(StoreId id) {
+    const Store* store = BucketOf(id);
+    while (store != nullptr && store->id != id) store = store->next;
+    return store;
+  }
 
   Counters counters;
   std::atomic<Duration::rep> replication_time = 0;
@@ -200,34 +232,49 @@ class PeerTransport::CallbackScope {
 //   2. A stream's callbacks are ignored unless it is the current stream (see generation_).
 class PeerTransport::Peer {
  public:
-  Peer(std::shared_ptr<Shared> shared, StoreId id, Lane lane, const Shared::LaneOptions& options)
-      : shared_(std::move(shared)), lane_(options), id_(id), kind_(lane) {
-    if (lane != Lane::kNormal) return;
+  // `first` is set for a further shard of that lane.
+  Peer(std::shared_ptr<Shared> shared, StoreId id, Lane lane, const Shared::LaneOptions& options,
+       const Peer* first = nullptr)
+      : shared_(std::move(shared)),
+        lane_(options),
+        id_(id),
+        kind_(lane),
+        is_shard_(first != nullptr),
+        common_(is_shard_ ? first->common_ : std::make_shared<LaneState>()) {
+    if (lane != Lane::kNormal || is_shard_) return;
     for (const Lane side : {Lane::kUrgent, Lane::kPlacement}) {
       side_lanes_[side] = std::make_shared<Peer>(shared_, id, side, options);
     }
     heartbeat_lane_ = std::make_shared<Peer>(shared_, id, Lane::kUrgent, shared_->heartbeats);
+    for (const Shared::LaneOptions& shard : shared_->shards) {
+      shards_.push_back(std::make_shared<Peer>(shared_, id, lane, shard, this));
+    }
   }
 
-  // Returns the lane that `message` takes in place of `peer`.
+  // Returns the stream that `message` takes in place of `peer`.
   static const std::shared_ptr<Peer>& LaneFor(const std::shared_ptr<Peer>& peer,
                                               std::string_view message) {
+    const PeerTransportOptions& options = peer->shared_->options;
     const bool has_large_rows = peer->shared_->has_large_rows;
-    if (has_large_rows && peer->kind_ == Lane::kNormal) peer->had_backlog_ = true;
-    const Lane lane = peer->had_backlog_ ? peer->shared_->options.lane_of(message) : Lane::kNormal;
+    std::atomic<bool>& had_backlog = peer->common_->had_backlog;
+    if (has_large_rows && peer->kind_ == Lane::kNormal) had_backlog = true;
+    const Lane lane = had_backlog ? options.lane_of(message) : Lane::kNormal;
     if (has_large_rows && lane == Lane::kUrgent) return peer->heartbeat_lane_;
-    return lane == Lane::kNormal ? peer : peer->side_lanes_.at(lane);
+    if (lane != Lane::kNormal) return peer->side_lanes_.at(lane);
+    const std::size_t shard = peer->shards_.empty() ? 0 : options.shard_of(message);
+    return shard == 0 ? peer : peer->shards_.at(shard - 1);
   }
   Duration transfer_time() const { return Duration(transfer_time_.load()); }
   void OnTransfer(Duration time) {
     transfer_time_ += time.count();
     if (kind_ != Lane::kNormal) return;
-    had_backlog_ = true;
+    common_->had_backlog = true;
     shared_->replication_time += time.count();
   }
 
   void SetAddress(std::string address) {
     for (const auto& [kind, side] : side_lanes_) side->SetAddress(address);
+    for (const auto& shard : shards_) shard->SetAddress(address);
     if (heartbeat_lane_ != nullptr) heartbeat_lane_->SetAddress(address);
     MutexLock lock(mutex_);
     address_ = std::move(address);
@@ -256,11 +303,13 @@ class PeerTransport::Peer {
   const Shared::LaneOptions& lane_;
   const StoreId id_;
   const Lane kind_;
+  const bool is_shard_;
+  const std::shared_ptr<LaneState> common_;
   // Only a normal lane has side lanes, which it uses once it has had a backlog. The map is
   // constant.
   std::map<Lane, std::shared_ptr<Peer>> side_lanes_;
   std::shared_ptr<Peer> heartbeat_lane_;  // It replaces the urgent lane if there are large rows.
-  std::atomic<bool> had_backlog_ = false;
+  std::vector<std::shared_ptr<Peer>> shards_;
   std::atomic<Duration::rep> transfer_time_ = 0;
 
   Mutex mutex_;
@@ -271,7 +320,7 @@ class PeerTransport::Peer {
   std::shared_ptr<transport::StreamSender> sender_ GUARDED_BY(mutex_);  // Null unless kOpen.
   bool writing_ GUARDED_BY(mutex_) = false;                             // A batch is being written.
   bool batch_scheduled_ GUARDED_BY(mutex_) = false;  // A SendBatch task is posted.
-  PeerQueue queue_ GUARDED_BY(mutex_){shared_->options};
+  PeerQueue queue_ GUARDED_BY(mutex_){shared_->options, *common_};
   // The last introduction that was sent on the current stream.
   std::shared_ptr<const std::string> sent_introduction_ GUARDED_BY(mutex_);
   // The number of consecutive streams that ended before they wrote anything.
@@ -414,11 +463,11 @@ std::optional<PeerBatch> PeerTransport::Peer::TakeBatch() {
       static_cast<std::uint32_t>(ToMilliseconds(shared_->options.election_timeout)));
   batch.set_has_large_rows(shared_->has_large_rows);
   const bool is_large = queue_.bytes() >= kLargeBatchBytes;
-  if (is_large && kind_ == Lane::kNormal) had_backlog_ = true;
+  if (is_large && kind_ == Lane::kNormal) common_->had_backlog = true;
   // An introduction that a slow link has delayed looks like that of a stale copy. So it never
   // shares a batch with much data, and only the lane of the heartbeats repeats it.
   const bool introduces = sent_introduction_ == nullptr || kind_ == Lane::kUrgent ||
-                          (kind_ == Lane::kNormal && !had_backlog_);
+                          (kind_ == Lane::kNormal && !is_shard_ && !common_->had_backlog);
   if (auto introduction = introduces ? shared_->options.introduction() : nullptr;
       introduction != nullptr && introduction != sent_introduction_) {
     batch.set_introduction(*introduction);
@@ -524,6 +573,7 @@ void PeerTransport::Peer::OnBackoffExpired(const std::shared_ptr<Peer>& peer) {
 
 void PeerTransport::Peer::Stop() {
   for (const auto& [kind, side] : side_lanes_) side->Stop();
+  for (const auto& shard : shards_) shard->Stop();
   if (heartbeat_lane_ != nullptr) heartbeat_lane_->Stop();
   std::unique_ptr<transport::Channel> channel;
   std::shared_ptr<transport::StreamSender> sender;
@@ -542,6 +592,10 @@ PeerTransport::PeerTransport(PeerTransportOptions options, const Clock& clock, E
     : shared_(std::make_shared<Shared>(std::move(options), clock, executor, std::move(random),
                                        std::move(connect))) {}
 
+void PeerTransport::AddShard(Executor& executor, ChannelFactory connect) {
+  shared_->shards.push_back({&executor, std::move(connect), shared_->options.batch_bytes});
+}
+
 void PeerTransport::SetBulkLane(Executor& executor, ChannelFactory connect) {
   // Bulk messages are not batched, because the receiver parses a batch on the thread that serves
   // its clients.
@@ -554,12 +608,15 @@ void PeerTransport::SetHeartbeatLane(ChannelFactory connect) {
 
 PeerTransport::~PeerTransport() {
   shared_->Stop();
-  decltype(shared_->peers) peers;
+  std::deque<Shared::Store> stores;
   {
     MutexLock lock(shared_->mutex);
-    peers.swap(shared_->peers);
+    stores.swap(shared_->stores);
   }
-  for (const auto& [id, peer] : peers) peer->Stop();
+  for (const Shared::Store& store : stores) {
+    store.normal->Stop();
+    store.bulk->Stop();
+  }
 }
 
 void PeerTransport::Register(Methods& methods) {
@@ -571,19 +628,25 @@ void PeerTransport::Register(Methods& methods) {
 }
 
 void PeerTransport::SetAddress(StoreId store, std::string address) {
-  for (const bool is_bulk : {false, true}) {
-    std::shared_ptr<Peer> peer;
-    {
-      MutexLock lock(shared_->mutex);
-      std::shared_ptr<Peer>& known = shared_->peers[{store, is_bulk}];
-      if (known == nullptr) {
-        known = std::make_shared<Peer>(shared_, store, is_bulk ? Lane::kBulk : Lane::kNormal,
-                                       is_bulk ? shared_->bulk : shared_->normal);
-      }
-      peer = known;
+  const Shared::Store* known = nullptr;
+  {
+    MutexLock lock(shared_->mutex);
+    known = shared_->Find(store);
+    if (known == nullptr) {
+      shared_->stores.push_back(
+          {.id = store,
+           .normal = std::make_shared<Peer>(shared_, store, Lane::kNormal, shared_->normal),
+           .bulk = std::make_shared<Peer>(shared_, store, Lane::kBulk, shared_->bulk),
+           .next = shared_->BucketOf(store)});
+      known = &shared_->stores.back();
+      known->normal->SetAddress(address);
+      known->bulk->SetAddress(address);
+      shared_->BucketOf(store) = known;
+      return;
     }
-    peer->SetAddress(address);
   }
+  known->normal->SetAddress(address);
+  known->bulk->SetAddress(std::move(address));
 }
 
 void PeerTransport::Start(Receiver receiver) {
@@ -602,22 +665,16 @@ void PeerTransport::SendBulk(StoreId to, std::string message) {
 }
 
 void PeerTransport::SendOnLane(bool is_bulk, StoreId to, std::string message) {
-  std::shared_ptr<Peer> peer;
-  {
-    MutexLock lock(shared_->mutex);
-    const auto found = shared_->peers.find({to, is_bulk});
-    if (found != shared_->peers.end()) peer = found->second;
-  }
-  if (peer == nullptr) return IncrementCounter(shared_->counters.dropped_unknown);
+  const Shared::Store* const store = shared_->Find(to);
+  if (store == nullptr) return IncrementCounter(shared_->counters.dropped_unknown);
   if (message.size() > shared_->options.max_whole_bytes) shared_->has_large_rows = true;
-  const std::shared_ptr<Peer>& lane = Peer::LaneFor(peer, message);
+  const std::shared_ptr<Peer>& lane = Peer::LaneFor(is_bulk ? store->bulk : store->normal, message);
   Peer::Send(lane, std::move(message));
 }
 
 Duration PeerTransport::BulkTransferTime(StoreId to) const {
-  MutexLock lock(shared_->mutex);
-  const auto found = shared_->peers.find({to, true});
-  return found == shared_->peers.end() ? Duration() : found->second->transfer_time();
+  const Shared::Store* const store = shared_->Find(to);
+  return store == nullptr ? Duration() : store->bulk->transfer_time();
 }
 
 Duration PeerTransport::ReplicationTime() const {

@@ -58,6 +58,9 @@ struct PeerTransportOptions {
   std::function<void(StoreId by)> on_refused = [](StoreId) {};
   // Chooses the lane of a message once the normal lane has had a backlog. It runs on any thread.
   ChooseLane lane_of = [](std::string_view) { return Lane::kNormal; };
+  // Chooses the shard of a message on the normal lane; see PeerTransport::AddShard(). It runs on
+  // any thread.
+  std::function<std::size_t(std::string_view message)> shard_of = {};
   // Logs a message for the operator. It runs on any thread and must not block.
   std::function<void(std::string_view line)> log = [](std::string_view) {};
 };
@@ -96,6 +99,9 @@ class PeerTransport final : public Transport {
   // `executor`, which should be the one that the senders run on.
   PeerTransport(PeerTransportOptions options, const Clock& clock, Executor& executor,
                 std::unique_ptr<Random> random, ChannelFactory connect);
+  // Adds a stream to each normal lane, for the next result of `shard_of` from 1 on. So no thread,
+  // here or at the receiver, handles all messages between two stores. Call it before SetAddress().
+  void AddShard(Executor& executor, ChannelFactory connect);
   // Makes the bulk lane build its batches on `executor` and open its channels with `connect`. Call
   // it before SetAddress().
   void SetBulkLane(Executor& executor, ChannelFactory connect);

@@ -64,6 +64,7 @@ class Node {
                            [](std::string_view message) {
                              return message == "urgent" ? Lane::kUrgent : Lane::kNormal;
                            },
+                       .shard_of = [](std::string_view message) { return message.size() % 3; },
                        .log = [this](std::string_view line) { logged_.Put(std::string(line)); }},
                    clock_, executor_, std::make_unique<SeededRandom>(id),
                    [](const std::string& address) { return NewChannel(address); }) {
@@ -94,6 +95,27 @@ class Node {
   PeerTransport transport_;
   std::unique_ptr<Server> server_;
 };
+
+TEST(PeerTransport, EachShardHasItsOwnStreamAndAllShareTheSideLanes) {
+  Node a(1, 9);
+  Node b(2, 9);
+  b.Listen();
+  for (int shard = 1; shard < 3; ++shard) {
+    a.transport_.AddShard(a.executor_,
+                          [](const std::string& address) { return NewChannel(address); });
+  }
+  a.transport_.SetAddress(StoreId(2), b.address());
+  const auto streams_after = [&](const std::string& message) {
+    a.transport_.Send(StoreId(2), message);
+    EXPECT_EQ(b.received_.Take(), "1:" + message);
+    return a.transport_.counters().streams_opened.load();
+  };
+  EXPECT_EQ(streams_after("urgent"), 1U);
+  EXPECT_EQ(streams_after("1"), 2U);
+  EXPECT_EQ(streams_after("22"), 3U);
+  EXPECT_EQ(streams_after(std::string(100'000, 'x')), 3U);
+  EXPECT_EQ(streams_after("urgent"), 4U);
+}
 
 TEST(PeerTransport, UrgentMessagesGetALaneOfTheirOwnAfterALargeBatch) {
   Node a(1, 9);

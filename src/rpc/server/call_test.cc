@@ -57,6 +57,39 @@ TEST_P(CallTest, TheResponseIsReturned) {
   }
 }
 
+TEST(LargeRequestTest, SmallCallsGoOnWhileThePoolDecodesIt) {
+  struct HeldPool final : TaskPool {
+    void Post(Task task) override { tasks.Put(std::move(task)); }
+    void PostAfter(Duration /*delay*/, Task task) override { Post(std::move(task)); }
+    Inbox<Task> tasks;
+  } pool;
+  Methods methods;
+  AddEcho(methods);
+  auto server = StartLocal(std::move(methods), {.decoders = &pool});
+  const auto channel = NewChannel(LocalAddress(*server));
+  RawGetRequest large;
+  large.set_key(std::string(3 << 20, 'k'));
+  RawGetResponse response;
+  Inbox<Status> ended;
+  const auto begin = [&] {
+    channel->CallMessage(kRawGet, large, &response, Seconds(60),
+                         [&ended](Status status) { ended.Put(std::move(status)); });
+    return pool.tasks.Take();
+  };
+  Task decode = begin();
+  RawGetResponse small;
+  EXPECT_TRUE(CallAndWait(*channel, kRawGet, RawGetRequest(), &small, Seconds(60)).ok());
+  decode();
+  EXPECT_TRUE(ended.Take().ok());
+  EXPECT_TRUE(response.value() == large.key());
+
+  decode = begin();
+  server->Stop(Duration());
+  server.reset();
+  decode();  // The pool may outlive the server.
+  EXPECT_FALSE(ended.Take().ok());
+}
+
 TEST_P(CallTest, ConcurrentCallsAreCompletedFromAnotherThread) {
   Inbox<std::pair<std::string, Done>> held;
   Methods methods;

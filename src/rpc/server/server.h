@@ -13,6 +13,10 @@
 #include "base/time.h"
 #include "transport/h2/tls.h"
 
+namespace rutile {
+class TaskPool;
+}  // namespace rutile
+
 namespace rutile::rpc {
 
 class Guard;
@@ -83,6 +87,7 @@ struct ServerOptions {
   Guard* guard = nullptr;
   SlowRequests* slow = nullptr;
   UnsupportedCalls* unsupported = nullptr;
+  TaskPool* decoders = nullptr;  // It decodes the largest unary requests, instead of their loops.
   // The quota for large requests lends to it, and it covers unsent responses beyond their limit.
   IdleMemory* idle_memory = nullptr;
   // Handles the requests that are not gRPC calls. Stop it before this server is destroyed.

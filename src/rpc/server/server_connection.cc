@@ -9,15 +9,13 @@
 #include <variant>
 
 #include "base/exceptions.h"
-#include "base/mutex.h"
 #include "base/printable.h"
 #include "env/posix/posix_clock.h"
 #include "rpc/dispatch/call_metrics.h"
-#include "rpc/dispatch/slow_requests.h"
 #include "rpc/dispatch/unsupported_calls.h"
-#include "rpc/server/element_count.h"
 #include "rpc/server/guard.h"
 #include "rpc/server/h2_http_exchange.h"
+#include "rpc/server/unary_call.h"
 #include "transport/h2/grpc_framing.h"
 #include "transport/h2/h2_sender.h"
 #include "transport/http/server.h"
@@ -30,10 +28,7 @@ namespace {
 constexpr Duration kReservedSlotIdleTimeout = Seconds(5);
 // The path prefix of the calls that nodes and operators' tools make.
 constexpr std::string_view kNodeCallPrefix = "/rutile.";
-constexpr std::string_view kStoreCallPrefix = "/tikvpb.Tikv/";
 constexpr std::string_view kPeerStream = "/rutile.Node/Peer";
-// A response up to this size is never dropped under overload.
-constexpr std::size_t kSmallResponseBytes = std::size_t{4} << 10;
 // This bounds the replication time that is reported for a request, because the node's transfers may
 // have nothing to do with it.
 constexpr Duration kMaxReplicationTimePerByte = Microseconds(250);
@@ -54,240 +49,10 @@ transport::H2Connection::Options ConnectionOptionsOf(const ServerShared& shared,
           .ping_grace = has_large_rows ? kLargeRowPingGrace : Duration()};
 }
 
-Status TooManyRequestBytes() {
-  return Status(Code::kUnavailable,
-                "the node holds too many large requests; send fewer concurrently");
-}
-
-// gRPC defines this code as the one after which a write may have taken effect.
-Status ResponseDropped() {
-  return Status(Code::kDeadlineExceeded,
-                "the call was executed, but its response was dropped: too many responses wait for "
-                "their clients to read them");
-}
-
-// Ends the call with gRPC's UNAUTHENTICATED or PERMISSION_DENIED. `recorder` may be null.
-void Deny(transport::H2Stream& stream, const transport::Caller::Denial& denial,
-          CallRecorder* recorder) {
-  const int code =
-      denial.is_unauthenticated ? grpc_code::kUnauthenticated : grpc_code::kPermissionDenied;
-  if (recorder != nullptr) recorder->RecordRejection(code);
-  stream.EndWithCode(std::to_string(code), transport::PercentEncode(denial.why));
-}
-
-Status Decode(std::string_view bytes, std::size_t max_elements, transport::Message* message) {
-  RUTILE_RETURN_IF_ERROR(CheckElementCount(*message, bytes, max_elements));
-  if (message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return Status();
-  return Status(Code::kInternal,
-                fmt::format("cannot parse {} bytes as a {}", bytes.size(), message->GetTypeName()));
-}
-
-// Times one unary call and records its outcome in the metrics. A TiKV call is also traced, for the
-// slow log. Not thread-safe: the call's handler runs between Begin() and End().
-class CallObserver {
- public:
-  // `slow` may be null.
-  CallObserver(const Methods::Unary& method, SlowRequests* slow)
-      : recorder_(method.recorder), errors_of_(method.errors_of), slow_(slow) {}
-
-  void Begin(const std::string& path) {
-    if (slow_ != nullptr && path.starts_with(kStoreCallPrefix)) {
-      trace_ = slow_->Begin();
-      name_ = path.substr(kStoreCallPrefix.size());
-    } else {
-      began_ = posix::PosixClock().Now();
-    }
-  }
-  void End(const Status& status, const transport::Message& response) {
-    const Duration time = trace_ ? slow_->End(*trace_, name_) : posix::PosixClock().Now() - began_;
-    if (recorder_ == nullptr) return;
-    recorder_->Record(transport::ToGrpcCode(status.code()), time,
-                      status.ok() ? errors_of_(response) : ResponseErrors());
-  }
-  // Records a call that ends without Begin().
-  void Reject(const Status& status) {
-    if (recorder_ != nullptr) recorder_->RecordRejection(transport::ToGrpcCode(status.code()));
-  }
-  // Returns null if the call is not traced.
-  const std::shared_ptr<RequestTrace>& trace() const { return trace_; }
-
- private:
-  CallRecorder* const recorder_;  // It is null if the server has no call metrics.
-  ResponseErrors (*const errors_of_)(const transport::Message&);
-  SlowRequests* const slow_;
-  std::shared_ptr<RequestTrace> trace_;
-  std::string name_;    // The method name, if the call is traced.
-  Instant began_ = {};  // It is set if the call is not traced.
-};
-
-// The state of one unary call, from its decoded request to its response.
-//
-// The stream and the handler's Done callback share ownership, so either may end first. Complete()
-// may run on any thread and posts the response to the loop. The other functions that use the stream
-// run on the loop.
-class UnaryCall final : public Done::Call, public std::enable_shared_from_this<UnaryCall> {
- public:
-  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): the arena initializes block_.
-  UnaryCall(transport::H2Stream& stream, ServerConnection& connection, const Methods::Unary& method,
-            std::shared_ptr<const transport::Caller> caller)
-      : stream_(&stream),
-        connection_(connection),
-        loop_(connection.loop()),
-        open_calls_(&connection.shared().calls),
-        observer_(method, connection.shared().options.slow),
-        caller_(std::move(caller)),
-        unsent_(connection.shared().unsent),
-        max_unsent_bytes_(2 * connection.shared().options.drop_unsent_bytes),
-        request_charge_(connection.request_memory()) {}
-
-  // Decodes the request in `bytes`, checks access and starts the handler. `timeout` is the client's
-  // timeout, or zero if it has none. Call it on the loop.
-  void Run(const std::string& path, const Methods::Unary& method, std::string_view bytes,
-           Duration timeout) {
-    transport::Message* request = method.request->New(&arena_);
-    const std::size_t max_elements = connection_.shared().options.max_request_elements;
-    if (Status status = Decode(bytes, max_elements, request); !status.ok()) {
-      return Reject(status);
-    }
-    // The bytes of long strings are outside of the arena.
-    if (!request_charge_.Resize(bytes.size() + arena_.SpaceAllocated())) {
-      return Reject(TooManyRequestBytes());
-    }
-    if (const auto denial = caller_ ? caller_->Admit(path, request) : std::nullopt) {
-      return Deny(*stream_, *denial, method.recorder);
-    }
-    if (timeout > Duration() && method.apply_timeout != nullptr)
-      method.apply_timeout(request, timeout);
-    // A small request may have to wait in its region's log behind a large one of any client.
-    may_wait_behind_others_ = connection_.is_peer_rutile() &&
-                              connection_.shared().requests->used_bytes() > 0 &&
-                              path.starts_with(kStoreCallPrefix);
-    if (bytes.size() > transport::kSmallMessageBytes || may_wait_behind_others_)
-      replication_reports_ = connection_.ReportReplication(bytes.size());
-    response_ = method.response->New(&arena_);
-    observer_.Begin(path);
-    open_calls_->Add();
-    has_started_ = true;
-    self_ = shared_from_this();
-    const RequestTrace::Scope scope(observer_.trace());
-    const ConnectionScope connection_scope(connection_.flags());
-    method.handle(*request, response_, Done(this));
-  }
-
-  std::shared_ptr<const transport::Caller> caller() const override { return caller_; }
-  std::uintptr_t connection() const override {
-    return reinterpret_cast<std::uintptr_t>(&connection_);
-  }
-
-  // Sends the response headers early, because a client limits the transfer time of a small call
-  // until they arrive. Call it on the loop.
-  void OnSlowReplication() {
-    if (may_wait_behind_others_ && stream_ != nullptr) stream_->StartResponse();
-  }
-
-  void Complete(Status status) override {
-    const std::shared_ptr<UnaryCall> keep_alive = std::move(self_);
-    observer_.End(status, *response_);
-    if (status.ok()) {
-      const Status caught = CatchExceptions("encoding the response of a call that was executed",
-                                            [&] { status = Encode(); });
-      if (!caught.ok()) status = caught;
-    }
-    status_ = std::move(status);
-    {
-      // Post while holding the lock: the stream is closed before the loop is destroyed, so the loop
-      // exists as long as closed_ is false.
-      MutexLock lock(mutex_);
-      if (closed_) return;
-      if (!loop_.IsOwner()) {
-        loop_.Post([keep_alive] { keep_alive->SendResponse(); });
-        return;
-      }
-    }
-    SendResponse();
-  }
-
-  // Detaches the call from its stream, which has ended or is abandoned. A later response is
-  // dropped. Call it on the loop.
-  void Close() {
-    {
-      MutexLock lock(mutex_);
-      if (closed_) return;
-      closed_ = true;
-    }
-    stream_ = nullptr;
-    replication_reports_ = nullptr;
-    if (has_started_) open_calls_->Remove();
-  }
-
- private:
-  // Small requests and their responses fit into this inline block and need no further allocation.
-  static constexpr std::size_t kArenaBytes = 1024;
-  static constexpr std::size_t kLargeResponseBytes = std::size_t{64} << 10;
-
-  void Reject(const Status& status) {
-    observer_.Reject(status);
-    stream_->EndWithStatus(status);
-  }
-
-  // Encodes the response. A large one counts as unsent from here on, because the loop may be slow
-  // to pick it up.
-  Status Encode() {
-    RUTILE_RETURN_IF_ERROR(transport::AppendFramed(*response_, &encoded_response_));
-    if (encoded_response_.size() <= kSmallResponseBytes) return {};
-    // Free the messages, so that the response is not held twice until the client has read it.
-    if (encoded_response_.size() > kLargeResponseBytes) {
-      arena_.Reset();
-      request_charge_.Resize(0);
-    }
-    response_charge_ = QuotaCharge::Try(*unsent_, encoded_response_.size(), max_unsent_bytes_);
-    if (response_charge_) return {};
-    std::string().swap(encoded_response_);
-    return ResponseDropped();
-  }
-
-  void SendResponse() {
-    transport::H2Stream* stream = stream_;
-    if (stream == nullptr) return;
-    Close();
-    response_charge_.reset();
-    if (status_.ok() && !connection_.MayQueue(encoded_response_.size())) {
-      std::string().swap(encoded_response_);
-      status_ = ResponseDropped();
-    }
-    if (status_.ok()) {
-      stream->StartResponse();
-      stream->Write(std::move(encoded_response_));
-    }
-    stream->EndWithStatus(status_);
-  }
-
-  transport::H2Stream* stream_;   // Used only on the loop. Null once closed.
-  ServerConnection& connection_;  // Valid while stream_ is not null.
-  posix::EventLoop& loop_;
-  OpenCalls* const open_calls_;
-  CallObserver observer_;
-  const std::shared_ptr<const transport::Caller> caller_;
-  const std::shared_ptr<MemoryQuota> unsent_;
-  const std::size_t max_unsent_bytes_;
-  RequestMemory::Charge request_charge_;
-  std::shared_ptr<void> replication_reports_;
-  bool may_wait_behind_others_ = false;
-  std::optional<QuotaCharge> response_charge_;
-  std::shared_ptr<UnaryCall> self_;  // Keeps the call alive until Complete().
-  Mutex mutex_;
-  bool closed_ GUARDED_BY(mutex_) = false;
-  // Complete() writes status_ and encoded_response_, and the loop reads them afterward.
-  Status status_;
-  std::string encoded_response_;
-  transport::Message* response_ = nullptr;  // Allocated in arena_.
-  bool has_started_ = false;                // Used only on the loop.
-  alignas(std::max_align_t) char block_[kArenaBytes];
-  google::protobuf::Arena arena_{block_, kArenaBytes};
-};
-
 // A handler that receives messages incrementally still gets those up to this size in one piece.
 constexpr std::size_t kMaxUnsplitMessageBytes = std::size_t{1} << 20;
+// Decoding a unary request of this size would hold its loop for about a millisecond.
+constexpr std::size_t kMinPooledRequestBytes = std::size_t{2} << 20;
 
 // The state of a streaming call.
 struct OpenStream {
@@ -463,7 +228,7 @@ class ServerStream final : public transport::H2Stream {
     const auto caller = guard == nullptr ? nullptr : guard->CallerOf(TakeCredentials());
     if (const auto denial = caller ? caller->Admit(path_, nullptr) : std::nullopt) {
       is_rejected_ = true;
-      return Deny(*this, *denial, method.recorder);
+      return DenyCall(*this, *denial, method.recorder);
     }
     StartResponse();
     stream_ =
@@ -479,11 +244,34 @@ class ServerStream final : public transport::H2Stream {
     if (stream_->parts != nullptr) EnablePartialDelivery(kMaxUnsplitMessageBytes);
   }
 
-  void OnMessage(std::string_view bytes) override {
+  void CountRequest() const {
     ServerMetrics* metrics = shared_.options.metrics;
     if (metrics != nullptr && !path_.starts_with(kNodeCallPrefix)) metrics->OnRequest();
+  }
+
+  bool TakeMessage(std::string* framed) override {
+    TaskPool* const pool = shared_.options.decoders;
+    if (framed->size() < kMinPooledRequestBytes || pool == nullptr) return false;
+    if (stream_ != nullptr || has_request_ || is_rejected_ || !connection_.CanRunCall())
+      return false;
+    CountRequest();
+    has_request_ = true;
+    receive_charge_.Resize(0);
+    NewUnaryCall().DecodeIn(*pool, std::move(*framed), [weak = weak_from_this()] {
+      const auto self = std::static_pointer_cast<ServerStream>(weak.lock());
+      if (self == nullptr || !self->is_open() || self->is_rejected_) return;
+      self->Guarded([&] { self->unary_->Start(self->path_, self->timeout_); });
+    });
+    return true;
+  }
+
+  void OnMessage(std::string_view bytes) override {
+    CountRequest();
     if (stream_ != nullptr) {
       if (CallRecorder* recorder = stream_->method.recorder) recorder->RecordMessage();
+      if (stream_->parts != nullptr && stream_->parts->WantsToKeep(bytes.size())) {
+        return DeliverToKeep(bytes);
+      }
       return DecodeAndDeliver(bytes, [this](const transport::Message& message) {
         stream_->handler->OnMessage(message);
       });
@@ -507,13 +295,17 @@ class ServerStream final : public transport::H2Stream {
   }
 
   void Run(std::string_view request) {
+    NewUnaryCall().Decode(request);
+    unary_->Start(path_, timeout_);
+  }
+  UnaryCall& NewUnaryCall() {
     Guard* const guard = shared_.options.guard;
     const bool is_guarded =
         guard != nullptr && (guard->mode() != AccessControl::kOff || !credentials_.token.empty());
     const auto& method = std::get<Methods::Unary>(*method_);
     unary_ = std::make_shared<UnaryCall>(*this, connection_, method,
                                          is_guarded ? guard->CallerOf(TakeCredentials()) : nullptr);
-    unary_->Run(path_, method, request, timeout_);
+    return *unary_;
   }
 
   void OnPart(std::string_view fields) override {
@@ -539,12 +331,23 @@ class ServerStream final : public transport::H2Stream {
       return OnBadMessage(Status(Code::kFailedPrecondition, denial->why));
     }
     transport::Message* message = stream_->method.received->New(&stream_->arena);
-    if (Status decoded = Decode(bytes, shared_.options.max_request_elements, message);
+    if (Status decoded = DecodeRequest(bytes, shared_.options.max_request_elements, message);
         !decoded.ok()) {
       return OnBadMessage(decoded);
     }
     deliver(*message);
     stream_->arena.Reset();
+    ApplyBackpressure();
+  }
+  void DeliverToKeep(std::string_view bytes) {
+    if (is_rejected_) return;
+    google::protobuf::ArenaOptions sizes;
+    sizes.start_block_size = sizes.max_block_size = std::size_t{16} << 10;
+    const auto arena = std::make_shared<google::protobuf::Arena>(sizes);
+    transport::Message* message = stream_->method.received->New(arena.get());
+    const Status decoded = DecodeRequest(bytes, shared_.options.max_request_elements, message);
+    if (!decoded.ok()) return OnBadMessage(decoded);
+    stream_->parts->OnKeptMessage({arena, message});
     ApplyBackpressure();
   }
   // Pauses or resumes reading, depending on whether the handler can accept more.

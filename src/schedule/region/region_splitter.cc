@@ -75,11 +75,13 @@ void RegionSplitter::FindTransactionalKeys() {
 
 // Nodes of earlier releases would show a raw boundary to transactional clients, which cannot decode
 // it. Such nodes may run, or return, until the cluster version excludes them.
+bool RegionSplitter::MayBreakClients(const std::vector<std::string>& keys) const {
+  return deps_.placement.View()->cluster_version < placement::cluster_version::kRoundedBoundaries &&
+         deps_.api == codec::ApiVersion::kV1 && std::ranges::any_of(keys, codec::IsRawBoundary);
+}
+
 bool RegionSplitter::WouldBreakClients(const std::vector<std::string>& keys) const {
-  if (deps_.placement.View()->cluster_version >= placement::cluster_version::kRoundedBoundaries ||
-      deps_.api != codec::ApiVersion::kV1 || std::ranges::none_of(keys, codec::IsRawBoundary)) {
-    return false;
-  }
+  if (!MayBreakClients(keys)) return false;
   if (deps_.placement.store_tracker().HasTransactionalKeys()) return true;
   const Result<bool> found = kv::HasTransactionalKeys(*deps_.engine.GetSnapshot());
   return !found.ok() || found.value();
@@ -172,6 +174,24 @@ void RegionSplitter::SplitNearNow(RegionId region, const std::string& key) {
 }
 
 void RegionSplitter::SplitInHalf(const store::RequestHeader& header, store::SplitDone done) {
+  deps_.executor.Post([this, header, done = std::move(done)]() mutable {
+    SplitInHalfNow(header, std::move(done));
+  });
+}
+
+void RegionSplitter::SplitIfAligned(const store::RequestHeader& header, std::string key,
+                                    store::SplitDone done) {
+  deps_.executor.Post([this, header, key = std::move(key), done = std::move(done)]() mutable {
+    const Result<std::string> aligned = kv::AlignSplitKey(*deps_.engine.GetSnapshot(), key);
+    if (!aligned.ok()) return done(aligned.status());
+    if (aligned.value() == key) return Split(header, {key}, std::move(done));
+    done(Status(Code::kFailedPrecondition,
+                "that region boundary would separate the versions of a transactional key: give "
+                "the key itself, with --txn"));
+  });
+}
+
+void RegionSplitter::SplitInHalfNow(const store::RequestHeader& header, store::SplitDone done) {
   const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(header.region);
   if (!replica || !replica->is_leader) return Split(header, {}, std::move(done));
   const std::uint64_t half = kv::ApproximateRegionSize(deps_.engine, *replica->region) / 2;
@@ -187,11 +207,14 @@ void RegionSplitter::SplitInHalf(const store::RequestHeader& header, store::Spli
 
 void RegionSplitter::Split(const store::RequestHeader& header, std::vector<std::string> keys,
                            store::SplitDone done, std::string reason) {
-  Attempt(std::make_shared<SplitTask>(SplitTask{.header = header,
-                                                .keys = std::move(keys),
-                                                .done = std::move(done),
-                                                .reason = std::move(reason),
-                                                .deadline = deps_.clock.Now() + kSplitTimeout}));
+  auto task = std::make_shared<SplitTask>(SplitTask{.header = header,
+                                                    .keys = std::move(keys),
+                                                    .done = std::move(done),
+                                                    .reason = std::move(reason),
+                                                    .deadline = deps_.clock.Now() + kSplitTimeout});
+  if (!MayBreakClients(task->keys)) return Attempt(std::move(task));
+  // The attempt reads the engine, which the caller's thread may not.
+  deps_.executor.Post([this, task] { Attempt(task); });
 }
 
 void RegionSplitter::Attempt(SplitTaskPtr task) {

@@ -69,6 +69,8 @@ class RegionSplitter {
              store::SplitDone done, std::string reason = "requested");
   // Splits a region at its approximate middle key. Fails with kFailedPrecondition if there is none.
   void SplitInHalf(const store::RequestHeader& header, store::SplitDone done);
+  // Like Split(), but fails with kFailedPrecondition if `key` lies among the versions of one key.
+  void SplitIfAligned(const store::RequestHeader& header, std::string key, store::SplitDone done);
   // Splits a hot region at or just after `key`, if it is led here and has another peer that could
   // lead a child. It does not block.
   void SplitNear(RegionId region, const std::string& key);
@@ -108,9 +110,12 @@ class RegionSplitter {
   }
   // Checks whether the engine has transactional keys, and from then on reports that to all nodes.
   void FindTransactionalKeys();
-  // Returns whether a split at `keys` must wait for cluster_version::kRoundedBoundaries.
+  // Returns whether a split at `keys` must wait for cluster_version::kRoundedBoundaries. Only the
+  // second reads the engine, and gives the exact answer.
+  bool MayBreakClients(const std::vector<std::string>& keys) const;
   bool WouldBreakClients(const std::vector<std::string>& keys) const;
   void CheckSizes();
+  void SplitInHalfNow(const store::RequestHeader& header, store::SplitDone done);
   void SplitNearNow(RegionId region, const std::string& key);
   // Starts a split if the region is too large. Returns its size in KiB.
   std::uint32_t MeasureAndSplit(const store::Region& region);

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "base/random.h"
+#include "store/message_lane.h"
+#include "store/store_deps.h"
 #include "transport/h2/h2_channel.h"
 #include "transport/h2/routed_channel.h"
 
@@ -41,6 +43,7 @@ node::PeerRouter::Options RouterOptionsOf(const rpc::PeerTransportOptions& peer,
 }  // namespace
 
 PeerNetwork::PeerNetwork(const Options& options, const Deps& deps) {
+  posix::EventLoop& first_loop = *deps.region_loops.front();
   rpc::PeerTransportOptions peer;
   peer.cluster = options.identity.cluster;
   peer.self = options.identity.store;
@@ -48,22 +51,29 @@ PeerNetwork::PeerNetwork(const Options& options, const Deps& deps) {
   peer.has_large_rows = options.has_large_rows;
   peer.queue_bytes = options.queue_bytes;
   peer.lane_of = node::PeerRouter::LaneOf;
+  peer.shard_of = [shards = deps.region_loops.size()](std::string_view message) {
+    const RegionId region = store::RegionOfMessage(message);
+    return region < store::kFirstUserRegion ? 0 : store::ExecutorIndexOf(region, shards);
+  };
   peer.election_timeout = options.election_timeout;
   peer.on_election_timeout = [this](StoreId from, Duration timeout) {
     lease_guard_->ObservePeer(from, timeout);
   };
   deps.identity_guard.Configure(&peer);
-  transport_ = std::make_unique<rpc::PeerTransport>(
-      peer, deps.clock, deps.raft_loop, std::make_unique<SeededRandom>(options.seed),
-      PeerChannelsOn(deps.raft_loop, options.channel));
+  transport_ = std::make_unique<rpc::PeerTransport>(peer, deps.clock, first_loop,
+                                                    std::make_unique<SeededRandom>(options.seed),
+                                                    PeerChannelsOn(first_loop, options.channel));
   router_ = std::make_unique<node::PeerRouter>(RouterOptionsOf(peer, options.seed), *transport_,
-                                               deps.raft_loop);
+                                               first_loop);
   lease_guard_ = std::make_unique<store::LeaseGuard>(*router_, options.election_timeout, deps.clock,
                                                      deps.logger);
+  for (posix::EventLoop* loop : deps.region_loops) {
+    if (loop != &first_loop) transport_->AddShard(*loop, PeerChannelsOn(*loop, options.channel));
+  }
   transport_->SetBulkLane(deps.snapshot_loop, PeerChannelsOn(deps.snapshot_loop, options.channel));
   transport::ChannelOptions heartbeats = options.channel;
   heartbeats.carries_heartbeats = true;
-  transport_->SetHeartbeatLane(PeerChannelsOn(deps.raft_loop, std::move(heartbeats)));
+  transport_->SetHeartbeatLane(PeerChannelsOn(first_loop, std::move(heartbeats)));
 }
 
 void PeerNetwork::SetAddresses(const std::vector<placement::Member>& members) {

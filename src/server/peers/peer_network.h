@@ -42,7 +42,7 @@ class PeerNetwork {
   // All of these outlive the network.
   struct Deps {
     IdentityGuard& identity_guard;
-    posix::EventLoop& raft_loop;
+    std::vector<posix::EventLoop*> region_loops;
     posix::EventLoop& snapshot_loop;
     const Clock& clock;
     Logger& logger;

@@ -126,7 +126,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
                              .slow = &deps_.telemetry.slow_requests(),
                              .unsupported = &deps_.telemetry.unsupported_calls(),
                              .calls = &deps_.telemetry.calls(),
-                             .idle_memory = &deps_.idle_memory},
+                             .idle_memory = &deps_.idle_memory,
+                             .idle_pool = [this] { return threads_.IdlePool(); }},
                             methods);
   rpc::RegisterImportService(node.regions(), node.imports(), served, methods,
                              options.memory.tool_calls);
@@ -216,6 +217,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   options.guard = &security.guard();
   options.slow = &deps_.telemetry.slow_requests();
   options.unsupported = &deps_.telemetry.unsupported_calls();
+  options.decoders = &deps_.node.store().read_pool();
   options.idle_memory = &deps_.idle_memory;
   options.replication_time = std::move(replication_time);
   options.has_large_rows = std::move(has_large_rows);
@@ -228,7 +230,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   options.forward.self = membership_.initial_cluster().Find(membership_.identity().store)->address;
   RUTILE_ASSIGN_OR_RETURN(grpc_,
                           rpc::StartH2Server(options, std::move(methods), threads_.client_loops(),
-                                             &threads_.peer_loop()));
+                                             threads_.region_loops().front()));
   // The control thread stops before the client loops.
   const auto cpu_time = [loops = threads_.client_loops()] {
     Duration total = {};

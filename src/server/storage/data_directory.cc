@@ -1,5 +1,7 @@
 #include "server/storage/data_directory.h"
 
+#include "server/sizing.h"
+
 namespace rutile::server {
 namespace {
 
@@ -29,7 +31,7 @@ void DataDirectory::CheckEncryption(const std::string& node_name,
 }
 
 void DataDirectory::WatchDeletedFiles(const ServerOptions& options, const std::string& node_name) {
-  deleted_files_.emplace(path(), options.log.directory, options.log_streams, node_name);
+  deleted_files_.emplace(path(), options.log.directory, LogStreamsFor(options), node_name);
 }
 
 void DataDirectory::CheckDeletedFiles(Instant now, ProblemRegistry& problems) {

@@ -8,6 +8,7 @@
 
 #include "base/diagnostics/request_trace.h"
 #include "base/ids.h"
+#include "base/interruptible.h"
 #include "base/log_slice.h"
 #include "base/small_mutex.h"
 #include "base/task.h"
@@ -27,6 +28,7 @@ struct Proposal {
   Instant proposed_at = {};
   Task on_step_down = {};  // See Store::Write().
   std::shared_ptr<RequestTrace> trace = {};
+  std::weak_ptr<Interruptible> call = {};  // See RequestContext.
 };
 
 // A region's data at the point where a given entry is applied and no later one is.
@@ -42,12 +44,14 @@ struct ViewRequest {
   Index at = {};
 };
 
-// One item for the apply executor: entries, a snapshot to install, a request for a view, or a stop.
+// One item for the apply executor: entries, a snapshot to install, a request for a view, the
+// loading of the state machine, or a stop.
 struct ApplyWork {
   LogSlice slice = {};
   std::vector<Proposal> proposals = {};  // The requests that wait for entries of `slice`, in order.
   std::optional<LogId> install = {};     // The snapshot to install.
   bool is_merge = false;                 // The slice is a single entry, which is a merge step.
+  bool loads_machine = false;            // See ApplyQueue::PushLoad().
   UniqueFunction<void(const Region& region)> on_stopped = {};  // See ApplyQueue::PushStop().
   ViewRequest view = {};
   Instant enqueued_at = {};

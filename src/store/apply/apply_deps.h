@@ -30,6 +30,8 @@ struct ApplyDeps {
   LogMetrics& metrics;
   DataWatcher* watcher = nullptr;  // Optional.
   std::size_t max_batch_bytes = std::size_t{4} << 20;
+  TaskPool* reads =
+      nullptr;  // It loads the keys that entries read. Without it, apply waits itself.
 };
 
 // Receives the notifications of an ApplyQueue, on the apply executor.

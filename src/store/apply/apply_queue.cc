@@ -6,7 +6,9 @@
 
 #include "base/diagnostics/probe.h"
 #include "base/prefetch.h"
+#include "env/disk_wait.h"
 #include "store/admin/split.h"
+#include "store/read/warm_up.h"
 
 namespace rutile::store {
 namespace {
@@ -127,8 +129,8 @@ void ApplyQueue::Run() {
   if (state_ == State::kActive) {
     std::vector<ApplyWork> works = backlog_.Take();
     PrefetchFirstPayloads(works);
-    if (!works.empty() && !MaybeWaitForRange(works)) Process(std::move(works));
-    return;
+    if (works.empty() || MaybeWaitForRange(works) || MaybeWaitForReads(works)) return;
+    return Process(std::move(works));
   }
   backlog_.BeginTask();
   if (state_ == State::kPaused) return;
@@ -163,6 +165,11 @@ Status ApplyQueue::Apply(std::vector<ApplyWork>& works, std::vector<ApplyReply>&
       failed_ = true;
       work->on_stopped(region());
       return {};
+    }
+    if (work->loads_machine) {
+      RUTILE_RETURN_IF_ERROR(applier_.LoadMachine());
+      if (deps_.watcher != nullptr) deps_.watcher->OnRegionPresent(region());
+      continue;
     }
     if (work->view.done) {
       RUTILE_RETURN_IF_ERROR(applier_.RequestView(std::move(work->view)));
@@ -235,6 +242,33 @@ bool ApplyQueue::MaybeWaitForRange(std::vector<ApplyWork>& works) {
   if (!expansion.value()) return false;
   Pause(std::move(works));
   listener_.OnRangeNeeded(*std::move(expansion).value());
+  return true;
+}
+
+bool ApplyQueue::MaybeWaitForReads(std::vector<ApplyWork>& works) {
+  if (failed_ || deps_.reads == nullptr) return false;
+  std::vector<std::string> keys;
+  for (const ApplyWork& work : works) {
+    for (const Entry& entry : work.slice.entries) {
+      if (entry.type == EntryType::kNormal) machine().ListReads(entry.payload.view(), &keys);
+    }
+  }
+  if (keys.empty()) return false;
+  const auto read = [&engine = deps_.engine](const std::string& key) {
+    return engine.Get(engine::ColumnFamily::kDefault, key).status();
+  };
+  {
+    const CachedReadsOnly cached;
+    std::erase_if(keys, [&](const std::string& key) { return !engine::IsInterrupted(read(key)); });
+  }
+  if (keys.empty()) return false;
+  RUTILE_SOMETIMES(true, "store: apply pauses until the keys that it reads are loaded");
+  Pause(std::move(works));
+  const std::size_t count = keys.size();
+  WarmUp(
+      *deps_.reads, count,
+      [read, keys = std::move(keys)](std::size_t i) { static_cast<void>(read(keys[i])); },
+      WhileOwned([this] { deps_.executor.Post(WhileOwned([this] { Resume(); })); }));
   return true;
 }
 

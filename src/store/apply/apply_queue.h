@@ -35,8 +35,9 @@ namespace rutile::store {
 // Everything that has accumulated in the ApplyBacklog since the last apply task goes through the
 // EntryApplier into one atomic engine batch, so a busy region pays one engine write for many
 // entries. An apply task never waits, because other regions share its executor. Instead the queue
-// pauses while a BlockingStep runs or while it waits for the key range of a merge source. It holds
-// the unfinished work, and the backlog grows behind it.
+// pauses while a BlockingStep runs, while keys that entries read are loaded from the disk, or while
+// it waits for the key range of a merge source. It holds the unfinished work, and the backlog grows
+// behind it.
 //
 // The Push methods are called on the region's executor. Apply tasks run on the apply executor.
 class ApplyQueue {
@@ -68,6 +69,9 @@ class ApplyQueue {
   // Queues an install that a crash has interrupted. It begins only with Expedite() or later work,
   // because a store that fails to open is destroyed while its executors run.
   void PushInterruptedInstall(LogId id);
+  // Queues loading the state machine, which its creator could not do without waiting for the disk.
+  // Call this before any other Push.
+  void PushLoad() { Push({.loads_machine = true}); }
   // Makes the queue stuck from its start, because the region's data are not in the engine. Call
   // this before the first Push.
   void FailWithoutData();
@@ -132,6 +136,8 @@ class ApplyQueue {
   // Returns true, and takes `works`, if the first of them must wait for the key range of a merge
   // source, or if that check failed.
   bool MaybeWaitForRange(std::vector<ApplyWork>& works);
+  // Returns true, and takes `works`, if their entries read keys that are not cached.
+  bool MaybeWaitForReads(std::vector<ApplyWork>& works);
   // Returns the range expansion that `work` causes, if any.
   Result<std::optional<RangeExpansion>> ExpansionOf(const ApplyWork& work) const;
   // Pauses the queue with `works` until `steps`, which apply `id`, are done.

@@ -62,6 +62,16 @@ std::string EncodeCommand(const Command& command) {
   return out;
 }
 
+bool MayReadWhenApplied(std::string_view bytes) {
+  codec::Reader reader(bytes);
+  const std::uint8_t format = reader.Fixed8();
+  if (format != kCommandFormat) return format == kTimestampedCommandFormat;
+  // These are the two parts of the epoch, the time and the number of mutations.
+  for (int i = 0; i < 4; ++i) reader.Varint();
+  const auto kind = static_cast<Mutation::Kind>(reader.Fixed8());
+  return kind == Mutation::Kind::kCompareAndSwap || kind == Mutation::Kind::kDeleteExpired;
+}
+
 Result<Command> DecodeCommand(std::string_view bytes) {
   codec::Reader reader(bytes);
   Command command;

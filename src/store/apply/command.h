@@ -72,6 +72,9 @@ struct Command {
 // docs/internals/formats/command.md describes the encoding.
 std::string EncodeCommand(const Command& command);
 Result<Command> DecodeCommand(std::string_view bytes);
+// Returns whether an encoded command has a timestamp, or begins with a mutation that depends on the
+// stored value. It decodes nothing else.
+bool MayReadWhenApplied(std::string_view bytes);
 
 // The result of applying a command, which is returned to its proposer.
 struct CommandResult {

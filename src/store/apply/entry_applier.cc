@@ -123,7 +123,7 @@ Status EntryApplier::CommitStaged() {
   admin_.AdoptStaged();
   RUTILE_RETURN_IF_ERROR(writer_.Flush());
   if (const Rare<Region> source = admin_.OnStagedWritten()) listener_.OnMergeCommitted(*source);
-  return writer_.RecordCorruption(machine_->Load(writer_.deps().engine));
+  return LoadMachine();
 }
 
 Status EntryApplier::RequestView(ViewRequest request) {

@@ -58,6 +58,7 @@ class EntryApplier {
   // Reports the descriptor if it has changed since the last call.
   void NotifyRegionChange();
 
+  Status LoadMachine() { return writer_.RecordCorruption(machine_->Load(writer_.deps().engine)); }
   // Loads the state that the install of the snapshot `id` has written.
   Status OnSnapshotInstalled(LogId id);
   // Returns the descriptor in the engine, which an uninitialized replica does not have.

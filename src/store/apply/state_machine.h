@@ -64,6 +64,9 @@ class StateMachine {
   // Applies one command. An invalid command changes nothing and returns a RegionError; it never
   // stops the group. A failed Status means that the engine could not be read, and stops apply.
   virtual Result<WriteOutcome> Apply(LogId id, std::string_view command, ApplyBatch& batch) = 0;
+  // Adds the keys of the default CF that Apply() may read for `command`, so that they can be loaded
+  // beforehand. This is only a hint, and must be cheap for a command that reads none.
+  virtual void ListReads(std::string_view /*command*/, std::vector<std::string>* /*keys*/) const {}
   // Returns the key ranges that a snapshot of `region` consists of. Any thread.
   virtual std::vector<DataRange> Ranges(const Region& region) const = 0;
   // Reloads the in-memory state from the engine. It is called at startup, and after a snapshot

@@ -71,10 +71,11 @@ void ReplicaRegistry::Stop() {
 // --- Lookup.
 
 std::shared_ptr<Replica> ReplicaRegistry::Find(RegionId region) const {
-  MutexLock lock(mutex_);
   if (stopped_) return nullptr;
-  Replica* const replica = replicas_.Lookup(region);
-  return replica == nullptr ? nullptr : replica->shared_from_this();
+  if (std::shared_ptr<Replica> replica = replicas_.Share(region)) return replica;
+  // A step that is in progress may be about to add or replace the replica.
+  MutexLock lock(mutex_);
+  return stopped_ ? nullptr : replicas_.Share(region);
 }
 
 std::optional<LeaseState> ReplicaRegistry::GetLeaseState(RegionId region) const {

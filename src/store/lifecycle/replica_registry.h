@@ -45,8 +45,8 @@ namespace rutile::store {
 //
 // The registry writes nothing to disk and sends nothing. It returns what the caller must do next.
 //
-// Thread-safe. One mutex guards everything, and every request takes it briefly. Replicas are
-// constructed while it is held, but they are never waited for.
+// Thread-safe. One mutex guards everything, except that finding an existing replica does not need
+// it. Replicas are constructed while it is held, but they are never waited for.
 class ReplicaRegistry {
  public:
   // The references outlive the registry. `boundaries` is updated with every change to the key
@@ -192,7 +192,7 @@ class ReplicaRegistry {
   ActivityLog activity_;
 
   mutable Mutex mutex_;
-  ReplicaMap replicas_ GUARDED_BY(mutex_);
+  ReplicaMap replicas_;  // The mutex guards it, except for Share().
   // The regions whose request counters have become nonzero since the last TakeRequests().
   std::vector<RegionId> requested_ GUARDED_BY(mutex_);
   // The regions that have had traffic since the last TakeTraffic().
@@ -211,7 +211,7 @@ class ReplicaRegistry {
   // that index is installed.
   std::map<RegionId, Index> inconsistent_at_ GUARDED_BY(mutex_);
   bool started_ GUARDED_BY(mutex_) = false;
-  bool stopped_ GUARDED_BY(mutex_) = false;
+  std::atomic<bool> stopped_ = false;  // It is set under the mutex.
 };
 
 }  // namespace rutile::store

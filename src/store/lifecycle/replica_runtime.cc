@@ -2,8 +2,11 @@
 
 #include <cstddef>
 #include <deque>
+#include <optional>
 #include <utility>
 
+#include "base/diagnostics/probe.h"
+#include "env/disk_wait.h"
 #include "store/lifecycle/replica_map.h"
 #include "store/replica/replica.h"
 
@@ -37,12 +40,23 @@ Result<std::shared_ptr<Replica>> ReplicaRuntime::Create(const Region& region, Pe
                                                         const RecoveredReplica& recovered) {
   const StoreDeps& store = deps_.store;
   std::unique_ptr<StateMachine> machine = deps_.options.make_state_machine(region);
+  // A split creates its replicas on a region executor.
+  std::optional<CachedReadsOnly> cached;
+  if (ServingRound::CurrentWork() != nullptr) cached.emplace();
   // A replica without data has nothing to load, and placement keeps serving its last state.
-  if (!region.IsUninitialized()) RUTILE_RETURN_IF_ERROR(machine->Load(store.engine));
+  const Status loaded = region.IsUninitialized() ? Status() : machine->Load(store.engine);
+  std::optional<RecoveredReplica> unloaded;
+  if (engine::IsInterrupted(loaded)) {
+    RUTILE_SOMETIMES(true, "store: a new replica loads its state on the apply executor");
+    unloaded.emplace(recovered).is_machine_unloaded = true;
+  } else if (!loaded.ok()) {
+    return loaded;
+  }
   const auto& observer_of = deps_.observer.raft_observer_for;
   raft::Observer* const observer = observer_of ? observer_of(region.id, self) : nullptr;
   return Replica::Create(deps_.options.replica, DepsOf(region.id), deps_.host, region, self,
-                         store.random.Next(), recovered, std::move(machine), observer);
+                         store.random.Next(), unloaded ? *unloaded : recovered, std::move(machine),
+                         observer);
 }
 
 const ReplicaDeps& ReplicaRuntime::DepsOf(RegionId region) {
@@ -72,7 +86,8 @@ const ReplicaDeps& ReplicaRuntime::DepsOf(RegionId region) {
                                     .blocking = blocking,
                                     .metrics = deps_.log_metrics,
                                     .watcher = store.data_watcher,
-                                    .max_batch_bytes = deps_.options.replica.max_apply_batch_bytes},
+                                    .max_batch_bytes = deps_.options.replica.max_apply_batch_bytes,
+                                    .reads = executors.reads},
                           .background = *executors.background,
                           .cold_reads = *executors.cold_reads,
                           .logger = store.logger,

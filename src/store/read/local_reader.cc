@@ -1,12 +1,13 @@
 #include "store/read/local_reader.h"
 
+#include <optional>
 #include <utility>
 
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
+#include "env/disk_wait.h"
 #include "store/busy_backoff.h"
-#include "store/redirection.h"
 #include "store/replica/replica.h"
 
 namespace rutile::store {
@@ -50,16 +51,20 @@ void CountSlice(ReplicaRegistry& registry, Replica& replica, admission::Tenant* 
   registry.CountTraffic(replica, {.read = flow});
 }
 
-// Wraps the reader of a long read so that its remaining time slices are counted, too.
-Reader WithTraffic(Reader reader, ReplicaRegistry& registry, Replica& replica,
-                   admission::Tenant* tenant, bool is_counted) {
+// Wraps the reader of a long read so that its remaining time slices are counted, too, and can use
+// the metadata cache if the `first` could.
+Reader WithReplica(Reader reader, ReplicaRegistry& registry, Replica& replica,
+                   const ReadView& first, admission::Tenant* tenant, bool is_counted) {
   return [reader = std::move(reader), &registry, weak = replica.weak_from_this(), tenant,
-          is_counted](const ReadView* view, const RegionError* error) mutable {
-    reader(view, error);
+          is_counted, cache = first.metadata_cache, version = first.metadata_version](
+             const ReadView* view, const RegionError* error) mutable {
     const std::shared_ptr<Replica> alive = weak.lock();
-    if (view != nullptr && alive != nullptr) {
-      CountSlice(registry, *alive, tenant, *view->time_slice, &is_counted);
-    }
+    if (view == nullptr || alive == nullptr) return reader(view, error);
+    ReadView with_cache = *view;
+    with_cache.metadata_cache = cache;
+    with_cache.metadata_version = version;
+    reader(&with_cache, nullptr);
+    CountSlice(registry, *alive, tenant, *view->time_slice, &is_counted);
   };
 }
 
@@ -80,7 +85,7 @@ LocalReader::LocalReader(const Deps& deps)
 std::optional<RegionError> LocalReader::CheckHeader(const RequestHeader& header,
                                                     const LeaseState& state) const {
   if (state.region->IsUninitialized()) return RegionNotFound{header.region};
-  if (state.region->pending_merge) return RedirectionFrom(state).value_or(Merging{header.region});
+  if (state.region->pending_merge) return Merging{header.region};
   if (header.peer != PeerId() && header.peer != state.self) {
     return MismatchPeerId{.requested = header.peer, .actual = state.self};
   }
@@ -147,8 +152,9 @@ void LocalReader::Serve(Replica& replica, const RequestHeader& header,
     return read.reader(nullptr, &error);
   }
   const bool is_short = RUTILE_BUGGIFY("buggify store: a reader's turn is short");
-  TimeSlice time_slice(is_short ? kShortSlice : scheduler_.FirstSliceOf(header.requester.level),
-                       TimeSlice::Kind::kFirst);
+  TimeSlice time_slice(
+      is_short ? kShortSlice : scheduler_.FirstSliceOf(header.context.requester.level),
+      TimeSlice::Kind::kFirst);
   ReadView view{.snapshot = *read.snapshot,
                 .region = *read.region,
                 .time_slice = &time_slice,
@@ -157,16 +163,24 @@ void LocalReader::Serve(Replica& replica, const RequestHeader& header,
     view.metadata_cache = &replica.metadata_cache();
     view.metadata_version = metadata_version;
   }
-  read.reader(&view, nullptr);
+  {
+    std::optional<CachedReadsOnly> cached;
+    if (!header.waits_in_place) cached.emplace();
+    read.reader(&view, nullptr);
+    read.has_missed = cached && cached->has_missed();
+  }
+  ReadScheduler::OnFirstSlice(time_slice);
   bool is_counted = false;
-  admission::Tenant* const tenant = header.requester.tenant;
+  const RequestContext& context = header.context;
+  admission::Tenant* const tenant = context.requester.tenant;
   CountSlice(deps_.registry, replica, tenant, time_slice, &is_counted);
   if (!time_slice.has_yielded()) return;
-  read.reader = WithTraffic(std::move(read.reader), deps_.registry, replica, tenant, is_counted);
+  read.reader =
+      WithReplica(std::move(read.reader), deps_.registry, replica, view, tenant, is_counted);
   RUTILE_SOMETIMES(true, "store: a read takes more than one time slice");
-  read.deadline = deps_.store.clock.Now() +
-                  (header.time_limit > Duration::zero() ? header.time_limit : kDefaultReadTimeout);
-  read.requester = header.requester;
+  read.deadline =
+      context.has_deadline() ? context.deadline : deps_.store.clock.Now() + kDefaultReadTimeout;
+  read.requester = context.requester;
   read.busy_threshold = header.busy_threshold;
   scheduler_.Add(std::move(read), time_slice, header.is_query);
 }
@@ -179,11 +193,12 @@ bool LocalReader::LeaseHolds(const LeaseState& state, Term ready, Instant now) c
 
 void LocalReader::RequestReadIndex(Replica& replica, const RequestHeader& header, Reader reader,
                                    std::string admission_request) {
-  if (header.trace) header.trace->Enter(RequestTrace::Stage::kLease, deps_.store.clock.Now());
+  if (header.context.trace)
+    header.context.trace->Enter(RequestTrace::Stage::kLease, deps_.store.clock.Now());
   ReadRequest request{.epoch = header.epoch,
                       .peer = header.peer,
                       .from_follower = header.from_follower,
-                      .priority = header.requester.level,
+                      .priority = header.context.requester.level,
                       .admission_request = admission_request};
   // The replica holds the request, so the request must not hold the replica.
   request.done = [this, weak = replica.weak_from_this(), header, reader = std::move(reader),
@@ -209,7 +224,8 @@ void LocalReader::RequestReadIndex(Replica& replica, const RequestHeader& header
 
 void LocalReader::ServeConfirmed(ConfirmedRead read, Reader reader) {
   const RequestHeader& header = read.header;
-  if (header.trace) header.trace->Enter(RequestTrace::Stage::kWork, deps_.store.clock.Now());
+  if (header.context.trace)
+    header.context.trace->Enter(RequestTrace::Stage::kWork, deps_.store.clock.Now());
   const std::shared_ptr<Replica> replica = read.replica.lock();
   if (replica == nullptr) {
     const RegionError error = RegionNotFound{header.region};

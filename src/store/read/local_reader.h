@@ -27,8 +27,8 @@ namespace rutile::store {
 //
 // While the leader's lease holds, a read runs on the caller's thread and never involves the
 // replica's executor; ReadDelegate explains why that is linearizable. Otherwise the replica obtains
-// a read index, and the read runs on the read executor once that index is applied. A read that
-// needs more than one time slice continues in LongReads, on the same snapshot.
+// a read index, and the read runs in the read pool once that index is applied. A read that misses
+// the caches or needs more than one time slice continues in LongReads, on the same snapshot.
 //
 // Thread-safe.
 class LocalReader {

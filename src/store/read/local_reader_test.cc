@@ -43,13 +43,11 @@ TEST_F(LocalReaderTest, WithoutALeaseAReadWaitsForItsReadIndex) {
   EXPECT_TRUE(served_);
 }
 
-TEST_F(LocalReaderTest, AFollowerWithTooManyReadsRedirectsThoseForTheLeader) {
+TEST_F(LocalReaderTest, AFollowerWithTooManyReadsIsBusy) {
   options_.replica.max_waiting_reads = 1;
   Start({MakeRegion(5, "a", "d", /*version=*/2, /*stores=*/3)});
   for (int i = 0; i < 2; ++i) Read({.region = RegionId(5), .from_follower = true});
   EXPECT_TRUE(std::holds_alternative<ServerIsBusy>(error_.value()));
-  Read({.region = RegionId(5)});
-  EXPECT_TRUE(std::holds_alternative<NotLeader>(error_.value()));
 }
 
 TEST_F(LocalReaderTest, AMismatchedHeaderIsRejected) {

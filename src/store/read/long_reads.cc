@@ -3,10 +3,15 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <atomic>
 #include <string>
 #include <utility>
 
+#include "base/diagnostics/buggify.h"
+#include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
+#include "engine/preloaded_snapshot.h"
+#include "env/disk_wait.h"
 #include "store/busy_backoff.h"
 
 namespace rutile::store {
@@ -15,6 +20,12 @@ namespace {
 constexpr Duration kMinPause = Microseconds(100);
 // A finished response is copied once more, into its message.
 constexpr std::size_t kResponseCopies = 2;
+constexpr std::size_t kMissesPerLongRead = 8;
+// Loading more than this for one time slice would evict what was loaded first.
+constexpr std::size_t kMaxPreloadBytes = std::size_t{8} << 20;
+constexpr std::size_t kMaxCachedKeysPerTurn = 128;
+// An injected wait for the disk lasts long enough for another store to become leader.
+constexpr Duration kInjectedDiskWait = Seconds(3);
 
 // Returns the error for a read that the queue has no room for.
 RegionError RejectLongRead(const LongReads::Read& read, std::string reason, Duration wait = {}) {
@@ -26,36 +37,68 @@ RegionError RejectLongRead(const LongReads::Read& read, std::string reason, Dura
 
 }  // namespace
 
-class LongReads::SliceTask {
+// A read in progress. It is in the queue at most once. While it has a preload, it stays there, and
+// several turns work on it. Otherwise it belongs to the one turn that has taken it out.
+struct LongReads::Job {
+  Job(Read begun, Quotas& quotas, IdleMemory* idle_memory)
+      : response(quotas.responses, idle_memory, kResponseCopies),
+        read(std::move(begun)),
+        snapshot(*read.snapshot, quotas.responses) {}
+  ~Job() { read.reader = nullptr; }  // Its iterators may refer to `snapshot`.
+  Job(const Job&) = delete;
+  Job& operator=(const Job&) = delete;
+
+  QuotaCharge slot;        // One unit of Quotas::reads.
+  ElasticCharge response;  // The response's share of Quotas::responses.
+  Read read;
+  engine::PreloadedSnapshot snapshot;
+  std::unique_ptr<TimeSlice::Preload> preload;
+  std::atomic<std::size_t> next_key = 0;  // The first key of `preload` that no turn has claimed.
+  // The queue's mutex guards the remaining fields.
+  std::size_t loaders = 0;  // The turns that are in RunLoads().
+  bool is_queued = false;
+  std::optional<RegionError> eviction;  // The last of the loaders passes it to the reader.
+};
+
+class LongReads::TurnTask {
  public:
-  explicit SliceTask(LongReads& reads) : reads_(&reads) {}
-  SliceTask(SliceTask&& other) noexcept : reads_(std::exchange(other.reads_, nullptr)) {}
-  SliceTask& operator=(SliceTask&&) = delete;
-  ~SliceTask() {
+  using Step = void (LongReads::*)();
+
+  TurnTask(LongReads& reads, Step step) : reads_(&reads), step_(step) {}
+  TurnTask(TurnTask&& other) noexcept
+      : reads_(std::exchange(other.reads_, nullptr)), step_(other.step_) {}
+  TurnTask& operator=(TurnTask&&) = delete;
+  ~TurnTask() {
     if (reads_ != nullptr) reads_->DropAll();
   }
 
-  void operator()() { std::exchange(reads_, nullptr)->RunNextSlice(); }
+  void operator()() { (std::exchange(reads_, nullptr)->*step_)(); }
 
  private:
   LongReads* reads_;
+  Step step_;
 };
 
-void LongReads::Add(Read read, const TimeSlice& first) {
-  Waiting waiting{.response = {quotas_->responses, options_.idle_memory, kResponseCopies},
-                  .read = std::move(read)};
-  std::optional<RegionError> error = CheckWait(waiting.read);
-  if (!error) error = TakeSlot(waiting);
-  if (!error) error = Charge(waiting, first);
-  if (error) return waiting.read.reader(nullptr, &*error);
-  Enqueue(std::move(waiting));
+// --- Admission.
+
+void LongReads::Add(Read read, TimeSlice& first) {
+  auto job = std::make_shared<Job>(std::move(read), *deps_.quotas, options_.idle_memory);
+  std::optional<RegionError> error = CheckWait(job->read);
+  if (!error) error = TakeSlot(*job);
+  if (!error) error = OnYielded(*job, first);
+  if (error) return job->read.reader(nullptr, &*error);
+  if (job->read.has_missed && RUTILE_BUGGIFY("buggify store: a disk read takes long")) {
+    return deps_.pool.PostAfter(kInjectedDiskWait, [this, job] { Enqueue(job); });
+  }
+  Enqueue(std::move(job));
 }
 
 std::optional<RegionError> LongReads::CheckWait(const Read& read) const {
   if (read.busy_threshold == Duration::zero()) return std::nullopt;
   const MutexLock lock(mutex_);
-  const auto time_of = [each = slice_time_](std::size_t slices) {
-    return each * static_cast<Duration::rep>(slices);
+  const std::size_t running = std::max<std::size_t>(turns_ - (is_turn_posted_ ? 1 : 0), 1);
+  const auto time_of = [each = turn_time_, running](std::size_t turns) {
+    return each * static_cast<Duration::rep>(turns / running);
   };
   if (time_of(waiting_.size()) <= read.busy_threshold) return std::nullopt;
   const Duration wait = time_of(waiting_.CountAhead(read.requester, 1));
@@ -63,120 +106,217 @@ std::optional<RegionError> LongReads::CheckWait(const Read& read) const {
   return RejectLongRead(read, "the estimated wait exceeds the request's busy threshold", wait);
 }
 
-std::optional<RegionError> LongReads::TakeSlot(Waiting& waiting) {
-  const std::size_t limit = LimitFor(waiting.read.requester.level, options_.max_reads);
-  if (std::optional<QuotaCharge> slot = QuotaCharge::Try(quotas_->reads, 1, limit)) {
-    waiting.slot = *std::move(slot);
+std::optional<RegionError> LongReads::TakeSlot(Job& job) {
+  const std::size_t limit =
+      LimitFor(job.read.requester.level,
+               options_.max_reads * (job.read.has_missed ? kMissesPerLongRead : 1));
+  if (std::optional<QuotaCharge> slot = QuotaCharge::Try(deps_.quotas->reads, 1, limit)) {
+    job.slot = *std::move(slot);
     return std::nullopt;
   }
-  std::optional<Waiting> evicted;
+  const std::string reason = fmt::format("{} long reads are in progress", limit);
+  JobPtr evicted;
   {
     const MutexLock lock(mutex_);
-    evicted = waiting_.EvictFor(waiting.read.requester);
+    evicted = waiting_.EvictFor(job.read.requester).value_or(nullptr);
+    if (evicted == nullptr) return RejectLongRead(job.read, reason);
+    job.slot = std::move(evicted->slot);
+    evicted->is_queued = false;
+    evicted->eviction = RejectLongRead(evicted->read, reason);
+    if (evicted->loaders > 0) return std::nullopt;
+    Requeue(evicted, /*continues=*/false);
   }
-  const RegionError error = RejectLongRead(evicted ? evicted->read : waiting.read,
-                                           fmt::format("{} long reads are in progress", limit));
-  if (!evicted) return error;
-  waiting.slot = std::move(evicted->slot);
-  evicted->read.reader(nullptr, &error);
+  evicted->read.reader(nullptr, &*evicted->eviction);
   return std::nullopt;
 }
 
-void LongReads::Enqueue(Waiting waiting) {
+std::optional<RegionError> LongReads::OnYielded(Job& job, TimeSlice& time_slice) {
+  const std::size_t bytes = job.response.bytes() + time_slice.response_bytes();
+  std::size_t limit = options_.max_response_bytes;
+  if (options_.idle_memory != nullptr && bytes > options_.max_bytes) {
+    limit = std::min(limit, options_.max_bytes + job.response.MaxBorrowedBytes());
+  }
+  if (bytes > limit) return ResponseTooLarge{.region = job.read.region->id, .limit_bytes = limit};
+  job.preload = time_slice.TakePreload();
+  if (job.preload != nullptr) {
+    RUTILE_SOMETIMES(true, "store: the keys of a request are loaded in parallel");
+    job.snapshot.Clear();
+    job.next_key = 0;
+  }
+  if (job.response.TryGrow(time_slice.response_bytes())) return std::nullopt;
+  return RejectLongRead(job.read, fmt::format("the responses of long reads use {} of {} bytes",
+                                              response_bytes(), options_.max_bytes));
+}
+
+void LongReads::Enqueue(JobPtr job) {
   const AbortOnException guard("queueing a long read");
-  const admission::Requester who = waiting.read.requester;
+  const admission::Requester who = job->read.requester;
   {
     const MutexLock lock(mutex_);
     if (!waiting_.empty() && who.tenant != nullptr) {
       who.tenant->CountDelayed(admission::Throttle::kLongReads);
     }
-    waiting_.Push(who, 1, std::move(waiting));
-    if (std::exchange(is_scheduled_, true)) return;
+    job->is_queued = true;
+    waiting_.Push(who, 1, std::move(job));
+    if (!TryScheduleTurn()) return;
   }
-  executor_.Post(SliceTask(*this));
+  deps_.pool.Post(TurnTask(*this, &LongReads::RunTurn));
 }
 
-void LongReads::RunNextSlice() {
-  const Instant began = clock_.Now();
-  bool has_run = false;
-  // An exception destroys the reader, which fails its call. The other reads continue.
-  static_cast<void>(CatchExceptions("serving a long read", [this, &has_run] {
-    Waiting next;
-    {
-      const MutexLock lock(mutex_);
-      if (!finishing_ && waiting_.empty()) return;
-      next = finishing_ ? *std::exchange(finishing_, std::nullopt) : waiting_.Pop();
+// --- Turns.
+
+bool LongReads::TryScheduleTurn() {
+  if (is_turn_posted_ || turns_ >= deps_.max_turns) return false;
+  if (waiting_.empty() && !is_finishing_ready_) return false;
+  ++turns_;
+  is_turn_posted_ = true;
+  return true;
+}
+
+LongReads::JobPtr LongReads::TakeNext() {
+  while (is_finishing_ready_ || !waiting_.empty()) {
+    JobPtr job = std::exchange(is_finishing_ready_, false) ? finishing_ : waiting_.Pop();
+    job->is_queued = false;
+    if (job->preload != nullptr) {
+      if (job->next_key >= job->preload->keys.size() && job->loaders > 0) continue;
+      ++job->loaders;
+      job->is_queued = true;
+      waiting_.Push(job->read.requester, 1, job);
+    } else if (finishing_ != nullptr && job != finishing_ && job->response.bytes() > 0) {
+      parked_.push_back(std::move(job));
+      continue;
     }
-    has_run = true;
-    RunSlice(std::move(next));
-  }));
-  const Duration spent = clock_.Now() - began;
-  const Duration pause =
-      pacer_ != nullptr && has_run ? pacer_->Charge(admission::Work::kLongRead, began) : Duration();
+    return job;
+  }
+  return nullptr;
+}
+
+void LongReads::RunTurn() {
+  const AbortOnException guard("scheduling long reads");
+  const Instant began = deps_.clock.Now();
+  JobPtr job;
+  bool posts = false;
+  bool loads = false;
   {
     const MutexLock lock(mutex_);
-    slice_time_ += (spent + pause - slice_time_) / 8;
-    // The pause also follows the last slice, or reads that come one by one would have no limit.
-    is_scheduled_ = finishing_ || !waiting_.empty() || pause >= kMinPause;
-    if (!is_scheduled_) return;
+    is_turn_posted_ = false;
+    job = TakeNext();
+    if (job == nullptr) {
+      --turns_;
+      return;
+    }
+    loads = job->preload != nullptr;
+    posts = TryScheduleTurn();
   }
-  // Posting each slice separately lets the executor's other tasks run in between.
-  if (pause < kMinPause) return executor_.Post(SliceTask(*this));
-  executor_.PostAfter(pause, SliceTask(*this));
+  if (posts) deps_.pool.Post(TurnTask(*this, &LongReads::RunTurn));
+  const bool runs_slice = !loads || RunLoads(*job);
+  bool continues = false;
+  if (runs_slice) {
+    // An exception destroys the reader, which fails its call. The other reads continue.
+    static_cast<void>(CatchExceptions("serving a long read", [&] {
+      Reader reader = std::move(job->read.reader);
+      continues = RunSlice(*job, reader);
+      if (continues) job->read.reader = std::move(reader);
+    }));
+  }
+  const Duration spent = deps_.clock.Now() - began;
+  const Duration pause =
+      deps_.pacer != nullptr ? deps_.pacer->Charge(admission::Work::kLongRead, began) : Duration();
+  {
+    const MutexLock lock(mutex_);
+    turn_time_ += (spent + pause - turn_time_) / 8;
+    if (runs_slice) Requeue(job, continues);
+    if (pause < kMinPause) --turns_;
+    posts = TryScheduleTurn();
+  }
+  if (posts) deps_.pool.Post(TurnTask(*this, &LongReads::RunTurn));
+  // The pause also follows the last slice, or reads that come one by one would have no limit.
+  if (pause >= kMinPause) deps_.pool.PostAfter(pause, TurnTask(*this, &LongReads::EndTurn));
 }
 
-void LongReads::RunSlice(Waiting next) {
-  Read& read = next.read;
+void LongReads::EndTurn() {
+  {
+    const MutexLock lock(mutex_);
+    --turns_;
+    if (!TryScheduleTurn()) return;
+  }
+  deps_.pool.Post(TurnTask(*this, &LongReads::RunTurn));
+}
+
+bool LongReads::RunLoads(Job& job) {
+  const std::vector<std::string>& keys = job.preload->keys;
+  const std::size_t misses = DiskPolicy::Misses();
+  if (job.snapshot.loaded_bytes() >= kMaxPreloadBytes || deps_.clock.Now() >= job.read.deadline) {
+    job.next_key = keys.size();
+  }
+  for (std::size_t i = 0; i < kMaxCachedKeysPerTurn && DiskPolicy::Misses() == misses &&
+                          job.snapshot.loaded_bytes() < kMaxPreloadBytes;
+       ++i) {
+    const std::size_t claimed = job.next_key++;
+    if (claimed >= keys.size()) break;
+    static_cast<void>(CatchExceptions(
+        "loading a key", [&] { job.preload->load(job.snapshot.recorder(), keys[claimed]); }));
+  }
+  std::unique_ptr<TimeSlice::Preload> finished;  // It is destroyed after the mutex is released.
+  const MutexLock lock(mutex_);
+  if (--job.loaders > 0 || (job.next_key < keys.size() && !job.eviction)) return false;
+  finished = std::move(job.preload);
+  // A job that is still queued gets its time slice when its place comes up.
+  return !job.is_queued;
+}
+
+bool LongReads::RunSlice(Job& job, Reader& reader) {
+  const Read& read = job.read;
   TimeSlice time_slice(options_.time_slice, TimeSlice::Kind::kSubsequent);
-  std::optional<RegionError> error;
-  if (read.deadline && clock_.Now() >= *read.deadline) {
-    error = DeadlineExceededError();
-  } else {
-    const ReadView view{.snapshot = *read.snapshot,
+  std::optional<RegionError> error = job.eviction;
+  if (!error && deps_.clock.Now() >= read.deadline) error = DeadlineExceededError();
+  if (!error) {
+    const ReadView view{.snapshot = job.snapshot,
                         .region = *read.region,
                         .time_slice = &time_slice,
                         .admission_response = read.admission_response};
-    read.reader(&view, nullptr);
-    if (time_slice.has_yielded()) error = Charge(next, time_slice);
+    reader(&view, nullptr);
+    if (time_slice.has_yielded()) error = OnYielded(job, time_slice);
   }
-  if (error) {
-    next.response.Reset();  // The client's next read must not find the memory still taken.
-    return read.reader(nullptr, &*error);
-  }
-  if (!time_slice.has_yielded()) return;
-  const admission::Requester who = read.requester;
-  const MutexLock lock(mutex_);
-  if (time_slice.response_bytes() > 0 && response_bytes() > options_.max_bytes / 2) {
-    finishing_ = std::move(next);
-  } else {
-    waiting_.Push(who, 1, std::move(next));
-  }
+  if (!error) return time_slice.has_yielded();
+  job.response.Reset();  // The client's next read must not find the memory still taken.
+  job.snapshot.Clear();
+  reader(nullptr, &*error);
+  return false;
 }
 
-std::optional<RegionError> LongReads::Charge(Waiting& waiting, const TimeSlice& time_slice) {
-  const std::size_t bytes = waiting.response.bytes() + time_slice.response_bytes();
-  std::size_t limit = options_.max_response_bytes;
-  if (options_.idle_memory != nullptr && bytes > options_.max_bytes) {
-    limit = std::min(limit, options_.max_bytes + waiting.response.MaxBorrowedBytes());
+void LongReads::Requeue(const JobPtr& job, bool continues) {
+  const bool is_short =
+      continues && job->response.bytes() > 0 && response_bytes() > options_.max_bytes / 2;
+  if (job == finishing_ && !is_short) {
+    finishing_ = nullptr;
+    for (JobPtr& parked : std::exchange(parked_, {})) {
+      parked->is_queued = true;
+      const admission::Requester who = parked->read.requester;
+      waiting_.Push(who, 1, std::move(parked));
+    }
   }
-  if (bytes > limit)
-    return ResponseTooLarge{.region = waiting.read.region->id, .limit_bytes = limit};
-  if (!waiting.response.TryGrow(time_slice.response_bytes())) {
-    return RejectLongRead(waiting.read,
-                          fmt::format("the responses of long reads use {} of {} bytes",
-                                      response_bytes(), options_.max_bytes));
+  if (!continues) return;
+  if (is_short && finishing_ == nullptr) finishing_ = job;
+  if (job == finishing_) {
+    is_finishing_ready_ = true;
+  } else {
+    job->is_queued = true;
+    waiting_.Push(job->read.requester, 1, job);
   }
-  return std::nullopt;
 }
 
 void LongReads::DropAll() {
   // These are destroyed after the lock is released, because a reader's destructor may need it.
-  admission::FairQueue<Waiting> dropped;
-  std::optional<Waiting> finishing;
+  admission::FairQueue<JobPtr> dropped;
+  std::vector<JobPtr> parked;
+  JobPtr finishing;
   const MutexLock lock(mutex_);
   std::swap(dropped, waiting_);
+  parked.swap(parked_);
   finishing.swap(finishing_);
-  is_scheduled_ = false;
+  is_finishing_ready_ = false;
+  is_turn_posted_ = false;
 }
 
 }  // namespace rutile::store

@@ -1,10 +1,12 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "admission/background_pacer.h"
 #include "admission/fair_queue.h"
@@ -22,22 +24,26 @@
 
 namespace rutile::store {
 
-// Continues the reads that did not finish in their first time slice. They run one slice at a time
-// on a separate executor, so that a long read delays neither short reads nor other long ones until
-// it ends. A FairQueue divides the slices among the requesters.
+// Continues the reads that did not finish in their first time slice, because they are long or have
+// missed the caches. They run in turns in a pool, so that none delays others until it ends. A
+// FairQueue divides the turns among the requesters.
 //
-// While unfinished responses use more than half of their memory, a read keeps running until its
-// response is complete. Otherwise all would grow side by side, and fail together.
+// A turn is one time slice, or a part of a TimeSlice::Preload that ends after its first wait for
+// the disk. Only one turn at a time is posted to the pool, and it posts the next when it starts. So
+// queues that share a pool alternate, and each can use all of its threads.
+//
+// While unfinished responses use more than half of their memory, only one of them grows until it is
+// complete. Otherwise all would grow side by side, and fail together.
 //
 // A read fails, and its reader gets the error, if there are too many reads, if its deadline passes,
 // or if its response or all unfinished responses together grow too large.
 //
-// Thread-safe. Shut the executor down before destroying this object; that destroys the pending
-// reads.
+// Thread-safe. Shut the pool down before destroying this object; that destroys the pending reads.
 class LongReads {
  public:
   struct Options {
     TimeSlice::Limits time_slice = {};
+    // A read that has only missed the caches is short, so it is admitted up to eight times this.
     std::size_t max_reads = 2000;
     // The limit for one response. A larger result must be read in several requests.
     std::size_t max_response_bytes = std::size_t{256} << 20;
@@ -53,70 +59,81 @@ class LongReads {
     MemoryQuota reads;  // Counts reads, not bytes.
     MemoryQuota responses;
   };
+  // The references outlive the object.
+  struct Deps {
+    const Clock& clock;
+    TaskPool& pool;
+    std::shared_ptr<Quotas> quotas = {};
+    admission::BackgroundPacer* pacer = nullptr;  // If it is set, the turns are background work.
+    std::size_t max_turns = SIZE_MAX;  // The limit for turns that run or pause at the same time.
+  };
   struct Read {
     std::unique_ptr<const engine::Snapshot> snapshot = {};
     std::shared_ptr<const Region> region = {};
     std::string admission_response = {};  // See ReadView.
-    std::optional<Instant> deadline = {};
+    Instant deadline = Instant::max();
     admission::Requester requester = {};
     Duration busy_threshold = {};  // See RequestHeader.
+    bool has_missed = false;       // The first time slice has missed the caches.
     // This is declared last so that it is destroyed first, because it may refer to the other
     // fields.
     Reader reader = {};
   };
 
-  // With a `pacer`, the slices are background work.
-  LongReads(const Clock& clock, Executor& executor, const Options& options,
-            std::shared_ptr<Quotas> quotas, admission::BackgroundPacer* pacer)
-      : clock_(clock),
-        executor_(executor),
-        options_(options),
-        quotas_(std::move(quotas)),
-        pacer_(pacer) {}
+  LongReads(const Options& options, Deps deps) : options_(options), deps_(std::move(deps)) {}
   LongReads(const LongReads&) = delete;
   LongReads& operator=(const LongReads&) = delete;
 
   // Takes over a read that has yielded in its `first` time slice.
-  void Add(Read read, const TimeSlice& first);
+  void Add(Read read, TimeSlice& first);
 
   // These return the number of reads in progress and the size of their responses, in all queues
   // that share the quotas.
-  std::size_t reads() const { return quotas_->reads.used_bytes(); }
-  std::size_t response_bytes() const { return quotas_->responses.used_bytes(); }
+  std::size_t reads() const { return deps_.quotas->reads.used_bytes(); }
+  std::size_t response_bytes() const { return deps_.quotas->responses.used_bytes(); }
 
  private:
-  struct Waiting {
-    QuotaCharge slot = {};        // One unit of Quotas::reads.
-    ElasticCharge response = {};  // The response's share of Quotas::responses.
-    Read read = {};
-  };
-  // The task that runs the next time slice. If it is destroyed without having run, the executor has
-  // shut down, and it drops all reads.
-  class SliceTask;
+  struct Job;
+  using JobPtr = std::shared_ptr<Job>;
+  // The task that runs a turn, or ends one after its pause. If it is destroyed without having run,
+  // the pool has shut down, and it drops all reads.
+  class TurnTask;
 
   // Returns an error if the read would wait longer than its client allows.
   std::optional<RegionError> CheckWait(const Read& read) const;
   // Gives the read a slot, if necessary that of a requester that has many.
-  std::optional<RegionError> TakeSlot(Waiting& waiting);
-  void Enqueue(Waiting waiting);
-  void RunNextSlice();
-  void RunSlice(Waiting next);
-  // Charges the bytes that a slice has added to the response. Returns an error if that exceeds a
-  // limit.
-  std::optional<RegionError> Charge(Waiting& waiting, const TimeSlice& time_slice);
+  std::optional<RegionError> TakeSlot(Job& job);
+  // Charges the bytes that a slice has added to the response, and takes its preload. Returns an
+  // error if that exceeds a limit.
+  std::optional<RegionError> OnYielded(Job& job, TimeSlice& time_slice);
+  void Enqueue(JobPtr job);
+
+  // Returns true if the caller must post a TurnTask.
+  bool TryScheduleTurn() REQUIRES(mutex_);
+  // Returns null if no read may run now.
+  JobPtr TakeNext() REQUIRES(mutex_);
+  void RunTurn();
+  void EndTurn();
+  // Runs a part of the job's preload. Returns whether the turn should go on with the time slice.
+  bool RunLoads(Job& job);
+  // Returns whether the read needs another turn.
+  bool RunSlice(Job& job, Reader& reader);
+  // Ends a time slice of `job`, and queues it again if it `continues`.
+  void Requeue(const JobPtr& job, bool continues) REQUIRES(mutex_);
   void DropAll();
 
-  const Clock& clock_;
-  Executor& executor_;
   const Options options_;
-  const std::shared_ptr<Quotas> quotas_;
-  admission::BackgroundPacer* const pacer_;
+  const Deps deps_;
 
   mutable Mutex mutex_;
-  admission::FairQueue<Waiting> waiting_ GUARDED_BY(mutex_);
-  std::optional<Waiting> finishing_ GUARDED_BY(mutex_);  // It runs next, because memory is short.
-  Duration slice_time_ GUARDED_BY(mutex_) = {};          // A moving average.
-  bool is_scheduled_ GUARDED_BY(mutex_) = false;         // A SliceTask is posted or running.
+  admission::FairQueue<JobPtr> waiting_ GUARDED_BY(mutex_);
+  // While memory is short, this read runs before all others, and those with responses are parked.
+  JobPtr finishing_ GUARDED_BY(mutex_);
+  bool is_finishing_ready_ GUARDED_BY(mutex_) = false;  // It is neither running nor in `waiting_`.
+  std::vector<JobPtr> parked_ GUARDED_BY(mutex_);
+  Duration turn_time_ GUARDED_BY(mutex_) = {};  // A moving average, including pauses.
+  std::size_t turns_ GUARDED_BY(mutex_) = 0;    // Those that are posted, running or pausing.
+  bool is_turn_posted_ GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace rutile::store

@@ -59,6 +59,25 @@ TEST_F(LongReadsTest, AShortReadCompletesDuringTheCall) {
   EXPECT_TRUE(pending->reply.has_value());
 }
 
+TEST_F(LongReadsTest, ReadsThatMissTheCachesContinueInThePoolOnTheSameSnapshot) {
+  is_cold_ = true;
+  processes_[leader_].reads->Pause();
+  const auto one = std::make_shared<PendingReply<std::optional<std::string>>>();
+  raw().Get(Header(), Key(3), Into(one));
+  const auto many = std::make_shared<PendingReply<PairList>>();
+  raw().BatchGet(Header(), {Key(1), "absent", Key(3), Key(40)}, Into(many));
+  const auto scan = Scan({{Key(3), ""}}, {.limit = 2});
+  MustPut(Key(3), "later");
+  EXPECT_FALSE(one->reply || many->reply || scan->reply);
+  processes_[leader_].reads->Resume();
+  const std::string old(100, 'v');
+  EXPECT_EQ(std::get<0>(Await(one)), old);
+  const auto pairs = std::get<PairList>(Await(many));
+  ASSERT_THAT(pairs, SizeIs(3));
+  EXPECT_EQ(pairs[1].value, old);
+  EXPECT_EQ(std::get<PairList>(Await(scan)).front().value, old);
+}
+
 TEST_F(LongReadsTest, AScanOfLessThanThreeTimeSlicesStaysOnItsThread) {
   for (const std::uint32_t limit : {10U, 11U, 29U}) {
     EXPECT_TRUE(Scan({{"", ""}}, {.limit = limit})->reply.has_value()) << limit;
@@ -97,19 +116,19 @@ TEST_F(LongReadsTest, LongReadsAreInterleaved) {
 
 TEST_F(LongReadsTest, AClientWithManyReadsGetsOneShare) {
   RequestHeader header = Header();
-  header.requester.connection = 1;
+  header.context.requester.connection = 1;
   std::vector<std::shared_ptr<PendingReply<kv::RawChecksum>>> many(20);
   for (auto& one : many) one = Checksum(header);
-  header.requester.connection = 2;
+  header.context.requester.connection = 2;
   EXPECT_EQ("none", ErrorOf(Await(Checksum(header))));
   for (const auto& one : many) EXPECT_FALSE(one->reply.has_value());
 }
 
 TEST_F(LongReadsTest, TheTimeLimitIsCheckedBetweenTimeSlices) {
   RequestHeader header = Header();
-  header.time_limit = Duration(1);
+  header.context.deadline = store(leader_).clock().Now() + Duration(1);
   EXPECT_EQ("server is busy: deadline is exceeded", ErrorOf(Await(Checksum(header))));
-  header.time_limit = Seconds(10);
+  header.context.deadline += Seconds(10);
   EXPECT_EQ("none", ErrorOf(Await(Checksum(header))));
 }
 
@@ -145,7 +164,7 @@ TEST_F(FewLongReads, AClientWithManyReadsMakesRoomForAnother) {
   const auto first = Checksum();
   const auto second = Checksum();
   RequestHeader other = Header();
-  other.requester.connection = 2;
+  other.context.requester.connection = 2;
   EXPECT_EQ("none", ErrorOf(Await(Checksum(other))));
   EXPECT_EQ("none", ErrorOf(Await(first)));
   EXPECT_EQ("server is busy: 2 long reads are in progress", ErrorOf(Await(second)));

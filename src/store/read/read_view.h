@@ -18,8 +18,8 @@ struct ReadView {
   const engine::Snapshot& snapshot;
   const Region& region;
   // The work budget for this call, or null if nothing else waits for the thread. A reader that
-  // needs more calls TimeSlice::Yield() instead of replying, and is called again on the read
-  // executor. The snapshot keeps its address across calls, so the reader may keep iterators.
+  // needs more calls TimeSlice::Yield() instead of replying, and is called again in the read
+  // pool. All snapshots that it gets stay valid, so from the second call on it may keep iterators.
   TimeSlice* time_slice = nullptr;
   // The response of the leader's ReadAdmission to the read's admission request. It is empty if this
   // replica is the leader.

@@ -3,11 +3,16 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "base/status.h"
+#include "engine/kv_engine.h"
 
 namespace rutile::store {
 
@@ -15,17 +20,29 @@ namespace rutile::store {
 // thread. Work is counted in records and bytes instead of time, so that a simulated run stays
 // deterministic.
 //
-// The first slice runs on the thread that serves all clients. Deletion tombstones do not count as
-// records, so an iterator created in that slice must be bounded by max_skipped(). A reader that
-// needs a second slice therefore creates new iterators there and resumes where it stopped.
+// The first slice runs on a thread that serves clients, so it reads only cached data. Deletion
+// tombstones do not count as records, so its iterators must also be bounded by max_skipped(). Any
+// read in it may thus be interrupted. The reader then yields, creates new iterators in the next
+// slice, and resumes where it stopped.
 //
 // Not thread-safe: it is used by one reader during one call.
 class TimeSlice {
  public:
   enum class Kind : std::uint8_t { kFirst, kSubsequent };
+  // Keys that several threads read before the next slice. That slice gets their results from its
+  // snapshot without waiting for the disk.
+  struct Preload {
+    // Makes the point reads that the reader will make for `key`. It is called concurrently, and
+    // ignores errors, because the reader will meet them again.
+    using Loader = std::function<void(const engine::Snapshot& snapshot, const std::string& key)>;
+
+    std::vector<std::string> keys = {};
+    Loader load = {};
+  };
   // The defaults are about a millisecond of work, so few reads need a second slice.
   struct Limits {
-    std::size_t records = 1024;  // Records examined, whether or not they are returned.
+    // Records examined, whether or not they are returned. With zero, only tiny reads begin.
+    std::size_t records = 1024;
     std::size_t bytes = std::size_t{1} << 20;
   };
 
@@ -37,8 +54,13 @@ class TimeSlice {
   // first slice grows to hold all of it. Finishing a response on another CPU makes each record that
   // was read before the move about half more expensive, which pays only if most are read after it.
   void ExpectRecords(std::size_t records) {
-    if (!is_first_ || records >= kMaxStretch * limits_.records) return;
+    const std::size_t stretch = limits_.records == 0 ? kTinyRead : kMaxStretch * limits_.records;
+    if (!is_first_ || records >= stretch) return;
     limits_.records = std::max(limits_.records, records + kRecordsPerLookup + 1);
+  }
+
+  void ExpectLookups(std::size_t keys) {
+    if (limits_.records == 0) ExpectRecords(keys * kRecordsPerLookup);
   }
 
   // Counts an iterator step to a record of `bytes`. A reader that bounds its own steps may count
@@ -67,14 +89,18 @@ class TimeSlice {
   bool is_first() const { return is_first_; }
   // Returns the value for engine::Bounds::max_skipped. Zero means no limit.
   std::uint64_t max_skipped() const { return is_first_ ? kMaxSkipped : 0; }
-  // Returns whether an iterator with this status stopped because it reached max_skipped().
-  static bool HasSkippedTooMany(const Status& status) {
-    return status.code() == Code::kDeadlineExceeded;
+  // Returns whether a read that has failed with `status` can be repeated in the next slice.
+  bool WasInterrupted(const Status& status) const {
+    return is_first_ && engine::IsInterrupted(status);
   }
 
   // Declares that the reader has not replied yet, and must be called again with the same snapshot.
   void Yield() { has_yielded_ = true; }
   bool has_yielded() const { return has_yielded_; }
+  // It takes effect if the reader yields.
+  void SetPreload(Preload preload) { preload_ = std::make_unique<Preload>(std::move(preload)); }
+  std::unique_ptr<Preload> TakePreload() { return std::move(preload_); }
+  std::size_t records() const { return records_; }
   std::size_t response_bytes() const { return response_bytes_; }
   std::size_t bytes() const { return bytes_; }
   std::size_t keys() const { return keys_; }
@@ -90,6 +116,8 @@ class TimeSlice {
  private:
   static constexpr std::size_t kRecordsPerLookup = 8;
   static constexpr std::size_t kMaxStretch = 3;
+  // Reading fewer records costs less than moving to another thread.
+  static constexpr std::size_t kTinyRead = 48;
   // Skipping this many deletion tombstones takes about half a millisecond. Transactions leave one
   // in the lock CF for each lock that has reached RocksDB.
   static constexpr std::uint64_t kMaxSkipped = 4096;
@@ -101,6 +129,7 @@ class TimeSlice {
   std::size_t keys_ = 0;
   std::size_t response_bytes_ = 0;
   bool has_yielded_ = false;
+  std::unique_ptr<Preload> preload_;
   std::optional<std::string>* key_ = nullptr;  // Null unless the read is sampled.
 };
 

@@ -82,6 +82,10 @@ std::optional<RegionError> RetryableErrorForDamage(const Region& region, const S
   return ServerIsBusy{.reason = status.ToString(), .backoff = kBusyBackoff};
 }
 
+ServerIsBusy BusyError(std::string reason) {
+  return {.reason = std::move(reason), .backoff = kBusyBackoff};
+}
+
 ServerIsBusy DeadlineExceededError() { return {.reason = "deadline is exceeded"}; }
 
 std::string ToString(const RegionError& error) { return std::visit(Describe{}, error); }

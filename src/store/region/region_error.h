@@ -92,6 +92,8 @@ using RegionError =
                  MismatchPeerId, ServerIsBusy, StaleCommand, RaftEntryTooLarge, ResponseTooLarge,
                  DiskFull, FlashbackInProgress, FlashbackNotPrepared, Undetermined, Merging>;
 
+// Returns ServerIsBusy with the usual backoff.
+ServerIsBusy BusyError(std::string reason);
 // Returns the error for a request that exceeded its time limit and was not executed. Clients
 // recognize it by its reason, and then retry without a backoff.
 ServerIsBusy DeadlineExceededError();

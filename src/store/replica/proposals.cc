@@ -25,6 +25,7 @@ std::vector<Proposal> TakeUnless(raft::RingQueue<Proposal>& proposals, const Kee
 
 void Proposals::Push(Proposal proposal) {
   waiting_.push_back(std::move(proposal));
+  ticks_since_step_down_ = 0;
   PublishSize();
 }
 
@@ -81,6 +82,19 @@ void Proposals::OnStepDown() {
     if (proposal.on_step_down) callbacks.push_back(std::exchange(proposal.on_step_down, {}));
   }
   for (Task& task : callbacks) task();
+}
+
+void Proposals::TickWithoutLeadership(int election_ticks) {
+  if (!needs_ticks() || ++ticks_since_step_down_ < election_ticks) return;
+  ticks_since_step_down_ = -1;
+  const Status status(Code::kUnavailable,
+                      "this store has lost the leadership of region " + ToString(region_) +
+                          " and cannot reach the next leader; a write may or may not take effect");
+  for (std::size_t i = 0; i < waiting_.size(); ++i) {
+    const std::shared_ptr<Interruptible> call = std::exchange(waiting_[i].call, {}).lock();
+    RUTILE_SOMETIMES(call != nullptr, "store: the call of an undecided write is interrupted");
+    if (call != nullptr) call->Interrupt(status);
+  }
 }
 
 void Proposals::Abandon(const std::string& reason) {

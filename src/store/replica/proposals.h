@@ -19,6 +19,10 @@ namespace rutile::store {
 // Committed proposals are applied and answered as usual. The others were never executed and never
 // will be.
 //
+// A leader that is cut off learns nothing until the partition heals. After an election timeout it
+// therefore interrupts the calls of those proposals, so that their clients go to the next leader.
+// An error response would not do: many clients take every region error for a failure.
+//
 // Not thread-safe: used on the replica's executor. Only size() may be called from any thread.
 class Proposals {
  public:
@@ -37,6 +41,10 @@ class Proposals {
   // Runs the proposals' step-down callbacks. The proposals stay until the next leader's log decides
   // them.
   void OnStepDown();
+  // Call this on every tick on which the replica does not lead.
+  void TickWithoutLeadership(int election_ticks);
+  // Returns whether a later tick may interrupt calls.
+  bool needs_ticks() const { return ticks_since_step_down_ >= 0 && !waiting_.empty(); }
   // Fails all proposals with Undetermined, because this replica will never learn their outcome.
   void Abandon(const std::string& reason);
 
@@ -51,6 +59,7 @@ class Proposals {
   raft::RingQueue<Proposal> waiting_;
   Term settled_ = {};  // The term of the commit index at the last RejectSuperseded().
   std::atomic<std::size_t> size_ = 0;
+  int ticks_since_step_down_ = -1;  // It is negative once the calls have been interrupted.
 };
 
 }  // namespace rutile::store

@@ -15,7 +15,6 @@
 #include "store/busy_backoff.h"
 #include "store/peer_message.h"
 #include "store/read/read_admission.h"
-#include "store/redirection.h"
 #include "store/snapshot/snapshot_file.h"
 
 namespace rutile::store {
@@ -192,6 +191,7 @@ std::shared_ptr<Replica> Replica::Create(const ReplicaOptions& options, const De
                                            recovered, std::move(machine), observer);
   replica->apply_.SetOwner(replica);
   if (recovered.install_pending) replica->apply_.PushInterruptedInstall(recovered.log.base);
+  if (recovered.is_machine_unloaded) replica->apply_.PushLoad();
   if (recovered.lacks_data) replica->apply_.FailWithoutData();
   return replica;
 }
@@ -221,11 +221,7 @@ void Replica::OnRangeNeeded(RangeExpansion expansion) {
 std::optional<RegionError> Replica::CheckRequest(const std::optional<RegionEpoch>& epoch,
                                                  PeerId peer) const {
   if (teardown_.is_stopped() || region().IsUninitialized()) return RegionNotFound{region_id()};
-  if (region().pending_merge) {
-    // Clients retry Merging at the same replica, and only a leader is sure to see the merge end.
-    if (!raft_.is_leader()) return members_.NotLeaderError(raft_.leader());
-    return Merging{region_id()};
-  }
+  if (region().pending_merge) return Merging{region_id()};
   if (!peer.IsZero() && peer != self()) return MismatchPeerId{.requested = peer, .actual = self()};
   if (epoch && *epoch != region().epoch)
     return EpochNotMatch{host_.RegionsSplitSince(*epoch, region())};
@@ -237,10 +233,7 @@ void Replica::Write(WriteRequest request) {
   std::optional<AdmissionPermit> admitted =
       admission_.AdmitWrite(request.payload.size(), request.priority, &reason);
   if (RUTILE_BUGGIFY("buggify store: a write is refused")) admitted.reset();
-  if (!admitted) {
-    // The undecided proposals of a partitioned former leader can use up the quota for a long time.
-    return request.done(BusyOrRedirection(region_id(), lease_state(), std::move(reason)));
-  }
+  if (!admitted) return request.done(RegionError(BusyError(std::move(reason))));
   request.admitted = std::move(*admitted);
   Enqueue(std::move(request));
 }
@@ -303,7 +296,8 @@ void Replica::FlushWrites() {
     accepted.push_back({.done = std::move(request.done),
                         .admitted = std::move(request.admitted),
                         .on_step_down = std::move(request.on_step_down),
-                        .trace = std::move(request.trace)});
+                        .trace = std::move(request.trace),
+                        .call = std::move(request.call)});
   }
   if (payloads.empty()) return;
 
@@ -334,10 +328,7 @@ void Replica::Read(ReadRequest request) {
   std::string reason;
   std::optional<AdmissionPermit> admitted = admission_.AdmitRead(request.priority, &reason);
   if (RUTILE_BUGGIFY("buggify store: a read is refused")) admitted.reset();
-  if (!admitted) {
-    return request.Reject(
-        BusyOrRedirection(region_id(), lease_state(), std::move(reason), request.from_follower));
-  }
+  if (!admitted) return request.Reject(BusyError(std::move(reason)));
   request.admitted = std::move(*admitted);
   Enqueue(std::move(request));
 }

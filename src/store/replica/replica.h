@@ -81,7 +81,7 @@ class Replica final : public Ticker::Client,
   void Start();
   // Resumes a snapshot install that a crash has interrupted, if any. Start() does this too.
   void ResumeInstall() { apply_.Expedite(); }
-  // If too many requests are waiting, `done` runs immediately with BusyOrRedirection().
+  // If too many requests are waiting, `done` runs immediately with ServerIsBusy.
   void Write(WriteRequest request);
   void Read(ReadRequest request);
   // `from` is zero for a local message. `promise_epoch` is the support epoch of the lease promise

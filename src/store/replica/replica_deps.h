@@ -53,6 +53,7 @@ struct RecoveredReplica {
   bool install_pending = false;  // The log starts after a snapshot that the engine lacks.
   Index replay_to = {};          // See SplitMergeState.
   bool lacks_data = false;       // The engine has nothing of the region, so nothing can be applied.
+  bool is_machine_unloaded = false;  // The apply executor must call StateMachine::Load().
 };
 
 }  // namespace rutile::store

@@ -10,6 +10,7 @@
 #include "admission/requester.h"
 #include "base/diagnostics/request_trace.h"
 #include "base/ids.h"
+#include "base/interruptible.h"
 #include "base/task.h"
 #include "store/admin/member_change.h"
 #include "store/admin/split.h"
@@ -33,7 +34,8 @@ struct WriteRequest {
   // Store::Write().
   Task on_step_down = {};
   std::shared_ptr<RequestTrace> trace = {};
-  AdmissionPermit admitted = {};  // Set by the replica.
+  std::weak_ptr<Interruptible> call = {};  // See RequestContext.
+  AdmissionPermit admitted = {};           // Set by the replica.
 };
 
 // A request to confirm a linearizable read through ReadIndex. `done` runs once the state machine

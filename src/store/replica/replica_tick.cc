@@ -88,6 +88,7 @@ bool Replica::Tick() {
   if (region().pending_merge) Handle(raft_.BroadcastHeartbeat(now));
   Handle(raft_.Tick(now));
   ResumeParked();
+  if (!raft_.is_leader()) proposals_.TickWithoutLeadership(options_.election_ticks);
 
   if (raft_.is_leader()) {
     hibernation_.OnLeaderContact(deps_.clock.Now());
@@ -148,6 +149,7 @@ bool Replica::LacksLeader() const {
 
 bool Replica::TryYield() {
   if (!options_.hibernate_regions || !raft_.leader().IsZero() || !parked_.empty()) return false;
+  if (proposals_.needs_ticks()) return false;
   hibernation_.Hibernate();
   return true;
 }

@@ -42,6 +42,7 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
     std::unique_ptr<Store> store;
     sim::SimExecutor* log = nullptr;
     sim::SimExecutor* apply = nullptr;
+    sim::SimExecutor* reads = nullptr;
   };
 
   void SetUp() override {
@@ -103,11 +104,13 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
     executors.apply = {process.apply};
     executors.log = {process.log};
     executors.background = &machine.NewExecutor("background");
-    executors.reads = &machine.NewExecutor("reads");
-    executors.queries = {&machine.NewExecutor("query-1"), &machine.NewExecutor("query-2")};
-    process.engine = engine::WithDamagedSsts(engine::OpenMemoryEngine(machine.disk(), "kv").value(),
-                                             process.damage)
-                         .value();
+    process.reads = &machine.NewExecutor("reads");
+    executors.reads = process.reads;
+    executors.cpus = 2;
+    process.engine =
+        engine::WithDamagedSsts(engine::OpenMemoryEngine(machine.disk(), "kv", &is_cold_).value(),
+                                process.damage)
+            .value();
     process.gc_filter = std::make_shared<kv::GcCompactionFilter>(*process.engine);
     process.engine->SetCompactionFilter(process.gc_filter);
     RUTILE_ASSIGN_OR_RETURN(
@@ -212,6 +215,7 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
   Logger logger_{sink_, LogLevel::kError};
   ReplicaOptions options_;
   LongReads::Options long_reads_;
+  bool is_cold_ = false;  // See engine::SimulatedMisses.
   std::vector<Region> regions_;
   Process processes_[kStores];
 };

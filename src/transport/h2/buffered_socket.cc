@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -95,6 +96,13 @@ Status BufferedSocket::Write() {
   output_.Consume(static_cast<std::size_t>(size));
   const bool was_behind = std::exchange(is_behind_, !output_.empty());
   if (!was_behind && !is_behind_ && write_bytes_ < kMaxWriteBytes) write_bytes_ *= 2;
+  // A small response waits for one write of each other socket on its thread.
+  constexpr std::size_t kSharedWriteBytes = std::size_t{64} << 10;
+  static thread_local const BufferedSocket* last_large_writer = nullptr;
+  if (static_cast<std::size_t>(size) >= kSharedWriteBytes &&
+      std::exchange(last_large_writer, this) != this) {
+    write_bytes_ = std::min(write_bytes_, kSharedWriteBytes);
+  }
   return {};
 }
 

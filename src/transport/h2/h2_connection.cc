@@ -26,6 +26,7 @@ constexpr std::int32_t kConnectionWindow = 64 << 20;
 constexpr std::size_t kReadBytes = 64u << 10;
 // Limits the reads per event, so that a busy socket does not starve the others.
 constexpr int kReadsPerEvent = 4;
+constexpr std::size_t kWriteBytesPerRound = 64u << 10;
 // After decoding each kDecodeBytes, a server checks whether responses have waited for
 // kMaxResponseDelay; see Decode().
 constexpr std::size_t kDecodeBytes = 512;
@@ -367,7 +368,7 @@ void H2Connection::OnEvents(std::uint32_t events) {
   }
   const bool must_read = socket_.OnEvents(events);
   if ((events & EPOLLOUT) != 0) MarkDirty();
-  if (must_read) ReadSocket();
+  if (must_read && !is_read_posted_) ReadSocket();
 }
 
 Status H2Connection::DisconnectError(std::string how) const {
@@ -384,7 +385,13 @@ void H2Connection::ReadSocket() {
   const std::shared_ptr<H2Connection> self = shared_from_this();
   for (int reads = 0; is_open() && (broken_.ok() || closing_); ++reads) {
     // Continue in the next round, so that this one can flush and other sockets are served.
-    if (reads == kReadsPerEvent) return loop_.PostAfter(Duration(), [self] { self->ReadSocket(); });
+    if (reads == kReadsPerEvent) {
+      if (std::exchange(is_read_posted_, true)) return;
+      return loop_.PostAfter(Duration(), [self] {
+        self->is_read_posted_ = false;
+        self->ReadSocket();
+      });
+    }
     const Result<BufferedSocket::Received> received = socket_.Read(buffer);
     if (!received.ok()) return Break(DisconnectError(std::string(received.status().message())));
     if (std::string_view bytes = received.value().bytes; !bytes.empty()) {
@@ -547,8 +554,13 @@ void H2Connection::ReportProgress(Duration time) {
 }
 
 void H2Connection::WriteSocket() {
-  while (socket_.is_writable()) {
+  for (std::size_t bytes = 0; socket_.is_writable();) {
+    // Continue in the next round, so that the requests of other sockets are served.
+    if (bytes >= kWriteBytesPerRound && socket_.output()->empty() && broken_.ok()) {
+      return loop_.PostAfter(Duration(), [self = shared_from_this()] { self->MarkDirty(); });
+    }
     if (!Encode() || socket_.output()->empty()) return;
+    bytes += socket_.output()->size();
     if (Status status = socket_.Write(); !status.ok()) return Break(std::move(status));
   }
   // A frame that waits for the socket must not keep a large block that no quota counts any more.

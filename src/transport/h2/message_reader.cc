@@ -83,6 +83,11 @@ void MessageReader::Receive(std::string_view data, Sink& sink) {
 void MessageReader::Continue(Sink& sink) {
   std::string received;
   received.swap(buffer_);
+  const bool is_one_message = !in_message_ && want_ > kPrefixBytes && received.size() == want_;
+  if (is_one_message && !failed_ && sink.CanReceive() && sink.TakeMessage(&received)) {
+    want_ = 0;
+    return;
+  }
   std::string_view data = received;
   while (Step(&data, sink)) {
   }

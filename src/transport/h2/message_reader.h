@@ -24,6 +24,9 @@ class MessageReader {
     // Nothing is delivered while this returns false.
     virtual bool CanReceive() const = 0;
     virtual void OnMessage(std::string_view message) = 0;
+    // Offers the buffer of a message that has arrived in pieces, which includes its prefix. If the
+    // sink returns true, it has taken the buffer, and OnMessage() is not called.
+    virtual bool TakeMessage(std::string* /*framed*/) { return false; }
     // Reports a malformed or oversized message. Nothing more is delivered afterwards.
     virtual void OnBadMessage(Status why) = 0;
 

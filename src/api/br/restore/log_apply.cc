@@ -9,6 +9,7 @@
 
 #include "api/br/format/log_part.h"
 #include "api/common/convert.h"
+#include "api/common/request_exit.h"
 #include "base/backoff.h"
 #include "base/printable.h"
 #include "mvcc/keys.h"
@@ -139,7 +140,7 @@ Status LogApply::WriteRecords() {
   // The DownloadQueue observes the pause.
   deps_->node.regions().pacer().Charge(admission::Work::kDownload, busy_since_);
   const auto write = [&](auto done) {
-    deps_->node.imports().WriteRecords(rpc::ToHeader(request_.context()), mutations,
+    deps_->node.imports().WriteRecords(rpc::ToHeader(request_.context(), deps_->clock), mutations,
                                        std::move(done));
   };
   for (Backoff backoff(Milliseconds(10), kMaxBusyPause);;) {
@@ -160,6 +161,8 @@ void LogApply::Respond(const Status& status) {
   if (region_error_) {
     import_sstpb::Error& error = *response_->mutable_error();
     rpc::ToProto(*region_error_, error.mutable_store_error());
+    rpc::RequestExit(deps_->node.regions(), request_.context(), /*is_read=*/false)
+        .Apply(error.mutable_store_error());
     error.set_message(error.store_error().message());
   }
   if (region_error_ || status.ok()) return done_();
@@ -177,7 +180,8 @@ void RestoreSchemaVersions(node::Node& node, const kvrpcpb::RawBatchPutRequest& 
     Status status = records.Add(request.cf(), /*is_delete=*/false, pair.key(), pair.value());
     if (!status.ok()) return done(std::move(status));
   }
-  node.placement().CurrentView([&node, header = rpc::ToHeader(request.context()),
+  node.placement().CurrentView([&node,
+                                header = rpc::ToHeader(request.context(), node.regions().clock()),
                                 mutations = records.Take(),
                                 done = std::move(done)](const PlacementView& view) mutable {
     if (!view.ok()) {
