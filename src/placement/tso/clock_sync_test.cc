@@ -73,6 +73,15 @@ TEST_F(ClockSyncTest, ClockJustBelowTheSavedTimeOutvotesALaterOne) {
   EXPECT_EQ(ChooseStartTime(clocks, kStartMs, /*is_held=*/false), kStartMs);
 }
 
+TEST_F(ClockSyncTest, ClocksThatRoughlyAgreeOutvoteASavedTimeThatElectionsHaveRaised) {
+  const ClockReadings clocks{
+      .wall_ms = {kStartMs - 900, kStartMs, kStartMs + 3500, kStartMs + 8400}, .nodes = 4};
+  for (const bool is_held : {false, true}) {
+    EXPECT_EQ(ChooseStartTime(clocks, kStartMs + 27'000, is_held), kStartMs + 3500);
+    EXPECT_EQ(ChooseStartTime(clocks, kStartMs + 3'600'000, is_held), kStartMs + 3'600'000);
+  }
+}
+
 TEST_F(ClockSyncTest, LeaderOfAnEarlierReleaseNeedsAMajority) {
   clock_sync_.SetCluster({StoreId(1), StoreId(2), StoreId(3)}, /*is_held=*/false);
   const StoreHeartbeat wrong{.store = StoreId(2),

@@ -90,8 +90,12 @@ std::uint64_t ChooseStartTime(const ClockReadings& clocks, std::uint64_t saved_m
   const std::uint64_t confirmed_ms = majority ? majority->earliest_ms : 0;
   for (const std::uint64_t ms : clocks.wall_ms) {
     if (ms < confirmed_ms || ms + kMaxSlewedMs < saved_ms) continue;
-    if (ms + kMaxHeldStepMs < saved_ms)
-      break;  // The saved time can be this far ahead of a good clock.
+    // Elections can put the saved time this far ahead of a good clock. It still counts, unless a
+    // majority says that it is earlier. Even a held time would slew back to that.
+    if (ms + kMaxHeldStepMs < saved_ms) {
+      const std::optional<MajorityTime> range = clocks.nodes > 1 ? clocks.Majority() : std::nullopt;
+      return range && ms <= range->latest_ms ? std::min(saved_ms, range->latest_ms) : saved_ms;
+    }
     if (saved_ms == 0 || ms <= saved_ms + max_downtime_ms) return ms;
   }
   return std::max(saved_ms, confirmed_ms);
