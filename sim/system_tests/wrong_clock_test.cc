@@ -153,6 +153,35 @@ TEST_F(WrongClock, MinorityChangesNothingAtBootstrapOrRestart) {
   EXPECT_THAT(max_error_, Near(0));
 }
 
+TEST_F(WrongClock, LeaderWaitsForTheClocksOfItsVoters) {
+  Build(3);
+  Restart();
+  Restart(/*count=*/0);
+  // Without its control executor, a node votes but sends no heartbeats.
+  const auto set_paused = [this](std::size_t node, bool is_paused) {
+    for (const auto& executor : cluster_->machine(node).executors()) {
+      if (executor->name() == "control") is_paused ? executor->Pause() : executor->Resume();
+    }
+  };
+  for (std::size_t i = 0; i < 3; ++i) {
+    cluster_->Start(i);
+    world_->RunUntil([&] { return cluster_->is_up(i); }, Seconds(1));
+    set_paused(i, true);
+  }
+  world_->RunFor(Seconds(5));
+  const std::size_t wrong = Leader();
+  ASSERT_TRUE(Placement().IsLeader());
+  ASSERT_FALSE(KnowsTime(wrong));
+  Jump(wrong, kHour);
+  set_paused(wrong, false);
+  Settle();
+  EXPECT_FALSE(KnowsTime(wrong));
+  for (std::size_t i = 1; i < 3; ++i) set_paused((wrong + i) % 3, false);
+  Settle();
+  EXPECT_TRUE(KnowsTime(wrong));
+  EXPECT_THAT(max_error_, Near(0));
+}
+
 TEST_F(WrongClock, LeaderWhoseClockJumpsIsReportedAndHandsOver) {
   for (const std::int64_t error : {kYear, -kHour}) {
     for (const std::size_t nodes : {2U, 3U}) {

@@ -23,12 +23,19 @@ constexpr std::int64_t kMaxHeldRestartMs = 120'000;
 constexpr std::uint64_t kMaxFollowedDowntimeMs = std::uint64_t{30} * 86'400'000;
 // A step needs this many consecutive ticks that call for it.
 constexpr int kTicksBeforeStep = 5;
+constexpr Duration kMaxWaitForVoters = Seconds(30);
 
 constexpr char kTimeOff[] = "cluster_time_off";
 constexpr char kTimeUnknown[] = "cluster_time_unknown";
 
 codec::ClockErrors ReadClockErrors(const State& state) {
   return codec::ClockErrors::Decode(state.etcd.Get(codec::ClockErrors::kKey).value_or(""));
+}
+
+std::size_t CountVoters(const std::optional<store::LeaseState>& replica) {
+  if (!replica) return 0;
+  return static_cast<std::size_t>(
+      std::ranges::count(replica->region->peers, store::PeerRole::kVoter, &store::Peer::role));
 }
 
 // Returns the physical part that timestamps had reached when `bound_ms` was replicated.
@@ -187,8 +194,12 @@ bool Timekeeper::Establish(const State& state, const ClockReadings& clocks) {
   const std::uint64_t saved_ms = SavedClusterMillis(state);
   const std::optional<MajorityTime> majority = clocks.Majority();
   const bool is_agreed = majority && majority->IsPrecise();
-  // A new cluster waits longer, because it has no saved time that rules out a wrong clock.
-  const bool has_waited = deps_.clock.Now() - tenure_.began >= Seconds(saved_ms == 0 ? 5 : 2);
+  // A new cluster waits longer, because it has no saved time that rules out a wrong clock. The
+  // nodes that have elected this one are running, so their clocks are worth a much longer wait.
+  const bool hears_its_voters =
+      2 * clocks.wall_ms.size() > CountVoters(deps_.group.GetLeaseState());
+  const Duration wait = !hears_its_voters ? kMaxWaitForVoters : Seconds(saved_ms == 0 ? 5 : 2);
+  const bool has_waited = deps_.clock.Now() - tenure_.began >= wait;
   if (clocks.wall_ms.empty()) return false;
   if (!is_agreed && clocks.wall_ms.size() < clocks.nodes && !has_waited) return false;
   // A later step forward would cut short the TTLs that are written in the meantime.
