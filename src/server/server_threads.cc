@@ -12,8 +12,8 @@ namespace {
 
 constexpr int kBackgroundNice = 5;
 // Cached requests and commits get a CPU before the reads that take long anyway.
-constexpr int kReadNice = 3;
-constexpr int kLowPriorityNice = 13;
+constexpr int kReadNice = 1;
+constexpr int kLowPriorityNice = 11;
 constexpr int kDiagnosticsNice = 2;
 // A disk that takes 1 ms for each read delivers 64,000 reads a second at this queue depth.
 constexpr std::size_t kDiskWaits = 64;

@@ -78,17 +78,17 @@ UnaryCall::UnaryCall(transport::H2Stream& stream, ServerConnection& connection,
       caller_(std::move(caller)),
       unsent_(connection.shared().unsent),
       max_unsent_bytes_(2 * connection.shared().options.drop_unsent_bytes),
-      max_request_elements_(connection.shared().options.max_request_elements),
-      request_charge_(connection.request_memory()),
-      request_(method.request->New(&arena_)) {}
+      request_{.message = method.request->New(&arena_),
+               .max_elements = connection.shared().options.max_request_elements,
+               .charge = RequestMemory::Charge(connection.request_memory())} {}
 
 void UnaryCall::Decode(std::string_view bytes) {
-  request_bytes_ = bytes.size();
-  status_ = DecodeRequest(bytes, max_request_elements_, request_);
+  request_.bytes = bytes.size();
+  status_ = DecodeRequest(bytes, request_.max_elements, request_.message);
 }
 
 void UnaryCall::DecodeIn(TaskPool& pool, std::string framed, Task then) {
-  if (!request_charge_.Resize(framed.size())) return Reject(TooManyRequestBytes());
+  if (!request_.charge.Resize(framed.size())) return Reject(TooManyRequestBytes());
   pool.Post([self = shared_from_this(), framed = std::move(framed), post = loop_.Poster(),
              then = std::move(then)]() mutable {
     const Status caught = CatchExceptions("decoding a request", [&] {
@@ -98,7 +98,7 @@ void UnaryCall::DecodeIn(TaskPool& pool, std::string framed, Task then) {
     std::string().swap(framed);
     post([self, then = std::move(then)]() mutable {
       then();
-      self->frees_request_early_ = true;
+      self->request_.is_freed_early = true;
     });
   });
 }
@@ -106,27 +106,27 @@ void UnaryCall::DecodeIn(TaskPool& pool, std::string framed, Task then) {
 void UnaryCall::Start(const std::string& path, Duration timeout) {
   if (!status_.ok()) return Reject(status_);
   // The bytes of long strings are outside of the arena.
-  if (!request_charge_.Resize(request_bytes_ + arena_.SpaceAllocated())) {
+  if (!request_.charge.Resize(request_.bytes + arena_.SpaceAllocated())) {
     return Reject(TooManyRequestBytes());
   }
-  if (const auto denial = caller_ ? caller_->Admit(path, request_) : std::nullopt) {
+  if (const auto denial = caller_ ? caller_->Admit(path, request_.message) : std::nullopt) {
     return DenyCall(*stream_, *denial, method_.recorder);
   }
   if (timeout > Duration() && method_.apply_timeout != nullptr)
-    method_.apply_timeout(request_, timeout);
+    method_.apply_timeout(request_.message, timeout);
   // A small request may have to wait in its region's log behind a large one of any client.
   may_wait_behind_others_ = connection_.is_peer_rutile() &&
                             connection_.shared().requests->used_bytes() > 0 &&
                             path.starts_with(kStoreCallPrefix);
-  if (request_bytes_ > transport::kSmallMessageBytes || may_wait_behind_others_)
-    replication_reports_ = connection_.ReportReplication(request_bytes_);
+  if (request_.bytes > transport::kSmallMessageBytes || may_wait_behind_others_)
+    replication_reports_ = connection_.ReportReplication(request_.bytes);
   response_ = method_.response->New(&arena_);
   observer_.Begin(path);
   open_calls_->Add();
   has_started_ = true;
   self_ = shared_from_this();
   const ConnectionScope connection_scope(connection_.flags());
-  method_.handle(*request_, response_, Done(this));
+  method_.handle(*request_.message, response_, Done(this));
 }
 
 void UnaryCall::Interrupt(const Status& status) {
@@ -185,9 +185,9 @@ Status UnaryCall::Encode() {
   RUTILE_RETURN_IF_ERROR(transport::AppendFramed(*response_, &encoded_response_));
   // Free the messages, so that the response is not held twice until the client has read it, and the
   // loop need not return the pages of a large request.
-  if (encoded_response_.size() > kLargeResponseBytes || frees_request_early_) {
+  if (encoded_response_.size() > kLargeResponseBytes || request_.is_freed_early) {
     arena_.Reset();
-    request_charge_.Resize(0);
+    request_.charge.Resize(0);
   }
   if (encoded_response_.size() <= kSmallResponseBytes) return {};
   response_charge_ = QuotaCharge::Try(*unsent_, encoded_response_.size(), max_unsent_bytes_);

@@ -92,6 +92,15 @@ class UnaryCall final : public Done::Call,
   // Small requests and their responses fit into this inline block and need no further allocation.
   static constexpr std::size_t kArenaBytes = 1024;
 
+  struct Request {
+    transport::Message* const message;  // Allocated in arena_.
+    const std::size_t max_elements;
+    RequestMemory::Charge charge;
+    std::size_t bytes = 0;
+    // It is set for a request that the pool has decoded, once the handler has returned.
+    std::atomic<bool> is_freed_early = false;
+  };
+
   void Reject(const Status& status);
   // Encodes the response. A large one counts as unsent from here on, because the loop may be slow
   // to pick it up.
@@ -107,11 +116,6 @@ class UnaryCall final : public Done::Call,
   const std::shared_ptr<const transport::Caller> caller_;
   const std::shared_ptr<MemoryQuota> unsent_;
   const std::size_t max_unsent_bytes_;
-  const std::size_t max_request_elements_;
-  std::size_t request_bytes_ = 0;
-  // It is set for a request that the pool has decoded, once the handler has returned.
-  std::atomic<bool> frees_request_early_ = false;
-  RequestMemory::Charge request_charge_;
   std::shared_ptr<void> replication_reports_;
   bool may_wait_behind_others_ = false;
   std::optional<QuotaCharge> response_charge_;
@@ -125,7 +129,7 @@ class UnaryCall final : public Done::Call,
   bool has_started_ = false;                // Used only on the loop.
   alignas(std::max_align_t) char block_[kArenaBytes];
   google::protobuf::Arena arena_{block_, kArenaBytes};
-  transport::Message* const request_;  // Allocated in arena_.
+  Request request_;
 };
 
 }  // namespace rutile::rpc

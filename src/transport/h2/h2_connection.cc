@@ -348,8 +348,8 @@ void H2Connection::Break(Status why) {
 }
 
 void H2Connection::MarkDirty() {
-  if (dirty_) return;
-  dirty_ = true;
+  if (scheduled_.flush) return;
+  scheduled_.flush = true;
   loop_.FlushLater(shared_from_this());
 }
 
@@ -368,7 +368,7 @@ void H2Connection::OnEvents(std::uint32_t events) {
   }
   const bool must_read = socket_.OnEvents(events);
   if ((events & EPOLLOUT) != 0) MarkDirty();
-  if (must_read && !is_read_posted_) ReadSocket();
+  if (must_read && !scheduled_.read) ReadSocket();
 }
 
 Status H2Connection::DisconnectError(std::string how) const {
@@ -386,9 +386,9 @@ void H2Connection::ReadSocket() {
   for (int reads = 0; is_open() && (broken_.ok() || closing_); ++reads) {
     // Continue in the next round, so that this one can flush and other sockets are served.
     if (reads == kReadsPerEvent) {
-      if (std::exchange(is_read_posted_, true)) return;
+      if (std::exchange(scheduled_.read, true)) return;
       return loop_.PostAfter(Duration(), [self] {
-        self->is_read_posted_ = false;
+        self->scheduled_.read = false;
         self->ReadSocket();
       });
     }
@@ -581,7 +581,7 @@ void H2Connection::NotifyDrained() {
 
 void H2Connection::Flush() {
   const std::shared_ptr<H2Connection> self = shared_from_this();
-  dirty_ = false;
+  scheduled_.flush = false;
   if (!is_open()) return;
   if (socket_.is_connected() && (broken_.ok() || closing_)) WriteSocket();
   if (!broken_.ok()) return TearDown();

@@ -331,8 +331,11 @@ class H2Connection : public posix::EventLoop::Watcher,
   // The sum of unsent() over streams_. The same amount is charged to options_.unsent.
   std::size_t unsent_ = 0;
 
-  bool dirty_ = false;           // A flush is scheduled.
-  bool is_read_posted_ = false;  // The next round continues to read.
+  // The work that the loop has been asked to do.
+  struct {
+    bool flush = false;
+    bool read = false;
+  } scheduled_;
   // If this is an error, the next flush tears the connection down and reports it to the streams.
   Status broken_;
   bool closing_ = false;  // The teardown writes the pending output first.
