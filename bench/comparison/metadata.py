@@ -64,4 +64,5 @@ class MetadataClient:
             operation(next(self._numbers))
             times.append(time.monotonic())
         latencies = sorted(1000 * (end - start) for start, end in itertools.pairwise(times))
-        return Block(len(latencies), times[-1] - times[0], *(latencies[len(latencies) * p // 100] for p in (50, 99)))
+        p50, p99 = (latencies[len(latencies) * percent // 100] for percent in (50, 99))
+        return Block(len(latencies), times[-1] - times[0], p50, p99)

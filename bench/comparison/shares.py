@@ -31,7 +31,7 @@ CASES = [
 ]
 HEADER = ('| Workload | Binary | CPU per operation, µs | Busiest thread | Busiest without a twin | Busiest mutex |\n'
           + '|---' * 6 + '|')
-LOCK_ENTRY = struct.Struct('<2Q2q')  # See bench/fault/lock_timer.cc.
+LOCK_ENTRY = struct.Struct('<3Qq')  # See bench/fault/lock_timer.cc.
 
 
 def thread_nanos(node: Node) -> dict[tuple[str, str], int]:
@@ -45,7 +45,7 @@ def thread_nanos(node: Node) -> dict[tuple[str, str], int]:
 
 def function_at(node: Node, address: int) -> str:
     maps = [line.split() for line in pathlib.Path(f'/proc/{node.process.pid}/maps').read_text().splitlines()]
-    spans = [(*(int(end, 16) for end in line[0].split('-')), line[-1]) for line in maps]
+    spans = [(int(line[0].split('-')[0], 16), int(line[0].split('-')[1], 16), line[-1]) for line in maps]
     file = next(name for start, end, name in spans if start <= address < end)
     offset = address - min(start for start, _, name in spans if name == file)
     name = subprocess.check_output(['addr2line', '-Cfe', file, hex(offset)], text=True).splitlines()[0]
@@ -81,7 +81,8 @@ def _measure(case: Case, cluster: Cluster, timers: list[mmap.mmap], client: kv.K
     nanos, caller = max((new[3] - old[3], new[1]) for old, new in zip(
         LOCK_ENTRY.iter_unpack(locks[busiest]), LOCK_ENTRY.iter_unpack(timers[busiest][:])))
     mutex = Share(nanos / totals[busiest], function_at(cluster.nodes[busiest], caller))
-    return [f'{sum(totals) / operations / 1000:,.0f}', *map(str, (*thread_shares(threads[busiest], later[busiest]), mutex))]
+    shares = *thread_shares(threads[busiest], later[busiest]), mutex
+    return [f'{sum(totals) / operations / 1000:,.0f}', *map(str, shares)]
 
 
 def report(groups: list[list[Case]], options: argparse.Namespace) -> None:
@@ -150,9 +151,8 @@ def _waits(binary: str, options: argparse.Namespace) -> dict[str, float]:
         harness.await_ingestion(target.nodes)
         folder = f'{source.directory}/backup'
         for step, cluster in ('create', source), ('restore', target):
-            run = pool.submit(subprocess.check_output,
-                              [binary, 'backup', step, folder, '--endpoint', cluster.endpoints()],
-                              stderr=subprocess.STDOUT)
+            command = [binary, 'backup', step, folder, '--endpoint', cluster.endpoints()]
+            run = pool.submit(lambda: subprocess.check_output(command, stderr=subprocess.STDOUT))
             waits[f'beside `backup {step}`'] = _cpu_during_gets_ms(cluster.nodes[0], run.done)
             run.result()
-        return waits
+    return waits

@@ -82,6 +82,7 @@ class Side:
         self._cluster.start()
         await_rest(self._cluster)
         self._prober.restrict(keys=16, per_second=PROBES_PER_SECOND)
+        self._yielding.run_operation('get', 4, 0.2)  # This opens its connections.
         self._slow_down()
 
     def _slow_down(self) -> None:
@@ -92,7 +93,6 @@ class Side:
 
     def _probe_beside(self, client: kv.KvClient, case: Case, per_second: float) -> dict[str, float]:
         client.restrict(self._keys, per_second)
-        client.warm_up(case)
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             load = pool.submit(client.run, case, len(PROBES) + 0.2)
             beside = self._probe()

@@ -1,4 +1,5 @@
-// An LD_PRELOAD library that adds up how long each pthread mutex is held.
+// An LD_PRELOAD library that adds up how long each pthread mutex is held. A mutex counts from the
+// time when a second thread takes it.
 //
 // RUTILE_LOCK_TIMER names a file in the layout of `Table`. A hold of more than 50 µs counts as
 // 50 µs, because on a small machine it is most likely a preemption.
@@ -15,10 +16,12 @@
 namespace rutile::bench {
 namespace {
 
+constexpr std::uintptr_t kShared = 1;
+
 struct Entry {
   std::atomic<std::uintptr_t> mutex;
   std::atomic<std::uintptr_t> caller;  // The address of some code that has locked it.
-  std::atomic<std::int64_t> holds;
+  std::atomic<std::uintptr_t> thread;  // The only thread that has held it, or else kShared.
   std::atomic<std::int64_t> nanos;
 };
 using Table = std::array<Entry, std::size_t{1} << 16>;
@@ -76,8 +79,9 @@ void EndHold(const pthread_mutex_t* mutex) {
     std::uintptr_t owner = 0;
     if (entry.mutex != address && !entry.mutex.compare_exchange_strong(owner, address)) continue;
     entry.caller.store(reinterpret_cast<std::uintptr_t>(hold->caller), std::memory_order_relaxed);
-    ++entry.holds;
-    entry.nanos += nanos;
+    const auto self = reinterpret_cast<std::uintptr_t>(&depth);
+    entry.thread = entry.thread == 0 || entry.thread == self ? self : kShared;
+    if (entry.thread == kShared) entry.nanos += nanos;
     break;
   }
   *hold = holds.at(--depth);
