@@ -77,8 +77,8 @@ class Disk {
 
   Disk() {
     struct stat file = {};
-    // NOLINTNEXTLINE(concurrency-mt-unsafe): nothing sets it.
-    if (control_ != nullptr && stat(std::getenv(kVariable), &file) == 0) device_ = file.st_dev;
+    const char* path = std::getenv(kVariable);  // NOLINT(concurrency-mt-unsafe): nothing sets it.
+    if (path != nullptr && stat(path, &file) == 0) device_ = file.st_dev;
   }
 
   std::optional<Extent> ExtentOf(int fd, off_t offset, std::size_t bytes) const {

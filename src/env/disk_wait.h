@@ -14,6 +14,7 @@ namespace rutile {
 // Not thread-safe: it lives on the stack.
 class DiskPolicy {
  public:
+  virtual ~DiskPolicy() { current_ = outer_; }
   DiskPolicy(const DiskPolicy&) = delete;
   DiskPolicy& operator=(const DiskPolicy&) = delete;
 
@@ -37,7 +38,6 @@ class DiskPolicy {
   enum class Mode : unsigned char { kAllow, kRefuse, kAbort };
 
   explicit DiskPolicy(Mode mode) : outer_(std::exchange(current_, this)), mode_(mode) {}
-  virtual ~DiskPolicy() { current_ = outer_; }
 
  private:
   friend class DiskWait;

@@ -14,7 +14,7 @@ namespace {
 
 class ThreadPoolTest : public ::testing::Test {
  protected:
-  ~ThreadPoolTest() override { timers_.Shutdown(); }
+  void TearDown() override { timers_.Shutdown(); }
 
   ThreadExecutor timers_{"timers"};
   ThreadPool pool_{"pool", {.cpus = 2, .disk_waits = 8}, timers_};

@@ -47,6 +47,7 @@ namespace rutile::kv {
 //
 // Thread-safe. An action that need not wait for latches runs on the caller's thread or on a thread
 // of the store. The others are started on `executor`.
+// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the shards are aligned on purpose.
 class TxnScheduler {
  public:
   struct Options {

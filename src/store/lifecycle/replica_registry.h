@@ -47,6 +47,7 @@ namespace rutile::store {
 //
 // Thread-safe. One mutex guards everything, except that finding an existing replica does not need
 // it. Replicas are constructed while it is held, but they are never waited for.
+// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the shards are aligned on purpose.
 class ReplicaRegistry {
  public:
   // The references outlive the registry. `boundaries` is updated with every change to the key
