@@ -73,6 +73,17 @@ TEST_F(ClockSyncTest, ClockJustBelowTheSavedTimeOutvotesALaterOne) {
   EXPECT_EQ(ChooseStartTime(clocks, kStartMs, /*is_held=*/false), kStartMs);
 }
 
+TEST_F(ClockSyncTest, HalfOfANewClusterOutvotesASlowClockUnlessThatIsATie) {
+  constexpr std::uint64_t kSlowMs = kStartMs - 3'600'000;
+  const auto start_of = [](std::vector<std::uint64_t> wall_ms) {
+    return ChooseStartTime({.wall_ms = std::move(wall_ms), .nodes = 4}, 0, /*is_held=*/false);
+  };
+  EXPECT_EQ(start_of({kSlowMs, kStartMs, kStartMs}), kStartMs);
+  EXPECT_EQ(start_of({kStartMs, kStartMs, kStartMs + 3'600'000}), kStartMs);
+  EXPECT_EQ(start_of({kSlowMs, kStartMs}), kSlowMs);
+  EXPECT_EQ(start_of({kSlowMs, kSlowMs, kStartMs, kStartMs}), kSlowMs);
+}
+
 TEST_F(ClockSyncTest, ClocksThatRoughlyAgreeOutvoteASavedTimeThatElectionsHaveRaised) {
   const ClockReadings clocks{
       .wall_ms = {kStartMs - 900, kStartMs, kStartMs + 3500, kStartMs + 8400}, .nodes = 4};

@@ -49,6 +49,14 @@ std::uint64_t SavedClusterMillis(const State& state) {
       ReadTimestampLead(*state.settings).BoundInClusterTime(state.timestamp_bound_ms));
 }
 
+// Returns the latest time that half of all clocks have reached, if that is most of those that were
+// heard, or else zero. One of them is right, unless half of the clocks are wrong.
+std::uint64_t ReachedByHalf(const ClockReadings& clocks) {
+  const std::size_t half = (clocks.nodes + 1) / 2;
+  const std::size_t heard = clocks.wall_ms.size();
+  return half > 0 && heard >= half && heard < 2 * half ? clocks.wall_ms[heard - half] : 0;
+}
+
 // Without a TimestampLead, timestamps would stand still after a step back.
 bool CanStepBack(const State& state) {
   return state.cluster_version >= cluster_version::kIngestion;
@@ -94,7 +102,9 @@ std::uint64_t ChooseStartTime(const ClockReadings& clocks, std::uint64_t saved_m
   // One clock cannot tell downtime from a jump, so it is believed only up to a limit. A restart
   // must not accept a jump that was refused before it.
   const std::uint64_t max_downtime_ms = is_held ? kMaxHeldRestartMs : 86'400'000;
-  const std::uint64_t confirmed_ms = majority ? majority->earliest_ms : 0;
+  std::uint64_t confirmed_ms = majority ? majority->earliest_ms : 0;
+  // A new cluster has no saved time that rules out a slow clock.
+  if (saved_ms == 0) confirmed_ms = std::max(confirmed_ms, ReachedByHalf(clocks));
   for (const std::uint64_t ms : clocks.wall_ms) {
     if (ms < confirmed_ms || ms + kMaxSlewedMs < saved_ms) continue;
     // Elections can put the saved time this far ahead of a good clock. It still counts, unless a
