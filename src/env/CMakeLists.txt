@@ -3,6 +3,7 @@ rutile_library(env
     disk_wait.cc
     env.cc
     handoff_batch.cc
+    pool_share.cc
     posix/cgroups.cc
     posix/allocator.cc
     posix/cpu_limit.cc
@@ -34,6 +35,7 @@ rutile_test(env
     executor_contract_test.cc
     file_contract_test.cc
     handoff_batch_test.cc
+    pool_share_test.cc
     posix/cpu_limit_test.cc
     posix/event_loop_test.cc
     posix/file_limit_test.cc

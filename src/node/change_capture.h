@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "env/pool_share.h"
 #include "feed/feeds.h"
 #include "kv/changes/change_tap.h"
 #include "kv/changes/raw_history_starter.h"
@@ -15,6 +16,7 @@ struct ChangeCapture {
   std::shared_ptr<kv::ChangeTaps> taps = {};
   std::shared_ptr<kv::TimestampedWrites> timestamped_writes = {};
   std::shared_ptr<kv::RawHistoryStarter> raw_history_starter = {};
+  std::unique_ptr<PoolShare> feed_reads = {};
   std::unique_ptr<feed::Feeds> feeds = {};
 };
 

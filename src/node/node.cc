@@ -317,6 +317,7 @@ void Node::OpenFeeds(const Environment& environment) {
     return mvcc::Timestamp(placement::EffectiveGcSafePoint(*state->View()));
   };
   const auto is_supported = [this] { return changes_->timestamped_writes->is_supported(); };
+  changes_->feed_reads = std::make_unique<PoolShare>(store_->read_pool());
   changes_->feeds = std::make_unique<feed::Feeds>(
       feed::Options{.memory_bytes = options_.feed_memory_bytes},
       feed::Feeds::Deps{
@@ -335,7 +336,7 @@ void Node::OpenFeeds(const Environment& environment) {
           .now_seconds =
               [this] { return placement_->timekeeper().trusted_clock().ExpirySeconds(); },
           .are_raw_keys_encoded = options_.identity.api == codec::ApiVersion::kV2,
-          .reads = &store_->read_pool()});
+          .reads = changes_->feed_reads.get()});
 }
 
 feed::Feeds& Node::feeds() { return *changes_->feeds; }

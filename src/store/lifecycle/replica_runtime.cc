@@ -19,7 +19,8 @@ constexpr int kElectionTimeoutsPerSlice = 4;
 
 }  // namespace
 
-ReplicaRuntime::ReplicaRuntime(const Deps& deps) : deps_(deps) {
+ReplicaRuntime::ReplicaRuntime(const Deps& deps)
+    : deps_(deps), apply_reads_(*deps.store.executors.reads) {
   const ReplicaOptions& options = deps.options.replica;
   const Ticker::Options ticks{.tick = options.tick,
                               .slice_ticks = kElectionTimeoutsPerSlice * options.election_ticks};
@@ -87,7 +88,7 @@ const ReplicaDeps& ReplicaRuntime::DepsOf(RegionId region) {
                                     .metrics = deps_.log_metrics,
                                     .watcher = store.data_watcher,
                                     .max_batch_bytes = deps_.options.replica.max_apply_batch_bytes,
-                                    .reads = executors.reads},
+                                    .reads = &apply_reads_},
                           .background = *executors.background,
                           .cold_reads = *executors.cold_reads,
                           .logger = store.logger,

@@ -8,6 +8,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
+#include "env/pool_share.h"
 #include "store/apply/apply_group.h"
 #include "store/apply/coarse_timer.h"
 #include "store/region/region.h"
@@ -66,6 +67,7 @@ class ReplicaRuntime {
   const ReplicaDeps& DepsOf(RegionId region);
 
   const Deps deps_;
+  PoolShare apply_reads_;  // All regions together alternate with the clients' reads.
   std::vector<std::unique_ptr<Ticker>> tickers_;
   std::vector<std::unique_ptr<StepQueue>> step_queues_;
   std::vector<Executor*> apply_executors_;  // The system executor, if any, is the last.

@@ -10,7 +10,7 @@
 namespace rutile::store {
 namespace {
 
-// This leaves half of a small node's pool to its clients.
+// A call with many keys must not delay those that come after it.
 constexpr std::size_t kMaxWarmUpTasks = 32;
 
 struct WarmUpState {
