@@ -165,6 +165,27 @@ TEST_F(RequestExitTest, ABusyFollowerRedirectsEveryMethodExceptFollowerReads) {
   EXPECT_GE(tested, 35);
 }
 
+TEST_F(RequestExitTest, ABusyFollowerRedirectsBatchedTasks) {
+  coprocessor::Request request;
+  FillToReachItsRegion(&request);
+  request.mutable_context()->set_region_id(store::kFirstUserRegion.value());
+  coprocessor::StoreBatchTask& task = *request.add_tasks();
+  task.set_region_id(store::kFirstUserRegion.value());
+  *task.mutable_ranges() = request.ranges();
+  const auto epoch = node_.node().regions().GetLeaseState(store::kFirstUserRegion)->region->epoch;
+  task.mutable_region_epoch()->set_conf_ver(epoch.conf_version);
+  task.mutable_region_epoch()->set_version(epoch.version);
+  for (const bool allows_follower : {false, true}) {
+    request.mutable_context()->set_replica_read(allows_follower);
+    coprocessor::Response response;
+    Inbox<bool> finished;
+    store_.Coprocessor({}, request, &response, [&] { finished.Put(true); });
+    finished.Take();
+    ASSERT_EQ(response.batch_responses_size(), 1);
+    EXPECT_EQ(VerdictOf(response.batch_responses(0)), allows_follower ? "wait" : "redirect");
+  }
+}
+
 TEST_F(RequestExitTest, AStoreWithoutTheRegionNeverAsksToWait) {
   kvrpcpb::Context route;
   route.set_region_id(99);

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/common/request_exit.h"
 #include "api/tikv/coprocessor_task.h"
 #include "base/random.h"
 
@@ -16,22 +17,27 @@ namespace {
 // thread starts the tasks, and they may finish on any thread.
 class MultiRegionQuery : public std::enable_shared_from_this<MultiRegionQuery> {
  public:
-  MultiRegionQuery(store::RequestContext context, int regions, UniqueFunction<void()> done)
-      : context_(std::move(context)), tasks_left_(regions), done_(std::move(done)) {}
+  MultiRegionQuery(const store::RegionAccess& store, store::RequestContext context, int regions,
+                   UniqueFunction<void()> done)
+      : store_(store), context_(std::move(context)), tasks_left_(regions), done_(std::move(done)) {}
 
   template <class Response>
   void StartTask(const std::shared_ptr<CoprocessorTask>& task, const kvrpcpb::Context& route,
                  const CoprocessorTask::ProtoRanges& ranges, cop::Request query,
                  const mvcc::View& view, Response* response) {
     tasks_.push_back(task);
+    // Each task has a route of its own.
+    const RequestExit exit(store_, route, /*is_read=*/true);
     task->Start(route, context_, ranges, std::move(query), view,
-                [self = shared_from_this(), task, response] {
+                [self = shared_from_this(), task, exit, response] {
                   task->Fill(response);
+                  exit.Apply(response);
                   if (--self->tasks_left_ == 0) self->done_();
                 });
   }
 
  private:
+  const store::RegionAccess& store_;
   const store::RequestContext context_;
   // A finished task keeps its memory until the whole response is handed over.
   std::vector<std::shared_ptr<CoprocessorTask>> tasks_;
@@ -78,8 +84,8 @@ void HandleCoprocessorRequest(const CoprocessorDeps& deps, const store::RequestC
     main_task->Fill(response);
     return done();
   }
-  const auto regions =
-      std::make_shared<MultiRegionQuery>(context, 1 + request.tasks_size(), std::move(done));
+  const auto regions = std::make_shared<MultiRegionQuery>(
+      deps.txn.regions(), context, 1 + request.tasks_size(), std::move(done));
   cop::Request query = QueryOf(request);
   if (request.tasks_size() > 0) {
     StartBatchedTasks(deps, request, query, view.value(), *regions, response);
