@@ -342,7 +342,6 @@ void TxnReads::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan
         }
         auto found = mvcc::ScanLocksPage(data.snapshot, scan, store::BoundsOf(data),
                                          data.time_slice->records_left());
-        if (!found.ok() && engine::IsInterrupted(found.status())) return std::nullopt;
         if (!found.ok()) return found.status();
         scan.limit -= found.value().locks.size();
         for (mvcc::KeyIsLocked& lock : found.value().locks) {

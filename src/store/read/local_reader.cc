@@ -7,7 +7,6 @@
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
 #include "env/disk_wait.h"
-#include "store/busy_backoff.h"
 #include "store/replica/replica.h"
 
 namespace rutile::store {
@@ -147,8 +146,7 @@ void LocalReader::Serve(Replica& replica, const RequestHeader& header,
   // The replica has completed proposals without applying them, and may still hold a lease. A
   // transactional command that read its data would then undo what those proposals have done.
   if (replica.is_stuck()) {
-    const RegionError error = ServerIsBusy{
-        .reason = "the replica on this store cannot apply its log", .backoff = kBusyBackoff};
+    const RegionError error = BusyError("the replica on this store cannot apply its log");
     return read.reader(nullptr, &error);
   }
   const bool is_short = RUTILE_BUGGIFY("buggify store: a reader's turn is short");

@@ -12,7 +12,6 @@
 #include "base/exceptions.h"
 #include "engine/preloaded_snapshot.h"
 #include "env/disk_wait.h"
-#include "store/busy_backoff.h"
 
 namespace rutile::store {
 namespace {
@@ -32,7 +31,9 @@ RegionError RejectLongRead(const LongReads::Read& read, std::string reason, Dura
   if (admission::Tenant* tenant = read.requester.tenant) {
     tenant->CountRejected(admission::Throttle::kLongReads);
   }
-  return ServerIsBusy{.reason = std::move(reason), .backoff = kBusyBackoff, .estimated_wait = wait};
+  ServerIsBusy error = BusyError(std::move(reason));
+  error.estimated_wait = wait;
+  return error;
 }
 
 }  // namespace
