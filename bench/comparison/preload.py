@@ -1,6 +1,7 @@
 """Runs a node with one of the LD_PRELOAD libraries in bench/fault."""
 from __future__ import annotations
 
+import functools
 import mmap
 import pathlib
 import subprocess
@@ -13,10 +14,10 @@ from .systems import Failure
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
+@functools.cache
 def _library(name: str) -> str:
     library = ROOT / f'build/release/bench/librutile_{name}.so'
-    if not library.exists() and subprocess.run([ROOT / 'scripts/build', 'release', f'rutile_{name}'],
-                                               stdout=sys.stderr).returncode:
+    if subprocess.run([ROOT / 'scripts/build', 'release', f'rutile_{name}'], stdout=sys.stderr).returncode:
         raise Failure(f'cannot build {library}')
     return str(library)
 
