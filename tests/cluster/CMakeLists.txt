@@ -49,6 +49,7 @@ set(extended_cases
 set(soak_cases
     test_buckets.Azure
     test_buckets.Gcs
+    test_cold_reads
     test_copy_command.DeletedRanges
     test_from_tikv.BrokenPromise
     test_from_tikv.Keyspaces.test_transactional_keys_have_a_safe_feed
@@ -163,8 +164,8 @@ set_tests_properties(cluster_memory_limit_extended cluster_memory_limit_soak fea
 set_tests_properties(cluster_large_rows_extended cluster_large_rows_soak features_cluster_large_rows
                      PROPERTIES RUN_SERIAL ON)
 
-# scripts/test asan and tsan run this test beside the unit tests.
-set_property(TEST cluster_combined APPEND PROPERTY LABELS sanitized)
+# scripts/test asan and tsan run these tests beside the unit tests.
+set_property(TEST cluster_cold_reads_soak cluster_combined APPEND PROPERTY LABELS sanitized)
 
 # The demo's cluster holds this repository on a JuiceFS volume while it loses a node.
 add_test(NAME cluster_juicefs_demo COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/juicefs_demo.py $<TARGET_FILE:rutile>)

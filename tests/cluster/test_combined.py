@@ -3,14 +3,13 @@
 It is also meant for binaries that were built with a sanitizer. A report from any process fails it.
 """
 import json
-import os
 import pathlib
-from unittest import mock
 
 import test_copy_follow
 from features import without
 from followers import Background, Bank, commit, commit_enough_for_an_sst, split_accounts
 from harness import await_ingestion, endpoints, run
+from sanitizers import fail_on_reports
 
 # Sanitizers slow a node down several times, which must not cause elections.
 FLAGS = ('--processors', '16', '--election-timeout-ms', '3000')
@@ -24,15 +23,7 @@ class Combined(test_copy_follow.FollowTest):
 
     def setUp(self):
         super().setUp()
-        # Some helpers retry a command or discard its stderr, so the sanitizers write their reports to files.
-        options = {name: f'{os.environ.get(name, "")}:log_path={self.path("sanitizer")}'
-                   for name in ('ASAN_OPTIONS', 'TSAN_OPTIONS', 'UBSAN_OPTIONS')}
-        self.enterContext(mock.patch.dict(os.environ, options))
-        self.addCleanup(self.assert_no_reports)
-
-    def assert_no_reports(self):
-        if reports := sorted(pathlib.Path(self.scratch).glob('sanitizer.*')):
-            self.fail('\n'.join(report.read_text(errors='replace')[:20000] for report in reports[:3]))
+        fail_on_reports(self)
 
     def assert_ok(self, result, output=None):
         self.assertNotRegex(result.stderr, REPORT)
