@@ -24,6 +24,7 @@
 #include "rpc/server/health.h"
 #include "server/ports/console.h"
 #include "server/ports/cpu_usage.h"
+#include "store/store.h"
 
 namespace rutile::server {
 namespace {
