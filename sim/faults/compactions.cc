@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "store/store.h"
+
 namespace rutile::sim {
 
 using engine::ColumnFamily;
