@@ -9,6 +9,7 @@ rutile_library(feed
     live_feed.cc
     lock_tracker.cc
     outbox.cc
+    read_ahead.cc
     region_feed.cc
     registration.cc
     replica_view.cc

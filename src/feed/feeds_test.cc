@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "codec/memcomparable.h"
+#include "feed/read_ahead.h"
 #include "kv/changes/change_tap.h"
 #include "kv/changes/timestamped_writes.h"
 #include "kv/testing/txn_stores.h"
@@ -117,7 +118,8 @@ class FeedsTest : public kv::testing::TxnStores {
                                             .safe_point = [this] { return safe_point_; },
                                             .is_supported = [] { return true; },
                                             .keeps_raw_history = [] { return false; },
-                                            .now_seconds = [] { return std::uint64_t{0}; }}));
+                                            .now_seconds = [] { return std::uint64_t{0}; },
+                                            .reads = &reads_}));
   }
   void ConnectTo(std::size_t i) {
     sink_ = std::make_shared<RecordingSink>();
@@ -169,6 +171,14 @@ class FeedsTest : public kv::testing::TxnStores {
     sink_->feeds->OnDrained(sink_->id);
   }
 
+  // Counts its tasks and runs none, so the feeds cannot depend on them.
+  struct StalledPool final : TaskPool {
+    void Post(Task /*task*/) override { ++tasks; }
+    void PostAfter(Duration /*delay*/, Task /*task*/) override { ++tasks; }
+    int tasks = 0;
+  };
+
+  StalledPool reads_;
   std::vector<std::unique_ptr<kv::TimestampedWrites>> writes_;
   std::vector<std::unique_ptr<Feeds>> feeds_;
   std::shared_ptr<RecordingSink> sink_;
@@ -185,6 +195,22 @@ TEST_F(FeedsTest, DeliversTheCommitsOfItsRangeAboveItsCheckpoint) {
   Delete(Key("z"));
   ASSERT_TRUE(CatchesUp(feed));
   EXPECT_THAT(feed.rows, ElementsAre("a: 1 > 2", "a: 2 > -"));
+}
+
+TEST_F(FeedsTest, AScanLoadsRowsInParallelOnlyIfTheyAreNotCached) {
+  std::vector<std::string> keys, rows;
+  for (std::size_t i = 0; i < kReadAheadVersions + 10; ++i) {
+    keys.push_back(Key(std::to_string(100 + i)));
+    rows.push_back(std::to_string(100 + i) + ": - > v");
+  }
+  Write(keys, "v");
+  for (const bool is_cold : {false, true}) {
+    is_cold_ = is_cold;
+    const Received& feed = Register();
+    ASSERT_TRUE(CatchesUp(feed));
+    EXPECT_EQ(feed.rows, rows);
+    EXPECT_EQ(reads_.tasks > 1, is_cold);
+  }
 }
 
 TEST_F(FeedsTest, RefusesWhatItCannotServe) {

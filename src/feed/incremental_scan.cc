@@ -5,6 +5,7 @@
 
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
+#include "feed/read_ahead.h"
 #include "feed/row_reader.h"
 #include "kv/bulk/txn_value_filter.h"
 #include "kv/raw/raw_value.h"
@@ -111,8 +112,8 @@ Result<std::vector<Row>> IncrementalScan::ReadPage(Budget& budget) {
   std::vector<Row> rows;
   if (const std::optional<std::string> key = std::exchange(next_initial_, std::nullopt)) {
     RUTILE_RETURN_IF_ERROR(ReadInitialState(*key, budget, &rows));
-  } else if (const std::optional<std::string> from = std::exchange(next_version_, std::nullopt)) {
-    RUTILE_RETURN_IF_ERROR(ReadVersions(*from, budget, &rows));
+  } else {
+    RUTILE_RETURN_IF_ERROR(ReadVersions(budget, &rows));
   }
   return rows;
 }
@@ -141,33 +142,49 @@ Status IncrementalScan::ReadInitialState(const std::string& from, Budget& budget
   }
 }
 
-Status IncrementalScan::ReadVersions(const std::string& from, Budget& budget,
-                                     std::vector<Row>* rows) {
+Status IncrementalScan::ReadVersions(Budget& budget, std::vector<Row>* rows) {
   // A row needs a lookup, which costs about as much as stepping over this many records.
   constexpr std::size_t kRecordsPerRow = 8;
   RowReader reader(*snapshot_, request_.id.region, context_.deps.are_raw_keys_encoded);
-  const auto iterator = snapshot_->NewIterator(engine::ColumnFamily::kWrite, VersionBounds());
-  std::string prefix;
-  for (iterator->Seek(from); iterator->Valid();) {
-    if (budget.is_spent()) {
-      next_version_ = iterator->key();
-      return {};
-    }
-    const std::optional<mvcc::VersionKeyParts> parts = mvcc::SplitVersionKey(iterator->key());
-    if (!parts) return Status(Code::kCorruption, "a key of the write CF has no timestamp");
-    if (parts->timestamp <= request_.checkpoint) {
-      budget.Spend(1, 0);
-      prefix = parts->lock_key;
-      SkipOlderVersions(*iterator, prefix);
+  std::unique_ptr<engine::Iterator> iterator;
+  while (!budget.is_spent()) {
+    if (!found_.empty()) {
+      RUTILE_ASSIGN_OR_RETURN(std::optional<Row> row,
+                              reader.Read(found_.back(), request_.wants_old_values));
+      found_.pop_back();
+      budget.Spend(kRecordsPerRow, row ? MemoryOf(*row) : 0);
+      if (row) rows->push_back(*std::move(row));
       continue;
     }
-    RUTILE_ASSIGN_OR_RETURN(std::optional<Row> row,
-                            reader.Read(iterator->key(), request_.wants_old_values));
-    budget.Spend(kRecordsPerRow, row ? MemoryOf(*row) : 0);
-    if (row) rows->push_back(*std::move(row));
-    iterator->Next();
+    if (!next_version_) break;
+    if (iterator == nullptr) {
+      iterator = snapshot_->NewIterator(engine::ColumnFamily::kWrite, VersionBounds());
+      iterator->Seek(*next_version_);
+    }
+    RUTILE_RETURN_IF_ERROR(FindVersions(*iterator, budget));
   }
-  return iterator->status();
+  return {};
+}
+
+Status IncrementalScan::FindVersions(engine::Iterator& iterator, Budget& budget) {
+  std::string prefix;
+  while (iterator.Valid() && !budget.is_spent() && found_.size() < kReadAheadVersions) {
+    const std::optional<mvcc::VersionKeyParts> parts = mvcc::SplitVersionKey(iterator.key());
+    if (!parts) return Status(Code::kCorruption, "a key of the write CF has no timestamp");
+    if (parts->timestamp > request_.checkpoint) {
+      found_.emplace_back(iterator.key());
+      iterator.Next();
+    } else {
+      budget.Spend(1, 0);
+      prefix = parts->lock_key;
+      SkipOlderVersions(iterator, prefix);
+    }
+  }
+  RUTILE_RETURN_IF_ERROR(iterator.status());
+  next_version_ = iterator.Valid() ? std::optional<std::string>(iterator.key()) : std::nullopt;
+  ReadAhead(context_, snapshot_, request_.id.region, found_, request_.wants_old_values);
+  std::ranges::reverse(found_);
+  return {};
 }
 
 engine::Bounds IncrementalScan::VersionBounds() const {

@@ -4,10 +4,9 @@
 #include <iterator>
 #include <utility>
 
-#include "env/disk_wait.h"
 #include "feed/errors.h"
+#include "feed/read_ahead.h"
 #include "feed/row_reader.h"
-#include "store/read/warm_up.h"
 
 namespace rutile::feed {
 namespace {
@@ -141,26 +140,12 @@ Result<std::optional<RegionFeed::Step>> RegionFeed::BeginStep(Instant now) {
 
 // New versions are in the memtables, but their predecessors are as cold as any other key.
 void RegionFeed::ReadAhead(Step& step, std::size_t end) {
-  constexpr std::size_t kWindowVersions = 64;
-  TaskPool* const pool = context_.deps.reads;
   const std::size_t begin = std::max(step.read_ahead, step.next + 1);
-  if (pool == nullptr || begin >= end || begin > step.next + kWindowVersions / 2) return;
-  step.read_ahead = std::min(end, begin + kWindowVersions);
-  const auto read = [snapshot = step.view.snapshot, region = region_,
-                     is_encoded = context_.deps.are_raw_keys_encoded](const std::string& key) {
-    static_cast<void>(RowReader(*snapshot, region, is_encoded).Read(key, /*wants_old_value=*/true));
-  };
-  {
-    const CachedReadsOnly cached;
-    read(step.versions[begin]);
-    if (!cached.has_missed()) return;
-  }
-  const auto first = step.versions.begin();
-  std::vector<std::string> keys(first + static_cast<std::ptrdiff_t>(begin),
-                                first + static_cast<std::ptrdiff_t>(step.read_ahead));
-  store::WarmUp(
-      *pool, step.read_ahead - begin,
-      [read, keys = std::move(keys)](std::size_t i) { read(keys[i]); }, [] {});
+  if (begin >= end || begin > step.next + kReadAheadVersions / 2) return;
+  step.read_ahead = std::min(end, begin + kReadAheadVersions);
+  feed::ReadAhead(context_, step.view.snapshot, region_,
+                  std::span(step.versions).subspan(begin, step.read_ahead - begin),
+                  /*wants_old_values=*/true);
 }
 
 Status RegionFeed::OfferRows(Step& step) {
