@@ -29,7 +29,7 @@ class EncryptedFile : public File {
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t size, file_->Size());
     return size - std::min(size, kHeader);
   }
-  Status Truncate(std::uint64_t size) final { return file_->Truncate(kHeader + size); }
+  Status Truncate(std::uint64_t size) override { return file_->Truncate(kHeader + size); }
   Status Reserve(std::uint64_t size) final { return file_->Reserve(kHeader + size); }
   Status Sync() final { return file_->Sync(); }
   void DropCache() final { file_->DropCache(); }
@@ -78,15 +78,27 @@ class SectorFile final : public EncryptedFile {
   Status WriteAt(std::uint64_t offset, std::string_view data) override {
     const std::uint64_t begin = SectorDown(offset), end = offset + data.size();
     std::string bytes, suffix;
-    if (begin < offset) RUTILE_RETURN_IF_ERROR(ReadInto(begin, offset - begin, &bytes));
+    if (begin >= tail_offset_ && offset <= tail_offset_ + tail_.size()) {
+      bytes = tail_.substr(begin - tail_offset_, offset - begin);
+    } else if (begin < offset) {
+      RUTILE_RETURN_IF_ERROR(ReadInto(begin, offset - begin, &bytes));
+    }
     if (end < SectorUp(end)) RUTILE_RETURN_IF_ERROR(ReadInto(end, SectorUp(end) - end, &suffix));
     bytes.resize(offset - begin);
     bytes.append(data).append(suffix).resize(SectorUp(end) - begin);
+    tail_.assign(bytes, bytes.size() - std::min(bytes.size(), kTailBytes));
+    tail_offset_ = begin + bytes.size() - tail_.size();
     cipher().EncryptSectors(begin, bytes);
     ++write_sequence_;
     Status status = WriteEncrypted(begin, bytes);
     ++write_sequence_;
+    if (!status.ok()) tail_.clear();
     return status;
+  }
+
+  Status Truncate(std::uint64_t size) override {
+    tail_.clear();
+    return EncryptedFile::Truncate(size);
   }
 
   Status ReadInto(std::uint64_t offset, std::size_t size, std::string* out) const override {
@@ -109,7 +121,13 @@ class SectorFile final : public EncryptedFile {
   }
 
  private:
+  static constexpr std::size_t kTailBytes = 4096;
+
   std::atomic<std::uint64_t> write_sequence_ = 0;  // A seqlock counter: odd during a write.
+  // The plaintext at the end of the last write. The log continues within its last page, and would
+  // otherwise read that from the disk.
+  std::string tail_;
+  std::uint64_t tail_offset_ = 0;
 };
 
 // Wraps the files that it opens or creates, and forwards all other calls to the base file system.

@@ -95,6 +95,21 @@ TEST_F(Encryption, OverwrittenFilesBehaveLikePlainFiles) {
   EXPECT_EQ(model, files_->ReadAll("log").value());
 }
 
+TEST_F(Encryption, AnAppendDoesNotReadWhatTheLastOneWrote) {
+  const std::unique_ptr<File> file = files_->Create("log").value();
+  std::string page = "first";
+  page.resize(4096);
+  ASSERT_TRUE(file->WriteAt(0, page).ok());
+  // A read would now return garbage.
+  ASSERT_TRUE(base_.Open("log").value()->WriteAt(Keyring::kHeaderBytes, page).ok());
+  ASSERT_TRUE(file->WriteAt(5, std::string(4091, '+')).ok());
+  EXPECT_EQ(file->ReadAt(0, 6).value(), "first+");
+
+  ASSERT_TRUE(file->Truncate(0).ok());
+  ASSERT_TRUE(file->WriteAt(1, "x").ok());
+  EXPECT_EQ(file->ReadAt(0, 2).value(), std::string("\0x", 2));
+}
+
 TEST_F(Encryption, OnlyAStrayHeaderIsTruncated) {
   const std::string header = keyring_->NewHeader();
   const std::string sst = header + std::string(5000, 't');
