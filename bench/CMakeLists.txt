@@ -32,7 +32,9 @@ add_library(rutile_slow_sync MODULE fault/slow_sync.cc)
 add_library(rutile_disk_model MODULE fault/disk_model.cc)
 add_library(rutile_lock_timer MODULE fault/lock_timer.cc)
 foreach(name slow_sync disk_model lock_timer)
-  target_link_libraries(rutile_${name} PRIVATE rutile_options rutile_warnings dl)
+  # They are never sanitized, because a sanitizer's symbolizer inherits them.
+  target_link_libraries(rutile_${name} PRIVATE rutile_warnings dl)
+  target_include_directories(rutile_${name} PRIVATE ${PROJECT_SOURCE_DIR})
   # The C library's checked wrappers would conflict with the functions that these define.
   target_compile_options(rutile_${name} PRIVATE -U_FORTIFY_SOURCE)
 endforeach()
