@@ -163,7 +163,8 @@ class ColdReads(ClusterTest):
     def read_raw(self, chance, _):
         some, blob = sorted(chance.sample(RAW_KEYS, 40)), chance.choice(BLOB_KEYS)
         self.assert_pairs(self.ask_region('RawBatchGet', b'raw', keys=some).pairs, some)
-        self.assert_pairs(self.ask_region('RawScan', b'raw', start_key=b'raw', end_key=b'rax', limit=1000).kvs, RAW_KEYS)
+        scanned = self.ask_region('RawScan', b'raw', start_key=b'raw', end_key=b'rax', limit=1000)
+        self.assert_pairs(scanned.kvs, RAW_KEYS)
         self.assertTrue(self.ask_region('RawGet', blob, key=blob).value == value_of(blob))
 
     def swap_raw(self, chance, _):
