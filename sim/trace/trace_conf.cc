@@ -67,6 +67,16 @@ std::optional<std::string> TraceChecker::Group::CheckConf(const Node& node) cons
   if (confs_.empty()) return std::nullopt;
   const std::shared_ptr<const TraceConf> expected = ExpectedConf(node);
   if (*expected == *node.conf) return std::nullopt;
+  // A child region that has lost its split learns the initial configuration from another member,
+  // which may report a later one. That is safe if it is committed: a quorum of it has an entry that
+  // this log lacks, so the node cannot be elected.
+  const auto is_committed_and_used = [&](const auto& one) {
+    return IsCommitted(one.first) && *one.second == *node.conf;
+  };
+  if (node.log.base.index == begin_ && NewestConf(node.log) == nullptr &&
+      std::ranges::any_of(confs_, is_committed_and_used)) {
+    return std::nullopt;
+  }
   return "uses configuration " + FormatConf(*node.conf) + ", but the newest in its log is " +
          FormatConf(*expected);
 }
