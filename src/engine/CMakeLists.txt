@@ -43,6 +43,7 @@ rutile_library(engine
     rocks/blob/blob_files.cc
     rocks/blob/rocks_blobs.cc
     rocks/block_cache.cc
+    rocks/damage/rocks_blob_damage.cc
     rocks/damage/rocks_damage.cc
     rocks/damage/rocks_health.cc
     rocks/damage/rocks_meta_copies.cc
@@ -68,6 +69,8 @@ rutile_library(engine
     rocks/rocks_space.cc
     rocks/rocks_sst_writer.cc
     rocks/rocks_status.cc
+    rocks/rocks_value_sizes.cc
+    rocks/rocks_versions.cc
     sorted_map.cc
   DEPS base codec codec_crc env crypto
   LIBS ${rocksdb})

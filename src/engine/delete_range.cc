@@ -32,8 +32,12 @@ Result<bool> HasLargeDeletions(const KvEngine& engine, const WriteBatch& batch) 
   std::size_t bytes = 0;
   for (const WriteBatch::Change& change : batch.changes()) {
     if (!MayBeLarge(change)) continue;
+    // The write reads the SSTs, whatever the read cache holds. Only locks are newer in memory.
     const std::unique_ptr<Iterator> iterator = snapshot->NewIterator(
-        change.family, {.lower = change.key, .upper = change.value, .max_skipped = kMaxSmallKeys});
+        change.family, {.lower = change.key,
+                        .upper = change.value,
+                        .max_skipped = kMaxSmallKeys,
+                        .verifies_ssts = change.family != ColumnFamily::kLock});
     for (iterator->Seek(change.key); iterator->Valid(); iterator->Next()) {
       bytes += iterator->key().size() + iterator->value().size();
       if (++keys > kMaxSmallKeys || bytes > kMaxSmallBytes) return true;

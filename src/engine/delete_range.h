@@ -13,7 +13,8 @@ bool MayBeLarge(const WriteBatch::Change& change);
 
 // Returns whether the range deletions of `batch` cover too much data for KvEngine::Write(). This
 // reads about a thousand keys at most. A batch that also puts keys outside the meta column family
-// never counts as large, because its changes could not be reordered.
+// never counts as large, because its changes could not be reordered. Under CachedReadsOnly, it also
+// returns true if writing the batch would have to wait for the disk.
 Result<bool> HasLargeDeletions(const KvEngine& engine, const WriteBatch& batch);
 
 // Deletes the keys in [begin, end) with many small writes, so that other writers never wait long.

@@ -67,6 +67,9 @@ class ForwardingEngine : public KvEngine {
   std::uint64_t ApproximateBytes(ColumnFamily family, const Bounds& bounds) const override {
     return engine_->ApproximateBytes(family, bounds);
   }
+  std::uint64_t LargestValueBytes(const Bounds& bounds) const override {
+    return engine_->LargestValueBytes(bounds);
+  }
   std::vector<std::pair<std::string, std::uint64_t>> Statistics() const override {
     return engine_->Statistics();
   }

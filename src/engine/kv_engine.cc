@@ -49,6 +49,16 @@ void WriteBatch::Clear() {
   size_bytes_ = 0;
 }
 
+std::uint64_t KvEngine::LargestValueBytes(const Bounds& bounds) const {
+  const std::unique_ptr<const Snapshot> snapshot = GetSnapshot();
+  const std::unique_ptr<Iterator> iterator = snapshot->NewIterator(ColumnFamily::kDefault, bounds);
+  std::uint64_t largest = 0;
+  for (iterator->Seek(bounds.lower); iterator->Valid(); iterator->Next()) {
+    if (iterator->value().size() > largest) largest = iterator->value().size();
+  }
+  return largest;
+}
+
 Status KvEngine::DropDamaged(const Damage& sst) {
   return Status(Code::kUnimplemented, "this engine cannot drop an SST: " + sst.what);
 }

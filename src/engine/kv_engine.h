@@ -178,14 +178,15 @@ class KeyBoundaries {
   virtual std::vector<std::string> Between(std::string_view first, std::string_view last) const = 0;
 };
 
-// An SST that is damaged or refers to a damaged blob file. Some of the keys from `first` to `last`,
-// both included, cannot be read.
+// A damaged SST, or a damaged value in a blob file. Some of the keys from `first` to `last`, both
+// included, cannot be read.
 struct Damage {
   ColumnFamily family = ColumnFamily::kDefault;
   std::string first = {};
   std::string last = {};
   std::string what = {};   // Names the file and the error.
-  std::uint64_t file = 0;  // Identifies the SST within the engine.
+  std::uint64_t file = 0;  // Identifies the file within the engine.
+  bool is_blob = false;    // Only the value of `first`, which equals `last`, is affected.
 };
 
 // The keys [begin, end) of a column family, whose reads fail with `code` and `what`. `end` is not
@@ -285,9 +286,9 @@ class KvEngine {
   // few megabytes of the others. Returns all known damage that still exists. Blocking; only one
   // thread at a time may call it.
   virtual std::vector<Damage> FindDamage() { return {}; }
-  // Removes an SST that FindDamage() has returned, without reading it. Its whole key range becomes
-  // a lost range. Returns kUnavailable if the SST is in use. Blocking; only the thread that calls
-  // FindDamage() may call it.
+  // Removes an SST or a blob that FindDamage() has returned, without reading it. Its whole key
+  // range becomes a lost range. Returns kUnavailable if the SST is in use. Blocking; it must not
+  // run concurrently with FindDamage().
   virtual Status DropDamaged(const Damage& sst);
   // Returns the ranges whose contents are unknown. Reads in them fail with kCorruption, also after
   // a restart, until they are discarded.
@@ -302,7 +303,7 @@ class KvEngine {
   // Deletes the SSTs that lie entirely within [begin, end) without reading them, like RocksDB's
   // DeleteFilesInRange. This is durable immediately, and older snapshots lose the data too. Older
   // values in the range may reappear, so the caller must delete the remaining keys. The engine may
-  // also keep the SSTs.
+  // also keep the SSTs, and delete other keys of the range that would be expensive to read.
   virtual Status DropFiles(ColumnFamily family, const std::string& begin,
                            const std::string& end) = 0;
 
@@ -311,6 +312,10 @@ class KvEngine {
 
   // Estimates the size of the data within `bounds`, on disk and in memory.
   virtual std::uint64_t ApproximateBytes(ColumnFamily family, const Bounds& bounds) const = 0;
+  // Estimates the size of the largest value of kDefault within `bounds`, which need an upper one.
+  // It may count deleted values and those of neighboring keys, and miss unflushed ones. Blocking.
+  virtual std::uint64_t LargestValueBytes(const Bounds& bounds) const;
+
   // Returns named values for the metrics and the status pages.
   virtual std::vector<std::pair<std::string, std::uint64_t>> Statistics() const = 0;
 };

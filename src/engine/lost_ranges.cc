@@ -182,7 +182,8 @@ class LostRangeEngine final : public ForwardingEngine {
 
   Status DropDamaged(const Damage& sst) override {
     RUTILE_RETURN_IF_ERROR(MarkLost({sst.family, sst.first, sst.last + '\0', sst.what}));
-    RUTILE_RETURN_IF_ERROR(Flush());
+    // Dropping an SST is durable immediately, whereas a blob is dropped by an ordinary write.
+    if (!sst.is_blob) RUTILE_RETURN_IF_ERROR(Flush());
     return ForwardingEngine::DropDamaged(sst);
   }
 

@@ -104,7 +104,9 @@ class CachingEngine final : public ForwardingEngine {
     return Bypass({{.family = family}}, [&] { return backing_.Compact(family, bounds); });
   }
   Status DropDamaged(const Damage& sst) override {
-    return Bypass({{.family = sst.family}}, [&] { return backing_.DropDamaged(sst); });
+    const FamilyRange changed =
+        sst.is_blob ? FamilyRange{sst.family, sst.first, sst.last + '\0'} : FamilyRange{sst.family};
+    return Bypass({changed}, [&] { return backing_.DropDamaged(sst); });
   }
   Status Discard(ColumnFamily family, const std::string& begin, const std::string& end) override {
     return Bypass({{family, begin, end}}, [&] { return backing_.Discard(family, begin, end); });

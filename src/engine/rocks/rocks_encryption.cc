@@ -89,9 +89,11 @@ class WriteOnceFileSystem final : public rocksdb::FileSystemWrapper {
 
 }  // namespace
 
-std::shared_ptr<rocksdb::Env> NewEncryptedRocksEnv(const crypto::Keyring& keyring) {
-  return rocksdb::NewCompositeEnv(std::make_shared<WriteOnceFileSystem>(rocksdb::NewEncryptedFS(
-      NewDiskWaitFileSystem(), std::make_shared<KeyringProvider>(keyring))));
+std::shared_ptr<rocksdb::Env> NewEncryptedRocksEnv(const crypto::Keyring& keyring,
+                                                   const rocksdb::Env* raw) {
+  return rocksdb::NewCompositeEnv(std::make_shared<WriteOnceFileSystem>(
+      rocksdb::NewEncryptedFS(raw != nullptr ? raw->GetFileSystem() : NewDiskWaitFileSystem(),
+                              std::make_shared<KeyringProvider>(keyring))));
 }
 
 }  // namespace rutile::engine

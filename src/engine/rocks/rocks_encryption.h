@@ -10,8 +10,9 @@ class Env;
 
 namespace rutile::engine {
 
-// Returns an Env for RocksOptions::env that encrypts the files of the default file system. Each
-// file can be written only once. `keyring` must outlive the Env.
-std::shared_ptr<rocksdb::Env> NewEncryptedRocksEnv(const crypto::Keyring& keyring);
+// Returns an Env for RocksOptions::env that encrypts the files of `raw`, or of the default file
+// system if that is null. Each file can be written only once. Both arguments must outlive the Env.
+std::shared_ptr<rocksdb::Env> NewEncryptedRocksEnv(const crypto::Keyring& keyring,
+                                                   const rocksdb::Env* raw = nullptr);
 
 }  // namespace rutile::engine

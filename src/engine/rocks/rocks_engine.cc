@@ -41,6 +41,8 @@
 #include "engine/rocks/rocks_space.h"
 #include "engine/rocks/rocks_sst_writer.h"
 #include "engine/rocks/rocks_status.h"
+#include "engine/rocks/rocks_value_sizes.h"
+#include "engine/rocks/rocks_versions.h"
 #include "env/disk_wait.h"
 
 #if defined(RUTILE_THREAD_SANITIZER)
@@ -325,7 +327,10 @@ class RocksEngine final : public BackingEngine {
 
   Status DropDamaged(const Damage& sst) override {
     RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
-    return scrub_.Drop(sst);
+    if (!sst.is_blob) return scrub_.Drop(sst);
+    WriteBatch batch;
+    batch.Delete(sst.family, sst.first);
+    return Write(batch);
   }
 
   Status Discard(ColumnFamily family, const std::string& begin, const std::string& end) override {
@@ -336,11 +341,13 @@ class RocksEngine final : public BackingEngine {
   Status DropFiles(ColumnFamily family, const std::string& begin, const std::string& end) override {
     RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
     if (family != ColumnFamily::kDefault) return DropSstsInRange(Of(family), begin, end);
-    // RocksDB frees a blob only when a compaction drops its reference, so such SSTs must stay.
-    for (const Bounds& range : blob_catalog_.Current()->SplitAtSsts(begin, end)) {
+    // RocksDB frees a blob at once only when a compaction drops its reference. The blobs of a
+    // dropped SST stay until the GC of blob files reaches them, so SSTs with many are kept.
+    const std::shared_ptr<const BlobLayout> layout = blob_catalog_.Current();
+    for (const Bounds& range : layout->SplitAtSsts(begin, end)) {
       RUTILE_RETURN_IF_ERROR(DropSstsInRange(Of(family), range.lower, range.upper));
     }
-    return {};
+    return layout->files.empty() ? Status() : DeleteBlobs({.lower = begin, .upper = end});
   }
 
   bool HasSnapshotBefore(std::uint64_t sequence) const override {
@@ -368,6 +375,10 @@ class RocksEngine final : public BackingEngine {
       bytes += blob_catalog_.Current()->BytesIn(bounds.lower, upper);
     }
     return status.ok() ? bytes : 0;
+  }
+
+  std::uint64_t LargestValueBytes(const Bounds& bounds) const override {
+    return LargestValueInSsts(Of(ColumnFamily::kDefault), bounds);
   }
 
   NamedValues Statistics() const override {
@@ -412,6 +423,21 @@ class RocksEngine final : public BackingEngine {
 
  private:
   RocksColumnFamily Of(ColumnFamily family) const { return families_.Of(family); }
+
+  // Deletes the keys whose values are in blob files, which an iterator would read as it passes.
+  Status DeleteBlobs(const Bounds& bounds) {
+    constexpr std::size_t kBlobsPerWrite = 128;
+    WriteBatch batch;
+    Status status;
+    ForEachStoredKey(Of(ColumnFamily::kDefault), bounds,
+                     [&](const std::string& key, std::span<const StoredVersion> versions) {
+                       if (versions.front().blob) batch.Delete(ColumnFamily::kDefault, key);
+                       if (batch.changes().size() < kBlobsPerWrite) return true;
+                       status = Write(std::exchange(batch, {}));
+                       return status.ok();
+                     });
+    return status.ok() ? Write(batch) : status;
+  }
 
   std::uint64_t GetIntPropertyOrZero(rocksdb::ColumnFamilyHandle* handle,
                                      const std::string& property) const {
@@ -497,7 +523,8 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
       .space = std::make_shared<RocksSpace>(options.reserved_free_bytes, options.fail_on_no_space),
       .filter = std::make_shared<RocksFilterSlot>(),
       .boundaries = std::make_shared<RocksBoundaries>(),
-      .meta_copies = std::make_shared<RocksMetaCopies>(options.directory, base_env, options.logger),
+      .meta_copies = std::make_shared<RocksMetaCopies>(options.directory, base_env,
+                                                       RawEnvOf(options), options.logger),
       .dropper = std::make_shared<RocksSstDropper>(&settings),
       .backlog = std::make_shared<RocksBacklog>(&settings),
       .flush_trigger = std::make_shared<RocksFlushTrigger>(&settings)};

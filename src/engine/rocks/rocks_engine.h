@@ -58,6 +58,8 @@ struct RocksOptions {
   // The Env through which RocksDB accesses files, or null for the default one. It must outlive the
   // engine. Reads obey the thread's DiskPolicy only if it is built on NewDiskWaitFileSystem().
   rocksdb::Env* env = nullptr;
+  // The Env that has the same files as `env` but does not decrypt them, or null for the default.
+  rocksdb::Env* raw_env = nullptr;
 };
 
 // Opens the RocksDB engine and starts RocksDB's threads. Closing the engine does not flush.

@@ -10,6 +10,8 @@
 
 #include "base/backoff.h"
 #include "engine/rocks/damage/rocks_orphans.h"
+#include "engine/rocks/rocks_settings.h"
+#include "engine/rocks/rocks_value_sizes.h"
 #include "env/posix/thread_priority.h"
 
 namespace rutile::engine {
@@ -56,15 +58,19 @@ SstOverlap OverlapOf(const rocksdb::ColumnFamilyMetaData& metadata,
   return overlap;
 }
 
-// `all` describes the whole column family.
+bool IsWorthCompacting(std::uint64_t freed_bytes, const rocksdb::SstFileMetaData& sst,
+                       const SstOverlap& overlap) {
+  return freed_bytes >= kMinDeletedBytes &&
+         freed_bytes * kOverlapPerDeletedByte >= overlap.bytes + sst.size;
+}
+
+// Assumes that the deleted values have the mean size. `all` describes the whole column family.
 bool DeletesMuch(const rocksdb::SstFileMetaData& sst, const SstOverlap& overlap,
                  const SstOverlap& all) {
   const SstOverlap& sample = overlap.known_values > 0 ? overlap : all;
   if (sample.known_values == 0) return false;
   const std::uint64_t value_bytes = sample.known_bytes / sample.known_values + 1;
-  const std::uint64_t deleted = std::min(overlap.bytes, sst.num_deletions * value_bytes);
-  return deleted >= kMinDeletedBytes &&
-         deleted * kOverlapPerDeletedByte >= overlap.bytes + sst.size;
+  return IsWorthCompacting(std::min(overlap.bytes, sst.num_deletions * value_bytes), sst, overlap);
 }
 
 std::uint64_t MeanBlobBytes(const rocksdb::ColumnFamilyMetaData& metadata) {
@@ -86,11 +92,11 @@ bool HidesManyBlobs(const rocksdb::SstFileMetaData& sst, const SstOverlap& overl
 
 }  // namespace
 
-bool CompactSstInto(const RocksColumnFamily& family, const std::string& path, int level,
-                    std::uint64_t output_file_bytes) {
+Status CompactSstInto(const RocksColumnFamily& family, const std::string& path, int level,
+                      std::uint64_t output_file_bytes) {
   std::uint64_t base = 0;
   if (!family.db.GetIntProperty(family.handle, rocksdb::DB::Properties::kBaseLevel, &base)) {
-    return false;
+    return Status(Code::kInternal, "RocksDB does not report its base level");
   }
   rocksdb::CompactionOptions options;
   options.compression = rocksdb::kDisableCompressionOption;  // This selects that of the level.
@@ -98,13 +104,14 @@ bool CompactSstInto(const RocksColumnFamily& family, const std::string& path, in
   options.max_subcompactions = 1;
   const rocksdb::Status status = family.db.CompactFiles(options, family.handle, {path},
                                                         std::max(level, static_cast<int>(base)));
-  return status.ok() || status.IsInvalidArgument();
+  return status.IsInvalidArgument() ? Status() : family.ToReadStatus(status);
 }
 
 RocksReclaimer::RocksReclaimer(const RocksColumnFamilies& families, const BlobCatalog& blobs,
                                const RocksOptions& options)
     : families_(families),
       blobs_(blobs),
+      raw_env_(RawEnvOf(options)),
       file_bytes_(options.sst_bytes),
       interval_(options.blob_gc_interval) {
   thread_.Start([this] { Run(); });
@@ -119,7 +126,7 @@ void RocksReclaimer::Run() {
   for (std::chrono::nanoseconds pause = interval_; thread_.WaitUnlessStopped(pause);) {
     const auto began = std::chrono::steady_clock::now();
     if (began - last_orphan_scan >= kIntervalsPerOrphanScan * interval_) {
-      RemoveOrphanedFiles(families_.db);
+      RemoveOrphanedFiles(families_.db, raw_env_);
       last_orphan_scan = began;
     }
     bool has_failed = false;
@@ -140,6 +147,12 @@ void RocksReclaimer::Run() {
   }
 }
 
+std::uint64_t RocksReclaimer::HiddenBytes(const rocksdb::SstFileMetaData& sst) {
+  const auto [known, is_new] = hidden_bytes_.try_emplace(sst.file_number);
+  if (is_new) known->second = EstimateHiddenBytes(families_.Of(ColumnFamily::kDefault), sst);
+  return known->second;
+}
+
 RocksReclaimer::Outcome RocksReclaimer::Reclaim(ColumnFamily family) {
   const RocksColumnFamily rocks = families_.Of(family);
   // The scrubber disables compactions while a file is damaged.
@@ -149,20 +162,28 @@ RocksReclaimer::Outcome RocksReclaimer::Reclaim(ColumnFamily family) {
   listed_files_ += metadata.file_count;
   const std::uint64_t blob_bytes = MeanBlobBytes(metadata);
   const std::shared_ptr<const BlobLayout> layout = blob_bytes > 0 ? blobs_.Current() : nullptr;
+  const bool has_values = family == ColumnFamily::kDefault;
   SstOverlap all;
+  std::map<std::uint64_t, std::uint64_t> of_live_ssts;
   for (const rocksdb::LevelMetaData& level : metadata.levels) {
-    for (const rocksdb::SstFileMetaData& sst : level.files) all.Add(sst);
+    for (const rocksdb::SstFileMetaData& sst : level.files) {
+      all.Add(sst);
+      if (has_values) of_live_ssts.insert(hidden_bytes_.extract(sst.file_number));
+    }
   }
+  if (has_values) hidden_bytes_ = std::move(of_live_ssts);
   Outcome outcome = Outcome::kNothingToDo;
   // Deeper levels come first, because a compaction replaces SSTs of the next level.
   for (auto level = std::next(metadata.levels.rbegin()); level != metadata.levels.rend(); ++level) {
     for (const rocksdb::SstFileMetaData& sst : level->files) {
       if (thread_.is_stopping()) return outcome;
-      if (sst.being_compacted || (sst.num_deletions == 0 && layout == nullptr)) continue;
+      if (sst.being_compacted || (sst.num_deletions == 0 && !has_values)) continue;
       const SstOverlap overlap = OverlapOf(metadata, sst);
-      const bool hides_blobs = layout && HidesManyBlobs(sst, overlap, *layout, blob_bytes);
-      if (!hides_blobs && !DeletesMuch(sst, overlap, all)) continue;
-      if (!CompactSstInto(rocks, sst.db_path + sst.name, level->level + 1, file_bytes_)) {
+      const bool hides_much = DeletesMuch(sst, overlap, all) ||
+                              (layout && HidesManyBlobs(sst, overlap, *layout, blob_bytes)) ||
+                              (has_values && IsWorthCompacting(HiddenBytes(sst), sst, overlap));
+      if (!hides_much) continue;
+      if (!CompactSstInto(rocks, sst.db_path + sst.name, level->level + 1, file_bytes_).ok()) {
         return Outcome::kFailed;
       }
       outcome = Outcome::kCompacted;

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 
 #include "engine/rocks/blob/blob_catalog.h"
@@ -10,14 +11,18 @@
 #include "engine/rocks/rocks_read.h"
 #include "engine/rocks/stoppable_thread.h"
 
+namespace rocksdb {
+struct SstFileMetaData;
+}
+
 namespace rutile::engine {
 
 // Compacts an SST into `level`, or into the first level in use after level 0 if that is deeper.
-// Returns false if that fails, but true if the SST is gone.
-bool CompactSstInto(const RocksColumnFamily& family, const std::string& path, int level,
-                    std::uint64_t output_file_bytes);
+// Succeeds if the SST is gone.
+Status CompactSstInto(const RocksColumnFamily& family, const std::string& path, int level,
+                      std::uint64_t output_file_bytes);
 
-// Compacts the SSTs that hide much data in deeper levels, with tombstones or with newer blobs.
+// Compacts the SSTs that hide much data in deeper levels, with tombstones, small values or blobs.
 //
 // RocksDB compacts a level when it grows too large. Tombstones and blob references are small, so in
 // a range that is no longer written they would stay above their garbage for a month. It also
@@ -37,12 +42,16 @@ class RocksReclaimer {
   void Run();
   // Moves each such SST down by one level.
   Outcome Reclaim(ColumnFamily family);
+  // Returns EstimateHiddenBytes() for an SST of kDefault, which is computed only once.
+  std::uint64_t HiddenBytes(const rocksdb::SstFileMetaData& sst);
 
   const RocksColumnFamilies& families_;
   const BlobCatalog& blobs_;
+  rocksdb::Env& raw_env_;
   const std::uint64_t file_bytes_;
   const std::chrono::milliseconds interval_;
   std::size_t listed_files_ = 0;  // The number of SSTs that the current round has looked at.
+  std::map<std::uint64_t, std::uint64_t> hidden_bytes_;  // The key is the number of an SST.
   StoppableThread thread_;
 };
 

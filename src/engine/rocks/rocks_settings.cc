@@ -17,6 +17,7 @@
 #include "codec/integers.h"
 #include "engine/rocks/blob/rocks_blobs.h"
 #include "engine/rocks/rocks_log.h"
+#include "engine/rocks/rocks_value_sizes.h"
 
 namespace rutile::engine {
 namespace {
@@ -172,6 +173,10 @@ void ConfigureRocks(const RocksOptions& options, rocksdb::Options* out) {
   out->stats_persist_period_sec = 0;
 }
 
+rocksdb::Env& RawEnvOf(const RocksOptions& options) {
+  return options.raw_env != nullptr ? *options.raw_env : *rocksdb::Env::Default();
+}
+
 void ConfigureColumnFamily(ColumnFamily family, rocksdb::ColumnFamilyOptions* out) {
   if (family == ColumnFamily::kDefault || family == ColumnFamily::kWrite) {
     // This many consecutive tombstones come from a range deletion. Such an SST is marked for
@@ -197,6 +202,7 @@ void ConfigureColumnFamily(ColumnFamily family, rocksdb::ColumnFamilyOptions* ou
     out->blob_compression_type = out->compression;
     out->blob_cache = table.block_cache;
     out->table_properties_collector_factories.push_back(NewBlobReferenceCollectorFactory());
+    out->table_properties_collector_factories.push_back(NewValueSizeCollectorFactory());
   }
   if (family == ColumnFamily::kWrite) {
     out->table_properties_collector_factories.push_back(

@@ -15,6 +15,8 @@ namespace rutile::engine {
 // Sets all RocksDB options for which the engine does not use the default.
 void ConfigureRocks(const RocksOptions& options, rocksdb::Options* out);
 
+rocksdb::Env& RawEnvOf(const RocksOptions& options);
+
 // Adjusts the options that differ between column families.
 void ConfigureColumnFamily(ColumnFamily family, rocksdb::ColumnFamilyOptions* out);
 

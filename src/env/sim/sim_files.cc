@@ -303,6 +303,20 @@ Status SimFileSystem::Rename(const std::string& raw_from, const std::string& raw
   return status;
 }
 
+Status SimFileSystem::Link(const std::string& raw_from, const std::string& raw_to) {
+  const std::string from = NormalizePath(raw_from);
+  const std::string to = NormalizePath(raw_to);
+  RUTILE_RETURN_IF_ERROR(CheckParent("link", to));
+  const auto found = names_.find(from);
+  if (found == names_.end())
+    return Error(Code::kNotFound, "link", from, "No such file or directory");
+  if (names_.contains(to)) return Error(Code::kAlreadyExists, "link", to, "File exists");
+  const std::shared_ptr<SimInode> inode = found->second;
+  Status status = BeginChange(Operation::kWrite, "link", from, to);
+  if (status.ok() || interrupted_) ChangeNames({{to, inode}});
+  return status;
+}
+
 Status SimFileSystem::Remove(const std::string& raw_path) {
   const std::string path = NormalizePath(raw_path);
   if (!names_.contains(path)) {

@@ -80,6 +80,9 @@ class SimFileSystem final : public FileSystem {
   Result<std::unique_ptr<DirectoryLock>> Lock(const std::string& path) override;
   Result<std::uint64_t> FreeBytesIn(const std::string& directory) override;
 
+  // Gives a file a second name, under which it counts toward the used space again.
+  Status Link(const std::string& from, const std::string& to);
+
   // --- Fault injection.
 
   // Simulates the death of the process but not of the machine. Its locks are released and its open

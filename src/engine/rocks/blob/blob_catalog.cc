@@ -13,6 +13,7 @@
 
 #include "codec/integers.h"
 #include "engine/rocks/damage/rocks_damage.h"
+#include "engine/rocks/rocks_versions.h"
 
 namespace rutile::engine {
 namespace {
@@ -80,14 +81,11 @@ class BlobReferenceCollector final : public rocksdb::TablePropertiesCollector {
                              rocksdb::EntryType type, rocksdb::SequenceNumber,
                              std::uint64_t) override {
     if (type != rocksdb::kEntryBlobIndex) return {};
-    // RocksDB's db/blob/blob_index.h defines the fields: type, file, offset, size and compression.
-    codec::Reader index(value.ToStringView());
-    index.Fixed8();
-    BlobReferences::Share& share = references_.files[index.Varint()];
-    index.Varint();
-    const std::uint64_t bytes = kBlobRecordHeaderBytes + key.size() + index.Varint();
+    const BlobIndex index = BlobIndex::Decode(value.ToStringView());
+    BlobReferences::Share& share = references_.files[index.file];
+    const std::uint64_t bytes = kBlobRecordHeaderBytes + key.size() + index.bytes;
     share.bytes += bytes;
-    share.compression = index.Fixed8();
+    share.compression = index.compression;
     AddSample({.key = key.ToString(), .bytes = references_.bytes() + bytes});
     return {};
   }
@@ -140,7 +138,8 @@ std::vector<Bounds> BlobLayout::SplitAtSsts(std::string begin, const std::string
   const auto is_before_end = [&](const std::string& key) { return end.empty() || key < end; };
   std::set<std::string> cuts;
   for (const auto& [number, sst] : ssts) {
-    if (begin <= sst.first && is_before_end(sst.last)) cuts.insert(sst.last);
+    if (sst.HasMostlyBlobs() && begin <= sst.first && is_before_end(sst.last))
+      cuts.insert(sst.last);
   }
   std::vector<Bounds> ranges;
   for (const std::string& cut : cuts) {

@@ -42,6 +42,9 @@ std::shared_ptr<rocksdb::TablePropertiesCollectorFactory> NewBlobReferenceCollec
 // The blob files of kDefault at one point in time, and the SSTs that refer to them.
 struct BlobLayout {
   struct Sst {
+    // Returns whether reading the SST costs little compared with the blobs that it refers to.
+    bool HasMostlyBlobs() const { return references->bytes() > 2 * bytes; }
+
     std::string path = {};
     std::string first = {};
     std::string last = {};
@@ -52,8 +55,8 @@ struct BlobLayout {
 
   // Estimates the size of the blob records with keys in [begin, end).
   std::uint64_t BytesIn(std::string_view begin, std::string_view end) const;
-  // Splits [begin, end) into ranges that contain none of `ssts` entirely, by leaving out their last
-  // keys. An empty `end` is no limit.
+  // Splits [begin, end) into ranges that contain no SST with mostly blobs entirely, by leaving out
+  // the last keys of those. An empty `end` is no limit.
   std::vector<Bounds> SplitAtSsts(std::string begin, const std::string& end) const;
 
   // The keys are file numbers, so the oldest file comes first.

@@ -34,9 +34,28 @@ class BlobVerifier {
   rocksdb::Status Verify(const BlobFile& blob) {
     Expect(Read(kHeaderBytes) == HeaderOf(blob), "bad header");
     for (std::uint64_t done = 0; status_.ok() && done < blob.record_bytes;) done += VerifyRecord();
-    Expect(IsBlobFooter(Read(kBlobFooterBytes)), "bad footer");
-    Expect(Read(1).empty(), "data after the footer");
-    return status_;
+    return VerifyFooter();
+  }
+
+  rocksdb::Status VerifyRecordAt(const BlobFile& blob, std::uint64_t offset) {
+    Expect(Read(kHeaderBytes) == HeaderOf(blob), "bad header");
+    Skip(offset - kHeaderBytes);
+    const std::uint64_t end = offset + VerifyRecord();
+    Skip(kHeaderBytes + blob.record_bytes - end);
+    return VerifyFooter();
+  }
+
+  std::vector<std::string> ReadKeys(const BlobFile& blob) {
+    std::vector<std::string> keys;
+    Skip(kHeaderBytes);
+    for (std::uint64_t done = 0; done < blob.record_bytes;) {
+      const RecordHeader header = ReadRecordHeader();
+      if (!status_.ok() || header.key_bytes > kReadBytes) break;
+      keys.emplace_back(Read(header.key_bytes));
+      Skip(header.value_bytes);
+      done += kBlobRecordHeaderBytes + header.key_bytes + header.value_bytes;
+    }
+    return keys;
   }
 
  private:
@@ -56,19 +75,36 @@ class BlobVerifier {
     return header;
   }
 
-  // Verifies the next record and returns its size.
-  std::uint64_t VerifyRecord() {
+  struct RecordHeader {
+    std::uint64_t key_bytes = 0;
+    std::uint64_t value_bytes = 0;
+    std::uint32_t checksum = 0;  // It covers the key and the value.
+  };
+
+  RecordHeader ReadRecordHeader() {
     codec::Reader header(Read(kBlobRecordHeaderBytes));
     codec::Reader fields(header.Raw(3 * sizeof(std::uint64_t)));
     Expect(header.Fixed32() == MaskCrc(codec::Crc32c(fields.rest())), "bad record header");
-    const std::uint32_t expected = header.Fixed32();
-    const std::uint64_t key_bytes = fields.Fixed64();
-    const std::uint64_t bytes = key_bytes + fields.Fixed64();
+    return {.key_bytes = fields.Fixed64(),
+            .value_bytes = fields.Fixed64(),
+            .checksum = header.Fixed32()};
+  }
+
+  rocksdb::Status VerifyFooter() {
+    Expect(IsBlobFooter(Read(kBlobFooterBytes)), "bad footer");
+    Expect(Read(1).empty(), "data after the footer");
+    return status_;
+  }
+
+  // Verifies the next record and returns its size.
+  std::uint64_t VerifyRecord() {
+    const RecordHeader header = ReadRecordHeader();
+    const std::uint64_t bytes = header.key_bytes + header.value_bytes;
     std::uint32_t crc = 0;
     for (std::uint64_t done = 0; status_.ok() && done < bytes; done += kReadBytes) {
       crc = codec::Crc32c(Read(std::min<std::uint64_t>(kReadBytes, bytes - done)), crc);
     }
-    Expect(MaskCrc(crc) == expected, "checksum mismatch");
+    Expect(MaskCrc(crc) == header.checksum, "checksum mismatch");
     return kBlobRecordHeaderBytes + bytes;
   }
 
@@ -77,6 +113,10 @@ class BlobVerifier {
     rocksdb::Slice result;
     if (status_.ok()) status_ = file_.Read(bytes, &result, buffer_.data());
     return result.ToStringView();
+  }
+
+  void Skip(std::uint64_t bytes) {
+    if (status_.ok()) status_ = file_.Skip(bytes);
   }
 
   void Expect(bool holds, const char* otherwise) {
@@ -169,6 +209,18 @@ rocksdb::Status VerifyBlobFile(rocksdb::Env& env, const BlobFile& blob) {
   std::unique_ptr<rocksdb::SequentialFile> file;
   const rocksdb::Status opened = env.NewSequentialFile(blob.path, &file, rocksdb::EnvOptions());
   return opened.ok() ? BlobVerifier(*file).Verify(blob) : opened;
+}
+
+rocksdb::Status VerifyBlobRecord(rocksdb::Env& env, const BlobFile& blob, std::uint64_t offset) {
+  std::unique_ptr<rocksdb::SequentialFile> file;
+  const rocksdb::Status opened = env.NewSequentialFile(blob.path, &file, rocksdb::EnvOptions());
+  return opened.ok() ? BlobVerifier(*file).VerifyRecordAt(blob, offset) : opened;
+}
+
+std::vector<std::string> ReadBlobKeys(rocksdb::Env& env, const BlobFile& blob) {
+  std::unique_ptr<rocksdb::SequentialFile> file;
+  if (!env.NewSequentialFile(blob.path, &file, rocksdb::EnvOptions()).ok()) return {};
+  return BlobVerifier(*file).ReadKeys(blob);
 }
 
 bool LacksBlobFooter(rocksdb::Env& env, const std::string& path) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 namespace rocksdb {
 class Env;
@@ -25,6 +26,12 @@ struct BlobFile {
 
 // Reads `blob` from disk and verifies every byte. RocksDB has no call that does this for one file.
 rocksdb::Status VerifyBlobFile(rocksdb::Env& env, const BlobFile& blob);
+
+// Verifies what a read of one value needs: the record at `offset`, the header and the footer.
+rocksdb::Status VerifyBlobRecord(rocksdb::Env& env, const BlobFile& blob, std::uint64_t offset);
+
+// Returns the keys of the records up to the first damaged record header. They are not verified.
+std::vector<std::string> ReadBlobKeys(rocksdb::Env& env, const BlobFile& blob);
 
 // Returns whether the file at `path` is readable and does not end with a valid footer.
 bool LacksBlobFooter(rocksdb::Env& env, const std::string& path);

@@ -13,6 +13,7 @@
 #include "engine/read_meter.h"
 #include "engine/rocks/damage/rocks_orphans.h"
 #include "engine/rocks/rocks_testing.h"
+#include "engine/rocks/rocks_value_sizes.h"
 #include "engine/testing/engines.h"
 #include "env/posix/posix_files.h"
 
@@ -166,7 +167,35 @@ TEST_P(Blobs, DoNotKeepOtherSstsFromBeingDropped) {
   ASSERT_TRUE(engine_->DropFiles(kFamily, "", "").ok());
   EXPECT_FALSE(engine_->Get(kFamily, "a").value());
   EXPECT_FALSE(engine_->Get(kFamily, "z").value());
-  EXPECT_EQ(Scan(), "m");
+  EXPECT_EQ(Scan(), "");
+}
+
+TEST_P(Blobs, AreNotReadWhenTheirRangeIsDropped) {
+  Put("abcdefgh");
+  Compact();
+  Reopen();
+  const ReadMeter meter;
+  ASSERT_TRUE(engine_->Discard(kFamily, "b", "h").ok());
+  EXPECT_LT(meter.counts().block_read_bytes, 2 * kMinBlobBytes);
+  EXPECT_EQ(Scan(), "ah");
+}
+
+TEST_P(Blobs, LargeValuesAmongManySmallOnesFreeTheirSpace) {
+  const std::string large = noise_.substr(0, kMinBlobBytes / 2);
+  WriteBatch puts;
+  WriteBatch removals;
+  for (int i = 100; i < 140; ++i) {
+    const std::string key = std::to_string(i);
+    puts.Put(kFamily, key, large);
+    for (int j = 0; j < 200; ++j) puts.Put(kFamily, key + "/" + std::to_string(j), "v");
+    i % 2 == 0 ? removals.Delete(kFamily, key) : removals.Put(kFamily, key, "small");
+  }
+  ASSERT_TRUE(engine_->Write(puts).ok() && engine_->Flush().ok());
+  Compact();
+  EXPECT_EQ(engine_->LargestValueBytes({.lower = "1", .upper = "2"}), large.size());
+  ASSERT_TRUE(engine_->Write(removals).ok() && engine_->Flush().ok());
+  EXPECT_TRUE(testing::Eventually(
+      [&] { return engine_->ApproximateBytes(kFamily, {}) < 10 * large.size(); }));
 }
 
 TEST_P(Blobs, AnOldFileIsRewrittenWithTheNewestKey) {
@@ -233,7 +262,7 @@ TEST_P(Blobs, DamageIsFoundInEachPartOfAFile) {
   }
 }
 
-TEST_P(Blobs, ADamagedAndAMissingFileAreRepairedLikeSsts) {
+TEST_P(Blobs, DamageAffectsOnlyTheKeysOfBadRecords) {
   Put("ab");
   Compact();
   Put("mn");
@@ -248,15 +277,16 @@ TEST_P(Blobs, ADamagedAndAMissingFileAreRepairedLikeSsts) {
       std::filesystem::path(*Files().begin()).filename().string()));
   EXPECT_EQ(engine_->Get(kFamily, "p").status().code(), Code::kCorruption);
   const std::vector<Damage> found = engine_->FindDamage();
-  ASSERT_EQ(found.size(), 2u);
+  ASSERT_EQ(found.size(), 3u);
   for (const Damage& sst : found) {
+    EXPECT_EQ(sst.first, sst.last);
     EXPECT_NE(sst.what.find(".blob"), std::string::npos) << sst.what;
     ASSERT_TRUE(testing::Eventually(
         [&] { return engine_->DropDamaged(sst).code() != Code::kUnavailable; }));
     ASSERT_TRUE(engine_->Discard(kFamily, sst.first, sst.last + '\0').ok());
   }
   EXPECT_TRUE(engine_->FindDamage().empty());
-  EXPECT_EQ(Scan(), "mn");
+  EXPECT_EQ(Scan(), "amn");
 }
 
 TEST_P(Blobs, AnOpenEngineDeletesATornFileButNoneThatIsInUse) {
@@ -292,19 +322,24 @@ TEST_P(Blobs, OnlyOrphanedFilesAreRemoved) {
 INSTANTIATE_TEST_SUITE_P(Encryption, Blobs, ::testing::Bool());
 
 TEST(BlobGc, CopiesValuesOnlyToFreeEnoughGarbage) {
-  const auto cutoff = [](std::initializer_list<std::uint64_t> live_percentages) {
+  const auto cutoff = [](std::initializer_list<std::uint64_t> live_percentages,
+                         const BlobGcConditions& conditions = {.file_bytes = 100}) {
     BlobLayout layout;
     layout.ssts[99] = {};
     std::uint64_t number = 0;
     for (const std::uint64_t live : live_percentages) {
       layout.files[++number] = {.record_bytes = 100, .live_bytes = live};
     }
-    return PickBlobGcCutoff(layout, 100, /*is_oldest_expired=*/false);
+    return PickBlobGcCutoff(layout, conditions);
   };
   EXPECT_EQ(cutoff({60, 60, 60, 60}), 0u);
   EXPECT_EQ(cutoff({10}), 0u);
   EXPECT_EQ(cutoff({20, 20, 100, 100}), 2u);
   EXPECT_EQ(cutoff({100, 100, 100, 100, 10, 10, 10, 10, 10}), 4u);
+  EXPECT_EQ(cutoff({60, 60, 60, 60}, {.file_bytes = 100, .is_idle = true}), 4u);
+  EXPECT_EQ(cutoff({90, 90, 90, 90}, {.file_bytes = 100, .is_idle = true}), 0u);
+  // On a nearly full disk, a step copies no more than fits.
+  EXPECT_EQ(cutoff({90, 90, 90, 90}, {.file_bytes = 100, .free_bytes = 100}), 1u);
 }
 
 TEST(BlobReferenceFormat, HasGoldenBytes) {
@@ -315,6 +350,16 @@ TEST(BlobReferenceFormat, HasGoldenBytes) {
   rocksdb::UserCollectedProperties properties;
   ASSERT_TRUE(collector->Finish(&properties).ok());
   EXPECT_EQ(properties["rutile.blobs"], "\x01\x07\x31\x04\x01k\x31");
+}
+
+TEST(ValueSizeFormat, HasGoldenBytes) {
+  const std::unique_ptr<rocksdb::TablePropertiesCollector> collector(
+      NewValueSizeCollectorFactory()->CreateTablePropertiesCollector({}));
+  ASSERT_TRUE(collector->AddUserKey("j", "", rocksdb::kEntryDelete, 1, 0).ok());
+  ASSERT_TRUE(collector->AddUserKey("k", "value", rocksdb::kEntryPut, 2, 0).ok());
+  rocksdb::UserCollectedProperties properties;
+  ASSERT_TRUE(collector->Finish(&properties).ok());
+  EXPECT_EQ(properties["rutile.values"], "\5\1\1\1j\1\1\1k");
 }
 
 }  // namespace

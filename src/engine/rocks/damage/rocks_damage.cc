@@ -84,23 +84,24 @@ std::set<std::uint64_t> RocksSuspects::TakeAll() {
 std::vector<Damage> RocksScrubber::Step() {
   const std::set<std::uint64_t> suspects = families_.suspects.TakeAll();
   auto next = sizes_.upper_bound(last_verified_);
-  if (next == sizes_.end() || !suspects.empty() || !damaged_.empty() || !damaged_blobs_.empty()) {
+  if (next == sizes_.end() || !suspects.empty() || !damaged_.empty()) {
     // Listing all SSTs blocks RocksDB briefly, so it is done only when necessary.
     if (next == sizes_.end()) last_verified_ = 0;
     ListSsts();
     next = sizes_.upper_bound(last_verified_);
   }
-  for (std::uint64_t bytes = 0; next != sizes_.end() && bytes < kScrubStepBytes;) {
+  std::uint64_t bytes = bytes_ahead_;
+  while (next != sizes_.end() && bytes < kScrubStepBytes) {
     last_verified_ = next->first;
     bytes += std::max(next->second, kScrubMinSstBytes);
     Verify(last_verified_);  // This may list the SSTs again.
     next = sizes_.upper_bound(last_verified_);
   }
+  bytes_ahead_ = bytes - std::min(bytes, kScrubStepBytes);
   if (next == sizes_.end()) passes_.fetch_add(1, std::memory_order_relaxed);
   for (const std::uint64_t number : suspects) Verify(number);
   UpdateCompactionPauses();
-  std::vector<Damage> all;
-  all.reserve(damaged_.size());
+  std::vector<Damage> all = damaged_blobs_.Current(families_.Of(ColumnFamily::kDefault));
   for (const auto& [number, damage] : damaged_) all.push_back(damage);
   return all;
 }
@@ -130,32 +131,16 @@ void RocksScrubber::ListSsts() {
   for (const auto& [number, blob] : blobs_->files) {
     if (blob.live_bytes > 0) sizes_[number] = blob.record_bytes;
   }
-  std::erase_if(damaged_blobs_, [&](const auto& one) { return !sizes_.contains(one.first); });
-  AttributeBlobDamage();
-}
-
-void RocksScrubber::AttributeBlobDamage() {
-  for (const auto& [blob, what] : damaged_blobs_) {
-    for (const auto& [number, sst] : blobs_->ssts) {
-      const auto listed = ssts_.find(number);
-      if (listed == ssts_.end() || !sst.references->files.contains(blob)) continue;
-      const SstInfo& info = listed->second;
-      damaged_[number] = {.first = info.first, .last = info.last, .what = what, .file = number};
-    }
-  }
-}
-
-void RocksScrubber::VerifyBlob(std::uint64_t number) {
-  if (!sizes_.contains(number) || damaged_blobs_.contains(number)) return;
-  const BlobFile& blob = blobs_->files.at(number);
-  const rocksdb::Status status = VerifyBlobFile(*families_.db.GetEnv(), blob);
-  if (!IsDamage(status)) return;
-  damaged_blobs_[number] = blob.path + ": " + status.ToString();
-  ListSsts();  // This forgets the file if it has become obsolete since it was listed.
 }
 
 void RocksScrubber::Verify(std::uint64_t number) {
-  if (blobs_->files.contains(number)) return VerifyBlob(number);
+  if (blobs_->files.contains(number) && sizes_.contains(number)) {
+    // The SSTs that refer to the file may have been compacted since they were listed.
+    const std::shared_ptr<const BlobLayout> layout = catalog_.Current();
+    const auto blob = layout->files.find(number);
+    if (blob == layout->files.end() || blob->second.live_bytes == 0) return;
+    return damaged_blobs_.Verify(families_.Of(ColumnFamily::kDefault), *layout, number);
+  }
   const auto found = ssts_.find(number);
   if (found == ssts_.end() || damaged_.contains(number)) return;
   const SstInfo info = found->second;

@@ -12,6 +12,7 @@
 #include "base/mutex.h"
 #include "engine/kv_engine.h"
 #include "engine/rocks/blob/blob_catalog.h"
+#include "engine/rocks/damage/rocks_blob_damage.h"
 #include "engine/rocks/rocks_read.h"
 
 namespace rocksdb {
@@ -40,8 +41,8 @@ class RocksSuspects {
   std::set<std::uint64_t> numbers_ GUARDED_BY(mutex_);
 };
 
-// Finds damaged SSTs. Each step verifies the next few SSTs and blob files in file number order, and
-// all suspects. An SST that refers to a damaged blob file counts as damaged.
+// Finds damaged SSTs and blobs. Each step verifies all suspects, and the next few SSTs and blob
+// files in file number order. A larger file uses up the share of the following steps too.
 //
 // While a column family has a damaged SST, its automatic compactions are disabled, because RocksDB
 // would pick the same SST again and again.
@@ -75,9 +76,6 @@ class RocksScrubber {
 
   void ListSsts();
   void Verify(std::uint64_t number);
-  void VerifyBlob(std::uint64_t number);
-  // Marks the SSTs that refer to damaged blob files as damaged.
-  void AttributeBlobDamage();
   // Disables automatic compactions for exactly the column families that have a damaged SST.
   void UpdateCompactionPauses();
 
@@ -86,8 +84,9 @@ class RocksScrubber {
   RocksSstDropper& dropper_;
   // The sizes of the files to verify, by number: all SSTs and the blob files that they refer to.
   std::map<std::uint64_t, std::uint64_t> sizes_;
-  std::shared_ptr<const BlobLayout> blobs_;             // The last listing of blob files.
-  std::map<std::uint64_t, std::string> damaged_blobs_;  // The error of each, by file number.
+  std::shared_ptr<const BlobLayout> blobs_;  // The last listing of blob files.
+  DamagedBlobs damaged_blobs_;
+  std::uint64_t bytes_ahead_ = 0;  // What earlier steps have read beyond their share.
 
   std::map<std::uint64_t, SstInfo> ssts_;    // The last listing, by file number.
   std::uint64_t last_verified_ = 0;          // The file number that the current pass has reached.

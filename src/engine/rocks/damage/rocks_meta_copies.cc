@@ -21,31 +21,30 @@ std::string WithExtension(const std::string& path, const char* extension) {
   return path.substr(0, path.rfind('.')) + extension;
 }
 
-// Copies are made below the encryption layer.
-rocksdb::Env& RawFiles() { return *rocksdb::Env::Default(); }
-
 // Keeps the file's inode, and its length if that is right, because RocksDB may be reading it.
-rocksdb::Status OverwriteSst(const std::string& path, const std::string& bytes) {
+rocksdb::Status OverwriteSst(rocksdb::Env& raw_env, const std::string& path,
+                             const std::string& bytes) {
   std::uint64_t size = 0;
-  if (!RawFiles().GetFileSize(path, &size).ok() || size != bytes.size()) {
-    return rocksdb::WriteStringToFile(&RawFiles(), bytes, path, /*should_sync=*/true);
+  if (!raw_env.GetFileSize(path, &size).ok() || size != bytes.size()) {
+    return rocksdb::WriteStringToFile(&raw_env, bytes, path, /*should_sync=*/true);
   }
   std::unique_ptr<rocksdb::RandomRWFile> file;
-  rocksdb::Status status = RawFiles().NewRandomRWFile(path, &file, rocksdb::EnvOptions());
+  rocksdb::Status status = raw_env.NewRandomRWFile(path, &file, rocksdb::EnvOptions());
   if (status.ok()) status = file->Write(0, bytes);
   return status.ok() ? file->Sync() : status;
 }
 
 }  // namespace
 
-RocksMetaCopies::RocksMetaCopies(std::string directory, rocksdb::Env& env, Logger* logger)
-    : directory_(std::move(directory)), env_(env), logger_(logger) {}
+RocksMetaCopies::RocksMetaCopies(std::string directory, rocksdb::Env& env, rocksdb::Env& raw_env,
+                                 Logger* logger)
+    : directory_(std::move(directory)), env_(env), raw_env_(raw_env), logger_(logger) {}
 
 void RocksMetaCopies::Save(const std::string& sst) const {
   std::string bytes;
-  if (!rocksdb::ReadFileToString(&RawFiles(), sst, &bytes).ok()) return;
+  if (!rocksdb::ReadFileToString(&raw_env_, sst, &bytes).ok()) return;
   // If the disk is full, the scrubber makes the copy later.
-  rocksdb::WriteStringToFile(&RawFiles(), bytes, WithExtension(sst, kCopyExtension))
+  rocksdb::WriteStringToFile(&raw_env_, bytes, WithExtension(sst, kCopyExtension))
       .PermitUncheckedError();
 }
 
@@ -54,7 +53,7 @@ void RocksMetaCopies::Refresh(const std::string& sst) const {
 }
 
 void RocksMetaCopies::Remove(const std::string& sst) const {
-  RawFiles().DeleteFile(WithExtension(sst, kCopyExtension)).PermitUncheckedError();
+  raw_env_.DeleteFile(WithExtension(sst, kCopyExtension)).PermitUncheckedError();
 }
 
 bool RocksMetaCopies::Restore(const std::string& sst, const std::string& error) const {
@@ -66,7 +65,7 @@ bool RocksMetaCopies::Restore(const std::string& sst, const std::string& error) 
 std::vector<std::string> RocksMetaCopies::RestoreAll() const {
   std::vector<std::string> names;
   std::vector<std::string> missing;
-  if (!RawFiles().GetChildren(directory_, &names).ok()) return missing;
+  if (!raw_env_.GetChildren(directory_, &names).ok()) return missing;
   for (const std::string& name : names) {
     if (!name.ends_with(kCopyExtension)) continue;
     const std::string sst = WithExtension(directory_ + "/" + name, ".sst");
@@ -93,8 +92,8 @@ void RocksMetaCopies::ReportMissing(rocksdb::DB& db, const std::vector<std::stri
 bool RocksMetaCopies::OverwriteWithCopy(const std::string& sst) const {
   const std::string copy = WithExtension(sst, kCopyExtension);
   std::string bytes;
-  return VerifySst(env_, copy).ok() && rocksdb::ReadFileToString(&RawFiles(), copy, &bytes).ok() &&
-         OverwriteSst(sst, bytes).ok();
+  return VerifySst(env_, copy).ok() && rocksdb::ReadFileToString(&raw_env_, copy, &bytes).ok() &&
+         OverwriteSst(raw_env_, sst, bytes).ok();
 }
 
 void RocksMetaCopies::LogRestored(const std::string& sst, const std::string& error) const {

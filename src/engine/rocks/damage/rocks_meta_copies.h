@@ -21,8 +21,9 @@ namespace rutile::engine {
 // All calls are thread-safe, may block, and leave things as they are if they fail.
 class RocksMetaCopies {
  public:
-  // `env` reads the database's files. `logger` may be null. Both must outlive this object.
-  RocksMetaCopies(std::string directory, rocksdb::Env& env, Logger* logger);
+  // `env` reads the database's files, and `raw_env` copies them without decrypting them. `logger`
+  // may be null. All three must outlive this object.
+  RocksMetaCopies(std::string directory, rocksdb::Env& env, rocksdb::Env& raw_env, Logger* logger);
 
   // Copies an SST that has just been written.
   void Save(const std::string& sst) const;
@@ -44,6 +45,7 @@ class RocksMetaCopies {
 
   const std::string directory_;
   rocksdb::Env& env_;
+  rocksdb::Env& raw_env_;
   Logger* const logger_;
 };
 

@@ -47,7 +47,7 @@ rocksdb::Status ListLiveFiles(const rocksdb::Options& options, const std::string
 }
 
 // RocksDB 11.8 never deletes a blob file without a footer, since a direct write may be filling it.
-void RemoveIncompleteBlobFiles(rocksdb::DB& db) {
+void RemoveIncompleteBlobFiles(rocksdb::DB& db, rocksdb::Env& raw_env) {
   // The order matters: the job of a listed file is still running, or has installed it or failed.
   std::vector<std::string> names;
   std::uint64_t first_pending = 0;
@@ -69,16 +69,23 @@ void RemoveIncompleteBlobFiles(rocksdb::DB& db) {
   for (const auto& [number, path] : unused) {
     if (!LacksBlobFooter(*db.GetEnv(), path)) continue;
     // An old iterator may be reading a damaged file, which the database's Env would close.
-    rocksdb::Env::Default()->DeleteFile(path).PermitUncheckedError();
+    raw_env.DeleteFile(path).PermitUncheckedError();
   }
 }
 
 }  // namespace
 
-void RemoveOrphanedFiles(rocksdb::DB& db) {
-  // RocksDB scans the directory every six hours, and whenever deletions are enabled.
-  if (db.DisableFileDeletions().ok()) db.EnableFileDeletions().PermitUncheckedError();
-  RemoveIncompleteBlobFiles(db);
+void RemoveOrphanedFiles(rocksdb::DB& db, rocksdb::Env& raw_env) {
+  // RocksDB scans the directory every six hours, and whenever deletions are enabled. It disables
+  // them itself after a failed write of the MANIFEST, which may have reached the disk and name new
+  // files. So they must not be enabled by force.
+  if (!db.DisableFileDeletions().ok()) return;
+#if RUTILE_ROCKSDB_AT_LEAST(9, 0)
+  db.EnableFileDeletions().PermitUncheckedError();
+#else
+  db.EnableFileDeletions(/*force=*/false).PermitUncheckedError();
+#endif
+  RemoveIncompleteBlobFiles(db, raw_env);
 }
 
 Result<std::uint64_t> RemoveOrphanedSsts(const std::string& directory, rocksdb::Env* env) {

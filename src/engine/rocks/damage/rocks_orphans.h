@@ -21,7 +21,8 @@ namespace rutile::engine {
 Result<std::uint64_t> RemoveOrphanedSsts(const std::string& directory, rocksdb::Env* env = nullptr);
 
 // Does the same for an open database, except for the files that readers or running jobs may use. A
-// failed compaction deletes its own outputs only if no older job is running.
-void RemoveOrphanedFiles(rocksdb::DB& db);
+// failed compaction deletes its own outputs only if no older job is running. `raw_env` is that of
+// RocksOptions.
+void RemoveOrphanedFiles(rocksdb::DB& db, rocksdb::Env& raw_env);
 
 }  // namespace rutile::engine
