@@ -263,6 +263,11 @@ std::vector<Setting> ExperimentalSettings(ServerOptions& o, std::uint64_t memory
        .range = Range{.max = 1'000'000'000},
        .help = "Send a snapshot instead of the log to a replica that lags by more entries than "
                "this"},
+      {.name = "log-disk-bytes", .field = &o.log_disk_bytes,
+       .range = Range{.min = 16 * kMiB, .max = kKiB * kGiB, .allows_zero = true,
+                      .excess = kRejected},
+       .help = "Disk space for the Raft log, which also bounds what a restart reads. A replica "
+               "that lags by more needs a snapshot. 0 means 1 GiB for each log stream"},
       {.name = "feed-memory-bytes",
        .field = Default(&o.feed_memory_bytes, o.memory.feeds),
        .range = MemoryRange(4 * kMiB, memory),

@@ -12,6 +12,7 @@ MemoryBudget MemoryBudget::For(std::uint64_t memory) {
   // The lower bounds admit one request or message of the default maximum size.
   MemoryBudget budget{.memtable = share(128, 2, 256),
                       .log = share(12, 32, 256),
+                      .log_index = share(64, 4, 512),
                       .feeds = share(32, 4, 256),
                       .requests = share(32, 17, 512),
                       .queued_requests = share(64, 4, 256),
@@ -34,7 +35,7 @@ MemoryBudget MemoryBudget::For(std::uint64_t memory) {
 
 std::uint64_t MemoryBudget::Total() const {
   // A finished long read is copied once more. A region's messages go to two followers.
-  return block_cache + queries + 8 * memtable + log + feeds * 9 / 4 + 2 * requests +
+  return block_cache + queries + 8 * memtable + log + log_index + feeds * 9 / 4 + 2 * requests +
          3 * queued_requests + long_reads * 3 / 2 + 4 * unsent_responses + imports + br_files +
          4 * tool_calls + memory_locks + 2 * peer_queue;
 }

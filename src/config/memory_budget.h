@@ -18,6 +18,7 @@ struct MemoryBudget {
   std::uint64_t queries = 0;
   std::uint64_t memtable = 0;
   std::uint64_t log = 0;
+  std::uint64_t log_index = 0;  // The locations of the entries on disk.
   std::uint64_t feeds = 0;
   std::uint64_t requests = 0;  // Large requests that are being received.
   // Commands of BatchCommands in progress, its deferred reads, and requests that wait for

@@ -47,7 +47,8 @@ struct ServerOptions {
   // It has the defaults of the three fields above, and the quotas that have no setting.
   MemoryBudget memory = MemoryBudget::For(std::uint64_t{1} << 40);
   wal::Options log = {};
-  std::size_t log_streams = 1;  // Each WAL stream has its own thread and directory.
+  std::size_t log_streams = 1;       // Each WAL stream has its own thread and directory.
+  std::uint64_t log_disk_bytes = 0;  // The limit on all streams. Zero means 1 GiB for each.
   std::size_t memory_locks_bytes = txn::MemoryLocks::Options().max_region_bytes;
   store::ReplicaOptions replica = {.follower_apply_delay = Milliseconds(200)};
   Duration election_timeout = {};  // The timeouts in `replica` are derived from it.

@@ -81,7 +81,7 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options, IdleMemory& idle
       .cluster_version = options.cluster_version,
       .labels = options.labels,
       .is_encrypted = !options.encryption_key_file.empty(),
-      .wal = options.log,
+      .wal = LogOptionsFor(options),
       .feed_memory_bytes = options.feed_memory_bytes,
       .long_reads = {.max_bytes = long_read_bytes, .idle_memory = &idle_memory},
       .admission_bytes = std::min(node::Node::Options().admission_bytes, memory.queued_requests)};

@@ -50,6 +50,24 @@ std::size_t LogStreamsFor(const ServerOptions& options) {
   return 1 + 2 * std::min<std::size_t>(options.cpus / 16, 2);
 }
 
+wal::Options LogOptionsFor(const ServerOptions& options) {
+  constexpr std::uint64_t kMinSegmentsPerStream = 16;
+  // Two spare segments, the one that is being prepared, and one that waits for its compaction.
+  constexpr int kExtraSegments = 4;
+  constexpr std::uint64_t kSegmentUnit = 64 << 10;
+  const std::size_t streams = LogStreamsFor(options);
+  const std::uint64_t bytes =
+      options.log_disk_bytes != 0 ? options.log_disk_bytes / streams : 1024 * kSizingMiB;
+  wal::Options log = options.log;
+  log.segment_bytes = std::clamp(bytes / kMinSegmentsPerStream / kSegmentUnit * kSegmentUnit,
+                                 kSegmentUnit, log.segment_bytes);
+  log.max_segments = static_cast<int>(bytes / log.segment_bytes) - kExtraSegments;
+  // By default this is the size of a region, whose snapshot is cheaper than a longer log.
+  log.max_region_bytes = bytes / 4;
+  log.max_index_bytes = options.memory.log_index / streams;
+  return log;
+}
+
 void SizeEngine(const ServerOptions& options, std::uint64_t disk_bytes,
                 engine::RocksOptions* rocks) {
   rocks->write_buffer_bytes = WriteBufferBytes(options);

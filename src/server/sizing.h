@@ -24,6 +24,9 @@ ThreadCounts ThreadCountsFor(std::size_t cpus);
 // Returns the number of WAL streams, which `options` may leave open.
 std::size_t LogStreamsFor(const ServerOptions& options);
 
+// Returns the options of each WAL stream, with its share of the node's limits.
+wal::Options LogOptionsFor(const ServerOptions& options);
+
 // Sets the sizes of the memtables and the SSTs, and the number of background jobs. `disk_bytes` is
 // the capacity of the engine's file system, or zero if it is unknown.
 void SizeEngine(const ServerOptions& options, std::uint64_t disk_bytes,

@@ -52,6 +52,17 @@ TEST(Sizing, AllMemoryQuotasTogetherFitIntoTheLimit) {
   }
 }
 
+TEST(Sizing, TheLogStreamsWithTheirSpareSegmentsFitIntoTheirSpace) {
+  for (const std::size_t streams : {1U, 5U}) {
+    for (const std::uint64_t mib : {16U, 100U, 50'000U}) {
+      const wal::Options log = LogOptionsFor({.log_streams = streams, .log_disk_bytes = mib << 20});
+      const auto segments = static_cast<std::uint64_t>(log.max_segments + log.spare_segments) + 2;
+      EXPECT_LE(streams * segments * log.segment_bytes, mib << 20);
+      EXPECT_GE(log.max_segments, 12);
+    }
+  }
+}
+
 TEST(Sizing, SstsFollowTheDisk) {
   EXPECT_EQ(SizedEngine({}, 0).sst_bytes >> 20, 16u);
   EXPECT_EQ(SizedEngine({}, 1024).sst_bytes >> 20, 64u);

@@ -2,6 +2,7 @@ find_library(LZ4 lz4 REQUIRED)
 
 rutile_library(wal
   SOURCES
+    excess.cc
     format/entry_block.cc
     format/format.cc
     format/read_extent.cc
@@ -25,6 +26,7 @@ rutile_library(wal
 rutile_test(wal
   SOURCES
     concurrency_test.cc
+    excess_test.cc
     format/entry_block_test.cc
     format/format_test.cc
     format/segment_files_test.cc

@@ -176,7 +176,7 @@ Result<LogStreams::Opened> LogStreams::Open(FileSystem& files, const Options& op
   streams.reserve(wals.size());
   for (std::unique_ptr<Wal>& wal : wals) streams.push_back({.wal = std::move(wal), .writer = {}});
   for (RegionLogs& one : recovered) opened.regions.merge(one);
-  opened.logs.reset(new LogStreams(std::move(streams)));
+  opened.logs.reset(new LogStreams(options, std::move(streams)));
   return opened;
 }
 
@@ -198,6 +198,24 @@ std::map<RegionId, Index> LogStreams::PinningRegions() const {
   std::map<RegionId, Index> all;
   for (const Stream& stream : streams_) all.merge(stream.wal->PinningRegions());
   return all;
+}
+
+std::map<RegionId, Index> LogStreams::OversizedRegions() const {
+  std::map<RegionId, Index> all;
+  for (const Stream& stream : streams_) all.merge(stream.wal->OversizedRegions());
+  return all;
+}
+
+std::uint64_t LogStreams::segment_bytes() const {
+  std::uint64_t bytes = 0;
+  for (const Stream& stream : streams_) bytes += stream.wal->stats().segment_bytes;
+  return bytes;
+}
+
+std::uint64_t LogStreams::index_bytes() const {
+  std::uint64_t bytes = 0;
+  for (const Stream& stream : streams_) bytes += stream.wal->stats().index_bytes;
+  return bytes;
 }
 
 std::size_t LogStreams::pending_bytes() const {

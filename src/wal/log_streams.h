@@ -68,17 +68,26 @@ class LogStreams {
 
   // These aggregate the Wal and LogWriter methods of the same names over all streams.
   std::map<RegionId, Index> PinningRegions() const;
+  std::map<RegionId, Index> OversizedRegions() const;
   std::size_t pending_bytes() const;
   Duration LongestWait() const;
   Status space() const;
+
+  // These return the size of all segments and the memory of all indexes.
+  std::uint64_t segment_bytes() const;
+  std::uint64_t index_bytes() const;
+  // Returns the options that each stream has, apart from its directory.
+  const Options& options() const { return options_; }
 
  private:
   struct Stream {
     std::unique_ptr<Wal> wal;
     std::unique_ptr<LogWriter> writer;  // Declared last so that it is destroyed before `wal`.
   };
-  explicit LogStreams(std::vector<Stream> streams) : streams_(std::move(streams)) {}
+  LogStreams(Options options, std::vector<Stream> streams)
+      : options_(std::move(options)), streams_(std::move(streams)) {}
 
+  const Options options_;
   std::vector<Stream> streams_;
 };
 

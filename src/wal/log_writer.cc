@@ -272,8 +272,28 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
   }
 
   void PrefillAndSchedulePurge() {
-    if (!Prefill() || std::exchange(purge_armed_, true)) return;
-    executor_.PostAfter(options_.purge_interval, AsTask<&Queue::Purge>());
+    if (!Prefill()) return;
+    if (wal_.NeedsPurge()) return ContinuePurgeAfter(Duration::zero());
+    if (std::exchange(purge_armed_, true)) return;
+    executor_.PostAfter(options_.purge_interval, AsTask<&Queue::PurgePeriodically>());
+  }
+
+  // The next batch schedules the next purge. An idle log has nothing new to purge.
+  void PurgePeriodically() {
+    purge_armed_ = false;
+    Purge();
+  }
+
+  // Writes that have arrived run first.
+  void ContinuePurgeAfter(Duration delay) {
+    if (std::exchange(is_purge_continuing_, true)) return;
+    if (delay == Duration::zero()) return executor_.Post(AsTask<&Queue::ContinuePurge>());
+    executor_.PostAfter(delay, AsTask<&Queue::ContinuePurge>());
+  }
+
+  void ContinuePurge() {
+    is_purge_continuing_ = false;
+    Purge();
   }
 
   void Purge() {
@@ -281,18 +301,12 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
       MutexLock lock(mutex_);
       if (closed_) return;
     }
-    // The next batch schedules the next purge. An idle log has nothing new to purge.
-    purge_armed_ = false;
     const Status status = wal_.Purge();
     const bool lacks_space = IsRetryableError(status);
     if (!status.ok() && !lacks_space) return Fail(status);
     if (!wal_.NeedsPurge()) return;
     // Rewritten data fills segments too. Keep preparing the next one so that no write waits for it.
-    if (!Prefill()) return;
-    purge_armed_ = true;
-    auto again = AsTask<&Queue::Purge>();
-    if (lacks_space) return executor_.PostAfter(kSpaceRetryInterval, std::move(again));
-    executor_.Post(std::move(again));  // Writes that arrived meanwhile run first.
+    if (Prefill()) ContinuePurgeAfter(lacks_space ? kSpaceRetryInterval : Duration::zero());
   }
 
   // Stops the writer permanently. Pending writes are dropped without calling their callbacks,
@@ -310,8 +324,9 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
   // These fields are used only on the log executor.
   OnFailure on_failure_;
   OnBatch on_batch_;
-  bool purge_armed_ = false;    // A Purge() is scheduled.
-  bool prefill_armed_ = false;  // A RetryPrefill() is scheduled.
+  bool purge_armed_ = false;          // A PurgePeriodically() is scheduled.
+  bool is_purge_continuing_ = false;  // A ContinuePurge() is scheduled.
+  bool prefill_armed_ = false;        // A RetryPrefill() is scheduled.
 
   Mutex task_mutex_;  // Each task holds it. It is acquired before `mutex_`.
   mutable Mutex mutex_;

@@ -5,6 +5,7 @@
 
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
+#include "wal/excess.h"
 #include "wal/format/read_extent.h"
 #include "wal/wal_impl.h"
 
@@ -27,9 +28,6 @@ constexpr std::uint64_t kMaxCoalescedBytes = std::uint64_t{64} << 10;
 // An old segment is always rewritten if at most 1/8 of it is live, because the copy costs little
 // compared with the space that it frees.
 constexpr std::uint64_t kCheapRewriteDivisor = 8;
-// PinningRegions() reports a region only if it has at least this much live data in old segments.
-// Smaller amounts are left for Purge() to rewrite.
-constexpr std::uint64_t kMinPinningBytes = std::uint64_t{64} << 10;
 
 bool IsCheapToRewrite(const SegmentUsage::Usage& usage, const SegmentHeader& header) {
   return usage.live_bytes <= header.bytes / kCheapRewriteDivisor;
@@ -252,24 +250,37 @@ std::uint64_t WalImpl::PinnedSegmentCount(RegionId region) const {
   return static_cast<std::uint64_t>(std::distance(oldest, segments_.end()));
 }
 
+std::uint64_t WalImpl::LastExcessSegment() const {
+  const std::uint64_t limit =
+      static_cast<std::uint64_t>(options_.max_segments) * options_.segment_bytes;
+  std::uint64_t bytes = 0;
+  for (auto segment = segments_.rbegin(); segment != segments_.rend(); ++segment) {
+    bytes += segment->second->header.bytes;
+    if (bytes > limit && segment != segments_.rbegin()) return segment->first;
+  }
+  return 0;
+}
+
+bool WalImpl::CanPurgeExcess() const {
+  return LastExcessSegment() != 0 &&
+         (index_.usage().Get(segments_.begin()->first).references == 0 || PickSegmentToRewrite());
+}
+
 std::map<RegionId, Index> WalImpl::PinningRegions() const {
-  std::map<RegionId, Index> pinning;
   MutexLock lock(mutex_);
-  const auto wanted = static_cast<std::uint64_t>(options_.max_segments);
-  if (segments_.size() <= wanted) return pinning;
-  const std::uint64_t newest_old = segments_.rbegin()->first - wanted;
-  const std::uint64_t min_bytes = std::min(kMinPinningBytes, options_.segment_bytes / 16);
-  for (const auto& [id, region] : index_.regions()) {
-    std::uint64_t bytes = 0;
-    for (const auto& [segment, usage] : region.usage.segments()) {
-      if (segment <= newest_old) bytes += usage.live_bytes;
+  std::map<RegionId, Index> pinning = ExcessOfIndex(index_, options_.max_index_bytes);
+  if (const std::uint64_t last = LastExcessSegment(); last != 0) {
+    const std::uint64_t rewritten = options_.segment_bytes / kCheapRewriteDivisor / 2;
+    for (const auto& [region, index] : EntriesUpToSegment(index_, last, rewritten)) {
+      pinning[region] = std::max(pinning[region], index);
     }
-    if (bytes < min_bytes) continue;
-    const auto last = std::find_if(region.extents.rbegin(), region.extents.rend(),
-                                   [&](const auto& at) { return at.second.segment <= newest_old; });
-    pinning.emplace(id, last->first);
   }
   return pinning;
+}
+
+std::map<RegionId, Index> WalImpl::OversizedRegions() const {
+  MutexLock lock(mutex_);
+  return ExcessOfRegions(index_, options_.max_region_bytes);
 }
 
 }  // namespace rutile::wal

@@ -57,6 +57,12 @@ void SegmentUsage::Remove(std::uint64_t segment, std::uint64_t bytes) {
   if (--usage->second.references == 0) by_segment_.erase(usage);
 }
 
+std::uint64_t SegmentUsage::total_references() const {
+  std::uint64_t references = 0;
+  for (const auto& [segment, usage] : by_segment_) references += usage.references;
+  return references;
+}
+
 SegmentUsage::Usage SegmentUsage::Get(std::uint64_t segment) const {
   const auto usage = by_segment_.find(segment);
   return usage == by_segment_.end() ? Usage{} : usage->second;

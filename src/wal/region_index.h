@@ -46,6 +46,7 @@ class SegmentUsage {
   // Returns the segments that have at least one reference.
   const std::map<std::uint64_t, Usage>& segments() const { return by_segment_; }
   std::uint64_t total_live_bytes() const { return total_; }
+  std::uint64_t total_references() const;
 
  private:
   std::map<std::uint64_t, Usage> by_segment_;
@@ -55,6 +56,8 @@ class SegmentUsage {
 // A region's extents, keyed by the index of their last entry. It is a tree because a region may
 // have 100,000 extents, and a rewrite replaces some in the middle.
 using ExtentMap = std::map<Index, Extent>;
+// The memory of one extent, with the tree's node and the allocator's header.
+inline constexpr std::uint64_t kIndexBytesPerExtent = sizeof(ExtentMap::value_type) + 40;
 
 // The bounds, state and on-disk locations of one region's log. It holds no payloads.
 struct RegionIndex {

@@ -114,7 +114,10 @@ std::map<RegionId, RegionLog> WalImpl::DescribeRegions() const {
 
 Stats WalImpl::stats() const {
   MutexLock lock(mutex_);
-  return stats_;
+  Stats stats = stats_;
+  for (const auto& [number, segment] : segments_) stats.segment_bytes += segment->header.bytes;
+  stats.index_bytes = index_.usage().total_references() * kIndexBytesPerExtent;
+  return stats;
 }
 
 }  // namespace rutile::wal

@@ -77,9 +77,14 @@ struct Options {
   std::uint64_t segment_bytes = std::uint64_t{64} << 20;
   // The number of recycled files to keep for reuse.
   int spare_segments = 2;
-  // With more segments than this, regions that pin the oldest segment are rewritten by Purge() or
-  // reported by PinningRegions().
+  // When the segments take more space than this many of the usual size, regions that pin the oldest
+  // are rewritten by Purge() or reported by PinningRegions().
   int max_segments = 16;
+  // The limit on the memory of the index, which grows with each write until it is compacted. See
+  // PinningRegions().
+  std::uint64_t max_index_bytes = std::uint64_t{256} << 20;
+  // The limit on the entries of one region, as stored. See OversizedRegions().
+  std::uint64_t max_region_bytes = std::uint64_t{256} << 20;
   // The limit on the total entry payload of one batch. Exceeding it stops the node, so it is far
   // above all the writes that a replica admits at once, and holds a copy of a whole log.
   std::size_t max_record_bytes = std::size_t{1} << 30;
@@ -105,6 +110,8 @@ struct Stats {
   std::uint64_t written_bytes = 0;  // Bytes written to files, including padding.
   std::uint64_t segments = 0;
   std::uint64_t spare_segments = 0;
+  std::uint64_t segment_bytes = 0;  // The size of the segments, without the spare ones.
+  std::uint64_t index_bytes = 0;
 };
 
 // The write-ahead log that stores the Raft logs of many regions. It is one append-only stream of
@@ -152,16 +159,20 @@ class Wal {
   // segment. Call it periodically on the log executor. Retryable errors mean the same as for
   // Write().
   virtual Status Purge() = 0;
-  // Returns true if the last Purge() left work for another call. Each call does a bounded amount.
+  // Returns true if Purge() should not wait for its period: the last call left work, because each
+  // does a bounded amount, or the log is over its limit and can shrink.
   virtual bool NeedsPurge() const = 0;
   // Zero-fills a little more of the next segment, if that is due. It takes a few milliseconds at
   // most and is meant to run right after a batch is acknowledged. A retryable error means that
   // there is no space for the next segment. Writes can continue until the active segment is full,
   // so the caller should start rejecting requests that grow the log.
   virtual Status Prefill() = 0;
-  // If there are more than max_segments segments, returns the regions whose entries pin the oldest
-  // ones, each with the index up to which it should be compacted. Safe from any thread.
+  // If the log exceeds max_segments or max_index_bytes, returns the regions whose compaction ends
+  // that, each with the index up to which it should be compacted. Safe from any thread.
   virtual std::map<RegionId, Index> PinningRegions() const = 0;
+
+  // Does the same for the regions that exceed max_region_bytes.
+  virtual std::map<RegionId, Index> OversizedRegions() const = 0;
 
   // Returns the number of segments from the oldest one with live data of `region` to the newest.
   // None of them can be purged until that data is compacted or rewritten. Returns zero for an

@@ -46,6 +46,7 @@ class WalImpl final : public Wal {
   bool NeedsPurge() const override { return needs_purge_; }
   Status Prefill() override;
   std::map<RegionId, Index> PinningRegions() const override;
+  std::map<RegionId, Index> OversizedRegions() const override;
   std::uint64_t PinnedSegmentCount(RegionId region) const override;
   Stats stats() const override;
 
@@ -125,6 +126,10 @@ class WalImpl final : public Wal {
   // Removes all segments with numbers below `first` from the log.
   Status RetireBelow(std::uint64_t first);
   Status WriteWatermark();
+  // Returns the newest of the segments that exceed the limit, or zero if there are none.
+  std::uint64_t LastExcessSegment() const REQUIRES(mutex_);
+  // Returns whether there are such segments, and Purge() can work on the oldest.
+  bool CanPurgeExcess() const REQUIRES(mutex_);
 
   // These are defined in read.cc.
   Status FindReadRanges(RegionId region, Index prev, Index to, std::size_t max_bytes,

@@ -183,11 +183,16 @@ Status WalImpl::Write(const std::vector<RegionWrite>& batch) {
   if (grows && !segment_files_.HasSpare(options_.segment_bytes)) {
     reserve += active_->header.bytes / kGrowthReserveDivisor;
   }
+  const std::uint64_t segment = active_->header.segment;
   RUTILE_RETURN_IF_ERROR(Append(std::move(items), reserve));
   data_end_ = end_;
   MutexLock lock(mutex_);
   stats_.records += batch.size();
   stats_.payload_bytes += payload;
+  const auto compacts = [](const RegionWrite& write) { return write.compact.has_value(); };
+  if (active_->header.segment != segment || std::ranges::any_of(batch, compacts)) {
+    needs_purge_ = needs_purge_ || CanPurgeExcess();
+  }
   return Status();
 }
 
