@@ -235,6 +235,25 @@ std::vector<NamedOption> TransactionOptions() {
   };
 }
 
+std::vector<NamedOption> WalOptions() {
+  return {
+      RUTILE_SIM_NUMBER("segment-bytes", "size of a log segment", 1 << 20,
+                        cluster.wal.segment_bytes),
+      RUTILE_SIM_NUMBER("max-segments", "maximum log segments", 6, cluster.wal.max_segments),
+      RUTILE_SIM_NUMBER("max-index-bytes", "maximum memory of the log's index", 256 << 20,
+                        cluster.wal.max_index_bytes),
+      RUTILE_SIM_NUMBER("max-region-log-bytes", "maximum log of one region", 256 << 20,
+                        cluster.wal.max_region_bytes),
+      RUTILE_SIM_NUMBER("spare-segments", "log segments kept for reuse", 2,
+                        cluster.wal.spare_segments),
+      RUTILE_SIM_NUMBER("log-streams", "number of log streams", 1, cluster.log_streams),
+      RUTILE_SIM_NUMBER("log-streams-change", "the number of log streams changes on restart", 0,
+                        cluster.log_streams_change),
+      RUTILE_SIM_NUMBER("compress-from-bytes", "minimum size of a compressed log entry", 4096,
+                        cluster.wal.compress_from_bytes),
+  };
+}
+
 std::vector<NamedOption> GeneralOptions() {
   return {
       NodesOption(),
@@ -268,16 +287,6 @@ std::vector<NamedOption> GeneralOptions() {
                         cluster.network.duplicate_per_million),
       RUTILE_SIM_NUMBER("in-order", "links deliver in order", 1, cluster.network.in_order),
       RUTILE_SIM_TIME("delay-us", "maximum link delay", 500, cluster.network.max_delay),
-      RUTILE_SIM_NUMBER("segment-bytes", "size of a log segment", 1 << 20,
-                        cluster.wal.segment_bytes),
-      RUTILE_SIM_NUMBER("max-segments", "maximum log segments", 6, cluster.wal.max_segments),
-      RUTILE_SIM_NUMBER("spare-segments", "log segments kept for reuse", 2,
-                        cluster.wal.spare_segments),
-      RUTILE_SIM_NUMBER("log-streams", "number of log streams", 1, cluster.log_streams),
-      RUTILE_SIM_NUMBER("log-streams-change", "the number of log streams changes on restart", 0,
-                        cluster.log_streams_change),
-      RUTILE_SIM_NUMBER("compress-from-bytes", "minimum size of a compressed log entry", 4096,
-                        cluster.wal.compress_from_bytes),
       RUTILE_SIM_NUMBER("kept-entries", "entries kept after log compaction", 10'000,
                         cluster.replica.kept_log_entries),
       RUTILE_SIM_NUMBER("cached-bytes", "size of the entry cache", 1 << 20,
@@ -310,6 +319,7 @@ std::vector<NamedOption> GeneralOptions() {
 const std::vector<NamedOption>& NamedOptions() {
   static const auto* const options = [] {
     auto* const all = new std::vector<NamedOption>(GeneralOptions());
+    for (const NamedOption& option : WalOptions()) all->push_back(option);
     for (const NamedOption& option : ApplyOptions()) all->push_back(option);
     for (const NamedOption& option : TransactionOptions()) all->push_back(option);
     for (const NamedOption& option : FeedOptions()) all->push_back(option);

@@ -44,7 +44,11 @@ LinkOptions DrawNetwork(Random& random) {
 // Draws the size limits. Small limits exercise code that is rarely reached otherwise.
 void DrawLimits(Random& random, Cluster::Options* options) {
   options->wal.segment_bytes = OneOf<std::uint64_t>(random, {8192, 32'768, 128 << 10});
-  options->wal.max_segments = OneOf(random, {3, 6});
+  // All three limits come from one draw. With the last ones, peers mostly catch up from the log.
+  const std::size_t log_limits = random.Below(4);
+  options->wal.max_segments = std::array{3, 6, 6, 64}[log_limits];
+  if (log_limits == 1) options->wal.max_index_bytes = 32 << 10;
+  if (log_limits == 2) options->wal.max_region_bytes = options->wal.segment_bytes;
   options->wal.spare_segments = OneOf(random, {0, 2});
   store::ReplicaOptions& replica = options->replica;
   replica.kept_log_entries = OneOf<std::uint64_t>(random, {5, 100, 10'000});

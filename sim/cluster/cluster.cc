@@ -179,6 +179,7 @@ store::Store::Executors Cluster::NewExecutors(std::size_t node) {
   }
   if (options_.has_blocking_executors || options_.apply_threads > 1) {
     executors.blocking = {&host.NewExecutor("blocking"), &host.NewExecutor("blocking")};
+    executors.maintenance = {&host.NewExecutor("background"), &host.NewExecutor("background")};
   }
   for (std::size_t i = 0; i < LogStreamCount(node); ++i) {
     executors.log.push_back(&host.NewExecutor(i == 0 ? "log" : fmt::format("log-{}", i)));

@@ -61,8 +61,8 @@ class Cluster {
     schedule::Balancer::Options balance = {.plan_interval = {}};
     txn::MemoryLocks::Options memory_locks = {};
     std::size_t apply_threads = 1;
-    // Whether the blocking steps of apply have their own executors, as in production. A node with
-    // several apply threads always has them.
+    // Whether blocking steps and maintenance have their own executors, as in production. A node
+    // with several apply threads always has them.
     bool has_blocking_executors = false;
     std::size_t log_streams = 1;
     // Whether each restart changes the number of log streams, between one and log_streams.

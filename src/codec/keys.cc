@@ -10,10 +10,12 @@ constexpr char kPlacement = 'P';
 constexpr char kRegion = 'R';
 constexpr char kNode = 'S';
 constexpr char kApplied = 'a';
+constexpr char kAppliedCheck = 'c';
 constexpr char kDescriptor = 'd';
 constexpr char kHistory = 'h';
 constexpr char kSafePoint = 's';
 constexpr char kTombstone = 't';
+constexpr char kVerifiedCheck = 'v';
 
 // Returns the exclusive upper bound of all keys that begin with `prefix`.
 std::string PrefixEnd(char prefix) { return std::string(1, static_cast<char>(prefix + 1)); }
@@ -49,11 +51,18 @@ std::string AppliedKey(RegionId region) { return KeyOfRegion(region, kApplied); 
 std::string HistoryMetadataKey(RegionId region) { return KeyOfRegion(region, kHistory); }
 std::string SafePointKey(RegionId region) { return KeyOfRegion(region, kSafePoint); }
 std::string TombstoneKey(RegionId region) { return KeyOfRegion(region, kTombstone); }
+std::string AppliedCheckKey(RegionId region) { return KeyOfRegion(region, kAppliedCheck); }
+std::string VerifiedCheckKey(RegionId region) { return KeyOfRegion(region, kVerifiedCheck); }
+
 std::string RegionKeysBegin() { return std::string(1, kRegion); }
 std::string RegionKeysEnd() { return PrefixEnd(kRegion); }
 
 RegionId RegionOfDescriptorKey(std::string_view key) { return RegionOf(key, kDescriptor); }
 RegionId RegionOfTombstoneKey(std::string_view key) { return RegionOf(key, kTombstone); }
+RegionId RegionOfCheckKey(std::string_view key) {
+  return RegionOf(key, key.ends_with(kAppliedCheck) ? kAppliedCheck : kVerifiedCheck);
+}
+
 bool IsAppliedKey(std::string_view key) { return RegionOf(key, kApplied) != RegionId(); }
 
 std::string PlacementKey(std::string_view name) {

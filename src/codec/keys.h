@@ -19,10 +19,12 @@ namespace rutile::codec {
 //     'L' u8(family) start     a key range that was lost with a damaged SST
 //     'P' ...                  placement's state
 //     'R' u64be(region) 'a'    the region's applied position
+//     'R' u64be(region) 'c'    what apply has recorded for the region's consistency check
 //     'R' u64be(region) 'd'    the region's descriptor
 //     'R' u64be(region) 'h'    the region's history metadata, for change feeds
 //     'R' u64be(region) 's'    the region's GC safe point
 //     'R' u64be(region) 't'    the region's tombstone: its last peer destroyed on this store
+//     'R' u64be(region) 'v'    what the region's consistency check has recorded
 //     'S' 'f'                  stores that `rutile recover` has fenced
 //     'S' 'i'                  reserved, never written
 
@@ -53,6 +55,9 @@ std::string AppliedKey(RegionId region);
 std::string HistoryMetadataKey(RegionId region);
 std::string SafePointKey(RegionId region);
 std::string TombstoneKey(RegionId region);
+// These return the keys of the two parts of a region's store::CheckRecord.
+std::string AppliedCheckKey(RegionId region);
+std::string VerifiedCheckKey(RegionId region);
 // These return the bounds [begin, end) of those keys for all regions.
 std::string RegionKeysBegin();
 std::string RegionKeysEnd();
@@ -60,6 +65,9 @@ std::string RegionKeysEnd();
 RegionId RegionOfDescriptorKey(std::string_view key);
 // Returns the region id if `key` is a tombstone key, and zero otherwise.
 RegionId RegionOfTombstoneKey(std::string_view key);
+// Returns the region id if `key` is that of a part of a store::CheckRecord, and zero otherwise.
+RegionId RegionOfCheckKey(std::string_view key);
+
 bool IsAppliedKey(std::string_view key);
 
 // These return the key of placement's record `name`, and the bounds [begin, end) of all such keys.

@@ -21,6 +21,7 @@ rutile_library(kv
     changes/timestamped_writes.cc
     consistency/check_message.cc
     consistency/check_pass.cc
+    consistency/check_records.cc
     consistency/consistency_checker.cc
     consistency/shared_data.cc
     gc/compaction_filter.cc

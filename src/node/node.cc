@@ -202,6 +202,7 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
            .has_large_entries = has_version(placement::cluster_version::kLargeEntries),
            .check_quorum_space =
                std::bind_front(&schedule::PeerDisks::CheckQuorumSpace, &node->peer_disks_),
+           .has_check_records = has_version(placement::cluster_version::kCheckRecords),
            .engine_history = engine.history},
           {.clock = environment.clock,
            .random = environment.random,
@@ -374,15 +375,23 @@ void Node::OpenGcWorker(const Environment& environment) {
       done(view.ok() && !placement::IsGcPaused(*view.value()));
     });
   };
+  const auto executor_for = [executors = environment.executors](RegionId region) -> Executor& {
+    return executors.MaintenanceFor(region);
+  };
+  kv::GcWorker::Options options = options_.gc;
+  options.concurrent_regions =
+      std::max(options.concurrent_regions, 2 * environment.executors.maintenance.size());
   collectors_.gc = std::make_unique<kv::GcWorker>(kv::GcWorker::Deps{.store = *store_,
+                                                                     .engine = *engine_,
                                                                      .scheduler = txn_->scheduler(),
                                                                      .executor = background_,
                                                                      .clock = environment.clock,
                                                                      .logger = environment.logger,
                                                                      .safe_point = safe_point,
                                                                      .is_paused = is_paused,
-                                                                     .confirm = confirm},
-                                                  options_.gc);
+                                                                     .confirm = confirm,
+                                                                     .executor_for = executor_for},
+                                                  options);
   problems_.AddSource([this, is_paused]() -> std::vector<Problem> {
     if (!is_paused() || !placement_->IsLeader()) return {};
     return {
@@ -427,12 +436,16 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
         return !placement::IsGcPaused(*state) && MayRemoveExpiredKeys(*state, cluster_clock_);
       }});
   store_->Watch(collectors_.expiry);
+  kv::ConsistencyChecker::Options checks = options_.consistency_checker;
+  checks.has_check_records =
+      VersionGate(placement_state_, placement::cluster_version::kCheckRecords);
   consistency_checker_ = std::make_shared<kv::ConsistencyChecker>(
       kv::ConsistencyChecker::Deps{.store = *store_,
+                                   .engine = *engine_,
                                    .executor = background_,
                                    .clock = environment.clock,
                                    .logger = environment.logger},
-      options_.consistency_checker);
+      checks);
   health_ = std::make_unique<HealthMonitor>(
       HealthMonitor::Deps{.store = *store_,
                           .placement = *placement_,

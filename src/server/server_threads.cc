@@ -62,7 +62,8 @@ ServerThreads::ServerThreads(const ThreadCounts& counts)
       region_loops_(NewPool<posix::EventLoop>("region", counts.region, kRegionLoop)),
       apply_(NewPool<posix::ThreadExecutor>("apply", counts.apply)),
       blocking_(NewPool<posix::ThreadExecutor>("blocking", counts.blocking)),
-      background_("background", kBackgroundNice),
+      background_(
+          NewPool<posix::ThreadExecutor>("background", 1 + counts.blocking, kBackgroundNice)),
       read_cpus_(counts.reads),
       reads_("reads", {.cpus = counts.reads, .disk_waits = DiskWaitsFor(counts), .nice = kReadNice},
              control_),
@@ -80,17 +81,19 @@ ServerThreads::ServerThreads(const ThreadCounts& counts)
 std::size_t ServerThreads::EstimateTotal(const ThreadCounts& counts) {
   constexpr std::size_t kFixedThreads = 32;
   // The engine has about as many background jobs as there are client threads.
-  return kFixedThreads + 2 * counts.client + counts.region + counts.apply + 3 * counts.blocking +
+  return kFixedThreads + 2 * counts.client + counts.region + counts.apply + 4 * counts.blocking +
          2 * counts.reads;
 }
 
 store::StoreExecutors ServerThreads::StartForStore(std::size_t log_streams) {
   log_ = NewPool<posix::ThreadExecutor>("log", log_streams);
+  const std::vector<Executor*> background = PointersTo<Executor>(background_);
   return {.regions = PointersTo<Executor>(region_loops_),
           .apply = PointersTo<Executor>(apply_),
           .blocking = PointersTo<Executor>(blocking_),
+          .maintenance = {std::next(background.begin()), background.end()},
           .log = PointersTo<Executor>(log_),
-          .background = &background_,
+          .background = background.front(),
           .cold_reads = &cold_reads_,
           .reads = &reads_,
           .control = &control_,
@@ -111,7 +114,7 @@ void ServerThreads::Shutdown() {
   for (const auto& executor : apply_) executor->Shutdown();
   system_apply_.Shutdown();
   for (const auto& executor : blocking_) executor->Shutdown();
-  background_.Shutdown();
+  for (const auto& executor : background_) executor->Shutdown();
   cold_reads_.Shutdown();
   control_.Shutdown();
   disk_.Shutdown();

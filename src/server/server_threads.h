@@ -40,7 +40,7 @@ class ServerThreads {
   // Returns the read pool if it can take work from a client loop at once, or else null.
   TaskPool* IdlePool();
   posix::EventLoop& bulk_loop() { return bulk_loop_; }
-  Executor& background() { return background_; }
+  Executor& background() { return *background_.front(); }
   // Tasks on the control thread must never use the engine or a file.
   Executor& control() { return control_; }
   // The first import thread runs ingestions, and the others write SSTs.
@@ -68,7 +68,8 @@ class ServerThreads {
   // These threads have normal priority, because all apply threads wait for one that is preempted in
   // RocksDB's write queue.
   const Threads blocking_;
-  posix::ThreadExecutor background_;
+  // The first thread is the background executor, and the others are the maintenance executors.
+  const Threads background_;
   posix::ThreadExecutor cold_reads_{"cold-reads"};
   posix::EventLoop control_{"control", {.is_serving = true}};
   posix::ThreadExecutor disk_{"disk"};

@@ -37,8 +37,10 @@ rutile_library(store
     load_samples.cc
     log/log_compactor.cc
     log/log_eviction.cc
+    log/log_limiter.cc
     log/log_memory.cc
     log/log_metrics.cc
+    log/log_release.cc
     peer_message.cc
     read/data_version.cc
     read/local_reader.cc
@@ -54,6 +56,7 @@ rutile_library(store
     region/region_error.cc
     region/region_map.cc
     region/tombstone.cc
+    repair/check_record.cc
     repair/damage_repair.cc
     repair/log_repair.cc
     repair/rebuild_state.cc
@@ -112,6 +115,7 @@ rutile_test(store
     liveness/store_heartbeat_test.cc
     log/log_compactor_test.cc
     log/log_eviction_test.cc
+    log/log_limiter_test.cc
     log/log_memory_test.cc
     log/log_pressure_test.cc
     log/slow_log_test.cc

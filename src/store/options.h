@@ -45,8 +45,9 @@ struct ReplicaOptions {
   Duration follower_apply_delay = {};
   // Per replica, the payload of durable entries that stays cached for slightly lagging followers.
   std::size_t cached_log_bytes = std::size_t{16} << 20;
-  // A peer that lags by more entries than this is sent a snapshot instead of the log.
-  std::uint64_t kept_log_entries = 10'000;
+  // A peer that lags by more entries than this is sent a snapshot instead of the log. The limits of
+  // wal::Options usually apply first.
+  std::uint64_t kept_log_entries = 1'000'000;
   Duration log_compaction_interval = Seconds(1);
   // While no leader is known, requests are parked for up to this long, and up to this number.
   Duration park_time = Seconds(1);

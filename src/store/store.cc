@@ -18,6 +18,8 @@
 #include "store/lifecycle/replica_runtime.h"
 #include "store/lifecycle/startup_recovery.h"
 #include "store/log/log_eviction.h"
+#include "store/log/log_limiter.h"
+#include "store/log/log_release.h"
 #include "store/read/local_reader.h"
 #include "store/repair/damage_repair.h"
 #include "store/repair/unsafe_recovery.h"
@@ -103,9 +105,18 @@ Store::Store(Options options, Deps deps, std::unique_ptr<wal::LogStreams> logs, 
       log_memory_(options_.replica.log_memory_bytes) {
   auto boundaries = std::make_shared<RegionBoundaries>();
   deps_.engine.SetBoundaries(boundaries);
-  logs_->Start(
-      deps_.executors.log, deps_.clock, options_.log_writer,
-      [this](const Status& status) { OnFailure(status); }, observer_.on_log_batch);
+  const auto on_failure = [this](const Status& status) { OnFailure(status); };
+  log_limiter_ = std::make_unique<LogLimiter>(
+      LogLimiter::Deps{.logs = *logs_,
+                       .engine = deps_.engine,
+                       .executor = *deps_.executors.background,
+                       .release = std::bind_front(&Store::ReleaseLog, this),
+                       .on_failure = on_failure});
+  logs_->Start(deps_.executors.log, deps_.clock, options_.log_writer, on_failure,
+               [this](const wal::LogWriter::BatchReport& batch) {
+                 log_limiter_->OnWritten(batch.bytes);
+                 if (observer_.on_log_batch) observer_.on_log_batch(batch);
+               });
   disk_monitor_ = std::make_unique<DiskMonitor>(options_.replica, deps_, *logs_, disk_,
                                                 [this] { registry_->WakeAll(); });
   const auto on_liveness = [this](StoreId store, bool live) {
@@ -153,7 +164,8 @@ void Store::CreateComponents(std::shared_ptr<RegionBoundaries> boundaries) {
                                if (const auto replica = registry_->Find(region))
                                  replica->OnDamage(state);
                              },
-                         .on_failure = on_failure});
+                         .on_failure = on_failure,
+                         .scrub_executor = &deps_.executors.MaintenanceFor(kPlacementRegion)});
   destroyer_ = std::make_unique<ReplicaDestroyer>(ReplicaDestroyer::Deps{
       options_, deps_, *logs_, *registry_, *snapshots_, *repair_, on_failure});
   membership_ = std::make_unique<MembershipExchange>(options_.id, deps_.transport, *registry_,
@@ -200,6 +212,7 @@ void Store::Start() {
   EvictLogsUnderPressure(log_memory_, deps_.executors.regions, evict);
   log_memory_.EndEviction();  // Repeats the request that recovery may have made.
   repair_->Start();
+  log_limiter_->Start();
   deps_.transport.Start([this](StoreId from, std::string_view bytes) { Receive(from, bytes); });
   registry_->Start();
   if (options_.replica.hibernate_regions) liveness_->Start();
@@ -217,18 +230,15 @@ void Store::Maintain() {
   deps_.executors.background->PostAfter(kMaintenanceInterval, [this] { Maintain(); });
   creator_->PollUninitialized();
   if (disk_.rejects_growth()) deps_.engine.StartFlush();
-  // Regions pin old WAL segments because the engine has not flushed what they applied, or because
-  // they hibernate and so do not compact their logs.
-  const std::map<RegionId, Index> pinning = logs_->PinningRegions();
-  const bool pinned = !pinning.empty();
-  RUTILE_SOMETIMES(pinned, "store: the engine is flushed so that the log can be compacted");
-  if (!pinned && !RUTILE_BUGGIFY("buggify store: the engine is flushed early")) return;
+  log_limiter_->Check();
+  if (!RUTILE_BUGGIFY("buggify store: the engine is flushed early")) return;
   if (Status status = deps_.engine.Flush(); !status.ok()) {
     OnFailure(std::move(status).WithContext("flush of the key-value engine"));
   }
-  for (const auto& [region, index] : pinning) {
-    if (const auto replica = registry_->Find(region)) replica->CompactLogIfHibernated();
-  }
+}
+
+void Store::ReleaseLog(RegionId region, Index index) {
+  if (const auto replica = registry_->Find(region)) replica->ReleaseLog(index);
 }
 
 void Store::Watch(std::weak_ptr<Watcher> watcher) { watchers_->Add(std::move(watcher)); }
@@ -516,6 +526,9 @@ void Store::Receive(StoreId from, std::string_view bytes) {
     if (permit->number == kIntactCopyQuery) return repair_->OnIntactCopy(permit->region);
     replica->OnRebuildPermit(*permit);
   } else if (const auto* datagram = std::get_if<Datagram>(&message)) {
+    if (const auto release = LogRelease::From(*datagram)) {
+      return ReleaseLog(release->region, release->index);
+    }
     if (observer_.on_datagram) observer_.on_datagram(from, *datagram);
     watchers_->NotifyDatagram(from, *datagram);
   }

@@ -34,6 +34,7 @@ namespace rutile::store {
 class DamageRepair;
 class DiskMonitor;
 class LocalReader;
+class LogLimiter;
 class MembershipExchange;
 class RegionBoundaries;
 class ReplicaCreator;
@@ -56,6 +57,7 @@ class WatcherList;
 //   ReplicaDestroyer     removes replicas from the disk
 //   MembershipExchange   lets stale and uninitialized peers learn their region's descriptor
 //   LocalReader          serves reads
+//   LogLimiter           bounds the size of the Raft logs
 //   SnapshotManager      sends and receives snapshots
 //   DamageRepair         gets rid of damaged SSTs
 //   UnsafeRecovery       recovers regions that have lost their quorum
@@ -154,7 +156,7 @@ class Store final : public RegionAccess, private ReplicaHost {
   const StoreLiveness& liveness() const { return *liveness_; }
   const DiskGuard& disk() const { return disk_; }
   const DiskMonitor& disk_monitor() const { return *disk_monitor_; }
-  std::size_t pending_log_bytes() const { return logs_->pending_bytes(); }
+  const wal::LogStreams& logs() const { return *logs_; }
   const LogMemory& log_memory() const { return log_memory_; }
   const LogMetrics& log_metrics() const { return log_metrics_; }
   const LongReads& long_reads() const;
@@ -174,6 +176,7 @@ class Store final : public RegionAccess, private ReplicaHost {
   // Decodes and routes a message from another store. Runs on a thread of the transport.
   void Receive(StoreId from, std::string_view bytes);
   void ReceiveLeasePromiseQuery(StoreId from, LeasePromiseQuery query);
+  void ReleaseLog(RegionId region, Index index);
   // Runs periodically on the background executor.
   void Maintain();
 
@@ -219,6 +222,7 @@ class Store final : public RegionAccess, private ReplicaHost {
   // replicas before the components that the replicas use are destroyed.
   std::unique_ptr<LocalReader> reader_;
   std::unique_ptr<ReplicaRuntime> runtime_;
+  std::unique_ptr<LogLimiter> log_limiter_;
   std::unique_ptr<SnapshotManager> snapshots_;
   std::unique_ptr<DamageRepair> repair_;
   std::unique_ptr<ReplicaDestroyer> destroyer_;

@@ -52,6 +52,8 @@ struct StoreOptions {
   // Returns an error if too few of the region's voters have disk space for a write that adds data.
   // Called on any thread. If it is null, only this store's disk is checked.
   std::function<std::optional<DiskFull>(const Region&, bool uses_reserve)> check_quorum_space = {};
+  // Returns whether the engine may hold a CheckRecord. Called on any thread.
+  std::function<bool()> has_check_records = [] { return true; };
   EngineHistory engine_history = EngineHistory::kComplete;
 };
 
@@ -71,13 +73,21 @@ struct StoreExecutors {
     return blocking.empty() ? *background : *blocking[ExecutorIndexOf(region, blocking.size())];
   }
 
-  // Each region belongs to one executor of each of these three pools; see ExecutorIndexOf().
+  // Returns the executor for the snapshots and the GC of `region`.
+  Executor& MaintenanceFor(RegionId region) const {
+    if (maintenance.empty()) return *background;
+    return *maintenance[ExecutorIndexOf(region, maintenance.size())];
+  }
+
+  // Each region belongs to one executor of each of these four pools; see ExecutorIndexOf().
   std::vector<Executor*> regions = {};
   std::vector<Executor*> apply = {};
   // These run each BlockingStep of apply. If there are none, `background` does.
   std::vector<Executor*> blocking = {};
+  // These run snapshots, GC and the scrubber. If there are none, `background` does.
+  std::vector<Executor*> maintenance = {};
   std::vector<Executor*> log = {};  // There is one for each WAL stream.
-  // Runs snapshots and flushes. Its tasks may block for a long time.
+  // Runs flushes and the lifecycle of replicas. Its tasks may block for a long time.
   Executor* background = nullptr;
   // Reads evicted log entries for followers, for which a commit may wait, and encodes large
   // appends. Defaults to `background`.

@@ -68,6 +68,7 @@ class ReplicatedHistoryTest : public testing::TxnStores {
     sim::Machine& machine = *processes_[leader_].machine;
     worker_ = std::make_unique<GcWorker>(
         GcWorker::Deps{.store = store(leader_),
+                       .engine = *processes_[leader_].engine,
                        .scheduler = kv().scheduler(),
                        .executor = machine.NewExecutor("gc"),
                        .clock = machine.clock(),

@@ -6,7 +6,7 @@ namespace rutile::kv {
 namespace {
 
 // The first byte of a message. It counts the alternatives of ConsistencyCheckMessage.
-enum class CheckMessageKind : std::uint8_t { kQuery = 1, kReply = 2, kVerdict = 3 };
+enum class CheckMessageKind : std::uint8_t { kQuery = 1, kReply = 2, kVerdict = 3, kOutcome = 4 };
 
 }  // namespace
 
@@ -25,6 +25,10 @@ void Fields(auto& io, codec::Is<SliceVerdict> auto& verdict) {
   io(verdict.region, verdict.peer, verdict.at);
 }
 
+void Fields(auto& io, codec::Is<CheckOutcome> auto& outcome) {
+  io(outcome.region, outcome.differed, outcome.agreed);
+}
+
 std::string Encode(const ConsistencyCheckMessage& message) {
   const auto kind = static_cast<CheckMessageKind>(message.index() + 1);
   return std::visit([kind](const auto& one) { return codec::EncodeTagged(kind, one); }, message);
@@ -37,6 +41,7 @@ Result<ConsistencyCheckMessage> DecodeConsistencyCheckMessage(std::string_view b
     case CheckMessageKind::kQuery: message = reader.Read<SliceQuery>(); break;
     case CheckMessageKind::kReply: message = reader.Read<SliceReply>(); break;
     case CheckMessageKind::kVerdict: message = reader.Read<SliceVerdict>(); break;
+    case CheckMessageKind::kOutcome: message = reader.Read<CheckOutcome>(); break;
     default: return Status(Code::kCorruption, "consistency check message of an unknown kind");
   }
   if (!reader.Done()) {

@@ -46,8 +46,16 @@ struct SliceVerdict {
   PeerId peer = {};
   Index at = {};
 };
+// Tells a replica what the check has found, so that the next leader knows it too. The fields are
+// those of store::CheckRecord.
+struct CheckOutcome {
+  RegionId region = {};
+  Index differed = {};
+  Index agreed = {};
+};
+
 // The order of the alternatives is part of the encoding.
-using ConsistencyCheckMessage = std::variant<SliceQuery, SliceReply, SliceVerdict>;
+using ConsistencyCheckMessage = std::variant<SliceQuery, SliceReply, SliceVerdict, CheckOutcome>;
 
 // The format is described in docs/internals/formats/peer-message.md.
 std::string Encode(const ConsistencyCheckMessage& message);

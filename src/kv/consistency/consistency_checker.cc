@@ -23,6 +23,14 @@ constexpr const char* kKeptReplicaSteps =
     "if the other nodes were ever started with empty disks, this node may have the only copy of "
     "the data: stop them and run `rutile recover`. Otherwise replace the replica with `rutile "
     "region rebuild-peer`";
+constexpr const char* kDivergedRegionSteps =
+    "a single replica that differs from a majority is rebuilt within minutes. If this problem "
+    "remains, reads may depend on the leader and backups may be wrong: move the leadership to a "
+    "correct replica, and replace the others with `rutile region rebuild-peer`";
+
+std::string AndOfMore(std::size_t count) {
+  return count == 1 ? "" : fmt::format(" and of {} more", count - 1);
+}
 
 }  // namespace
 
@@ -31,6 +39,7 @@ void ConsistencyChecker::Start() {
   // Start above all round numbers of earlier processes.
   next_number_ = deps_.clock.WallMillis() << 10;
   deps_.store.Watch(weak_from_this());
+  deps_.executor.Post([this] { records_.Load(); });
   deps_.executor.PostAfter(options_.interval, [this] { Tick(); });
 }
 
@@ -38,6 +47,8 @@ void ConsistencyChecker::Tick() {
   deps_.executor.PostAfter(options_.interval, [this] { Tick(); });
   if (round_ && deps_.clock.Now() < round_->until) return;
   if (round_) FinishRound();  // Use the replies that have arrived.
+  is_turn_of_diverged_ = !is_turn_of_diverged_;
+  if (is_turn_of_diverged_ && BeginWithDiverged()) return;
   constexpr std::size_t kMaxRegionsPerTick = 64;
   const auto pass = passes_.find(last_);
   const bool again = pass != passes_.end() && pass->second.is_suspicious();
@@ -49,19 +60,43 @@ void ConsistencyChecker::Tick() {
   for (const store::LeaseState& lease_state : lease_states) {
     const auto cooldown = cooldowns_.find(lease_state.region->id);
     if (cooldown != cooldowns_.end() && deps_.clock.Now() < cooldown->second.until) continue;
-    if (lease_state.is_leader && lease_state.region->peers.size() > 1) return Begin(lease_state);
+    if (!lease_state.is_leader || lease_state.region->peers.size() <= 1) continue;
+    last_ = lease_state.region->id;
+    return Begin(lease_state);
   }
   if (!lease_states.empty()) last_ = lease_states.back().region->id;
 }
 
+std::vector<store::LeaseState> ConsistencyChecker::ListDiverged() const {
+  std::vector<store::LeaseState> led;
+  for (const RegionId region : records_.diverged()) {
+    const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(region);
+    if (state && state->is_leader && state->region->peers.size() > 1) led.push_back(*state);
+  }
+  return led;
+}
+
+bool ConsistencyChecker::BeginWithDiverged() {
+  if (records_.diverged().empty()) return false;
+  records_.Load();
+  const std::vector<store::LeaseState> led = ListDiverged();
+  if (led.empty()) return false;
+  auto next = std::ranges::find_if(
+      led, [this](const store::LeaseState& one) { return one.region->id > last_diverged_; });
+  if (next == led.end()) next = led.begin();
+  last_diverged_ = next->region->id;
+  Begin(*next);
+  return true;
+}
+
 void ConsistencyChecker::Begin(const store::LeaseState& lease_state) {
-  last_ = lease_state.region->id;
-  const ConsistencyCheckPass& pass = passes_[last_];
+  const RegionId region = lease_state.region->id;
+  const ConsistencyCheckPass& pass = passes_[region];
   round_ = Round{.number = next_number_++,
                  .region = *lease_state.region,
                  .self = lease_state.self,
                  .until = deps_.clock.Now() + options_.timeout};
-  const SliceQuery query{.region = last_,
+  const SliceQuery query{.region = region,
                          .number = round_->number,
                          .from = pass.next(),
                          .slice_bytes = options_.slice_bytes,
@@ -69,7 +104,7 @@ void ConsistencyChecker::Begin(const store::LeaseState& lease_state) {
   // The queries are sent before any message that announces the commit of the last entry, so
   // followers receive them before they apply that entry.
   deps_.store.CollectStatus(
-      last_, [this, round = *round_, query](const std::optional<store::ReplicaStatus>& status) {
+      region, [this, round = *round_, query](const std::optional<store::ReplicaStatus>& status) {
         if (!status || status->role != raft::Role::kLeader) return;
         SliceQuery complete = query;
         complete.at = status->last;
@@ -100,6 +135,8 @@ void ConsistencyChecker::OnDatagram(StoreId from, const store::Datagram& datagra
     deps_.executor.Post([this, reply = *reply] { OnReply(reply); });
   } else if (const auto* verdict = std::get_if<SliceVerdict>(&message.value())) {
     OnVerdict(*verdict);
+  } else if (const auto* outcome = std::get_if<CheckOutcome>(&message.value())) {
+    deps_.executor.Post([this, outcome = *outcome] { OnOutcome(outcome); });
   }
 }
 
@@ -116,7 +153,7 @@ void ConsistencyChecker::OnQuery(StoreId from, const SliceQuery& query) {
                      .peer = query.peer,
                      .number = query.number,
                      .at = query.at,
-                     .is_copy = installed > agreed_[query.region]},
+                     .is_copy = records_.Update(query.region, {.copied = installed}).is_copy()},
                     hasher);
         });
       });
@@ -153,6 +190,7 @@ void ConsistencyChecker::FinishRound() {
   const Round round = *std::exchange(round_, std::nullopt);
   const RegionId region = round.region.id;
   ConsistencyCheckPass& pass = passes_[region];
+  const bool is_unchanged = pass.agreed() == round.at;
   const ConsistencyCheckPass::Finding finding = pass.Add(round.region, round.at, round.replies);
   RUTILE_SOMETIMES(pass.agreed() != Index(), "store: a consistency check finds all replicas equal");
   if (finding.differs) {
@@ -161,6 +199,18 @@ void ConsistencyChecker::FinishRound() {
     const std::uint64_t bytes = round.replies.begin()->second.found.bytes;
     bytes_ += bytes;
     AddCooldown(region, bytes, /*ends_pass=*/pass.next() == DataPosition());
+  }
+  const bool has_copy =
+      std::ranges::any_of(round.replies, [](const auto& one) { return one.second.is_copy; });
+  const bool has_diverged = finding.differs || records_.Update(region).has_diverged();
+  if (has_diverged || has_copy) {
+    SendOutcome(round.region, {.region = region,
+                               .differed = finding.differs ? round.at : Index(),
+                               .agreed = pass.agreed()});
+    // Only a pass at a later index can end these doubts, and an idle region has none.
+    if (pass.next() == DataPosition() && (has_diverged || is_unchanged)) {
+      deps_.store.Write({.region = region}, {}, [](const auto&) {});
+    }
   }
   if (finding.is_disputed) {
     RUTILE_EVENT(deps_.logger, kError, kRepair,
@@ -171,6 +221,20 @@ void ConsistencyChecker::FinishRound() {
       finding.divergent ? round.region.FindPeer(*finding.divergent) : nullptr;
   if (divergent != nullptr)
     SendVerdict(*divergent, {.region = region, .peer = divergent->id, .at = round.at});
+}
+
+void ConsistencyChecker::SendOutcome(const store::Region& region, const CheckOutcome& outcome) {
+  for (const store::Peer& peer : region.peers) {
+    if (peer.store == deps_.store.id()) continue;
+    deps_.store.SendDatagram(peer.store,
+                             {.channel = kConsistencyCheckChannel, .payload = Encode(outcome)});
+  }
+  OnOutcome(outcome);
+}
+
+void ConsistencyChecker::OnOutcome(const CheckOutcome& outcome) {
+  if (!deps_.store.GetLeaseState(outcome.region)) return;
+  records_.Update(outcome.region, {.differed = outcome.differed, .agreed = outcome.agreed});
 }
 
 void ConsistencyChecker::SendVerdict(const store::Peer& peer, const SliceVerdict& verdict) {
@@ -190,8 +254,7 @@ void ConsistencyChecker::SendVerdict(const store::Peer& peer, const SliceVerdict
 }
 
 void ConsistencyChecker::RecordAgreement(const SliceQuery& query) {
-  Index& agreed = agreed_[query.region];
-  agreed = std::max(agreed, query.agreed);
+  records_.Update(query.region, {.agreed = query.agreed});
   const std::optional<store::LeaseState> lease_state = deps_.store.GetLeaseState(query.region);
   if (!lease_state) return;
   const RangeSince now{.version = lease_state->region->epoch.version, .at = query.at};
@@ -202,10 +265,9 @@ void ConsistencyChecker::RecordAgreement(const SliceQuery& query) {
   divergent_replicas_.erase(query.region);
 }
 
-bool ConsistencyChecker::HasAgreed(RegionId region) const {
-  const auto agreed = agreed_.find(region);
+bool ConsistencyChecker::HasAgreed(RegionId region) {
   const auto range = ranges_.find(region);
-  return agreed != agreed_.end() && range != ranges_.end() && agreed->second >= range->second.at;
+  return range != ranges_.end() && records_.Update(region).agreed >= range->second.at;
 }
 
 void ConsistencyChecker::OnVerdict(const SliceVerdict& verdict) {
@@ -237,13 +299,21 @@ std::vector<Problem> ConsistencyChecker::Problems() const {
     const std::optional<store::LeaseState> lease_state = deps_.store.GetLeaseState(one.first);
     return !lease_state || lease_state->self != one.second;
   });
-  if (kept.empty()) return {};
-  const std::string more = kept.size() == 1 ? "" : fmt::format(" and of {} more", kept.size() - 1);
-  return {{.kind = "history_conflict",
-           .what = "on store " + ToString(deps_.store.id()) + ", the data of region " +
-                   ToString(kept.begin()->first) + more +
-                   " differs from the other replicas, and may have another history",
-           .action = kKeptReplicaSteps}};
+  std::vector<Problem> problems;
+  if (!kept.empty()) {
+    problems.push_back({.kind = "history_conflict",
+                        .what = "on store " + ToString(deps_.store.id()) + ", the data of region " +
+                                ToString(kept.begin()->first) + AndOfMore(kept.size()) +
+                                " differs from the other replicas, and may have another history",
+                        .action = kKeptReplicaSteps});
+  }
+  if (const std::vector<store::LeaseState> diverged = ListDiverged(); !diverged.empty()) {
+    problems.push_back({.kind = "replicas_diverged",
+                        .what = "the replicas of region " + ToString(diverged.front().region->id) +
+                                AndOfMore(diverged.size()) + " have different data",
+                        .action = kDivergedRegionSteps});
+  }
+  return problems;
 }
 
 }  // namespace rutile::kv

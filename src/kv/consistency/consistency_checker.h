@@ -17,6 +17,7 @@
 #include "env/env.h"
 #include "kv/consistency/check_message.h"
 #include "kv/consistency/check_pass.h"
+#include "kv/consistency/check_records.h"
 #include "store/region_access.h"
 #include "store/store_watcher.h"
 
@@ -33,6 +34,9 @@ namespace rutile::kv {
 // data at the same applied index. This is a round, and the rounds that cover a whole region are a
 // pass. If one replica differs from the majority (see ConsistencyCheckPass), its store is sent a
 // verdict and rebuilds it (Store::OnConsistencyCheckFailed()).
+//
+// A region counts as diverged from a confirmed mismatch until a whole pass has found none. All its
+// replicas record that, and whichever leads reports it and checks it in every second round.
 //
 // A majority is right only if it shares the replica's history. Earlier releases derived the cluster
 // id from the --cluster list, so nodes that were wiped and bootstrapped the cluster again look like
@@ -51,9 +55,11 @@ class ConsistencyChecker final : public store::StoreWatcher,
     Duration timeout = Seconds(20);  // How long a round waits for replies.
     // Returns whether this cluster's id is unique to its bootstrap. Any thread may call it.
     std::function<bool()> has_unique_cluster_id = [] { return true; };
+    std::function<bool()> has_check_records = [] { return true; };  // See store::StoreOptions.
   };
   struct Deps {
     store::Store& store;  // It outlives the checker.
+    engine::KvEngine& engine;
     Executor& executor;
     const Clock& clock;
     Logger& logger;
@@ -64,12 +70,14 @@ class ConsistencyChecker final : public store::StoreWatcher,
   };
 
   // Create it with std::make_shared.
-  ConsistencyChecker(const Deps& deps, const Options& options) : deps_(deps), options_(options) {}
+  ConsistencyChecker(const Deps& deps, const Options& options)
+      : deps_(deps), options_(options), records_(deps.engine, options.has_check_records) {}
 
   void Start();
   Totals totals() const { return {.bytes = bytes_.load(), .differences = differences_.load()}; }
 
-  // Reports the local replicas that differ from the others but were not rebuilt. Thread-safe.
+  // Reports the diverged regions that this store leads, and its replicas that differ from the
+  // others but were not rebuilt. Thread-safe.
   std::vector<Problem> Problems() const;
 
   // These implement StoreWatcher.
@@ -89,6 +97,10 @@ class ConsistencyChecker final : public store::StoreWatcher,
 
   // Finishes a round that has timed out, and starts one for the next region that is due.
   void Tick();
+  // Returns the diverged regions that this store leads. Thread-safe.
+  std::vector<store::LeaseState> ListDiverged() const;
+  // Starts a round for the next of those, and returns whether there is one.
+  bool BeginWithDiverged();
   void Begin(const store::LeaseState& lease_state);
   // Runs on the replica's executor.
   void SendQueries(const Round& round, const SliceQuery& query);
@@ -97,18 +109,22 @@ class ConsistencyChecker final : public store::StoreWatcher,
   void OnReply(const SliceReply& reply);
   void FinishRound();
   void AddCooldown(RegionId region, std::uint64_t bytes, bool ends_pass);
+  void SendOutcome(const store::Region& region, const CheckOutcome& outcome);
   void SendVerdict(const store::Peer& peer, const SliceVerdict& verdict);
   // Records from a leader's query when all replicas of the region last matched.
   void RecordAgreement(const SliceQuery& query);
+  void OnOutcome(const CheckOutcome& outcome);
   // Returns whether the local replica has matched the others in its current key range.
-  bool HasAgreed(RegionId region) const;
+  bool HasAgreed(RegionId region);
   void OnVerdict(const SliceVerdict& verdict);
 
   const Deps deps_;
   const Options options_;
 
   std::uint64_t next_number_ = 1;
-  RegionId last_ = {};  // The region that was checked or skipped last.
+  RegionId last_ = {};           // The region that was checked or skipped last.
+  RegionId last_diverged_ = {};  // The same among the diverged regions.
+  bool is_turn_of_diverged_ = false;
   std::optional<Round> round_;
   // The progress of the pass over each region that this store leads or has led.
   std::map<RegionId, ConsistencyCheckPass> passes_;
@@ -119,9 +135,7 @@ class ConsistencyChecker final : public store::StoreWatcher,
     Instant until = {};     // The region is not checked before this time.
   };
   std::map<RegionId, Cooldown> cooldowns_;
-  // For each region, the applied index at which all replicas last matched, according to its
-  // leaders.
-  std::map<RegionId, Index> agreed_;
+  CheckRecords records_;
   // A region's epoch version, and the applied index of the first check at that version. An earlier
   // match says nothing about keys that a merge has added.
   struct RangeSince {

@@ -29,6 +29,7 @@ class ConsistencyCheckerTest : public store::testing::SimulatedStores {
     for (std::size_t i = 0; i < kStores; ++i) {
       checkers_[i] = std::make_shared<ConsistencyChecker>(
           ConsistencyChecker::Deps{.store = store(i),
+                                   .engine = *processes_[i].engine,
                                    .executor = processes_[i].machine->NewExecutor("comparison"),
                                    .clock = processes_[i].machine->clock(),
                                    .logger = logger_},
@@ -38,6 +39,18 @@ class ConsistencyCheckerTest : public store::testing::SimulatedStores {
               }});
       checkers_[i]->Start();
     }
+  }
+  void RestartAll() {
+    for (std::size_t i = 0; i < kStores; ++i) {
+      ASSERT_TRUE(processes_[i].engine->Flush().ok());
+      Kill(i);
+      checkers_[i] = nullptr;
+      Start(i);
+    }
+  }
+  bool ReportsDivergence() {
+    const std::vector<Problem> problems = checkers_[AwaitLeaderOf(0)]->Problems();
+    return !problems.empty() && problems.back().kind == "replicas_diverged";
   }
   void PutSome(int count) {
     for (int i = 0; i < count; ++i) {
@@ -109,7 +122,7 @@ TEST_F(ConsistencyCheckerTest, WithADerivedClusterIdAReplicaThatNeverAgreedIsKep
   EXPECT_TRUE(Has(survivor, 3));
   ASSERT_EQ(checkers_[survivor]->Problems().size(), 1u);
   EXPECT_EQ(checkers_[survivor]->Problems().front().kind, "history_conflict");
-  EXPECT_TRUE(checkers_[leader]->Problems().empty());
+  EXPECT_TRUE(ReportsDivergence());
 
   Lose(survivor, 3);
   EXPECT_TRUE(
@@ -141,8 +154,29 @@ TEST_F(ConsistencyCheckerTest, TwoThatDifferAreLeftAlone) {
   EXPECT_FALSE(Has(follower, 17));
 }
 
+TEST_F(ConsistencyCheckerTest, DivergenceIsReportedAcrossRestartsUntilAllMatch) {
+  Begin(1);
+  PutSome(20);
+  StartCheckers();
+  EXPECT_FALSE(ReportsDivergence());
+  Lose(0, 2);
+  Lose(1, 17);
+  world_.RunFor(Seconds(100));
+  EXPECT_TRUE(ReportsDivergence());
+  RestartAll();
+  StartCheckers();
+  EXPECT_TRUE(ReportsDivergence());
+  EXPECT_EQ(Differences(), 0U) << "it was not found again";
+  for (std::size_t i = 0; i < kStores; ++i) {
+    Lose(i, 2);
+    Lose(i, 17);
+  }
+  world_.RunFor(Seconds(200));
+  EXPECT_FALSE(ReportsDivergence());
+}
+
 // A replica that was rebuilt from the leader matches it trivially.
-TEST_F(ConsistencyCheckerTest, ACopyIsNotASecondWitness) {
+TEST_F(ConsistencyCheckerTest, ACopyIsNotASecondWitnessEvenAfterARestart) {
   Begin(1);
   PutSome(5);
   const std::size_t leader = AwaitLeaderOf(0);
@@ -154,6 +188,7 @@ TEST_F(ConsistencyCheckerTest, ACopyIsNotASecondWitness) {
                                       .last = KeyOfPut(1),
                                       .what = "a bad block"});
   ASSERT_TRUE(world_.RunUntil([&] { return !Has(copy, 3) && Has(copy, 1); }, Seconds(60)));
+  RestartAll();
   StartCheckers();
   world_.RunFor(Seconds(200));
   EXPECT_GT(Differences(), 0u);
@@ -256,6 +291,8 @@ TEST(ConsistencyCheckMessages, HaveGoldenBytes) {
   expect(SliceReply{RegionId(2), PeerId(3), 4, Index(5), found, true},
          "\2\2\3\4\5HGFEDCBA\2\3\6\1k\1");
   expect(SliceVerdict{RegionId(2), PeerId(3), Index(5)}, "\3\2\3\5");
+  expect(CheckOutcome{RegionId(2), Index(3), Index(5)}, "\4\2\3\5");
+  EXPECT_EQ(store::EncodeCheckRecord({Index(1), Index(2), Index(3)}), "\1\2\3");
 }
 
 }  // namespace

@@ -81,10 +81,25 @@ void GcWorker::Poll() {
 
 void GcWorker::CollectNext() {
   if (deps_.is_paused()) queue_.clear();
-  if (queue_.empty()) return Poll();
-  const RegionId region = queue_.front();
-  queue_.pop_front();
-  Collect(region);
+  if (queue_.empty() && running_ == 0) return Poll();
+  for (; !queue_.empty() && running_ < options_.concurrent_regions; ++running_) {
+    Collect(queue_.front());
+    queue_.pop_front();
+  }
+}
+
+bool GcWorker::MayFreeMuch(RegionId region, std::uint64_t candidates) const {
+  constexpr std::uint64_t kMinFreedBytes = std::uint64_t{1} << 20;
+  const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(region);
+  if (!state) return false;
+  const engine::Bounds within = store::BoundsOf(*state->region);
+  const std::uint64_t values =
+      deps_.engine.ApproximateBytes(engine::ColumnFamily::kDefault, within);
+  if (values < kMinFreedBytes) return false;
+  const std::uint64_t freed = std::min(values, candidates * deps_.engine.LargestValueBytes(within));
+  return freed >= kMinFreedBytes &&
+         freed * options_.scan_one_in >=
+             values + deps_.engine.ApproximateBytes(engine::ColumnFamily::kWrite, within);
 }
 
 void GcWorker::Collect(RegionId region) {
@@ -92,23 +107,30 @@ void GcWorker::Collect(RegionId region) {
   options.remove_records = std::min(options.remove_records, batch_records_);
   const RegionState& state = regions_[region];
   const std::optional<std::uint64_t> candidates = CountCandidates(region, state);
-  const RegionGc::Request request{
+  RegionGc::Request request{
       .region = region,
       .safe_point = safe_point_,
       .safe_point_only = candidates && *candidates * options_.scan_one_in < state.pass->records,
       .confirm = deps_.confirm};
-  RUTILE_SOMETIMES(request.safe_point_only,
-                   "store: GC skips the scan of a region with few changes");
   const std::uint64_t changed = deps_.store.RecordsChanged(region).value_or(0);
-  RegionGc::Run(deps_.store, deps_.scheduler, deps_.executor, request, options,
-                [this, request, changed](const RegionGc::Completion& completion) {
-                  OnRegionFinished(request, changed, completion);
-                });
+  Executor& scanner = deps_.executor_for ? deps_.executor_for(region) : deps_.executor;
+  scanner.Post([this, &scanner, request, options, candidates, changed]() mutable {
+    request.safe_point_only = request.safe_point_only && !MayFreeMuch(request.region, *candidates);
+    RUTILE_SOMETIMES(request.safe_point_only,
+                     "store: GC skips the scan of a region with few changes");
+    RegionGc::Run(deps_.store, deps_.scheduler, scanner, request, options,
+                  [this, request, changed](const RegionGc::Completion& completion) {
+                    deps_.executor.Post([this, request, changed, completion] {
+                      OnRegionFinished(request, changed, completion);
+                    });
+                  });
+  });
 }
 
 void GcWorker::OnRegionFinished(const RegionGc::Request& request, std::uint64_t changed,
                                 const RegionGc::Completion& completion) {
   const RegionId region = request.region;
+  --running_;
   const bool finished = std::holds_alternative<TxnScheduler::Finished>(completion.result);
   RUTILE_SOMETIMES(!finished, "store: GC of a region is aborted");
   const auto* failure = std::get_if<Status>(&completion.result);

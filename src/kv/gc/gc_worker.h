@@ -21,13 +21,14 @@
 namespace rutile::kv {
 
 // Runs MVCC GC on the regions that this store leads. It removes the versions that no transaction
-// with a start_ts at or above the safe point can see, one region at a time and in batches, through
-// each region's Raft log (see RegionGc).
+// with a start_ts at or above the safe point can see, several regions at a time and in batches,
+// through each region's Raft log (see RegionGc).
 //
 // A region is scanned only if enough of it may have become obsolete. Only records that were not
 // below the safe point at the last scan, or were written since, can be obsolete or make others so.
-// If these are few (Options::scan_one_in), the worker only raises the region's safe point and
-// leaves the rest to compactions (see GcCompactionFilter).
+// If these are few (Options::scan_one_in), and so are their bytes even if each has the region's
+// largest value, the worker only raises the region's safe point and leaves the rest to compactions
+// (see GcCompactionFilter).
 //
 // The worker does not choose the safe point. It relies on all transactions below it having ended,
 // on all stores. Clients poll the safe point too, and abort their older reads cleanly. So that they
@@ -43,12 +44,15 @@ class GcWorker {
     Duration interval = Seconds(1);
     // The time from learning a safe point until it is used.
     Duration safe_point_delay = {};
-    // A region is scanned if at least one in this many of its records may have become obsolete.
+    // A region is scanned if at least one in this many of its records or bytes may be obsolete.
     std::uint64_t scan_one_in = 20;
+    // The regions that are collected at a time. Most of them wait for a commit.
+    std::size_t concurrent_regions = 4;
     RegionGc::Options region = {};
   };
   struct Deps {
     store::RegionAccess& store;
+    const engine::KvEngine& engine;
     TxnScheduler& scheduler;
     Executor& executor;
     const Clock& clock;
@@ -58,6 +62,8 @@ class GcWorker {
     // The answer may be stale, so it only saves work. See RegionGc::Request for the other.
     std::function<bool()> is_paused = [] { return false; };
     std::function<void(UniqueFunction<void(bool)>)> confirm = {};
+    // Returns the executor that scans a region. If it is null, `executor` scans all.
+    std::function<Executor&(RegionId)> executor_for = {};
   };
   // Statistics since the process started.
   struct Totals {
@@ -108,10 +114,13 @@ class GcWorker {
   // Returns how many records may have become obsolete since the last scan, or nullopt if that is
   // unknown.
   std::optional<std::uint64_t> CountCandidates(RegionId region, const RegionState& state) const;
-  // Queues the regions that need GC and starts on the first. If there is none, it polls again
+  // Returns whether so many obsolete values could take much of the region's space. It may block,
+  // and runs on any thread.
+  bool MayFreeMuch(RegionId region, std::uint64_t candidates) const;
+  // Queues the regions that need GC and starts on the first ones. If there is none, it polls again
   // later.
   void Poll();
-  // Starts on the next queued region, or polls if the queue is empty.
+  // Starts on the next queued regions, or polls once all have been collected.
   void CollectNext();
   void Collect(RegionId region);
   // `changed` is Store::RecordsChanged() at the start of the run.
@@ -129,6 +138,7 @@ class GcWorker {
   // over all regions would find nothing new.
   std::pair<mvcc::Timestamp, std::uint64_t> last_polled_ = {};
   std::deque<RegionId> queue_;  // Regions found by the last poll and not yet started.
+  std::size_t running_ = 0;     // The regions that are being collected.
   // The progress of every data region that has a replica on this store.
   std::map<RegionId, RegionState> regions_;
   std::set<RegionId> failed_;  // Not retried until the worker has paused.

@@ -32,6 +32,7 @@ class GcWorkerTest : public testing::TxnStores {
   void StartWorker(std::size_t i) {
     workers_[i] = std::make_unique<GcWorker>(
         GcWorker::Deps{.store = store(i),
+                       .engine = *processes_[i].engine,
                        .scheduler = kv_[i]->scheduler(),
                        .executor = processes_[i].machine->NewExecutor("garbage"),
                        .clock = processes_[i].machine->clock(),
@@ -244,6 +245,17 @@ TEST_F(GcWorkerTest, ARegionIsScannedOnlyIfEnoughHasChanged) {
   EXPECT_EQ(2u, totals().regions);
   EXPECT_THAT(CountOf(ColumnFamily::kWrite), Each(60u));
   EXPECT_EQ(0u, totals().waiting);
+}
+
+TEST_F(GcWorkerTest, AFewLargeValuesAreEnoughForAScan) {
+  std::vector<std::string> keys(200);
+  for (std::size_t i = 0; i < keys.size(); ++i) keys[i] = Key("k" + std::to_string(i));
+  Write(keys, "1");
+  CollectAll();
+  Write({Key("large")}, std::string(std::size_t{2} << 20, 'v'));
+  Delete(Key("large"));
+  CollectAll();
+  EXPECT_THAT(CountOf(ColumnFamily::kDefault), Each(0U));
 }
 
 TEST_F(GcWorkerTest, GcStaysWithinTheRegion) {

@@ -16,6 +16,9 @@ namespace {
 // A history record needs only a point deletion, so a command has this many bytes of them for each
 // record of Options::remove_records.
 constexpr std::size_t kHistoryBytesPerRemoval = 256;
+constexpr std::size_t kRemovalsPerRangeDeletion = 8;
+// Long keys end a command earlier.
+constexpr std::size_t kMaxRemovalBytes = std::size_t{256} << 10;
 
 }  // namespace
 
@@ -144,20 +147,24 @@ void RegionGc::RemoveNextBatch() {
   TxnScheduler::Plan plan;
   std::vector<std::string> keys;
   std::size_t budget = options_.remove_records;
-  while (!found_.empty() && budget > 0) {
+  std::size_t removed = 0;
+  while (!found_.empty() && budget > 0 && plan.changes.size_bytes() < kMaxRemovalBytes) {
     std::vector<mvcc::GarbageRecord>& records = found_.back().records;
-    const std::size_t count = std::min(budget, records.size());
+    const std::size_t fitting = 1 + kMaxRemovalBytes / (1 + found_.back().key.size());
+    const std::size_t count = std::min({budget, fitting, records.size()});
     RUTILE_SOMETIMES(count < records.size(),
                      "store: GC removes the versions of one key in several commands");
     const auto oldest = records.end() - static_cast<std::ptrdiff_t>(count);
     mvcc::RemoveGarbage({.key = found_.back().key, .records = {oldest, records.end()}},
                         &plan.changes);
     keys.push_back(found_.back().key);
+    const bool has_range = std::any_of(oldest, records.end(),
+                                       [](const auto& record) { return record.is_latest_delete; });
     records.erase(oldest, records.end());
-    budget -= count;
+    removed += count;
+    budget -= std::min(budget, count + (has_range ? kRemovalsPerRangeDeletion - 1 : 0));
     if (records.empty()) found_.pop_back();
   }
-  const std::size_t removed = options_.remove_records - budget;
   scheduler_.Run(
       header_, std::move(keys),
       [plan = std::move(plan)](mvcc::Reader&) mutable -> Result<TxnScheduler::Plan> {

@@ -37,9 +37,8 @@ class RegionGc : public std::enable_shared_from_this<RegionGc> {
  public:
   struct Options {
     std::size_t scan_records = 4096;  // Records scanned per batch.
-    // Records removed per Raft command. Each may be a range deletion, which apply has to scan while
-    // other regions wait.
-    std::size_t remove_records = 128;
+    // Records removed per Raft command. A range deletion, which apply has to scan, counts as eight.
+    std::size_t remove_records = 1024;
     Duration pause = Milliseconds(1);  // The delay between two scan batches.
   };
   struct Request {

@@ -212,6 +212,16 @@ void AddHealth(const node::HealthMonitor& monitor, MetricSnapshot* metrics) {
   metrics->AddGauge("rutile_health_warnings", "Problems that leave the cluster healthy.", warnings);
 }
 
+void AddLogStreams(const wal::LogStreams& logs, MetricSnapshot* metrics) {
+  metrics->AddGauge("rutile_log_pending_bytes",
+                    "Bytes submitted to the Raft log that are not yet durable.",
+                    logs.pending_bytes());
+  metrics->AddGauge("rutile_log_disk_bytes", "Size of the Raft log's segments, without spare ones.",
+                    logs.segment_bytes());
+  metrics->AddGauge("rutile_log_index_bytes", "Memory of the index of the Raft log's segments.",
+                    logs.index_bytes());
+}
+
 void AddPlacement(const placement::Placement& placement, MetricSnapshot* metrics) {
   metrics->AddGauge("rutile_placement_is_leader", "1 if this node is the placement leader.",
                     placement.IsLeader() ? 1 : 0);
@@ -272,9 +282,7 @@ void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
 
   AddHealth(node.health(), metrics);
   AddPlacement(node.placement(), metrics);
-  metrics->AddGauge("rutile_log_pending_bytes",
-                    "Bytes submitted to the Raft log that are not yet durable.",
-                    node.store().pending_log_bytes());
+  AddLogStreams(node.store().logs(), metrics);
   const store::LogMemory& memory = node.store().log_memory();
   metrics->AddGauge("rutile_log_memory_bytes",
                     "Bytes of memory that the Raft logs of all regions use.", memory.used_bytes());

@@ -51,6 +51,8 @@ inline constexpr std::uint64_t kBrLog = 7;
 inline constexpr std::uint64_t kDowntimeRecord = 8;
 // The same version rounds raw region boundaries for transactional clients.
 inline constexpr std::uint64_t kRoundedBoundaries = 8;
+// Engines remember which replicas are copies and which regions have diverged.
+inline constexpr std::uint64_t kCheckRecords = 8;
 inline constexpr std::uint64_t kNewest = kDowntimeRecord;
 
 }  // namespace rutile::placement::cluster_version

@@ -91,7 +91,7 @@ class Planner {
   using StoreIndex = ClusterView::StoreIndex;
   // Limits the MiB in flight to a store, and also from a store. The next region is sent as soon as
   // one has arrived, so moves run as fast as disk and network allow. The last region may exceed it.
-  static constexpr double kMaxMibInFlight = 512;
+  static constexpr double kMaxMibInFlight = 2048;
 
   // The load of a store once all operators have finished.
   struct StoreLoad {

@@ -10,6 +10,7 @@
 #include "store/admin/split.h"
 #include "store/apply/applied_position.h"
 #include "store/region/tombstone.h"
+#include "store/repair/check_record.h"
 
 namespace rutile::store {
 
@@ -43,6 +44,8 @@ Result<WriteOutcome> AdminApplier::ApplySplit(std::string_view payload, StateMac
     if (result.id == region().id) continue;
     batch.changes().Put(engine::ColumnFamily::kMeta, codec::AppliedKey(result.id),
                         EncodeApplied(kInitialLogId));
+    // Any pass of the child, even at its first index, comes after the events.
+    RUTILE_RETURN_IF_ERROR(InheritCheckRecord(region().id, result.id, Index(1), batch));
   }
   batch.RecordMetadataChange();
   staged_ = std::move(regions);

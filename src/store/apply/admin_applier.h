@@ -46,6 +46,7 @@ class AdminApplier {
   Rare<Region> OnStagedWritten();
   // Returns whether the last ApplyMerge() has begun to take over a source, even if it then failed.
   bool is_committing_merge() const { return merge_source_.has_value(); }
+  RegionId merge_source() const { return merge_source_->id; }  // Requires is_committing_merge().
 
   // Adopts the descriptor that came with a snapshot.
   void OnSnapshotInstalled(Region region);

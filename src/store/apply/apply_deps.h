@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -30,8 +31,9 @@ struct ApplyDeps {
   LogMetrics& metrics;
   DataWatcher* watcher = nullptr;  // Optional.
   std::size_t max_batch_bytes = std::size_t{4} << 20;
-  TaskPool* reads =
-      nullptr;  // It loads the keys that entries read. Without it, apply waits itself.
+  // It loads the keys that entries read. Without it, apply waits itself.
+  TaskPool* reads = nullptr;
+  std::function<bool()> has_check_records = [] { return true; };  // See StoreOptions.
 };
 
 // Receives the notifications of an ApplyQueue, on the apply executor.

@@ -3,6 +3,7 @@
 #include "base/diagnostics/probe.h"
 #include "codec/keys.h"
 #include "engine/delete_range.h"
+#include "env/disk_wait.h"
 #include "store/apply/applied_position.h"
 
 namespace rutile::store {
@@ -27,7 +28,10 @@ Status ApplyWriter::DeleteRange(engine::ColumnFamily family, std::string begin, 
 Status ApplyWriter::DeferLargeDeletions() {
   // A change of the metadata must go through Write(), for the sake of its cache.
   if (!std::exchange(deletes_range_, false) || changes_metadata_) return {};
-  const Result<bool> is_large = engine::HasLargeDeletions(deps_.engine, changes_);
+  const Result<bool> is_large = [this] {
+    const CachedReadsOnly cached;  // Other regions must not wait for the disk.
+    return engine::HasLargeDeletions(deps_.engine, changes_);
+  }();
   RUTILE_RETURN_IF_ERROR(RecordCorruption(is_large.status()));
   if (!is_large.value()) return {};
   RUTILE_SOMETIMES(true, "store: a range is deleted in a blocking step");

@@ -47,8 +47,8 @@ class ApplyWriter final : public ApplyBatch {
   LogId reached() const { return reached_; }  // Returns the last complete entry.
   bool changes_metadata() const { return changes_metadata_; }
 
-  // If the current entry deletes large ranges, turns its changes into a step, which writes them
-  // with its position. Call this when the entry has added all its changes.
+  // If the current entry deletes large or uncached ranges, turns its changes into a step, which
+  // writes them with its position. Call this when the entry has added all its changes.
   Status DeferLargeDeletions();
   // These refer to the steps that the current entry has deferred.
   bool has_steps() const { return !steps_.empty(); }

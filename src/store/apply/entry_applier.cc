@@ -7,6 +7,7 @@
 #include "base/diagnostics/probe.h"
 #include "codec/keys.h"
 #include "store/admin/split.h"
+#include "store/repair/check_record.h"
 
 namespace rutile::store {
 namespace {
@@ -89,6 +90,12 @@ Result<WriteOutcome> EntryApplier::ApplyCommand(const Entry& entry) {
 
 Result<WriteOutcome> EntryApplier::ApplyMerge(const Entry& entry) {
   Result<WriteOutcome> outcome = admin_.ApplyMerge(entry.payload.view(), *machine_, writer_);
+  if (outcome.ok() && admin_.is_committing_merge()) {
+    const RegionId source = admin_.merge_source();
+    const Status inherited = InheritCheckRecord(source, region().id, entry.id.index, writer_);
+    if (!inherited.ok()) outcome = inherited;
+    DeleteCheckRecords(source, &writer_.changes());
+  }
   // The source has left the store by now, and only a restart brings it back. So corruption that is
   // found while committing the merge must stop the node, not just this replica.
   if (admin_.is_committing_merge()) writer_.ClearCorruption();

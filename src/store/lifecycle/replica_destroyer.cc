@@ -5,6 +5,7 @@
 #include "base/diagnostics/probe.h"
 #include "codec/keys.h"
 #include "store/peer_message.h"
+#include "store/repair/check_record.h"
 #include "store/replica/replica.h"
 
 namespace rutile::store {
@@ -47,7 +48,8 @@ void ReplicaDestroyer::DestroyData(const Job& job) {
 void ReplicaDestroyer::FinishDestroy(RegionId region, PeerId self,
                                      std::optional<Tombstone> tombstone) {
   DeleteLog(region, self, [this, region, self, tombstone = std::move(tombstone)] {
-    background().Post([this, region, self, tombstone] { Unregister(region, self, tombstone); });
+    deps_.store.executors.MaintenanceFor(region).Post(
+        [this, region, self, tombstone] { Unregister(region, self, tombstone); });
   });
 }
 
@@ -119,12 +121,15 @@ void ReplicaDestroyer::WipeData(const Region& applied, Task done) {
   std::vector<DataRange> ranges;
   if (!applied.IsUninitialized()) ranges = old->machine().Ranges(applied);
   deps_.repair.Discard(region, std::move(ranges), [this, region, done = std::move(done)]() mutable {
-    Status status = DeleteData(region, {});
-    if (status.ok()) status = deps_.snapshots.DeleteReceived(region);
-    if (!status.ok()) return deps_.on_failure(status);
-    // The successor is created in a task of its own, so that no slow disk work can fall between
-    // its first reading of the clock and its next.
-    background().Post(std::move(done));
+    if (Status status = DeleteData(region, {}); !status.ok()) return deps_.on_failure(status);
+    Executor& maintenance = deps_.store.executors.MaintenanceFor(region);
+    maintenance.Post([this, region, done = std::move(done)]() mutable {
+      const Status status = deps_.snapshots.DeleteReceived(region);
+      if (!status.ok()) return deps_.on_failure(status);
+      // The successor is created in a task of its own, so that no slow disk work can fall between
+      // its first reading of the clock and its next.
+      background().Post(std::move(done));
+    });
   });
 }
 
@@ -141,6 +146,7 @@ Status ReplicaDestroyer::DeleteData(RegionId region, const std::vector<DataRange
   for (const DataRange& range : ranges) batch.DeleteRange(range.family, range.begin, range.end);
   batch.Delete(engine::ColumnFamily::kMeta, codec::RegionKey(region));
   batch.Delete(engine::ColumnFamily::kMeta, codec::AppliedKey(region));
+  DeleteCheckRecords(region, &batch);
   RUTILE_RETURN_IF_ERROR(engine.DeleteRanges(batch));
   return engine.Flush();
 }

@@ -35,8 +35,8 @@ namespace rutile::store {
 // The replica must have finished all its work before either begins, so that none of its writes can
 // follow the deletion.
 //
-// The work runs on the background executor, except that data are deleted on a blocking one. Each
-// group of methods says where it may be called.
+// The work runs on the background executor, except that data are deleted on a blocking one and
+// snapshot files on a maintenance one. Each group of methods says where it may be called.
 class ReplicaDestroyer {
  public:
   // The references outlive the destroyer.

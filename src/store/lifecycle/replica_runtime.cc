@@ -68,6 +68,7 @@ const ReplicaDeps& ReplicaRuntime::DepsOf(RegionId region) {
                                 ? executors.apply.size()
                                 : ExecutorIndexOf(region, executors.apply.size());
   Executor& blocking = executors.BlockingFor(region);
+  Executor& maintenance = executors.MaintenanceFor(region);
   wal::LogWriter& log_writer = deps_.logs.WriterOf(region);
   const ReplicaDeps bound{.clock = store.clock,
                           .files = store.files,
@@ -88,15 +89,17 @@ const ReplicaDeps& ReplicaRuntime::DepsOf(RegionId region) {
                                     .metrics = deps_.log_metrics,
                                     .watcher = store.data_watcher,
                                     .max_batch_bytes = deps_.options.replica.max_apply_batch_bytes,
-                                    .reads = &apply_reads_},
-                          .background = *executors.background,
+                                    .reads = &apply_reads_,
+                                    .has_check_records = deps_.options.has_check_records},
+                          .background = maintenance,
                           .cold_reads = *executors.cold_reads,
                           .logger = store.logger,
                           .log_memory = deps_.log_memory,
                           .log_metrics = deps_.log_metrics,
                           .disk = deps_.disk,
                           .disk_monitor = deps_.disk_monitor};
-  return replica_deps_.try_emplace({raft, apply, &blocking, &log_writer}, bound).first->second;
+  return replica_deps_.try_emplace({raft, apply, &blocking, &maintenance, &log_writer}, bound)
+      .first->second;
 }
 
 void ReplicaRuntime::WakeAll(const ReplicaMap& replicas) {

@@ -62,7 +62,7 @@ class ReplicaRuntime {
 
  private:
   // The indexes of a region executor and an apply executor, a blocking executor, and a log stream.
-  using Binding = std::tuple<std::size_t, std::size_t, Executor*, wal::LogWriter*>;
+  using Binding = std::tuple<std::size_t, std::size_t, Executor*, Executor*, wal::LogWriter*>;
 
   const ReplicaDeps& DepsOf(RegionId region);
 

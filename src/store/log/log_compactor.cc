@@ -25,7 +25,7 @@ void LogCompactor::OnFlushed(std::uint64_t durable_sequence) {
 Index LogCompactor::Target(const raft::Raft& raft, std::uint64_t kept_entries) const {
   const raft::LogTail& tail = raft.tail();
   const std::uint64_t last = tail.last().index.value();
-  Index keep_from(last - std::min(last, kept_entries));
+  Index keep_from = std::max(Index(last - std::min(last, kept_entries)), released_);
   if (raft.is_leader()) keep_from = std::max(keep_from, raft.LowestMatch());
   return std::min({flushed_, keep_from, tail.durable(), tail.applied()});
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -25,8 +26,9 @@ struct LogEviction {
 // Decides how much of its Raft log a replica keeps, on disk and in the entry cache.
 //
 // The log is the engine's redo log, so an entry can be compacted only after the engine has flushed
-// it. A limited number of entries is also kept for followers that lag. Under memory pressure, the
-// oldest cached entries of the whole store are evicted, and followers accept entries more slowly.
+// it. Entries are also kept for followers that lag, until the leader or the store's LogLimiter
+// releases them. Under memory pressure, the oldest cached entries of the whole store are evicted,
+// and followers accept entries more slowly.
 //
 // Not thread-safe: owned by Replica and used on its executor.
 class LogCompactor {
@@ -41,6 +43,9 @@ class LogCompactor {
   // Records that the engine's writes up to `sequence` contain the entries up to `index`.
   void OnApplied(std::uint64_t sequence, Index index) { unflushed_.emplace_back(sequence, index); }
   void OnFlushed(std::uint64_t durable_sequence);
+
+  // Stops keeping the entries up to `index` for followers.
+  void Release(Index index) { released_ = std::max(released_, index); }
   // Returns the highest index that may be compacted. Up to `kept_entries` are kept for followers
   // that may lack them.
   Index Target(const raft::Raft& raft, std::uint64_t kept_entries) const;
@@ -65,6 +70,7 @@ class LogCompactor {
   // The arguments of OnApplied() that the engine has not flushed yet, in increasing order.
   raft::RingQueue<std::pair<std::uint64_t, Index>> unflushed_;
   Index flushed_;  // The engine keeps the entries up to here across a crash. It never decreases.
+  Index released_;
   Instant next_run_ = {};
   LogAges ages_;
   std::optional<std::size_t> backlog_limit_;  // If set, it overrides max_backlog_bytes.

@@ -89,6 +89,7 @@ void DamageRepair::RunIfIntact(std::shared_ptr<const Region> region, Task task) 
   if (region->id < kFirstUserRegion) return task();  // It has no user keys.
   deps_.executor.Post([this, region = std::move(region), task = std::move(task)]() mutable {
     if (!scrubber_.EnsureScrubbed(*region, UserDataOf(*region))) return;
+    if (pending_scrubs_ > 0) return;
     // A replica that has just been started or split off does not know of its damage yet.
     const KeyRange keys{region->start_key, region->end_key};
     for (const engine::UnreadableRange& lost : deps_.engine.LostRanges()) {
@@ -137,17 +138,31 @@ std::vector<std::string> DamageRepair::Describe() const {
 void DamageRepair::Scrub() {
   deps_.executor.PostAfter(kScrubInterval, [this] { Scrub(); });
   scrubber_.Expire();
-  FindDamage();
-  Advance();
+  if (pending_scrubs_ == 0) FindDamage();
 }
 
 void DamageRepair::FindDamage() {
-  const std::vector<engine::Damage> known = std::exchange(ssts_, deps_.engine.FindDamage());
+  if (pending_scrubs_ > 0) {
+    pending_scrubs_ = 2;
+    return;
+  }
+  pending_scrubs_ = 1;
+  (deps_.scrub_executor != nullptr ? *deps_.scrub_executor : deps_.executor).Post([this] {
+    deps_.executor.Post(
+        [this, found = deps_.engine.FindDamage()]() mutable { OnDamageFound(std::move(found)); });
+  });
+}
+
+void DamageRepair::OnDamageFound(std::vector<engine::Damage> found) {
+  std::set<std::string> known;
+  for (engine::Damage& sst : std::exchange(ssts_, std::move(found)))
+    known.insert(std::move(sst.what));
   for (const engine::Damage& sst : ssts_) {
-    if (std::ranges::find(known, sst.what, &engine::Damage::what) != known.end()) continue;
+    if (!known.insert(sst.what).second) continue;
     RUTILE_EVENT(deps_.logger, kError, kRepair, "the disk has damaged data", "damaged SST",
                  {"what", sst.what}, {"do", "check the disk"});
   }
+  std::exchange(pending_scrubs_, 0) > 1 ? FindDamage() : Advance();
 }
 
 void DamageRepair::ScheduleAdvance() {
@@ -159,6 +174,7 @@ void DamageRepair::ScheduleAdvance() {
 }
 
 void DamageRepair::Advance() {
+  if (pending_scrubs_ > 0) return;
   std::erase_if(confirmed_, [now = deps_.clock.Now()](const auto& one) {
     return now - one.second > kConfirmationLifetime;
   });
@@ -183,8 +199,9 @@ Status DamageRepair::DropSsts() {
     }
     RUTILE_RETURN_IF_ERROR(status);
     RUTILE_EVENT(deps_.logger, kWarn, kRepair,
-                 "dropped a damaged SST; other nodes have intact copies", "damaged SST",
-                 {"what", sst->what});
+                 sst->is_blob ? "dropped a damaged value; other nodes have intact copies"
+                              : "dropped a damaged SST; other nodes have intact copies",
+                 "damaged SST", {"what", sst->what});
     sst = ssts_.erase(sst);
   }
   return {};

@@ -58,6 +58,7 @@ class DamageRepair {
     std::function<ReplicaInfo(RegionId)> inspect;
     std::function<void(RegionId, DataState)> set_state;
     std::function<void(const Status&)> on_failure;
+    Executor* scrub_executor = nullptr;  // Verifies the engine's files. Defaults to `executor`.
   };
 
   explicit DamageRepair(Deps deps);
@@ -93,9 +94,11 @@ class DamageRepair {
   };
 
   void Scrub();
+  // Starts a step of the engine's scrubber, or another one after the current one.
   void FindDamage();
+  void OnDamageFound(std::vector<engine::Damage> found);
   void ScheduleAdvance();
-  // Takes every step that is possible now.
+  // Takes every step that is possible now, unless it must wait for the scrubber.
   void Advance();
   Status DropSsts();
   bool MayDrop(const engine::Damage& sst);
@@ -118,6 +121,9 @@ class DamageRepair {
   // snapshot is installed there meanwhile. It counts down, far above the ids of real regions.
   std::uint64_t next_placeholder_ = std::numeric_limits<std::uint64_t>::max();
   bool is_advance_scheduled_ = false;
+  // The scrub steps that are running or requested, at most two. Until they end, `ssts_` may lack
+  // damage that a read has met.
+  int pending_scrubs_ = 0;
 
   mutable Mutex mutex_;
   std::vector<std::string> lines_ GUARDED_BY(mutex_);  // The result of Describe().

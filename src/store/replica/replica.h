@@ -119,8 +119,9 @@ class Replica final : public Ticker::Client,
   void OnDamage(DataState state);
   void OnRebuildQuery(StoreId from, const RebuildQuery& query);
   void OnRebuildPermit(const RebuildPermit& permit);
-  // Compacts the log of a hibernated replica, which would otherwise pin old WAL segments.
-  void CompactLogIfHibernated();
+  // Stops keeping the entries up to `index` for other peers, and compacts the log as far as the
+  // engine has flushed it.
+  void ReleaseLog(Index index);
   void EvictLog(const Eviction& eviction);
 
   // --- Any thread: inspection.

@@ -35,7 +35,7 @@ struct ReplicaDeps {
   StepQueue& steps;
   StoreLiveness& liveness;
   ApplyDeps apply;
-  Executor& background;  // Runs blocking work.
+  Executor& background;  // Runs blocking work, in order with the region's snapshot transfers.
   Executor& cold_reads;
   Logger& logger;
   LogMemory& log_memory;  // This and the next three are shared by all regions.

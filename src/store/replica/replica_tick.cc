@@ -8,6 +8,7 @@
 #include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 #include "store/disk/disk_monitor.h"
+#include "store/log/log_release.h"
 #include "store/replica/replica.h"
 
 namespace rutile::store {
@@ -33,7 +34,17 @@ std::string WhyLogCannotBeKept(RegionId region, Index kept_from, const ReplicaDe
   const std::map<RegionId, Index> pinning = deps.wal.PinningRegions();
   const auto pinned = pinning.find(region);
   if (pinned == pinning.end() || pinned->second <= kept_from) return {};
-  return "the log has exceeded its segment limit";
+  return "the log has exceeded its size limit";
+}
+
+void ReleaseOnFollowers(const Replica& leader, ReplicaHost& host) {
+  const raft::Raft& raft = leader.raft();
+  const LogRelease release{.region = leader.region_id(),
+                           .index = std::min(raft.LowestMatch(), raft.tail().durable())};
+  if (release.index <= raft.tail().base().index) return;
+  for (const Peer& peer : leader.region().peers) {
+    if (peer.id != leader.self()) host.Send(peer.store, Encode(release.ToDatagram()));
+  }
 }
 
 // Lowers a compaction `target` to keep the entries that follow a snapshot in transit, however long
@@ -210,9 +221,10 @@ void Replica::EvictLog(const Eviction& eviction) {
   }));
 }
 
-void Replica::CompactLogIfHibernated() {
-  deps_.executor.Post(WhileAlive([this] {
-    if (!hibernation_.is_ticking() && !teardown_.is_stopped()) CompactLog();
+void Replica::ReleaseLog(Index index) {
+  deps_.executor.Post(WhileAlive([this, index] {
+    compactor_.Release(index);
+    if (!teardown_.is_stopped()) CompactLog();
   }));
 }
 
@@ -236,6 +248,8 @@ void Replica::CompactLog() {
   target = KeepLogForSnapshots(target, region_id(), raft_, deps_, host_);
   if (target <= tail.base().index) return;
 
+  // The followers of a hibernated group know that no peer lags.
+  if (raft_.is_leader() && !no_peer_lags) ReleaseOnFollowers(*this, host_);
   raft_.CompactTo(target);
   Task on_durable = WhileAlive([this] {
     if (!inbox_.OnCompactionDurable()) return;

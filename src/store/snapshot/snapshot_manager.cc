@@ -1,5 +1,8 @@
 #include "store/snapshot/snapshot_manager.h"
 
+#include <algorithm>
+#include <functional>
+#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -8,28 +11,31 @@
 
 namespace rutile::store {
 
+SnapshotManager::Worker::Worker(SnapshotManager& manager, Executor& runs_on,
+                                std::uint64_t first_transfer_number)
+    : executor(runs_on),
+      sender(manager.deps_.options, manager.deps_.store.engine, manager.deps_.store.clock, runs_on,
+             manager.deps_.pacer, first_transfer_number,
+             std::bind_front(&Transport::SendBulk, &manager.deps_.store.transport),
+             std::bind_front(&Transport::BulkTransferTime, &manager.deps_.store.transport),
+             [&registry = manager.deps_.registry](RegionId region, PeerId to, LogId id, bool sent) {
+               if (const auto replica = registry.Find(region))
+                 replica->OnSnapshotSent(to, id, sent);
+             }),
+      receiver(manager.deps_.options, manager.deps_.store.files, manager.deps_.store.engine,
+               manager.deps_.store.clock, manager.deps_.disk, manager.deps_.store.logger,
+               std::bind_front(&Transport::Send, &manager.deps_.store.transport),
+               std::bind_front(&SnapshotManager::ClaimRange, &manager),
+               std::bind_front(&SnapshotManager::NotifyReplica, &manager)) {}
+
 SnapshotManager::SnapshotManager(const Deps& deps, std::uint64_t first_transfer_number)
-    : deps_(deps),
-      sender_(
-          deps.options, deps.store.engine, deps.store.clock, background(), deps.pacer,
-          first_transfer_number,
-          [this](StoreId to, std::string message) {
-            deps_.store.transport.SendBulk(to, std::move(message));
-          },
-          [this](StoreId to) { return deps_.store.transport.BulkTransferTime(to); },
-          [this](RegionId region, PeerId to, LogId id, bool sent) {
-            if (const auto replica = deps_.registry.Find(region)) {
-              replica->OnSnapshotSent(to, id, sent);
-            }
-          }),
-      receiver_(
-          deps.options, deps.store.files, deps.store.engine, deps.store.clock, deps.disk,
-          deps.store.logger,
-          [this](StoreId to, std::string message) {
-            deps_.store.transport.Send(to, std::move(message));
-          },
-          [this](const SnapshotChunk& last) { return ClaimRange(last); },
-          [this](const SnapshotChunk& last) { NotifyReplica(last); }) {}
+    : deps_(deps) {
+  std::vector<Executor*> executors = deps.store.executors.maintenance;
+  if (executors.empty()) executors = {deps.store.executors.background};
+  for (Executor* executor : executors) {
+    workers_.emplace_back(*this, *executor, first_transfer_number);
+  }
+}
 
 // --- Sending.
 
@@ -42,22 +48,40 @@ void SnapshotManager::Send(RegionId region, PeerId from, const Peer& to, Term te
       .to = to,
       .term = term,
       .ranges_of = [replica](const Region& stored) { return replica->machine().Ranges(stored); }};
-  background().Post(
-      [this, request = std::move(request)]() mutable { sender_.Start(std::move(request)); });
+  Worker& worker = WorkerOf(region);
+  worker.executor.Post([&worker, request = std::move(request)]() mutable {
+    worker.sender.Start(std::move(request));
+  });
 }
 
 void SnapshotManager::Cancel(RegionId region, PeerId to) {
-  background().Post([this, region, to] { sender_.Cancel(region, to); });
+  Worker& worker = WorkerOf(region);
+  worker.executor.Post([&worker, region, to] { worker.sender.Cancel(region, to); });
+}
+
+void SnapshotManager::StopSending(RegionId region) {
+  Worker& worker = WorkerOf(region);
+  worker.executor.Post([&worker, region] { worker.sender.Forget(region); });
 }
 
 void SnapshotManager::OnReply(const SnapshotChunkReply& reply) {
-  background().Post([this, reply] { sender_.OnReply(reply); });
+  Worker& worker = WorkerOf(reply.region);
+  worker.executor.Post([&worker, reply] { worker.sender.OnReply(reply); });
+}
+
+std::vector<SnapshotProgress> SnapshotManager::Sending() const {
+  std::vector<SnapshotProgress> all;
+  for (const Worker& worker : workers_) {
+    std::ranges::move(worker.sender.Sending(), std::back_inserter(all));
+  }
+  return all;
 }
 
 // --- Receiving.
 
 void SnapshotManager::OnChunk(StoreId from, SnapshotChunk chunk) {
-  background().Post([this, from, chunk = std::move(chunk)] { Receive(from, chunk); });
+  Executor& executor = WorkerOf(chunk.region).executor;
+  executor.Post([this, from, chunk = std::move(chunk)] { Receive(from, chunk); });
 }
 
 void SnapshotManager::Receive(StoreId from, const SnapshotChunk& chunk) {
@@ -65,7 +89,7 @@ void SnapshotManager::Receive(StoreId from, const SnapshotChunk& chunk) {
   if (replica == nullptr || replica->self() != chunk.to) return;
   if (deps_.disk.RecordWrite(chunk.data.size())) deps_.disk_monitor.MeasureSoon();
   const bool is_needed = replica->committed() < chunk.meta.id.index;
-  receiver_.OnChunk(from, chunk, is_needed);
+  WorkerOf(chunk.region).receiver.OnChunk(from, chunk, is_needed);
   // The replica's reply to an obsolete snapshot tells the leader how far its log reaches.
   if (!is_needed) NotifyReplica(chunk);
 }

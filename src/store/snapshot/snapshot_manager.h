@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <set>
 #include <string>
 #include <vector>
@@ -25,8 +26,8 @@ namespace rutile::store {
 // checks that no other region owns the keys, and only then gives the replica a Raft snapshot
 // message.
 //
-// The sender and the receiver run on the background executor. Replicas are destroyed there too, so
-// no chunk can arrive in the middle of a step of their destruction.
+// Each maintenance executor has a sender and a receiver for its regions. A replica is unregistered
+// there too, so no chunk can arrive between that and the deletion of its snapshot files.
 class SnapshotManager {
  public:
   // The references outlive the executors' tasks.
@@ -51,28 +52,36 @@ class SnapshotManager {
   void Cancel(RegionId region, PeerId to);
   void OnChunk(StoreId from, SnapshotChunk chunk);
   void OnReply(const SnapshotChunkReply& reply);
-  std::vector<SnapshotProgress> Sending() const { return sender_.Sending(); }
-
-  // --- The background executor, or recovery at startup.
-
+  std::vector<SnapshotProgress> Sending() const;
   // Drops the region's outgoing transfers without notifying its replica.
-  void StopSending(RegionId region) { sender_.Forget(region); }
+  void StopSending(RegionId region);
+
+  // --- The region's maintenance executor, or recovery at startup.
+
   // Drops the region's incoming transfer and deletes its snapshot files.
-  Status DeleteReceived(RegionId region) { return receiver_.Forget(region); }
+  Status DeleteReceived(RegionId region) { return WorkerOf(region).receiver.Forget(region); }
   // Deletes all snapshot files but those in `needed`. Call it before the first chunk arrives.
   Status DeleteLeftovers(const std::set<std::string>& needed) {
-    return receiver_.RemoveLeftovers(needed);
+    return workers_.front().receiver.RemoveLeftovers(needed);
   }
 
  private:
-  Executor& background() const { return *deps_.store.executors.background; }
+  // The transfers of one executor.
+  struct Worker {
+    Worker(SnapshotManager& manager, Executor& runs_on, std::uint64_t first_transfer_number);
+
+    Executor& executor;
+    SnapshotSender sender;
+    SnapshotReceiver receiver;
+  };
+
+  Worker& WorkerOf(RegionId region) { return workers_[ExecutorIndexOf(region, workers_.size())]; }
   void Receive(StoreId from, const SnapshotChunk& chunk);
   bool ClaimRange(const SnapshotChunk& last);
   void NotifyReplica(const SnapshotChunk& chunk);
 
   const Deps deps_;
-  SnapshotSender sender_;
-  SnapshotReceiver receiver_;
+  std::deque<Worker> workers_;  // They are in the order of StoreExecutors::maintenance.
 };
 
 }  // namespace rutile::store

@@ -31,7 +31,7 @@ namespace rutile::store {
 // disk's reserve is rejected, and its partial files are removed. The sender retries until there is
 // enough free space.
 //
-// Not thread-safe: used on the background executor.
+// Not thread-safe: used on one maintenance executor.
 class SnapshotReceiver {
  public:
   using Send = UniqueFunction<void(StoreId to, std::string message)>;

@@ -38,10 +38,10 @@ struct SnapshotProgress {
 // transfer ends only at the next periodic check, and every attempt begins with a single chunk. This
 // keeps retries cheap while the receiver lacks space or is busy with another sender.
 //
-// Sending() is thread-safe. All other methods are used on the background executor.
+// Sending() is thread-safe. All other methods are used on its executor.
 class SnapshotSender {
  public:
-  // Reports the outcome of a transfer. Called on the background executor.
+  // Reports the outcome of a transfer. Called on the sender's executor.
   using OnEnd = UniqueFunction<void(RegionId region, PeerId to, LogId id, bool sent)>;
   using Send = UniqueFunction<void(StoreId to, std::string message)>;
   using TransferTime = UniqueFunction<Duration(StoreId to)>;  // Transport::BulkTransferTime().

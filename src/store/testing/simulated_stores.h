@@ -113,9 +113,8 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
             .value();
     process.gc_filter = std::make_shared<kv::GcCompactionFilter>(*process.engine);
     process.engine->SetCompactionFilter(process.gc_filter);
-    RUTILE_ASSIGN_OR_RETURN(
-        wal::LogStreams::Opened opened,
-        wal::LogStreams::Open(machine.disk(), {.segment_bytes = std::uint64_t{16} << 20}));
+    RUTILE_ASSIGN_OR_RETURN(wal::LogStreams::Opened opened,
+                            wal::LogStreams::Open(machine.disk(), log_options_));
     Store::Observer observer;
     observer.on_failure = [](const Status& status) { ADD_FAILURE() << status.ToString(); };
     Result<std::unique_ptr<Store>> store =
@@ -214,6 +213,7 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
   sim::SimLogSink sink_{world_, StoreId(1), nullptr};
   Logger logger_{sink_, LogLevel::kError};
   ReplicaOptions options_;
+  wal::Options log_options_ = {.segment_bytes = std::uint64_t{16} << 20};
   LongReads::Options long_reads_;
   bool is_cold_ = false;  // See engine::SimulatedMisses.
   std::vector<Region> regions_;
