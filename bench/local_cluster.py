@@ -15,6 +15,7 @@ import typing
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'tests' / 'cluster'))
 import harness as harness  # type: ignore[import]  # noqa: E402
 import juicefs as juicefs  # type: ignore[import]  # noqa: E402, F401
+import routed as routed  # type: ignore[import]  # noqa: E402, F401
 import streams as streams  # type: ignore[import]  # noqa: E402, F401
 import wire as wire  # type: ignore[import]  # noqa: E402
 
@@ -77,6 +78,11 @@ def process_cpu_seconds(pid: int) -> float:
     """Returns the user and system time that a process has used so far."""
     fields = pathlib.Path(f'/proc/{pid}/stat').read_text().rpartition(')')[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
+
+
+def io_bytes(node: Node, counter: str) -> int:
+    """Returns a counter of /proc/PID/io, such as `rchar` for all that read calls have returned."""
+    return int(pathlib.Path(f'/proc/{node.process.pid}/io').read_text().partition(f'{counter}:')[2].split()[0])
 
 
 def timed(work: typing.Callable[[], object]) -> float:

@@ -36,6 +36,7 @@ class Block:
 
 
 Round = tuple[Block, Block]  # The first block is ours, and the second is the baseline's.
+Result = typing.TypeVar('Result')  # A Block, or any other object whose attributes are metrics.
 
 
 @dataclasses.dataclass
@@ -58,7 +59,7 @@ def figure(value: float) -> str:
     return f'{value:,.0f}' if value >= 100 else f'{value:.3g}'
 
 
-def alternate(rounds: int, measure: typing.Callable[[int], Block]) -> list[Round]:
+def alternate(rounds: int, measure: typing.Callable[[int], Result]) -> list[tuple[Result, Result]]:
     """Calls `measure` with 0 for our system and 1 for the baseline. They take turns at going first."""
     results = []
     for number in range(rounds):
@@ -67,7 +68,7 @@ def alternate(rounds: int, measure: typing.Callable[[int], Block]) -> list[Round
     return results
 
 
-def summarize(rounds: list[Round], metric: str) -> Summary | None:
+def summarize(rounds: list[tuple[Result, Result]], metric: str) -> Summary | None:
     """Returns None if a block lacks the metric."""
     ours, baseline = ([getattr(blocks[side], metric) for blocks in rounds] for side in (0, 1))
     if not all(ours + baseline):

@@ -64,6 +64,7 @@ set(soak_cases
     test_large_rows.Largest
     test_links.AllFaults
     test_links.IsolatedLeader
+    test_log_bound.LogBound.test_a_restart_under_load_catches_up_without_snapshots
     test_memory_limit.MemoryLimit.test_four_gibibytes
     test_memory_limit.MemoryLimit.test_limited_address_space
     test_migrate.Promises

@@ -3,7 +3,9 @@
 Everything waits for something that can be seen, and no wait is without an end. Processes are ended
 by the tests that started them, whatever happens in between.
 """
+import contextlib
 import functools
+import glob
 import json
 import os
 import random
@@ -217,6 +219,14 @@ class Node:
         """What it has of the machine's memory."""
         with open(f'/proc/{self.process.pid}/statm', encoding='ascii') as pages:
             return int(pages.read().split()[1]) * resource.getpagesize() // 1024
+
+    def disk_bytes(self, directories='*'):
+        """Returns the space of the files in those of its subdirectories that match the pattern."""
+        total = 0
+        for path in glob.glob(f'{glob.escape(self.directory)}/{directories}/*'):
+            with contextlib.suppress(FileNotFoundError):
+                total += os.stat(path).st_blocks * 512
+        return total
 
     def status(self):
         """What this node alone says of itself; None while it does not answer."""
