@@ -117,7 +117,8 @@ def collection(binary: str, options: argparse.Namespace) -> Collection:
         disk.slow_down(read_ms=0, sync_ms=options.sync_ms, mib_per_second=1)
         _command(cluster, binary, 'gc')
         # The worker uses a safe point only after a delay, so the measurement starts with its first removals.
-        first = harness.wait_until('GC to start', lambda: (now := _GcSample.of(cluster)).removed and now)
+        harness.wait_until('GC to start', lambda: _GcSample.of(cluster).removed)
+        first = _GcSample.of(cluster)
         last, progressed = first, first.seconds
         while last.removed < obsolete:
             time.sleep(0.05)
