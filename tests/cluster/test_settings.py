@@ -9,7 +9,8 @@ from harness import ClusterTest, crc32c, endpoints, run, wait_until
 
 # A node runs with a flag outside its range, and warns, unless the flag is listed here.
 REFUSED_ABOVE = {'br-log-flush-seconds', 'cluster-version', 'election-timeout-ms', 'gc-interval-ms', 'gc-life-ms',
-                 'log-streams', 'max-scan-limit'}
+                 'log-streams', 'max-scan-limit',
+                 'log-disk-bytes'}
 TOLERATED_BELOW = {'log-memory-bytes', 'max-entry-bytes', 'max-key-bytes', 'region-bytes', 'replace-after-seconds'}
 
 

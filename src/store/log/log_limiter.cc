@@ -24,7 +24,8 @@ LogLimiter::LogLimiter(Deps deps)
     : deps_(std::move(deps)), bytes_per_check_(BytesPerLogCheck(deps_.logs.options())) {}
 
 void LogLimiter::OnWritten(std::size_t bytes) {
-  if ((unchecked_bytes_ += bytes) < bytes_per_check_ || is_check_posted_.exchange(true)) return;
+  unchecked_bytes_ += bytes;
+  if (unchecked_bytes_ < bytes_per_check_ || is_check_posted_.exchange(true)) return;
   deps_.executor.Post([this] {
     unchecked_bytes_ = 0;
     is_check_posted_ = false;
