@@ -106,9 +106,9 @@ def collection(binary: str, options: argparse.Namespace) -> Collection:
         with routed.Client(cluster.nodes) as client:
             for _ in range(1 + options.overwrites):
                 for region in range(GC_REGIONS):
-                    for first in range(0, region_keys, GC_TRANSACTION_KEYS):
+                    for start in range(0, region_keys, GC_TRANSACTION_KEYS):
                         client.commit([(b'%04d/%010d' % (region, i), random.randbytes(GC_VALUE_BYTES))
-                                       for i in range(first, min(first + GC_TRANSACTION_KEYS, region_keys))])
+                                       for i in range(start, min(start + GC_TRANSACTION_KEYS, region_keys))])
         disk = SlowDisk(node)
         node.stop()
         node.start().await_log('node is ready')
