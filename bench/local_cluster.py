@@ -70,6 +70,25 @@ def started(size: int, *flags: str, founders: tuple[str, ...] = (),
             yield cluster
 
 
+@contextlib.contextmanager
+def limit_memory(node: Node, limit_bytes: int) -> typing.Iterator[None]:
+    """Makes the node start in a new cgroup of version 1 or 2. It must have stopped when the context ends."""
+    root = pathlib.Path('/sys/fs/cgroup')
+    is_v1 = (root / 'memory').is_dir()
+    path = (root / 'memory' if is_v1 else root) / f'rutile-bench-{os.getpid()}-{node.name}'
+    with contextlib.ExitStack() as stack:
+        try:
+            path.mkdir()
+            stack.callback(path.rmdir)
+            (path / ('memory.limit_in_bytes' if is_v1 else 'memory.max')).write_text(str(limit_bytes))
+        except OSError as error:
+            print(f'skipped: cannot create a memory cgroup: {error}')
+            sys.exit(77)
+        # The node sizes its caches at startup, so it must be in the cgroup before that.
+        node.before_exec = lambda: (path / 'cgroup.procs').write_text(str(os.getpid()))
+        yield
+
+
 def cpu_seconds(node: Node) -> float:
     return process_cpu_seconds(node.process.pid)
 

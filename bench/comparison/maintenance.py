@@ -38,10 +38,11 @@ class Replacement:
 
 
 def replacement(binary: str, options: argparse.Namespace) -> Replacement:
-    """Gives an empty node a replica of every region, as the replacement of a dead node does."""
+    """Moves every region to an empty node, with the snapshots that also replace a dead one."""
     data = MixedData(options.gib * GIB, max(1, round(options.gib * GIB / REPLACED_REGION_BYTES)))
     with started(1, *NO_MERGES, program=binary, parent=options.directory) as cluster:
         sender, = cluster.nodes
+        _command(cluster, binary, 'node', 'replicas', '1')
         cluster.split(data.split_keys())
         gib = 0.0
         with routed.Client(cluster.nodes) as client:
@@ -51,20 +52,25 @@ def replacement(binary: str, options: argparse.Namespace) -> Replacement:
         await_rest(cluster)
         receiver = cluster.add('n2', '--join', sender.address)
         receiver.program = binary
-        before, begin = cpu_seconds(sender), time.monotonic()
-        receiver.start().await_listening()
+        receiver.start().await_log('node is ready')
+        _command(cluster, binary, 'node', 'remove', sender.name, '--wait-seconds', '0')
+        receiver.await_log('starting a replica move')
+        before, begin = [cpu_seconds(node) for node in cluster.nodes], time.monotonic()
+        sent = 0.0
 
         def has_all_regions() -> bool:
-            time.sleep(0.2)
+            nonlocal sent
+            time.sleep(0.1)
+            sent = cpu_seconds(sender) - before[0] if sender.running() else sent  # It exits once it is removed.
             replicas = [one for one in receiver.status()['replicas'] if one['kind'] == 'keys']
-            return len(replicas) >= data.ranges and all(
-                one['applied'] and len(one['members']) == 2 and all(peer['role'] == 'voter' for peer in one['members'])
-                for one in replicas)
+            return len(replicas) >= data.ranges and all(len(one['members']) == 1 for one in replicas)
 
         harness.wait_until('the regions to arrive', has_all_regions)
         seconds = time.monotonic() - begin
+        sender.stop()
+        cluster.nodes.remove(sender)
         await_rest(cluster)
-        sent, received = (cpu_seconds(sender) - before) / gib, cpu_seconds(receiver) / gib
+        sent, received = sent / gib, (cpu_seconds(receiver) - before[1]) / gib
         with routed.Client(cluster.nodes) as client:
             if client.scan(*data.bounds(0), store=receiver.status()['store_id']) != data.pairs(0):
                 raise Failure('the new node has other data than was written')
