@@ -135,6 +135,7 @@ rutile_test(sim
     system_tests/caches_test.cc
     system_tests/change_feed_test.cc
     system_tests/control_test.cc
+    system_tests/divergence_test.cc
     system_tests/health_test.cc
     system_tests/hot_ranges_test.cc
     system_tests/join_test.cc
@@ -166,6 +167,12 @@ rutile_test(majority_loss
 rutile_test(blob_files
   SOURCES system_tests/blob_files_test.cc
   DEPS base codec engine engine_testing env kv node store)
+
+# Runs whole simulations on RocksDB. The job rocks-cluster of scripts/soak runs the other seeds.
+rutile_test(rocks_cluster
+  SOURCES system_tests/rocks_cluster_test.cc
+  DEPS base engine engine_faults engine_testing sim)
+set_tests_properties(rocks_cluster PROPERTIES ENVIRONMENT GTEST_FILTER=RocksCluster.*)
 
 # Runs the scenario files in tests/scenarios.
 rutile_test(scenarios

@@ -12,8 +12,8 @@ import class_size
 
 # Room -> the rooms that it may include. Adding an arrow is an architectural decision: do it in its
 # own commit, and say why. The DEPS in src/*/CMakeLists.txt must stay within these.
-BELOW_NODE = {'base', 'codec', 'codec_crc', 'env', 'crypto', 'codec_pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn',
-              'admission', 'store', 'kv', 'feed', 'placement', 'schedule'}
+BELOW_NODE = {'base', 'codec', 'codec_crc', 'codec_sst', 'env', 'crypto', 'codec_pairs', 'raft', 'wal', 'engine',
+              'mvcc', 'txn', 'admission', 'store', 'kv', 'feed', 'placement', 'schedule'}
 SERVICES = BELOW_NODE | {'api', 'node', 'proto', 'rpc_dispatch', 'transport'}
 PORTS = {'access', 'rpc', 'transport_h2', 'transport_http'}
 LAYERS = {
@@ -23,9 +23,10 @@ LAYERS = {
     'env': {'base'},
     'crypto': {'base', 'codec', 'codec_crc', 'env'},
     'codec_pairs': {'base', 'codec'},
+    'codec_sst': {'base', 'codec', 'codec_crc'},
     'raft': {'base'},
     'wal': {'base', 'codec', 'codec_crc', 'env'},
-    'engine': {'base', 'codec', 'codec_crc', 'env', 'crypto'},
+    'engine': {'base', 'codec', 'codec_crc', 'codec_sst', 'env', 'crypto'},
     'mvcc': {'base', 'codec', 'engine'},
     'txn': {'base', 'codec', 'engine', 'mvcc'},
     'cop': {'base', 'codec', 'codec_crc', 'env', 'crypto', 'engine', 'mvcc', 'proto'},
@@ -98,6 +99,7 @@ MACHINE_ALLOWED = REAL + ('src/base/cond_var.h', 'src/testing/', 'fuzz/')
 INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/client/grpc/': 'client_grpc', 'src/rpc/dispatch/': 'rpc_dispatch',
                'src/transport/http/': 'transport_http', 'src/transport/h2/': 'transport_h2',
                'src/codec/crc': 'codec_crc', 'src/codec/pair_list.': 'codec_pairs',
+               'src/codec/sst_block.': 'codec_sst', 'src/codec/zstd_frames.': 'codec_sst',
                'src/api/admin/': 'api_admin', 'src/api/pd_http/': 'api_admin', 'src/api/br/': 'api_br',
                'src/api/txn/status_source.': 'api_txn_status',
                'src/monitoring/status/': 'monitoring_status', 'src/transfer/formats/': 'transfer_formats'}

@@ -144,7 +144,7 @@ void Cluster::Recover(std::size_t node) {
   if (!status.ok()) OnFailure(node, status);
 }
 
-Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenEngine(std::size_t node) {
+Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenMemoryEngine(std::size_t node) {
   Process& process = processes_[node];
   RUTILE_ASSIGN_OR_RETURN(
       std::unique_ptr<engine::KvEngine> engine,
@@ -152,9 +152,15 @@ Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenEngine(std::size_t node) 
   SimFileSystem& disk = process.machine->disk();
   // The damaged SSTs were moved aside with the rest of the engine.
   if (disk.Exists("kv/damaged") && !disk.Exists("kv/image")) process.damage->clear();
-  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<engine::KvEngine> damaged,
-                          engine::WithDamagedSsts(std::move(engine), process.damage));
-  auto backlogged = std::make_unique<BackloggedEngine>(std::move(damaged), process.write_headroom);
+  return engine::WithDamagedSsts(std::move(engine), process.damage);
+}
+
+Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenEngine(std::size_t node) {
+  Process& process = processes_[node];
+  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<engine::KvEngine> engine,
+                          options_.open_engine ? options_.open_engine(node, machine(node).disk())
+                                               : OpenMemoryEngine(node));
+  auto backlogged = std::make_unique<BackloggedEngine>(std::move(engine), process.write_headroom);
   return std::unique_ptr<engine::KvEngine>(std::make_unique<ObservedEngine>(
       std::make_unique<GuardedEngine>(std::move(backlogged), *process.control),
       [this, node](const engine::WriteBatch& batch) {

@@ -78,6 +78,10 @@ class Cluster {
     std::string name = "sim";                          // The cluster id is derived from it.
     // If set, this adds further calls to each node that starts.
     std::function<void(node::Node&, rpc::Methods*)> register_calls = {};
+    // If set, this opens a node's engine instead of the memory engine. DamageSst() has no effect on
+    // it. The node keeps its external SSTs in `files`.
+    std::function<Result<std::unique_ptr<engine::KvEngine>>(std::size_t node, FileSystem& files)>
+        open_engine = {};
     // The labels that each node starts with. Nodes beyond the end of the list have none.
     std::vector<placement::Labels> labels = {};
   };
@@ -123,6 +127,8 @@ class Cluster {
   void DamageRecord(std::size_t node, std::size_t choice);
   // If the node has damaged SSTs that it has not dropped, kills it and makes them readable again.
   void RestoreSsts(std::size_t node);
+  // Returns the ranges that a running node cannot scan.
+  std::vector<engine::UnreadableRange> UnreadableRanges(std::size_t node) const;
   // Returns the number of damaged SSTs and lost ranges that are not repaired yet.
   std::size_t unrepaired_damage(std::size_t node) const;
   // Sets the headroom that the engine reports, until the process ends. At zero, the apply executors
@@ -217,6 +223,7 @@ class Cluster {
   Status Open(std::size_t node);
   // Makes a node that has recovered serve.
   void Serve(std::size_t node);
+  Result<std::unique_ptr<engine::KvEngine>> OpenMemoryEngine(std::size_t node);
   Result<std::unique_ptr<engine::KvEngine>> OpenEngine(std::size_t node);
   // Called when the node's disk has failed or the node cannot start.
   void OnFailure(std::size_t node, const Status& status);

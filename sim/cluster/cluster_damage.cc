@@ -51,6 +51,14 @@ void Cluster::RestoreSsts(std::size_t node) {
   processes_[node].damage->clear();
 }
 
+std::vector<engine::UnreadableRange> Cluster::UnreadableRanges(std::size_t node) const {
+  std::vector<engine::UnreadableRange> ranges = processes_[node].node->engine().LostRanges();
+  for (const engine::DamagedSst& sst : *processes_[node].damage) {
+    ranges.push_back(sst.Unreadable(/*for_scans=*/true));
+  }
+  return ranges;
+}
+
 std::size_t Cluster::unrepaired_damage(std::size_t node) const {
   const Process& process = processes_[node];
   return process.damage->size() +

@@ -292,7 +292,7 @@ void AddBadBlocks(Random& random, const FaultScriptOptions& options, std::size_t
   for (std::size_t i = 0; i < options.bad_blocks; ++i) {
     TimedFault fault{.at = DrawSpan(random, time), .fault = Fault::kBadBlock};
     DrawDetails(random, options, nodes, &fault);
-    fault.node = node;
+    fault.node = options.spreads_bad_blocks ? (node + i) % nodes : node;
     script->push_back(fault);
   }
   SortByTime(script);

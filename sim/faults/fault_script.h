@@ -188,8 +188,9 @@ struct FaultScriptOptions {
   // The number of additional faults in which a node runs out of file descriptors.
   std::size_t descriptor_faults = 0;
   std::size_t load_faults = 0;  // The number of write stalls and overloads.
-  // The number of additional bad blocks. All of them are in the engine of the same node.
+  // The number of additional bad blocks. They are on one node, or else on any.
   std::size_t bad_blocks = 0;
+  bool spreads_bad_blocks = false;
   // The number of site faults of each kind.
   std::size_t cut_links = 0;
   std::size_t slow_links = 0;

@@ -5,6 +5,7 @@
 
 #include "codec/keys.h"
 #include "placement/cluster/replacement.h"
+#include "store/repair/user_data.h"
 #include "store/store.h"
 
 namespace rutile::sim {
@@ -23,6 +24,19 @@ store::Region AfterWorstPromotions(store::Region region, const std::set<StoreId>
     if (voter != region.peers.end()) std::swap(learner.role, voter->role);
   }
   return region;
+}
+
+std::vector<store::DataRange> PartsIn(const std::vector<store::DataRange>& data,
+                                      const std::vector<engine::UnreadableRange>& ranges) {
+  std::vector<store::DataRange> parts;
+  for (const store::DataRange& one : data) {
+    for (const engine::UnreadableRange& range : ranges) {
+      const KeyRange part = KeyRange{one.begin, one.end}.Intersect({range.begin, range.end});
+      if (one.family != range.family || part.empty()) continue;
+      parts.push_back({one.family, part.lower, part.upper});
+    }
+  }
+  return parts;
 }
 
 }  // namespace
@@ -56,26 +70,33 @@ bool Redundancy::SurvivesLossOf(const std::set<std::size_t>& nodes) const {
   return placement::CheckMajoritiesWithout(regions, lost, live).ok();
 }
 
-// A voter on an undamaged node is a copy if it can catch up without a snapshot.
-bool Redundancy::HasIntactCopy(const Replicas& replicas) const {
+// A replica has a copy of its readable keys if it can catch up without a snapshot.
+bool Redundancy::HasCopyOfEachKey(const Replicas& replicas) const {
   const store::ReplicaStatus* newest = &replicas.begin()->second;
   Index compacted;
   for (const auto& [node, replica] : replicas) {
     compacted = std::max(compacted, replica.base);
     if (replica.applied > newest->applied) newest = &replica;
   }
-  return std::ranges::any_of(replicas, [&](const auto& one) {
-    const store::ReplicaStatus& replica = one.second;
+  std::vector<std::vector<engine::UnreadableRange>> unreadable;
+  bool has_voter = false;
+  for (const auto& [node, replica] : replicas) {
     const store::Peer* peer = newest->region.FindPeer(replica.self);
-    return peer != nullptr && peer->role != store::PeerRole::kLearner &&
-           replica.committed >= compacted && cluster_.unrepaired_damage(one.first) == 0;
-  });
+    if (peer == nullptr || replica.committed < compacted || replica.is_apply_stuck) continue;
+    has_voter = has_voter || peer->role != store::PeerRole::kLearner;
+    if (cluster_.is_up(node)) unreadable.push_back(cluster_.UnreadableRanges(node));
+  }
+  if (!has_voter || unreadable.empty()) return false;
+  std::vector<store::DataRange> missing = store::UserDataOf(newest->region);
+  for (const std::vector<engine::UnreadableRange>& ranges : unreadable)
+    missing = PartsIn(missing, ranges);
+  return missing.empty();
 }
 
 void Redundancy::ProtectLastCopies() {
   const std::set<RegionId> before = std::exchange(endangered_, {});
   for (const auto& [id, replicas] : std::exchange(polled_, {})) {
-    if (HasIntactCopy(replicas)) continue;
+    if (HasCopyOfEachKey(replicas)) continue;
     endangered_.insert(id);
     if (!before.contains(id)) continue;
     for (const auto& [node, replica] : replicas) cluster_.RestoreSsts(node);

@@ -14,7 +14,7 @@
 namespace rutile::sim {
 
 // Keeps permanent faults within what replication can survive: every region retains a majority of
-// its voters, and one readable copy of its data. The fault script cannot ensure that, because it is
+// its voters, and one readable copy of each key. The fault script cannot ensure that, because it is
 // drawn before replicas move or fall behind.
 //
 // Not thread-safe: used on the simulation thread.
@@ -25,7 +25,7 @@ class Redundancy {
 
   // Returns whether every region keeps a majority if all of `nodes` are lost.
   bool SurvivesLossOf(const std::set<std::size_t>& nodes) const;
-  // From now on, makes damaged SSTs readable again if they hold the last copy of a region. SSTs
+  // From now on, makes damaged SSTs readable again if they hold the last copy of a key. SSTs
   // that a node has dropped stay lost.
   void ProtectLastCopies();
 
@@ -33,7 +33,7 @@ class Redundancy {
   using Replicas = std::map<std::size_t, store::ReplicaStatus>;  // The key is the node.
 
   void OnWrite(const engine::WriteBatch& batch);
-  bool HasIntactCopy(const Replicas& replicas) const;
+  bool HasCopyOfEachKey(const Replicas& replicas) const;
 
   World& world_;
   Cluster& cluster_;
@@ -41,7 +41,7 @@ class Redundancy {
   std::map<RegionId, store::Region> regions_;
   // The responses to the last poll of ProtectLastCopies().
   std::map<RegionId, Replicas> polled_;
-  // The regions that had no intact copy at the poll before that.
+  // The regions that had a key without a copy at the poll before that.
   std::set<RegionId> endangered_;
 };
 

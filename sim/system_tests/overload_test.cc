@@ -6,6 +6,7 @@
 
 #include "client/raw_client.h"
 #include "codec/keys.h"
+#include "kv/raw/raw_value.h"
 #include "sim/checkers/monitor.h"
 #include "sim/cluster/client_network.h"
 #include "sim/cluster/cluster.h"
@@ -148,6 +149,27 @@ TEST_F(OverloadTest, AKeyThatIsRewrittenAfterTheScanIsNotRemoved) {
   ASSERT_EQ(CopiesOf("key"), 3);
   remove(stored());
   EXPECT_EQ(CopiesOf("key"), 0);
+}
+
+TEST_F(OverloadTest, ARestartCausesNoSurveyAndForgetsNoExpiry) {
+  const auto store_unannounced = [this](const std::string& key) {
+    engine::WriteBatch batch;
+    batch.Put(engine::ColumnFamily::kDefault, codec::DataKey(key), kv::EncodeRawValue("v", 1));
+    for (std::size_t i = 0; i < cluster_.size(); ++i) {
+      auto& stored = const_cast<engine::KvEngine&>(cluster_.node(i)->engine());
+      ASSERT_TRUE(stored.Write(batch).ok() && stored.Flush().ok());
+    }
+  };
+  world_.RunFor(Seconds(15));
+  EXPECT_TRUE(Put("key", 60).ok());
+  store_unannounced("found only by a scan");
+  for (std::size_t i = 0; i < cluster_.size(); ++i) cluster_.Kill(i);
+  for (std::size_t i = 0; i < cluster_.size(); ++i) cluster_.Start(i);
+  world_.RunFor(Seconds(45));
+  EXPECT_EQ(CopiesOf("found only by a scan"), 3);
+  world_.RunFor(Seconds(45));
+  EXPECT_EQ(CopiesOf("key"), 0);
+  EXPECT_EQ(CopiesOf("found only by a scan"), 0);
 }
 
 TEST_F(OverloadTest, ExpiredKeysLeaveEveryReplica) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "codec/crc64.h"
 #include "sim/cluster/random_delay.h"
 #include "sim/workloads/workload.h"
 
@@ -111,6 +112,20 @@ void RegisterWorkload::Begin(Client& client) {
   Attempt(client);
 }
 
+std::optional<std::string> RegisterWorkload::Padded(std::optional<std::string> value) const {
+  // The values of the set do not end with a dot, and stay as they are.
+  if (options_.max_padding_bytes == 0 || !value || !value->ends_with('.')) return value;
+  SeededRandom random(codec::Crc64(*value, 0));
+  if (random.OneIn(8)) value->append(options_.max_padding_bytes >> random.Below(16), '+');
+  return value;
+}
+
+std::optional<std::string> RegisterWorkload::Unpadded(std::optional<std::string> stored) const {
+  if (options_.max_padding_bytes == 0 || !stored) return stored;
+  const std::string value = stored->substr(0, stored->find('+'));
+  return Padded(value) == stored ? value : value + " with the wrong padding";
+}
+
 void RegisterWorkload::Attempt(Client& client) {
   // The client waits for the result in every case, because it makes one call at a time.
   client::RawClient& raw = *client.raw;
@@ -119,21 +134,21 @@ void RegisterWorkload::Attempt(Client& client) {
     case CallKind::kGet:
       return raw.Get(client.key, [this, &client](Result<std::optional<std::string>> reply) {
         if (!reply.ok()) return OnFailed(client, reply.status());
-        client.last_seen = client.call.seen = std::move(reply).value();
+        client.last_seen = client.call.seen = Unpadded(std::move(reply).value());
         Finish(client, /*answered=*/true);
       });
     case CallKind::kPut:
-      return raw.Put(client.key, *call.value, /*ttl_seconds=*/0,
+      return raw.Put(client.key, Padded(call.value).value_or(""), /*ttl_seconds=*/0,
                      [this, &client](const Status& status) { OnWritten(client, status); });
     case CallKind::kDelete:
       return raw.Delete(client.key,
                         [this, &client](const Status& status) { OnWritten(client, status); });
     case CallKind::kCompareAndSwap:
-      return raw.CompareAndSwap(client.key, call.expected, *call.value,
+      return raw.CompareAndSwap(client.key, Padded(call.expected), Padded(call.value).value_or(""),
                                 [this, &client](Result<client::RawClient::Swapped> reply) {
                                   if (!reply.ok()) return OnFailed(client, reply.status());
                                   client.call.swapped = reply.value().swapped;
-                                  client.call.seen = std::move(reply.value().previous);
+                                  client.call.seen = Unpadded(std::move(reply.value().previous));
                                   client.last_seen =
                                       client.call.swapped ? client.call.value : client.call.seen;
                                   Finish(client, /*answered=*/true);

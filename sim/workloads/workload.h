@@ -35,6 +35,9 @@ class RegisterWorkload {
     // The percentage of calls that write a new key or read one of those keys. These keys form a
     // set, in which every acknowledged write must be present at the end.
     std::uint64_t fresh_percent = 20;
+    // If it is not zero, some values of the registers are sent with up to this much padding. The
+    // history has them without it.
+    std::size_t max_padding_bytes = 0;
   };
 
   // The minimum attempt timeout after RelaxTimeouts().
@@ -82,6 +85,10 @@ class RegisterWorkload {
   std::unique_ptr<client::RawClient> NewRawClient(Client& client, Duration timeout);
   void Begin(Client& client);
   void BeginFresh(Client& client);
+  // Adds the padding that follows from the value itself.
+  std::optional<std::string> Padded(std::optional<std::string> value) const;
+  // Removes the padding. A value with the wrong one is changed so that it matches no write.
+  std::optional<std::string> Unpadded(std::optional<std::string> stored) const;
   void Attempt(Client& client);
   void OnWritten(Client& client, const Status& status);
   void OnFailed(Client& client, const Status& status);

@@ -108,10 +108,12 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/grpc.health.v1.Health/", {.kind = Kind::kNothing, .always_audited = false},
            {"Check"});
   AddCalls(&table, "/rutile.", kReadAll,
-           {"Events/List", "Recovery/Survey", "Node/Status", "Node/Cluster", "Node/ListRegions"});
+           {"Events/List", "Recovery/Survey", "Node/Status", "Node/Cluster", "Node/ListRegions",
+            "Consistency/ListDiverged"});
   AddCalls(&table, "/rutile.", {.always_audited = false},
            {"Backup/Export", "Backup/Stage", "Backup/Ingest", "Operator/GetSettings",
-            "Operator/CheckSetting", "Operator/GetAccess", "Operator/GetLimits"});
+            "Operator/CheckSetting", "Operator/GetAccess", "Operator/GetLimits",
+            "Consistency/CheckRegion"});
   // These two stand for the web console's HTTP routes, which show keys of the whole key space.
   AddCalls(&table, "/console/", kReadAll, {"api"});
   AddCalls(&table, "/console/", {.right = Right::kRead}, {"login"});

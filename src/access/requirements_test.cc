@@ -97,6 +97,16 @@ TEST(Requirements, DiagnosticsRequireAdminAndStatisticsAreForNodes) {
   }
 }
 
+TEST(Requirements, ComparingReplicasRequiresAdminBecauseItShowsValuesAndRebuilds) {
+  const User writer{.grants = {{Right::kWrite, KeyRange()}}};
+  const auto missing = [&](const std::string& call) {
+    return FindMissingRight(writer, RequirementFor("/rutile.Consistency/" + call, nullptr),
+                            nullptr);
+  };
+  EXPECT_EQ("the right 'admin' to all keys", missing("CheckRegion"));
+  EXPECT_EQ(std::nullopt, missing("ListDiverged"));
+}
+
 TEST(Requirements, AnyUserMayOpenAChangeFeedButARangeNeedsTheRightToRead) {
   const User reader{.grants = {{Right::kRead, KeyRange::WithPrefix("a")}}};
   for (const std::string call : {"EventFeed", "EventFeedV2"}) {

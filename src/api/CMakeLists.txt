@@ -62,6 +62,7 @@ rutile_library(api_admin
   SOURCES
     admin/access_calls.cc
     admin/backup_calls.cc
+    admin/consistency_calls.cc
     admin/limit_calls.cc
     admin/membership_calls.cc
     admin/node_changes.cc
@@ -122,12 +123,10 @@ rutile_library(api_br
     br/format/cipher.cc
     br/format/log_part.cc
     br/format/raw_record.cc
-    br/format/sst_block.cc
     br/format/sst_reader.cc
     br/format/sst_writer.cc
     br/format/tikv_properties.cc
     br/format/write_record.cc
-    br/format/zstd_frames.cc
     br/log/leader_feed.cc
     br/log/log_backup.cc
     br/log/log_calls.cc
@@ -144,7 +143,7 @@ rutile_library(api_br
     br/restore/restore_calls.cc
     br/storage/bucket_credentials.cc
     br/storage/storage_policy.cc
-  DEPS api codec_pairs crypto external_storage node proto
+  DEPS api codec_pairs codec_sst crypto external_storage node proto
   LIBS ${RUTILE_ROCKSDB} OpenSSL::Crypto ${LZ4} ${SNAPPY} ${ZSTD})
 
 rutile_test(api

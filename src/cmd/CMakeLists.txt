@@ -18,6 +18,7 @@ rutile_library(cmd SOURCES
   backup/migration_plan.cc
   client_session.cc
   cluster/cluster_health.cc
+  cluster/comparison_report.cc
   cluster/debug_bundle.cc
   cluster/event_reader.cc
   cluster/events_command.cc
@@ -27,8 +28,10 @@ rutile_library(cmd SOURCES
   cluster/recover.cc
   cluster/region.cc
   cluster/region_admin.cc
+  cluster/region_check.cc
   cluster/region_key.cc
   cluster/region_list.cc
+  cluster/replica_comparison.cc
   cluster/rule_command.cc
   cluster/rule_warnings.cc
   cluster/status.cc

@@ -48,6 +48,7 @@ void AddStatus(CLI::App& app, int* exit_code);
 void AddNode(CLI::App& app, int* exit_code);
 void AddRecover(CLI::App& app, int* exit_code);
 void AddRegion(CLI::App& app, int* exit_code);
+void AddRegionCheck(CLI::App& region, int* exit_code);
 void AddRegionListing(CLI::App& region, int* exit_code);
 void AddRule(CLI::App& app, int* exit_code);
 void AddWal(CLI::App& app, int* exit_code);

@@ -19,6 +19,13 @@ if(PROJECT_IS_TOP_LEVEL)
   rutile_library(codec_pairs
     SOURCES pair_list.cc
     DEPS base codec)
+  find_library(LZ4 lz4 REQUIRED)
+  find_library(SNAPPY snappy REQUIRED)
+  find_library(ZSTD zstd REQUIRED)
+  rutile_library(codec_sst
+    SOURCES sst_block.cc zstd_frames.cc
+    DEPS base codec codec_crc
+    LIBS ${LZ4} ${SNAPPY} ${ZSTD})
 endif()
 
 rutile_test(codec

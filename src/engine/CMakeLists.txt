@@ -39,13 +39,17 @@ rutile_library(engine
     memory/simulated_misses.cc
     preloaded_snapshot.cc
     range_guard.cc
+    refill_journal.cc
     rocks/blob/blob_catalog.cc
     rocks/blob/blob_files.cc
+    rocks/blob/blob_omitting_iterator.cc
     rocks/blob/rocks_blobs.cc
     rocks/block_cache.cc
+    rocks/damage/rocks_bad_blocks.cc
     rocks/damage/rocks_blob_damage.cc
     rocks/damage/rocks_damage.cc
     rocks/damage/rocks_health.cc
+    rocks/damage/rocks_manifest_guard.cc
     rocks/damage/rocks_meta_copies.cc
     rocks/damage/rocks_orphans.cc
     rocks/damage/rocks_sst_dropper.cc
@@ -72,7 +76,7 @@ rutile_library(engine
     rocks/rocks_value_sizes.cc
     rocks/rocks_versions.cc
     sorted_map.cc
-  DEPS base codec codec_crc env crypto
+  DEPS base codec codec_crc codec_sst env crypto
   LIBS ${rocksdb})
 if(rocksdb STREQUAL "RocksDB::rocksdb")
   set(crc _ZN7rocksdb6crc32c6ExtendEjPKcm)  # See rocks/rocks_crc.cc.
@@ -83,6 +87,17 @@ endif()
 rutile_library(engine_testing
   SOURCES testing/engines.cc testing/model.cc
   DEPS base crypto engine env)
+
+# A simulated disk for RocksDB, and a model of what may survive its faults.
+rutile_library(engine_faults
+  SOURCES testing/crash_model.cc testing/rocks_disk.cc
+  DEPS base codec crypto engine env
+  LIBS ${rocksdb})
+
+rutile_test(rocks_faults
+  SOURCES rocks/damage/rocks_manifest_guard_test.cc rocks/rocks_faults_test.cc
+  DEPS engine engine_faults engine_testing
+  LIBS ${rocksdb})
 
 rutile_test(engine
   SOURCES

@@ -55,6 +55,13 @@ class ForwardingEngine : public KvEngine {
   Status DropDamaged(const Damage& sst) override { return engine_->DropDamaged(sst); }
   std::vector<UnreadableRange> LostRanges() const override { return engine_->LostRanges(); }
   Status MarkLost(const UnreadableRange& range) override { return engine_->MarkLost(range); }
+  Status BeginRefill(ColumnFamily family, const std::string& begin,
+                     const std::string& end) override {
+    return engine_->BeginRefill(family, begin, end);
+  }
+  Status FinishRefill(const std::string& end, WriteBatch records) override {
+    return engine_->FinishRefill(end, std::move(records));
+  }
   Status Discard(ColumnFamily family, const std::string& begin, const std::string& end) override {
     return engine_->Discard(family, begin, end);
   }

@@ -67,6 +67,15 @@ Status KvEngine::MarkLost(const UnreadableRange& range) {
   return Status(Code::kUnimplemented, "this engine does not track lost ranges: " + range.what);
 }
 
+Status KvEngine::BeginRefill(ColumnFamily /*family*/, const std::string& /*begin*/,
+                             const std::string& /*end*/) {
+  return {Code::kUnimplemented, "this engine does not track lost ranges"};
+}
+
+Status KvEngine::FinishRefill(const std::string& /*end*/, WriteBatch /*records*/) {
+  return {Code::kUnimplemented, "this engine does not track lost ranges"};
+}
+
 Status KvEngine::Discard(ColumnFamily family, const std::string& begin, const std::string& end) {
   if (end != begin + '\0') return DeleteEachKey(*this, family, begin, end);
   WriteBatch batch;

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/key_range.h"
 #include "base/status.h"
 #include "base/task.h"
 
@@ -100,6 +101,9 @@ struct Bounds {
   // Reads the SSTs even if the records are in memory, in order to find damage. The records that
   // such an iterator returns may be outdated.
   bool verifies_ssts = false;
+  // Lets the engine return an empty value instead of reading a blob, even for a key that is newer
+  // than the snapshot. Such an iterator moves only forward.
+  bool omits_blobs = false;
 };
 
 // Returns the error of a read that was not allowed to wait for the disk.
@@ -181,12 +185,19 @@ class KeyBoundaries {
 // A damaged SST, or a damaged value in a blob file. Some of the keys from `first` to `last`, both
 // included, cannot be read.
 struct Damage {
+  // Returns the keys that are lost when the damage is dropped.
+  std::vector<KeyRange> Ranges() const {
+    return blocks.empty() ? std::vector<KeyRange>{{.lower = first, .upper = last + '\0'}} : blocks;
+  }
+
   ColumnFamily family = ColumnFamily::kDefault;
   std::string first = {};
   std::string last = {};
   std::string what = {};   // Names the file and the error.
   std::uint64_t file = 0;  // Identifies the file within the engine.
   bool is_blob = false;    // Only the value of `first`, which equals `last`, is affected.
+  // If the rest of the SST can be saved, these are the ranges of its bad blocks.
+  std::vector<KeyRange> blocks = {};
 };
 
 // The keys [begin, end) of a column family, whose reads fail with `code` and `what`. `end` is not
@@ -286,15 +297,22 @@ class KvEngine {
   // few megabytes of the others. Returns all known damage that still exists. Blocking; only one
   // thread at a time may call it.
   virtual std::vector<Damage> FindDamage() { return {}; }
-  // Removes an SST or a blob that FindDamage() has returned, without reading it. Its whole key
-  // range becomes a lost range. Returns kUnavailable if the SST is in use. Blocking; it must not
-  // run concurrently with FindDamage().
+  // Removes damage that FindDamage() has returned. Its Ranges() become lost ranges. Returns
+  // kUnavailable if the SST is in use, or FindDamage() now has other ranges for it. Blocking; it
+  // must not run concurrently with FindDamage().
   virtual Status DropDamaged(const Damage& sst);
   // Returns the ranges whose contents are unknown. Reads in them fail with kCorruption, also after
   // a restart, until they are discarded.
   virtual std::vector<UnreadableRange> LostRanges() const { return {}; }
   // Makes `range` a lost range. This is durable with the next flush.
   virtual Status MarkLost(const UnreadableRange& range);
+  // These restore a lost range while it is being written. `records` must put the keys before `end`
+  // as they were at some moment between the two calls, and may change kMeta too. That part is then
+  // no longer lost, except for older snapshots. Both return kUnavailable if the caller must begin
+  // again, as after a Discard() or another BeginRefill(). FinishRefill() is blocking, and returns
+  // kCorruption if a damaged SST has to be dropped first.
+  virtual Status BeginRefill(ColumnFamily family, const std::string& begin, const std::string& end);
+  virtual Status FinishRefill(const std::string& end, WriteBatch records);
   // Deletes [begin, end), which is then no longer lost; an empty `end` means the end of the column
   // family. Fails with kCorruption if a damaged SST has to be dropped first. It is not atomic: a
   // crash or a concurrent reader may find the range partly deleted. Older snapshots must not read

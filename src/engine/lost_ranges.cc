@@ -17,6 +17,7 @@
 #include "engine/deletion_tracker.h"
 #include "engine/forwarding_engine.h"
 #include "engine/range_guard.h"
+#include "engine/refill_journal.h"
 
 namespace rutile::engine {
 namespace {
@@ -107,6 +108,13 @@ class LostRangeEngine final : public ForwardingEngine {
     return {};
   }
 
+  Status Write(const WriteBatch& batch) override {
+    if (!has_lost_ || !ChangesLostKeys(batch)) return base().Write(batch);
+    MutexLock refilling(refill_mutex_);
+    refill_.Record(batch);
+    return base().Write(batch);
+  }
+
   Status DeleteRanges(const WriteBatch& batch) override {
     RUTILE_ASSIGN_OR_RETURN(const bool is_large, HasLargeDeletions(*this, batch));
     if (!is_large) return Write(batch);
@@ -153,6 +161,7 @@ class LostRangeEngine final : public ForwardingEngine {
   }
 
   Status Ingest(const std::vector<SstFile>& ssts) override {
+    CancelRefill();
     // If a crash brought back the record of a finished deletion, recovery would delete the ingested
     // keys.
     if (DurableSequence() < last_deletion_) RUTILE_RETURN_IF_ERROR(Flush());
@@ -181,10 +190,41 @@ class LostRangeEngine final : public ForwardingEngine {
   }
 
   Status DropDamaged(const Damage& sst) override {
-    RUTILE_RETURN_IF_ERROR(MarkLost({sst.family, sst.first, sst.last + '\0', sst.what}));
+    for (const KeyRange& keys : sst.Ranges()) {
+      RUTILE_RETURN_IF_ERROR(MarkLost({sst.family, keys.lower, keys.upper, sst.what}));
+    }
     // Dropping an SST is durable immediately, whereas a blob is dropped by an ordinary write.
     if (!sst.is_blob) RUTILE_RETURN_IF_ERROR(Flush());
     return ForwardingEngine::DropDamaged(sst);
+  }
+
+  Status BeginRefill(ColumnFamily family, const std::string& begin,
+                     const std::string& end) override {
+    MutexLock changing(records_mutex_);
+    const bool is_lost = std::ranges::any_of(*lost(), [&](const UnreadableRange& range) {
+      return range.family == family && range.begin <= begin && end <= range.end;
+    });
+    if (!is_lost) return {Code::kUnavailable, "the range is no longer lost"};
+    MutexLock refilling(refill_mutex_);
+    refill_.Begin(family, {.lower = begin, .upper = end});
+    return {};
+  }
+
+  Status FinishRefill(const std::string& end, WriteBatch records) override {
+    MutexLock changing(records_mutex_);
+    MutexLock refilling(refill_mutex_);
+    const std::optional<UnreadableRange> range = refill_.Finish(end, &records);
+    if (!range) return {Code::kUnavailable, "the range has changed too much during its refill"};
+    // Older snapshots have wrong data in the range, which no record will hide any more.
+    const DeletionTracker::Ticket ticket = deletions_.Begin({*range}, /*has_files=*/true);
+    Status status = ticket.drops_files ? DeleteEachKey(base(), range->family, range->begin, end)
+                                       : Status(Code::kUnavailable, "a lasting snapshot is open");
+    RangeGuard::Ranges next =
+        SubtractLostRange(records_, range->family, range->begin, end, &records);
+    if (status.ok()) status = base().Write(records);
+    deletions_.End(ticket, WrittenSequence());
+    if (status.ok()) SetRecords(std::move(next));
+    return status;
   }
 
   // The data are deleted before the lost range's record is updated, so that a crash cannot leave
@@ -192,6 +232,7 @@ class LostRangeEngine final : public ForwardingEngine {
   Status Discard(ColumnFamily family, const std::string& begin, const std::string& end) override {
     RUTILE_RETURN_IF_ERROR(ForwardingEngine::Discard(family, begin, end));
     MutexLock changing(records_mutex_);
+    CancelRefill();
     WriteBatch batch;
     RangeGuard::Ranges next = SubtractLostRange(records_, family, begin, end, &batch);
     if (batch.empty()) return {};
@@ -240,6 +281,20 @@ class LostRangeEngine final : public ForwardingEngine {
     DeletionTracker::Time taken_;
     std::unique_ptr<const Snapshot> base_;
   };
+
+  bool ChangesLostKeys(const WriteBatch& batch) const {
+    const RangeGuard guard(lost());
+    return std::ranges::any_of(batch.changes(), [&](const WriteBatch::Change& change) {
+      return change.kind == WriteBatch::Kind::kDeleteRange
+                 ? !guard.Check(change.family, change.key, change.value).ok()
+                 : !guard.CheckKey(change.family, change.key).ok();
+    });
+  }
+
+  void CancelRefill() {
+    MutexLock refilling(refill_mutex_);
+    refill_.Cancel();
+  }
 
   // Returns the key ranges of `ssts` outside kMeta. Returns none if the files are too small to be
   // worth interrupting reads, or if one cannot be read, which the ingestion itself reports.
@@ -354,6 +409,11 @@ class LostRangeEngine final : public ForwardingEngine {
   Mutex records_mutex_;
   // The records in the meta column family: the lost ranges and those that are being deleted.
   RangeGuard::Ranges records_ GUARDED_BY(records_mutex_);
+
+  // Writes to lost ranges hold it, so that a refill sees them in order. It is acquired after
+  // records_mutex_.
+  Mutex refill_mutex_;
+  RefillJournal refill_ GUARDED_BY(refill_mutex_);
 
   mutable Mutex mutex_;
   std::shared_ptr<const RangeGuard::Ranges> lost_ GUARDED_BY(mutex_);

@@ -90,5 +90,39 @@ TEST_F(LostRangesTest, HaveAFixedFormat) {
   EXPECT_EQ(engine_->Get(ColumnFamily::kMeta, std::string("L\0c", 3)).value(), "\x01gan SST");
 }
 
+TEST_F(LostRangesTest, ARefillKeepsTheWritesSinceItsBeginning) {
+  const auto puts = [](std::string_view keys, const std::string& value) {
+    WriteBatch batch;
+    for (const char key : keys) batch.Put(ColumnFamily::kDefault, {key}, value);
+    return batch;
+  };
+  ASSERT_TRUE(engine_->BeginRefill(ColumnFamily::kDefault, "c", "g").ok());
+  WriteBatch meanwhile = puts("cf", "newer");
+  meanwhile.Delete(ColumnFamily::kDefault, "d");
+  ASSERT_TRUE(engine_->Write(meanwhile).ok());
+  {
+    const auto older = engine_->GetSnapshot();
+    ASSERT_TRUE(engine_->FinishRefill("f", puts("cd", "copied")).ok());
+    EXPECT_FALSE(older->Get(ColumnFamily::kDefault, "e").ok());
+  }
+  Reopen();
+  EXPECT_EQ(Lost(), "[f,g)");
+  EXPECT_EQ(Scan({.upper = "f"}), "abc");
+  EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, "c").value(), "newer");
+}
+
+TEST_F(LostRangesTest, ARefillFailsIfItCouldExposeWrongData) {
+  EXPECT_EQ(engine_->BeginRefill(ColumnFamily::kDefault, "b", "g").code(), Code::kUnavailable);
+  {
+    const auto lasting = engine_->GetLastingSnapshot();
+    ASSERT_TRUE(engine_->BeginRefill(ColumnFamily::kDefault, "c", "g").ok());
+    EXPECT_EQ(engine_->FinishRefill("g", {}).code(), Code::kUnavailable);
+  }
+  ASSERT_TRUE(engine_->BeginRefill(ColumnFamily::kDefault, "c", "g").ok());
+  ASSERT_TRUE(engine_->Discard(ColumnFamily::kDefault, "c", "d").ok());
+  EXPECT_EQ(engine_->FinishRefill("g", {}).code(), Code::kUnavailable);
+  EXPECT_EQ(Lost(), "[d,g)");
+}
+
 }  // namespace
 }  // namespace rutile::engine

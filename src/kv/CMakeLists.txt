@@ -23,6 +23,8 @@ rutile_library(kv
     consistency/check_pass.cc
     consistency/check_records.cc
     consistency/consistency_checker.cc
+    consistency/listed_record.cc
+    consistency/region_check.cc
     consistency/shared_data.cc
     gc/compaction_filter.cc
     gc/expiry_index.cc
@@ -30,6 +32,7 @@ rutile_library(kv
     gc/expiry_worker.cc
     gc/gc_worker.cc
     gc/history_gc.cc
+    gc/recent_records.cc
     gc/region_gc.cc
     gc/safe_point.cc
     ingest/hold_message.cc
@@ -82,6 +85,7 @@ rutile_test(kv
     changes/timestamped_writes_test.cc
     consistency/check_pass_test.cc
     consistency/consistency_checker_test.cc
+    consistency/listed_record_test.cc
     full_disk_test.cc
     gc/compaction_filter_test.cc
     gc/expiry_index_test.cc

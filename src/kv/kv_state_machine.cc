@@ -63,7 +63,7 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
     RUTILE_RETURN_IF_ERROR(AdvanceHintEpoch(batch));
   }
   // Transactions, whose values may look like raw ones, have no time in their commands.
-  if (expiry_ != nullptr && (command.now_seconds != 0 || command.is_import)) RecordExpiry(command);
+  if (command.now_seconds != 0 || command.is_import) RecordExpiry(command, batch);
   store::CommandResult result;
   for (store::Mutation& mutation : command.mutations) {
     switch (mutation.kind) {
@@ -98,6 +98,10 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
       case store::Mutation::Kind::kDeleteExpired:
         RUTILE_RETURN_IF_ERROR(DeleteIfStillExpired(mutation, batch));
         break;
+      case store::Mutation::Kind::kSetCollectedBelow:
+      case store::Mutation::Kind::kSetExpiryDue:
+        RUTILE_RETURN_IF_ERROR(RecordScan(mutation, batch));
+        break;
       case store::Mutation::Kind::kIngest:
         return ApplyIngest(mutation.value, mvcc::Timestamp(command.timestamp), batch);
       case store::Mutation::Kind::kDeleteRawHistory: {
@@ -124,8 +128,9 @@ void KvStateMachine::ListReads(std::string_view bytes, std::vector<std::string>*
   }
 }
 
-void KvStateMachine::RecordExpiry(const store::Command& command) const {
+void KvStateMachine::RecordExpiry(const store::Command& command, store::ApplyBatch& batch) {
   ExpiringBytes written;
+  RegionMetadata metadata = metadata_;
   for (const store::Mutation& mutation : command.mutations) {
     const std::uint64_t expires_at = ExpiryOfStoredValue(mutation.value);
     if (expires_at == 0 || mutation.family != engine::ColumnFamily::kDefault) continue;
@@ -134,8 +139,22 @@ void KvStateMachine::RecordExpiry(const store::Command& command) const {
                                   ? mvcc::PhysicalMillis(mvcc::Timestamp(command.timestamp)) / 1000
                                   : command.now_seconds;
     written.Add(expires_at, now, mutation.key.size() + mutation.value.size());
+    metadata.expiry_due = std::min(metadata.expiry_due, expires_at);
   }
-  if (!written.empty()) expiry_->Add(id_, written);
+  if (expiry_ != nullptr && !written.empty()) expiry_->Add(id_, written);
+  if (metadata.expiry_due != metadata_.expiry_due) StoreMetadata(metadata, batch);
+}
+
+Status KvStateMachine::RecordScan(const store::Mutation& mutation, store::ApplyBatch& batch) {
+  RUTILE_ASSIGN_OR_RETURN(const mvcc::Timestamp time, DecodeCommandTimestamp(mutation.value));
+  RegionMetadata metadata = metadata_;
+  if (mutation.kind == store::Mutation::Kind::kSetExpiryDue) {
+    metadata.expiry_due = time.value();
+  } else {
+    metadata.collected_below = time;
+  }
+  StoreMetadata(metadata, batch);
+  return {};
 }
 
 void KvStateMachine::OnSnapshotInstalled() {
@@ -171,14 +190,18 @@ Result<store::WriteOutcome> KvStateMachine::ApplyIngest(std::string_view value,
   if (command.epoch != region.epoch) {
     return store::WriteOutcome(store::RegionError(store::EpochNotMatch{{region}}));
   }
-  std::string metadata;
-  if (has_hints()) {
-    RUTILE_RETURN_IF_ERROR(AdvanceHintEpoch(batch));
-    metadata = EncodeRegionMetadata(metadata_);
-  }
-  history_.OnIngest(command, timestamp, region, batch);
   const bool has_raw_keys =
       std::ranges::count(command.imports, 0U, &ImportContents::write_records) > 0;
+  std::string metadata;
+  if (has_hints() || metadata_.expiry_due != 0 || !metadata_.collected_below.IsZero()) {
+    RegionMetadata next = metadata_;
+    if (has_hints()) next.hint_epoch = next.hint_epoch.Next();
+    next.collected_below = {};
+    if (has_raw_keys) next.expiry_due = 0;
+    StoreMetadata(next, batch);
+    metadata = EncodeRegionMetadata(next);
+  }
+  history_.OnIngest(command, timestamp, region, batch);
   batch.Defer(IngestStep(std::move(command), /*is_sole_replica=*/region.peers.size() == 1,
                          std::move(metadata)));
   if (expiry_ != nullptr && has_raw_keys) {
@@ -296,11 +319,12 @@ Status KvStateMachine::CommitMerge(const store::Region& source, store::ApplyBatc
   if (expiry_ != nullptr) expiry_->OnMerge(id_, source.id);
   RUTILE_RETURN_IF_ERROR(
       RaiseSafePoint({.value = EncodeCommandTimestamp(source_metadata.safe_point)}, batch));
-  if (source_metadata.hint_epoch > metadata.hint_epoch) {
-    metadata.hint_epoch = source_metadata.hint_epoch;
-    metadata.safe_point = std::max(metadata.safe_point, source_metadata.safe_point);
-    StoreMetadata(metadata, batch);
-  }
+  metadata.safe_point = std::max(metadata.safe_point, source_metadata.safe_point);
+  const std::string stored = EncodeRegionMetadata(metadata);
+  metadata.hint_epoch = std::max(metadata.hint_epoch, source_metadata.hint_epoch);
+  metadata.collected_below = std::min(metadata.collected_below, source_metadata.collected_below);
+  metadata.expiry_due = std::min(metadata.expiry_due, source_metadata.expiry_due);
+  if (EncodeRegionMetadata(metadata) != stored) StoreMetadata(metadata, batch);
   batch.changes().Delete(engine::ColumnFamily::kMeta, codec::SafePointKey(source.id));
   return {};
 }

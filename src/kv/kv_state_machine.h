@@ -49,7 +49,8 @@ class KvStateMachine final : public store::StateMachine {
                                           store::ApplyBatch& batch);
 
   // Reports the raw values with a TTL that `command` writes.
-  void RecordExpiry(const store::Command& command) const;
+  void RecordExpiry(const store::Command& command, store::ApplyBatch& batch);
+  Status RecordScan(const store::Mutation& mutation, store::ApplyBatch& batch);
 
   Result<store::Region> LoadRegion(store::ApplyBatch& batch) const;
   Result<RegionMetadata> LoadMetadata(store::ApplyBatch& batch) const;

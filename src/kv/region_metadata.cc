@@ -57,11 +57,16 @@ std::optional<store::RegionError> CheckFlashback(const FlashbackState& state, Re
 
 std::string EncodeRegionMetadata(const RegionMetadata& metadata) {
   std::string bytes = EncodeCommandTimestamp(metadata.safe_point);
-  const bool has_hints = !metadata.hint_epoch.IsZero();
+  const bool has_scans = !metadata.collected_below.IsZero() || metadata.expiry_due != 0;
+  const bool has_hints = has_scans || !metadata.hint_epoch.IsZero();
   if (has_hints || metadata.flashback != FlashbackState()) {
     bytes += EncodeFlashback(metadata.flashback);
   }
   if (has_hints) codec::PutBigEndian64(&bytes, metadata.hint_epoch.value());
+  if (has_scans) {
+    codec::PutBigEndian64(&bytes, metadata.collected_below.value());
+    codec::PutBigEndian64(&bytes, metadata.expiry_due);
+  }
   return bytes;
 }
 
@@ -74,6 +79,12 @@ Result<RegionMetadata> DecodeRegionMetadata(std::string_view bytes) {
   RegionMetadata metadata{.safe_point = mvcc::Timestamp(codec::DecodeBigEndian64(bytes.data()))};
   bytes.remove_prefix(kTimestampBytes);
   if (bytes.empty()) return metadata;
+  if (bytes.size() == kFlashbackBytes + 3 * sizeof(std::uint64_t)) {
+    metadata.expiry_due = codec::DecodeBigEndian64(&bytes[bytes.size() - sizeof(std::uint64_t)]);
+    bytes.remove_suffix(2 * sizeof(std::uint64_t));
+    metadata.collected_below =
+        mvcc::Timestamp(codec::DecodeBigEndian64(bytes.data() + bytes.size()));
+  }
   if (bytes.size() == kFlashbackBytes + sizeof(std::uint64_t)) {
     metadata.hint_epoch = mvcc::HintEpoch(codec::DecodeBigEndian64(&bytes[kFlashbackBytes]));
     bytes.remove_suffix(sizeof(std::uint64_t));

@@ -50,11 +50,18 @@ std::optional<store::RegionError> CheckFlashback(const FlashbackState& state, Re
                                                  mvcc::Timestamp flashback);
 
 // The state that is replicated with a region's data, in one record of the meta CF: its GC safe
-// point (see gc/safe_point.h), its flashback state and the epoch of its last-change hints.
+// point (see gc/safe_point.h), its flashback state, the epoch of its last-change hints,
+// and what lets a new leader skip scans for garbage.
 struct RegionMetadata {
+  static constexpr std::uint64_t kNeverDue = ~std::uint64_t{0};
+
   mvcc::Timestamp safe_point = {};
   FlashbackState flashback = {};
   mvcc::HintEpoch hint_epoch = {};
+  // The next two are zero if they are unknown.
+  mvcc::Timestamp collected_below = {};  // The safe point of a complete GC scan.
+  // No scan for expired raw keys is needed before this Unix time. Writes with a TTL lower it.
+  std::uint64_t expiry_due = 0;
 };
 std::string EncodeRegionMetadata(const RegionMetadata& metadata);
 Result<RegionMetadata> DecodeRegionMetadata(std::string_view bytes);

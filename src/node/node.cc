@@ -69,6 +69,13 @@ auto VersionGate(const std::shared_ptr<placement::StateMachine>& state, std::uin
   return [state, version] { return state->View()->cluster_version >= version; };
 }
 
+// Returns a function that chooses the executor for the maintenance of a region.
+auto MaintenanceExecutors(const Node::Environment& environment) {
+  return [executors = environment.executors](RegionId region) -> Executor& {
+    return executors.MaintenanceFor(region);
+  };
+}
+
 bool MayRemoveExpiredKeys(const placement::State& state, const Clock& cluster_clock) {
   return state.cluster_version >= placement::cluster_version::kExpiredKeyRemoval &&
          !placement::HasTimeLeaptRecently(state, cluster_clock.WallMillis());
@@ -375,10 +382,9 @@ void Node::OpenGcWorker(const Environment& environment) {
       done(view.ok() && !placement::IsGcPaused(*view.value()));
     });
   };
-  const auto executor_for = [executors = environment.executors](RegionId region) -> Executor& {
-    return executors.MaintenanceFor(region);
-  };
+  const auto executor_for = MaintenanceExecutors(environment);
   kv::GcWorker::Options options = options_.gc;
+  options.may_record = VersionGate(placement_state_, placement::cluster_version::kScanRecords);
   options.concurrent_regions =
       std::max(options.concurrent_regions, 2 * environment.executors.maintenance.size());
   collectors_.gc = std::make_unique<kv::GcWorker>(kv::GcWorker::Deps{.store = *store_,
@@ -406,23 +412,24 @@ void Node::OpenGcWorker(const Environment& environment) {
 void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t process) {
   scheduler_ = std::make_unique<schedule::Scheduler>(
       options_.split, options_.balance,
-      schedule::Scheduler::Deps{.store = *store_,
-                                .engine = *engine_,
-                                .transactions = txn_->scheduler(),
-                                .placement = *placement_,
-                                .peer_disks = peer_disks_,
-                                .control = ControlExecutor(environment),
-                                .background = background_,
-                                .requests = environment.requests,
-                                .clock = clock_,
-                                .cluster_clock = placement_->timekeeper().trusted_clock(),
-                                .logger = environment.logger,
-                                .problems = problems_,
-                                .api = options_.identity.api,
-                                .requests_so_far = environment.requests_so_far,
-                                .is_restoring = [this](RegionId region) {
-                                  return imports_->restoring().Contains(region);
-                                }});
+      schedule::Scheduler::Deps{
+          .store = *store_,
+          .engine = *engine_,
+          .transactions = txn_->scheduler(),
+          .placement = *placement_,
+          .peer_disks = peer_disks_,
+          .control = ControlExecutor(environment),
+          .background = background_,
+          .requests = environment.requests,
+          .clock = clock_,
+          .cluster_clock = placement_->timekeeper().trusted_clock(),
+          .logger = environment.logger,
+          .problems = problems_,
+          .api = options_.identity.api,
+          .requests_so_far = environment.requests_so_far,
+          .is_restoring =
+              [this](RegionId region) { return imports_->restoring().Contains(region); },
+          .list_diverged = [this] { return consistency_checker_->ListDiverged(); }});
   OpenGcWorker(environment);
   collectors_.expiry = std::make_shared<kv::ExpiryWorker>(kv::ExpiryWorker::Deps{
       .store = *store_,
@@ -430,11 +437,14 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
       .executor = background_,
       .cluster_clock = placement_->timekeeper().trusted_clock(),
       .api = options_.identity.api,
-      .may_remove = [this] {
-        // While a log is restored, a long value without its write record may look like a raw pair.
-        const auto state = placement_state_->View();
-        return !placement::IsGcPaused(*state) && MayRemoveExpiredKeys(*state, cluster_clock_);
-      }});
+      .may_remove =
+          [this] {
+            // While a log is restored, a long value without its write record may look like a raw
+            // pair.
+            const auto state = placement_state_->View();
+            return !placement::IsGcPaused(*state) && MayRemoveExpiredKeys(*state, cluster_clock_);
+          },
+      .may_record = VersionGate(placement_state_, placement::cluster_version::kScanRecords)});
   store_->Watch(collectors_.expiry);
   kv::ConsistencyChecker::Options checks = options_.consistency_checker;
   checks.has_check_records =
@@ -444,7 +454,8 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
                                    .engine = *engine_,
                                    .executor = background_,
                                    .clock = environment.clock,
-                                   .logger = environment.logger},
+                                   .logger = environment.logger,
+                                   .executor_for = MaintenanceExecutors(environment)},
       checks);
   health_ = std::make_unique<HealthMonitor>(
       HealthMonitor::Deps{.store = *store_,

@@ -153,7 +153,7 @@ class Node {
   const kv::GcWorker& gc() const { return *collectors_.gc; }
   const kv::ExpiryWorker& expiry() const { return *collectors_.expiry; }
   const kv::GcCompactionFilter& gc_filter() const { return *collectors_.gc_filter; }
-  const kv::ConsistencyChecker& consistency_checker() const { return *consistency_checker_; }
+  kv::ConsistencyChecker& consistency_checker() const { return *consistency_checker_; }
   placement::Placement& placement() { return *placement_; }
   // Returns the cluster-wide clock, which decides when TTLs and leases served by this node expire.
   const Clock& cluster_clock() const { return cluster_clock_; }

@@ -2,6 +2,7 @@ rutile_library(schedule
   SOURCES
     balance/balancer.cc
     balance/cluster_info.cc
+    balance/diverged_regions.cc
     balance/move_history.cc
     balance/move_step.cc
     balance/operator_events.cc

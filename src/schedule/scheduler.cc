@@ -46,7 +46,8 @@ Scheduler::Scheduler(const RegionSplitter::Options& split, const Balancer::Optio
                  .clock = deps_.cluster_clock,
                  .logger = deps_.logger,
                  .problems = deps_.problems,
-                 .keyspace_bounds = [this] { return splitter_.keyspace_bounds(); }}),
+                 .keyspace_bounds = [this] { return splitter_.keyspace_bounds(); },
+                 .list_diverged = deps_.list_diverged}),
       load_({.store = deps_.store,
              .placement = deps_.placement,
              .write_time = deps_.store.log_metrics().commit_time,
@@ -104,6 +105,7 @@ ClusterInfo Scheduler::GetClusterInfo(Duration uptime) const {
   ClusterInfo cluster =
       BuildClusterInfo(deps_.placement, max_down_time_, /*unreported_age=*/uptime);
   cluster.move_ages = balancer_.moves().Ages(deps_.cluster_clock.Now());
+  cluster.diverged = balancer_.diverged();
   return cluster;
 }
 

@@ -57,6 +57,7 @@ class Scheduler {
     // Returns the number of client requests so far. It must be thread-safe.
     std::function<std::uint64_t()> requests_so_far;
     std::function<bool(RegionId)> is_restoring = {};  // See RegionSplitter::Deps.
+    Balancer::ListDiverged list_diverged;
   };
 
   Scheduler(const RegionSplitter::Options& split, const Balancer::Options& balance, Deps deps);

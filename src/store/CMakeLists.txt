@@ -59,10 +59,14 @@ rutile_library(store
     repair/check_record.cc
     repair/damage_repair.cc
     repair/log_repair.cc
+    repair/peer_repair.cc
+    repair/piece_message.cc
+    repair/piece_reader.cc
     repair/rebuild_state.cc
     repair/region_scrubber.cc
     repair/store_fence.cc
     repair/unsafe_recovery.cc
+    repair/user_data.cc
     replica/admission.cc
     replica/parked_requests.cc
     replica/proposals.cc
@@ -124,6 +128,7 @@ rutile_test(store
     read/read_queue_test.cc
     region/region_map_test.cc
     repair/log_repair_test.cc
+    repair/peer_repair_test.cc
     repair/rebuild_state_test.cc
     repair/rebuild_test.cc
     repair/region_scrubber_test.cc

@@ -92,6 +92,32 @@ void CollectStatusOf(const std::vector<std::shared_ptr<Replica>>& replicas,
   }
 }
 
+PeerAccess PeerAccessOf(const StoreOptions& options, const StoreDeps& deps,
+                        const ReplicaRegistry& registry) {
+  const auto stores_of = [&options, &registry](RegionId region) {
+    std::vector<StoreId> stores;
+    const std::shared_ptr<Replica> replica = registry.Find(region);
+    if (replica == nullptr) return stores;
+    const LeaseState state = replica->lease_state();
+    for (const Peer& peer : state.region->peers) {
+      if (peer.store != options.id) stores.push_back(peer.store);
+    }
+    return stores;
+  };
+  return {
+      .stores_of = stores_of,
+      .request_view =
+          [&registry](RegionId region, ApplyQueue::ViewCallback done) {
+            if (!registry.Inspect(region).has_data) return;
+            if (const auto replica = registry.Find(region))
+              replica->RequestView({}, std::move(done));
+          },
+      .send = [&deps](StoreId to,
+                      const Datagram& datagram) { deps.transport.SendBulk(to, Encode(datagram)); },
+      .has_check_records = options.has_check_records,
+      .first_query = deps.clock.WallMillis() << 20};
+}
+
 }  // namespace
 
 // --- Startup and shutdown.
@@ -165,7 +191,8 @@ void Store::CreateComponents(std::shared_ptr<RegionBoundaries> boundaries) {
                                  replica->OnDamage(state);
                              },
                          .on_failure = on_failure,
-                         .scrub_executor = &deps_.executors.MaintenanceFor(kPlacementRegion)});
+                         .scrub_executor = &deps_.executors.MaintenanceFor(kPlacementRegion),
+                         .peers = PeerAccessOf(options_, deps_, *registry_)});
   destroyer_ = std::make_unique<ReplicaDestroyer>(ReplicaDestroyer::Deps{
       options_, deps_, *logs_, *registry_, *snapshots_, *repair_, on_failure});
   membership_ = std::make_unique<MembershipExchange>(options_.id, deps_.transport, *registry_,
@@ -529,6 +556,8 @@ void Store::Receive(StoreId from, std::string_view bytes) {
     if (const auto release = LogRelease::From(*datagram)) {
       return ReleaseLog(release->region, release->index);
     }
+    if (auto piece = PieceMessageOf(*datagram))
+      return repair_->OnPieceMessage(from, *std::move(piece));
     if (observer_.on_datagram) observer_.on_datagram(from, *datagram);
     watchers_->NotifyDatagram(from, *datagram);
   }

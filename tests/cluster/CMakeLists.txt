@@ -51,6 +51,7 @@ set(soak_cases
     test_buckets.Gcs
     test_cold_reads
     test_copy_command.DeletedRanges
+    test_divergence.Divergence.test_writes_and_splits_cause_no_difference_and_a_stopped_node_is_named
     test_from_tikv.BrokenPromise
     test_from_tikv.Keyspaces.test_transactional_keys_have_a_safe_feed
     test_from_tikv.Passes

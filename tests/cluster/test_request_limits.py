@@ -137,6 +137,8 @@ METHODS = {
     '/diagnosticspb.Diagnostics/server_info': {},
     '/rutile.Statistics/GetRegions': {'keys_of': 2},
     '/rutile.Statistics/GetHotRegions': {},
+    '/rutile.Consistency/CheckRegion': {'region_id': 2, 'max_records': 2**31},
+    '/rutile.Consistency/ListDiverged': {},
     '/rutile.Events/List': {},
     '/rutile.Events/RecordBackup': {'message': b'm', 'reason': b'r'},
     '/rutile.Console/Gather': {'part': 2, 'step_ms': 10000, 'steps': 9},

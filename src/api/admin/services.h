@@ -30,6 +30,9 @@ void RegisterLimitCalls(node::Node& node, Methods* methods);
 // Registers the calls that `rutile backup` makes to a node (see proto/rutile/backup.proto).
 void RegisterBackupCalls(node::Node& node, Methods* methods);
 
+// Registers the calls that compare replicas (see proto/rutile/consistency.proto).
+void RegisterConsistencyCalls(node::Node& node, Methods* methods);
+
 // Registers the PD calls with which clients split and scatter regions before a bulk import. Any
 // placement member can serve them, because it reaches the regions as a client does.
 void RegisterSplitCalls(placement::Placement& placement,

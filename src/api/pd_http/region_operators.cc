@@ -111,11 +111,21 @@ Status TransferRegionLeader(StoreCaller& stores, const placement::Route& route, 
                           [to](const auto& now) { return now.leader && now.leader->store == to; });
 }
 
+// The scheduler would cancel a move or a merge of such a region.
+Status CheckNotDiverged(const node::Node& node, RegionId region) {
+  if (!node.GetClusterInfo().diverged.contains(region)) return {};
+  return CannotRun("the replicas of region " + ToString(region) +
+                   " have different data; see `rutile region check`");
+}
+
 // `from` is zero if the region only gains a voter.
 Status BeginReplicaMove(node::Node& node, const store::Region& region, StoreId from, StoreId to) {
   placement::Placement& placement = node.placement();
   RUTILE_RETURN_IF_ERROR(CheckNewReplica(placement, region, to));
-  if (!from.IsZero()) RUTILE_RETURN_IF_ERROR(FindVoterOn(region, from).status());
+  if (!from.IsZero()) {
+    RUTILE_RETURN_IF_ERROR(FindVoterOn(region, from).status());
+    RUTILE_RETURN_IF_ERROR(CheckNotDiverged(node, region.id));
+  }
   if (from.IsZero() && region.peers.size() >= placement::kMaxRuleReplicas) {
     return CannotRun(fmt::format("a region has at most {} replicas", placement::kMaxRuleReplicas));
   }
@@ -197,6 +207,7 @@ Status MergeTwoRegions(StoreCaller& stores, const placement::Route& source, Regi
   RUTILE_ASSIGN_OR_RETURN(const placement::Route target,
                           FindIdleRegion(node.placement(), target_id));
   const store::Region& from = source.region;
+  for (const RegionId id : {from.id, target_id}) RUTILE_RETURN_IF_ERROR(CheckNotDiverged(node, id));
   if (from.end_key.empty() || from.end_key != target.region.start_key) {
     return CannotRun(
         "a region merges only into its right neighbor; name the left one of two adjacent regions "

@@ -2,6 +2,7 @@
 // backup. See docs/operate/backup.md.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
 #include <atomic>
@@ -9,6 +10,8 @@
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <set>
+#include <vector>
 
 #include "base/json.h"
 #include "cmd/backup/backup_events.h"
@@ -132,6 +135,26 @@ backup::CheckDepth CheckDepthOf(const BackupFlags& flags) {
   return flags.quick_check ? backup::CheckDepth::kPresence : backup::CheckDepth::kChecksum;
 }
 
+// Adds the regions of `scope` whose replicas are known to differ.
+void CollectDiverged(BackupJob& job, const std::vector<BackupRange>& scope,
+                     std::set<std::uint64_t>* regions) {
+  const auto found = backup::ListDivergedRegions(*job.cluster, scope);
+  if (found.ok()) return regions->insert(found.value().begin(), found.value().end());
+  job.progress.PrintNote("warning: cannot tell whether any replicas differ: " +
+                         std::string(found.status().message()));
+}
+
+Status DivergedBackupError(std::uint64_t id, const std::set<std::uint64_t>& regions) {
+  constexpr std::size_t kMaxNamedRegions = 10;
+  std::vector<std::uint64_t> named(regions.begin(), regions.end());
+  named.resize(std::min(named.size(), kMaxNamedRegions));
+  return Status(Code::kFailedPrecondition,
+                fmt::format("backup {} is complete but may hold wrong data, because the replicas "
+                            "of {} {}{} differ; run `rutile region check`, and back up again",
+                            id, regions.size() == 1 ? "region" : "regions", fmt::join(named, ", "),
+                            named.size() < regions.size() ? " and more" : ""));
+}
+
 Status CreateBackup(BackupJob& job) {
   RUTILE_RETURN_IF_ERROR(job.Connect());
   backup::CreateOptions options = job.flags.create;
@@ -142,19 +165,25 @@ Status CreateBackup(BackupJob& job) {
   options.check = CheckDepthOf(job.flags);
   options.work = job.work;
   job.Begin("backup");
+  // A region that is repaired during the backup may have been read before that.
+  std::set<std::uint64_t> diverged;
+  CollectDiverged(job, options.scope, &diverged);
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest manifest,
                           backup::Create(*job.cluster, job.repository, options));
+  CollectDiverged(job, options.scope, &diverged);
+  OrderedJson json = BackupJson(manifest);
+  if (!diverged.empty()) json["diverged_regions"] = diverged;
   job.result = fmt::format("backup {}: {}", manifest.timestamp(), FormatBackupSize(manifest));
   job.Print(fmt::format("backup {} of {}: {}", manifest.timestamp(),
                         backup::FormatTimestamp(manifest.timestamp()), FormatBackupSize(manifest)),
-            BackupJson(manifest));
+            std::move(json));
   const Status recorded =
       backup::RecordBackup(*job.cluster, job.repository.storage().location(), manifest.timestamp());
   if (!recorded.ok()) {
     job.progress.PrintNote("warning: the cluster's metrics will not show this backup: " +
                            std::string(recorded.message()));
   }
-  return {};
+  return diverged.empty() ? Status() : DivergedBackupError(manifest.timestamp(), diverged);
 }
 
 Status RunLogBackup(BackupJob& job) {

@@ -103,9 +103,10 @@ CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string
 }  // namespace
 
 void AddRegion(CLI::App& app, int* exit_code) {
-  CLI::App* region =
-      app.add_subcommand("region", "List regions, split them, and move their replicas and leaders");
+  CLI::App* region = app.add_subcommand(
+      "region", "List, check and split regions, and move their replicas and leaders");
   AddRegionListing(*region, exit_code);
+  AddRegionCheck(*region, exit_code);
   const auto flags = std::make_shared<RegionFlags>();
   const auto peer = [&](CLI::App* command) {
     command->add_option("PEER", flags->peer, "Peer id, as shown by `rutile region show`")

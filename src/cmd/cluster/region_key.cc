@@ -44,6 +44,19 @@ Result<BoundaryCodec> RegionKey::FindCodec(ClientSession& session) const {
                        .is_memcomparable = keyspace || is_transactional};
 }
 
+Result<KeyRange> RegionKey::ParseRange(TextFormat form, const std::string& start,
+                                       const std::string& end) const {
+  if (text) {
+    RUTILE_ASSIGN_OR_RETURN(const std::string prefix, ParseBytes(form, *text));
+    return KeyRange::WithPrefix(prefix);
+  }
+  KeyRange range;
+  RUTILE_ASSIGN_OR_RETURN(range.lower, ParseBytes(form, start));
+  RUTILE_ASSIGN_OR_RETURN(range.upper, ParseBytes(form, end));
+  if (range.empty()) return Status(Code::kInvalidArgument, "--end must be greater than --start");
+  return range;
+}
+
 Result<std::optional<std::string>> RegionKey::EncodeAsBoundary(ClientSession& session) const {
   if (!text) return std::optional<std::string>();
   RUTILE_ASSIGN_OR_RETURN(const BoundaryCodec boundaries, FindCodec(session));

@@ -40,6 +40,9 @@ struct RegionKey {
   void AddTo(CLI::App& command, const std::string& name, const std::string& description);
   // Returns the codec that --format, --txn and --keyspace select.
   Result<BoundaryCodec> FindCodec(ClientSession& session) const;
+  // Returns the keys that have this one as a prefix, or [start, end) if the option was not given.
+  Result<KeyRange> ParseRange(TextFormat form, const std::string& start,
+                              const std::string& end) const;
   // Returns the key in the encoding of region boundaries, or nullopt if the option was not given.
   Result<std::optional<std::string>> EncodeAsBoundary(ClientSession& session) const;
 };

@@ -188,18 +188,6 @@ class RegionLister {
   bool has_header_ = false;
 };
 
-Result<KeyRange> ParseListedRange(const RegionListFlags& flags, TextFormat format) {
-  if (flags.key.text) {
-    RUTILE_ASSIGN_OR_RETURN(const std::string prefix, ParseBytes(format, *flags.key.text));
-    return KeyRange::WithPrefix(prefix);
-  }
-  KeyRange range;
-  RUTILE_ASSIGN_OR_RETURN(range.lower, ParseBytes(format, flags.start));
-  RUTILE_ASSIGN_OR_RETURN(range.upper, ParseBytes(format, flags.end));
-  if (range.empty()) return Status(Code::kInvalidArgument, "--end must be greater than --start");
-  return range;
-}
-
 void WarnOfRouteGaps(const std::vector<KeyRange>& gaps, const BoundaryCodec& boundaries) {
   if (gaps.empty()) return;
   const std::string others = gaps.size() == 1 ? "" : fmt::format(" and {} more", gaps.size() - 1);
@@ -222,7 +210,8 @@ Result<ListRegionsResponse> FetchRegions(ClientSession& session,
 // The pages are not a snapshot, so a region that merges meanwhile can appear twice.
 Status ListRegions(const RegionListFlags& flags, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const BoundaryCodec boundaries, flags.key.FindCodec(session));
-  RUTILE_ASSIGN_OR_RETURN(const KeyRange keys, ParseListedRange(flags, boundaries.format));
+  RUTILE_ASSIGN_OR_RETURN(const KeyRange keys,
+                          flags.key.ParseRange(boundaries.format, flags.start, flags.end));
   RegionLister lister(flags, boundaries);
   const KeyRange range = boundaries.Encode(keys);
   GapFinder finder(range);

@@ -46,7 +46,8 @@ std::unique_ptr<Iterator> CachedSnapshot::NewIterator(ColumnFamily family, Bound
     return resident.locks()->NewIterator(std::move(bounds));
   }
   // What such an iterator sees is incomplete, and must not be cached.
-  if (bounds.newer_than != 0) return reader_.stored.NewIterator(family, std::move(bounds));
+  if (bounds.newer_than != 0 || bounds.omits_blobs)
+    return reader_.stored.NewIterator(family, std::move(bounds));
   if (family == ColumnFamily::kLock || bounds.is_bulk || is_bulk_) {
     return std::make_unique<GapIterator>(reader_, family, std::move(bounds));
   }

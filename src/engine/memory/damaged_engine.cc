@@ -44,6 +44,7 @@ class DamagedEngine final : public ForwardingEngine {
                             suspects_.contains(sst.what);
       if (is_known) {
         found.push_back({sst.family, sst.first, sst.last, sst.what});
+        if (!sst.bad_key.empty()) found.back().blocks = {{sst.bad_key, sst.bad_key + '\0'}};
       } else {
         steps_.insert(sst.what);
       }
@@ -53,12 +54,15 @@ class DamagedEngine final : public ForwardingEngine {
 
   Status DropDamaged(const Damage& damage) override {
     const auto matches = [&](const DamagedSst& sst) {
-      return sst.family == damage.family && sst.first == damage.first && sst.last == damage.last;
+      return sst.family == damage.family && sst.first == damage.first && sst.last == damage.last &&
+             (damage.blocks.empty() || sst.bad_key == damage.blocks.front().lower);
     };
     if (std::ranges::none_of(*ssts_, matches)) return {};
     WriteBatch batch;
-    batch.DeleteRange(damage.family, damage.first, damage.last + '\0');
-    batch.Put(damage.family, damage.last, "a value that the dropped SST had deleted");
+    const KeyRange lost = damage.Ranges().front();
+    batch.DeleteRange(damage.family, lost.lower, lost.upper);
+    batch.Put(damage.family, damage.blocks.empty() ? damage.last : lost.lower,
+              "a value that the dropped SST had deleted");
     RUTILE_RETURN_IF_ERROR(ForwardingEngine::Write(batch));
     RUTILE_RETURN_IF_ERROR(Flush());
     std::erase_if(*ssts_, matches);
@@ -116,15 +120,7 @@ class DamagedEngine final : public ForwardingEngine {
 
   RangeGuard Guard(bool for_scans) const {
     auto ranges = std::make_shared<RangeGuard::Ranges>();
-    for (const DamagedSst& sst : *ssts_) {
-      if (!sst.bad_key.empty()) {
-        ranges->push_back({sst.family, sst.bad_key, sst.bad_key + '\0', sst.what});
-      } else if (sst.is_level0 && for_scans) {
-        ranges->push_back({sst.family, "", "\xff", sst.what});
-      } else {
-        ranges->push_back({sst.family, sst.first, sst.last + '\0', sst.what});
-      }
-    }
+    for (const DamagedSst& sst : *ssts_) ranges->push_back(sst.Unreadable(for_scans));
     return RangeGuard(std::move(ranges),
                       [this](const UnreadableRange& range) { suspects_.insert(range.what); });
   }
@@ -137,6 +133,12 @@ class DamagedEngine final : public ForwardingEngine {
 };
 
 }  // namespace
+
+UnreadableRange DamagedSst::Unreadable(bool for_scans) const {
+  if (!bad_key.empty()) return {family, bad_key, bad_key + '\0', what};
+  if (is_level0 && for_scans) return {family, "", "\xff", what};
+  return {family, first, last + '\0', what};
+}
 
 Result<std::unique_ptr<KvEngine>> WithDamagedSsts(std::unique_ptr<KvEngine> engine,
                                                   std::shared_ptr<DamagedSsts> damage) {

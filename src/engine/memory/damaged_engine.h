@@ -11,6 +11,9 @@ namespace rutile::engine {
 
 // A damaged SST on a simulated disk.
 struct DamagedSst {
+  // Returns the keys whose gets or scans fail.
+  UnreadableRange Unreadable(bool for_scans) const;
+
   ColumnFamily family = ColumnFamily::kDefault;
   // The SST's smallest and largest key. They may belong to different regions.
   std::string first = {};
@@ -31,8 +34,8 @@ struct DamagedSst {
 using DamagedSsts = std::vector<DamagedSst>;
 
 // Wraps `engine` so that it behaves as the RocksDB engine does with the SSTs in `damage`. Reads and
-// range deletions that reach a damaged block fail. Dropping an SST loses keys in its range and
-// brings back a deleted one, and lost ranges are tracked. Not thread-safe.
+// range deletions that reach a damaged block fail. Dropping an SST or its bad block loses those
+// keys and brings back a deleted one, and lost ranges are tracked. Not thread-safe.
 Result<std::unique_ptr<KvEngine>> WithDamagedSsts(std::unique_ptr<KvEngine> engine,
                                                   std::shared_ptr<DamagedSsts> damage);
 

@@ -4,6 +4,7 @@
 #include <rocksdb/env_encryption.h>
 #include <rocksdb/file_system.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "engine/rocks/rocks_disk_waits.h"
@@ -70,30 +71,43 @@ class KeyringProvider final : public rocksdb::EncryptionProvider {
   const crypto::Keyring& keyring_;
 };
 
-// Refuses to open an existing file for writing. RocksDB's encrypting file system appends a new
-// header whenever it reopens a file, which hides an SST's footer. RocksDB reopens files only to
-// sync an ingested SST, which its writer has already synced, and to trim its own unused WAL. It
-// skips both steps when the file system does not support them.
-class WriteOnceFileSystem final : public rocksdb::FileSystemWrapper {
+// Corrects two calls of RocksDB's encrypting file system.
+class KeyringFileSystem final : public rocksdb::FileSystemWrapper {
  public:
-  using FileSystemWrapper::FileSystemWrapper;
+  KeyringFileSystem(const crypto::Keyring& keyring, const std::shared_ptr<rocksdb::FileSystem>& raw)
+      : FileSystemWrapper(rocksdb::NewEncryptedFS(raw, std::make_shared<KeyringProvider>(keyring))),
+        raw_(raw) {}
 
-  const char* Name() const override { return "rutile.WriteOnce"; }
+  const char* Name() const override { return "rutile.KeyringFileSystem"; }
+
+  // RocksDB would append a new header, which hides an SST's footer. It reopens files only to sync
+  // an ingested SST, which its writer has already synced, and to trim its own unused WAL. It skips
+  // both steps when the file system does not support them.
   rocksdb::IOStatus ReopenWritableFile(const std::string& path,
                                        const rocksdb::FileOptions& /*options*/,
                                        std::unique_ptr<rocksdb::FSWritableFile>* /*result*/,
                                        rocksdb::IODebugContext* /*debug*/) override {
     return rocksdb::IOStatus::NotSupported("an encrypted file is written only once", path);
   }
+
+  // A crash or a full disk may leave only a part of the header, on which RocksDB would abort.
+  rocksdb::IOStatus GetFileSize(const std::string& path, const rocksdb::IOOptions& options,
+                                std::uint64_t* size, rocksdb::IODebugContext* debug) override {
+    rocksdb::IOStatus status = raw_->GetFileSize(path, options, size, debug);
+    if (status.ok()) *size -= std::min<std::uint64_t>(*size, crypto::Keyring::kHeaderBytes);
+    return status;
+  }
+
+ private:
+  const std::shared_ptr<rocksdb::FileSystem> raw_;
 };
 
 }  // namespace
 
 std::shared_ptr<rocksdb::Env> NewEncryptedRocksEnv(const crypto::Keyring& keyring,
                                                    const rocksdb::Env* raw) {
-  return rocksdb::NewCompositeEnv(std::make_shared<WriteOnceFileSystem>(
-      rocksdb::NewEncryptedFS(raw != nullptr ? raw->GetFileSystem() : NewDiskWaitFileSystem(),
-                              std::make_shared<KeyringProvider>(keyring))));
+  return rocksdb::NewCompositeEnv(std::make_shared<KeyringFileSystem>(
+      keyring, raw != nullptr ? raw->GetFileSystem() : NewDiskWaitFileSystem()));
 }
 
 }  // namespace rutile::engine

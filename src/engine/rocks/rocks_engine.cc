@@ -19,9 +19,12 @@
 #include "base/mutex.h"
 #include "engine/cache/caching_engine.h"
 #include "engine/lost_ranges.h"
+#include "engine/rocks/blob/blob_omitting_iterator.h"
 #include "engine/rocks/blob/rocks_blobs.h"
+#include "engine/rocks/damage/rocks_bad_blocks.h"
 #include "engine/rocks/damage/rocks_damage.h"
 #include "engine/rocks/damage/rocks_health.h"
+#include "engine/rocks/damage/rocks_manifest_guard.h"
 #include "engine/rocks/damage/rocks_meta_copies.h"
 #include "engine/rocks/damage/rocks_sst_dropper.h"
 #include "engine/rocks/rocks_backlog.h"
@@ -72,9 +75,11 @@ class RocksSnapshot final : public Snapshot {
  public:
   // `families`, `iterators` and `open`, the count of open snapshots, belong to the engine.
   // With `bulk_view_of`, this is a bulk view and owns no snapshot.
-  RocksSnapshot(const RocksColumnFamilies& families, RocksIteratorPool& iterators,
-                std::atomic<std::uint64_t>& open, const rocksdb::Snapshot* bulk_view_of = nullptr)
+  RocksSnapshot(const RocksColumnFamilies& families, const BlobCatalog& blobs,
+                RocksIteratorPool& iterators, std::atomic<std::uint64_t>& open,
+                const rocksdb::Snapshot* bulk_view_of = nullptr)
       : families_(families),
+        blobs_(blobs),
         iterators_(iterators),
         open_(open),
         snapshot_(bulk_view_of != nullptr ? bulk_view_of : families.db.GetSnapshot()),
@@ -97,6 +102,11 @@ class RocksSnapshot final : public Snapshot {
   }
 
   std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const override {
+    // Listing the blobs passes any number of tombstones.
+    if (bounds.omits_blobs && bounds.max_skipped == 0 && family == ColumnFamily::kDefault &&
+        blobs_.Current()->BytesIn(bounds.lower, bounds.upper) > 0) {
+      return NewBlobOmittingIterator(Of(family), snapshot_, std::move(bounds));
+    }
     return NewRocksIterator(Of(family), snapshot_, std::move(bounds));
   }
 
@@ -105,7 +115,7 @@ class RocksSnapshot final : public Snapshot {
   }
 
   std::unique_ptr<const Snapshot> NewBulkView() const override {
-    return std::make_unique<RocksSnapshot>(families_, iterators_, open_, snapshot_);
+    return std::make_unique<RocksSnapshot>(families_, blobs_, iterators_, open_, snapshot_);
   }
 
  private:
@@ -117,6 +127,7 @@ class RocksSnapshot final : public Snapshot {
   }
 
   const RocksColumnFamilies& families_;
+  const BlobCatalog& blobs_;
   RocksIteratorPool& iterators_;
   std::atomic<std::uint64_t>& open_;
   const rocksdb::Snapshot* const snapshot_;
@@ -199,7 +210,7 @@ class RocksEngine final : public BackingEngine {
   }
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
-    return std::make_unique<RocksSnapshot>(families_, iterators_, open_snapshots_);
+    return std::make_unique<RocksSnapshot>(families_, blob_catalog_, iterators_, open_snapshots_);
   }
 
   void WaitForRoom(const WriteBatch& batch) override {
@@ -281,12 +292,12 @@ class RocksEngine final : public BackingEngine {
 
   Status Ingest(const std::vector<SstFile>& ssts) override {
     RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
-    return IngestIntoRocks(families_, ssts, /*is_isolated=*/true);
+    return FailureOr(IngestIntoRocks(families_, ssts, /*is_isolated=*/true));
   }
 
   Status IngestWithoutIsolation(const std::vector<SstFile>& ssts) override {
     RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
-    return IngestIntoRocks(families_, ssts, /*is_isolated=*/false);
+    return FailureOr(IngestIntoRocks(families_, ssts, /*is_isolated=*/false));
   }
 
   Result<SstExtent> ExtentOf(const SstFile& sst) const override {
@@ -424,6 +435,12 @@ class RocksEngine final : public BackingEngine {
  private:
   RocksColumnFamily Of(ColumnFamily family) const { return families_.Of(family); }
 
+  // If a call has made the engine fail, its outcome is unknown, whatever its own error says.
+  Status FailureOr(Status status) const {
+    if (!status.ok()) RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
+    return status;
+  }
+
   // Deletes the keys whose values are in blob files, which an iterator would read as it passes.
   Status DeleteBlobs(const Bounds& bounds) {
     constexpr std::size_t kBlobsPerWrite = 128;
@@ -530,8 +547,10 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
       .flush_trigger = std::make_shared<RocksFlushTrigger>(&settings)};
   const std::shared_ptr<rocksdb::FileSystem> files =
       options.env != nullptr ? base_env.GetFileSystem() : NewDiskWaitFileSystem();
-  std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(
-      NewSpaceFileSystem(NewBlobFileSystem(NewMeteredFileSystem(files)), helpers.space));
+  std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(NewManifestGuard(
+      NewSpaceFileSystem(NewBlobFileSystem(NewMeteredFileSystem(NewBadBlockFileSystem(files))),
+                         helpers.space),
+      helpers.health, options.directory));
   settings.env = env.get();
   const std::vector<std::string> missing_ssts = helpers.meta_copies->RestoreAll();
   settings.listeners.push_back(NewRocksListener(helpers, *env->GetFileSystem(), options.directory));
@@ -553,7 +572,7 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
   std::unique_ptr<rocksdb::DB> db;
   rocksdb::Status status =
       rocksdb::DB::Open(settings, options.directory, families, &opened, OutPtr(db));
-  if (IsDamage(status)) {
+  if (IsDamage(status) && helpers.health->Check().ok()) {
     // One unreadable SST must not make all the others inaccessible.
     settings.paranoid_checks = false;
     status = rocksdb::DB::Open(settings, options.directory, families, &opened, OutPtr(db));

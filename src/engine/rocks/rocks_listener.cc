@@ -88,6 +88,8 @@ class RocksListener final : public rocksdb::EventListener {
     }
     static_cast<void>(helpers_.health->Fail(
         FromRocks(*error, directory_).WithContext("background flush or compaction")));
+    // Without paranoid_checks, as after opening a damaged database, RocksDB would retry forever.
+    *error = rocksdb::Status(*error, rocksdb::Status::Severity::kFatalError);
   }
 
   // A recovery would flush, which a BackingEngine must not do on its own.

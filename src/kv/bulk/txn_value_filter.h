@@ -17,6 +17,8 @@ class TxnValueFilter {
 
   // Returns whether an entry of the snapshot's default CF belongs to a transaction.
   Result<bool> Matches(std::string_view engine_key, std::string_view value);
+  // Returns whether its key alone shows that, because it has a lock or a write record.
+  Result<bool> HasOwner(std::string_view engine_key);
 
  private:
   const engine::Snapshot& snapshot_;

@@ -14,12 +14,17 @@ void Fields(auto& io, codec::Is<DataPosition> auto& position) { io(position.rang
 void Fields(auto& io, codec::Is<DataHash> auto& found) {
   io(codec::Fixed(found.hash), found.records, found.bytes, found.next);
 }
+void Fields(auto& io, codec::Is<ListedRecord> auto& record) {
+  io(record.range, record.family, record.key, codec::Fixed(record.digest), record.prefix,
+     record.bytes, record.detail);
+}
 void Fields(auto& io, codec::Is<SliceQuery> auto& query) {
   io(query.region, query.peer, query.number, query.at, query.from, query.slice_bytes, query.agreed,
      query.method);
 }
 void Fields(auto& io, codec::Is<SliceReply> auto& reply) {
-  io(reply.region, reply.peer, reply.number, reply.at, reply.found, codec::Fixed(reply.is_copy));
+  io(reply.region, reply.peer, reply.number, reply.at, reply.found, codec::Fixed(reply.is_copy),
+     codec::Rest(reply.records));
 }
 void Fields(auto& io, codec::Is<SliceVerdict> auto& verdict) {
   io(verdict.region, verdict.peer, verdict.at);

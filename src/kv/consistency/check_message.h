@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/status.h"
@@ -16,6 +17,8 @@ inline constexpr std::uint8_t kConsistencyCheckChannel = 5;
 
 // The version of DataHasher's algorithm. A store with another version does not reply.
 inline constexpr std::uint64_t kDataHashMethod = 1;
+// The same algorithm, but the reply also lists the slice's records.
+inline constexpr std::uint64_t kRecordListMethod = 2;
 
 // The leader's request to `peer` for the hash of the slice that starts at `from`, computed when the
 // peer has applied exactly index `at`. The reply carries the same `number`.
@@ -39,6 +42,7 @@ struct SliceReply {
   // Whether the replica has installed a snapshot since all replicas last matched. Its data is then
   // a copy of another replica's, so it does not count as an independent witness.
   bool is_copy = false;
+  std::vector<ListedRecord> records = {};  // Only for kRecordListMethod.
 };
 // Notifies `peer` that its data differed from the majority's at applied index `at`.
 struct SliceVerdict {

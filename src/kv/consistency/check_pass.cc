@@ -60,7 +60,9 @@ ConsistencyCheckPass::Finding ConsistencyCheckPass::Add(const store::Region& reg
   }
   const bool has_majority = common.witnesses > voters / 2;
   // The voters that have not replied could still form a majority, so stay at this slice.
-  if (!has_majority && common.witnesses + missing > voters / 2) return {.differs = true};
+  if (!has_majority && common.witnesses + missing > voters / 2) {
+    return {.differs = true, .awaits_voters = true};
+  }
   if (has_majority) divergent_.insert(divergent.begin(), divergent.end());
   is_disputed_ = is_disputed_ || !has_majority;
   Finding finding = Advance(common.found.next);

@@ -29,6 +29,8 @@ class ConsistencyCheckPass {
   using Replies = std::map<PeerId, Reply>;
   struct Finding {
     bool differs = false;  // The same replicas differed in two consecutive checks of the slice.
+    // The pass stays at this slice, because the voters that have not replied could form a majority.
+    bool awaits_voters = false;
     // The next two are set only at the end of a pass.
     std::optional<PeerId> divergent = {};  // The only replica that differs from the majority.
     bool is_disputed = false;              // Replicas differ, and it is unclear which are right.

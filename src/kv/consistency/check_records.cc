@@ -49,4 +49,9 @@ std::set<RegionId> CheckRecords::diverged() const {
   return diverged_;
 }
 
+bool CheckRecords::has_diverged() const {
+  MutexLock lock(mutex_);
+  return !diverged_.empty();
+}
+
 }  // namespace rutile::kv

@@ -13,7 +13,7 @@ namespace rutile::kv {
 // Holds the store::CheckRecord of each replica on a store for the consistency check. What it learns
 // reaches the engine only if it changes a conclusion, so a healthy region causes no writes.
 //
-// diverged() is thread-safe. The other methods run on the check's executor, and may block.
+// The const methods are thread-safe. The others run on the check's executor, and may block.
 class CheckRecords {
  public:
   // While `may_store` returns false, the records are kept only in memory.
@@ -29,6 +29,7 @@ class CheckRecords {
 
   // It may include regions that have left the store.
   std::set<RegionId> diverged() const;
+  bool has_diverged() const;  // Returns whether diverged() has any region.
 
  private:
   engine::KvEngine& engine_;

@@ -25,8 +25,10 @@ constexpr const char* kKeptReplicaSteps =
     "region rebuild-peer`";
 constexpr const char* kDivergedRegionSteps =
     "a single replica that differs from a majority is rebuilt within minutes. If this problem "
-    "remains, reads may depend on the leader and backups may be wrong: move the leadership to a "
-    "correct replica, and replace the others with `rutile region rebuild-peer`";
+    "remains, reads may depend on the leader and backups may be wrong: run `rutile region check` "
+    "to see the keys that differ and to choose the right replica";
+constexpr std::size_t kMaxRequestedChecks = 64;
+constexpr Duration kRequestedPollInterval = Milliseconds(20);
 
 std::string AndOfMore(std::size_t count) {
   return count == 1 ? "" : fmt::format(" and of {} more", count - 1);
@@ -35,12 +37,20 @@ std::string AndOfMore(std::size_t count) {
 }  // namespace
 
 void ConsistencyChecker::Start() {
-  if (options_.interval == Duration::zero()) return;
   // Start above all round numbers of earlier processes.
-  next_number_ = deps_.clock.WallMillis() << 10;
+  next_number_ += deps_.clock.WallMillis() << 10;
   deps_.store.Watch(weak_from_this());
   deps_.executor.Post([this] { records_.Load(); });
+  if (options_.interval == Duration::zero()) return;
   deps_.executor.PostAfter(options_.interval, [this] { Tick(); });
+}
+
+// A split or a merge may have passed a mismatch on to the region.
+void ConsistencyChecker::OnRegionChanged(RegionId region) {
+  if (!records_.has_diverged()) return;
+  deps_.executor.Post([this, region] {
+    if (deps_.store.GetLeaseState(region)) records_.Update(region);
+  });
 }
 
 void ConsistencyChecker::Tick() {
@@ -77,7 +87,7 @@ std::vector<store::LeaseState> ConsistencyChecker::ListDiverged() const {
 }
 
 bool ConsistencyChecker::BeginWithDiverged() {
-  if (records_.diverged().empty()) return false;
+  if (!records_.has_diverged()) return false;
   records_.Load();
   const std::vector<store::LeaseState> led = ListDiverged();
   if (led.empty()) return false;
@@ -91,38 +101,128 @@ bool ConsistencyChecker::BeginWithDiverged() {
 
 void ConsistencyChecker::Begin(const store::LeaseState& lease_state) {
   const RegionId region = lease_state.region->id;
+  if (requested_.contains(region)) return;
   const ConsistencyCheckPass& pass = passes_[region];
   round_ = Round{.number = next_number_++,
                  .region = *lease_state.region,
-                 .self = lease_state.self,
                  .until = deps_.clock.Now() + options_.timeout};
-  const SliceQuery query{.region = region,
-                         .number = round_->number,
-                         .from = pass.next(),
-                         .slice_bytes = options_.slice_bytes,
-                         .agreed = pass.agreed()};
-  // The queries are sent before any message that announces the commit of the last entry, so
-  // followers receive them before they apply that entry.
-  deps_.store.CollectStatus(
-      region, [this, round = *round_, query](const std::optional<store::ReplicaStatus>& status) {
-        if (!status || status->role != raft::Role::kLeader) return;
-        SliceQuery complete = query;
-        complete.at = status->last;
-        SendQueries(round, complete);
-      });
+  SendQueries(round_->region, {.region = region,
+                               .number = round_->number,
+                               .from = pass.next(),
+                               .slice_bytes = options_.slice_bytes,
+                               .agreed = pass.agreed()});
 }
 
-void ConsistencyChecker::SendQueries(const Round& round, const SliceQuery& query) {
-  for (const store::Peer& peer : round.region.peers) {
-    SliceQuery own = query;
-    own.peer = peer.id;
-    if (peer.id == round.self) {
-      OnQuery(peer.store, own);
-    } else {
-      deps_.store.SendDatagram(peer.store,
-                               {.channel = kConsistencyCheckChannel, .payload = Encode(own)});
+void ConsistencyChecker::CheckNow(const Request& request, CheckDone done) {
+  deps_.executor.Post([this, request, done = std::move(done)]() mutable {
+    BeginRequested(request, std::move(done));
+  });
+}
+
+void ConsistencyChecker::BeginRequested(const Request& request, CheckDone done) {
+  const RegionId region = request.region;
+  if (!options_.has_check_records()) {
+    return done(Status(Code::kFailedPrecondition,
+                       "a check on demand needs cluster version 8; finish the upgrade of all "
+                       "nodes, and see `rutile status`"));
+  }
+  const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(region);
+  if (!state || !state->is_leader) {
+    return done(Status(Code::kUnavailable, "store " + ToString(deps_.store.id()) +
+                                               " does not lead region " + ToString(region)));
+  }
+  if (requested_.contains(region) || requested_.size() >= kMaxRequestedChecks) {
+    return done(Status(Code::kUnavailable,
+                       "the leader of region " + ToString(region) + " is busy with other checks"));
+  }
+  if (round_ && round_->region.id == region) round_.reset();
+  Requested requested{.check = RegionCheck(*state->region, {.slice_bytes = options_.slice_bytes,
+                                                            .max_records = request.max_records,
+                                                            .timeout = options_.timeout}),
+                      .repairs = request.repairs,
+                      .done = std::move(done)};
+  if (const store::CheckRecord record = records_.Update(region); record.has_diverged()) {
+    deps_.store.Write({.region = region}, {}, [](const auto&) {});
+    requested.first_index = record.differed.Next();
+    requested.waits_until = deps_.clock.Now() + Seconds(1);
+  }
+  requested_.emplace(region, std::move(requested));
+  is_polling_ ? AdvanceRequested(region) : PollRequested();
+}
+
+void ConsistencyChecker::PollRequested() {
+  for (auto next = requested_.begin(); next != requested_.end();) AdvanceRequested((next++)->first);
+  is_polling_ = !requested_.empty();
+  if (is_polling_) deps_.executor.PostAfter(kRequestedPollInterval, [this] { PollRequested(); });
+}
+
+void ConsistencyChecker::AdvanceRequested(RegionId region) {
+  Requested& requested = requested_.at(region);
+  RegionCheck& check = requested.check;
+  const RegionCheckReport& report = check.report();
+  const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(region);
+  if (!state || !state->is_leader || state->region->epoch != report.region.epoch) {
+    return EndRequested(
+        region, Status(Code::kUnavailable, "the leader, the members or the keys of region " +
+                                               ToString(region) + " changed during its check"));
+  }
+  for (const store::Peer& peer : report.region.peers) {
+    if (peer.id != state->self && !deps_.store.liveness().IsLive(peer.store))
+      check.GiveUpOn(peer.id);
+  }
+  const Instant now = deps_.clock.Now();
+  if (check.has_round()) {
+    if (!check.IsRoundOver(now)) return;
+    const bool has_differed = !report.differed.IsZero();
+    if (const Status status = check.FinishRound(); !status.ok())
+      return EndRequested(region, status);
+    if (!has_differed && !report.differed.IsZero()) {
+      ++differences_;
+      SendOutcome(report.region, {.region = region, .differed = report.differed});
     }
   }
+  if (check.is_done()) {
+    // Only a descriptor that is as new as the last round proves that no split has preceded it.
+    if (state->applied >= check.at()) EndRequested(region, {});
+  } else if (state->applied >= requested.first_index || now >= requested.waits_until) {
+    SendQueries(report.region, check.BeginRound(next_number_++, now));
+  }
+}
+
+void ConsistencyChecker::EndRequested(RegionId region, const Status& status) {
+  Requested requested = std::move(requested_.extract(region).mapped());
+  if (!status.ok()) return requested.done(status);
+  const RegionCheckReport& report = requested.check.report();
+  // What the background pass has seen so far is older, and must not lead to a verdict.
+  passes_.erase(region);
+  if (report.differed.IsZero()) bytes_ += report.bytes;
+  SendOutcome(report.region,
+              {.region = region, .differed = report.differed, .agreed = report.agreed});
+  if (requested.repairs && report.outvoted) {
+    SendVerdict(*report.region.FindPeer(*report.outvoted),
+                {.region = region, .peer = *report.outvoted, .at = report.differed});
+  }
+  requested.done(report);
+}
+
+void ConsistencyChecker::SendQueries(const store::Region& region, const SliceQuery& query) {
+  // The queries are sent before any message that announces the commit of the last entry, so
+  // followers receive them before they apply that entry.
+  deps_.store.CollectStatus(region.id, [this, peers = region.peers,
+                                        query](const std::optional<store::ReplicaStatus>& status) {
+    if (!status || status->role != raft::Role::kLeader) return;
+    for (const store::Peer& peer : peers) {
+      SliceQuery own = query;
+      own.peer = peer.id;
+      own.at = status->last;
+      if (peer.id == status->self) {
+        OnQuery(peer.store, own);
+      } else {
+        deps_.store.SendDatagram(peer.store,
+                                 {.channel = kConsistencyCheckChannel, .payload = Encode(own)});
+      }
+    }
+  });
 }
 
 void ConsistencyChecker::OnDatagram(StoreId from, const store::Datagram& datagram) {
@@ -130,7 +230,8 @@ void ConsistencyChecker::OnDatagram(StoreId from, const store::Datagram& datagra
   const Result<ConsistencyCheckMessage> message = DecodeConsistencyCheckMessage(datagram.payload);
   if (!message.ok()) return;  // It may come from a newer version.
   if (const auto* query = std::get_if<SliceQuery>(&message.value())) {
-    if (query->method == kDataHashMethod) OnQuery(from, *query);
+    if (query->method == kDataHashMethod || query->method == kRecordListMethod)
+      OnQuery(from, *query);
   } else if (const auto* reply = std::get_if<SliceReply>(&message.value())) {
     deps_.executor.Post([this, reply = *reply] { OnReply(reply); });
   } else if (const auto* verdict = std::get_if<SliceVerdict>(&message.value())) {
@@ -144,8 +245,9 @@ void ConsistencyChecker::OnQuery(StoreId from, const SliceQuery& query) {
   deps_.store.InspectAtIndex(
       query.region, query.peer, query.at, [this, from, query](store::ApplyQueue::View view) {
         const Index installed = view.installed;
-        auto hasher = std::make_shared<DataHasher>(query.region, std::move(view), query.from,
-                                                   query.slice_bytes);
+        auto hasher =
+            std::make_shared<DataHasher>(query.region, std::move(view), query.from,
+                                         query.slice_bytes, query.method == kRecordListMethod);
         deps_.executor.Post([this, from, query, installed, hasher = std::move(hasher)] {
           RecordAgreement(query);
           HashSlice(from,
@@ -161,19 +263,25 @@ void ConsistencyChecker::OnQuery(StoreId from, const SliceQuery& query) {
 
 void ConsistencyChecker::HashSlice(StoreId to, SliceReply reply,
                                    std::shared_ptr<DataHasher> hasher) {
-  const Result<std::optional<DataHash>> found = hasher->Resume(options_.time_slice_bytes);
-  if (!found.ok()) return;  // The engine has already reported the corruption.
-  if (!found.value()) {
-    return deps_.executor.Post([this, to, reply = std::move(reply), hasher = std::move(hasher)] {
-      HashSlice(to, reply, hasher);
-    });
-  }
-  reply.found = *found.value();
-  if (to == deps_.store.id()) return OnReply(reply);
-  deps_.store.SendDatagram(to, {.channel = kConsistencyCheckChannel, .payload = Encode(reply)});
+  Executor& executor = deps_.executor_for ? deps_.executor_for(reply.region) : deps_.executor;
+  executor.Post([this, to, reply = std::move(reply), hasher = std::move(hasher)]() mutable {
+    const Result<std::optional<DataHash>> found = hasher->Resume(options_.time_slice_bytes);
+    if (!found.ok()) return;  // The engine has already reported the corruption.
+    if (!found.value()) return HashSlice(to, std::move(reply), std::move(hasher));
+    reply.found = *found.value();
+    reply.records = hasher->TakeListed();
+    if (to == deps_.store.id()) {
+      return deps_.executor.Post([this, own = std::move(reply)] { OnReply(own); });
+    }
+    deps_.store.SendDatagram(to, {.channel = kConsistencyCheckChannel, .payload = Encode(reply)});
+  });
 }
 
 void ConsistencyChecker::OnReply(const SliceReply& reply) {
+  if (const auto requested = requested_.find(reply.region); requested != requested_.end()) {
+    requested->second.check.OnReply(reply);
+    return AdvanceRequested(reply.region);
+  }
   if (!round_ || reply.number != round_->number) return;
   round_->at = reply.at;
   round_->replies[reply.peer] = {.found = reply.found, .is_copy = reply.is_copy};
@@ -202,10 +310,13 @@ void ConsistencyChecker::FinishRound() {
   }
   const bool has_copy =
       std::ranges::any_of(round.replies, [](const auto& one) { return one.second.is_copy; });
-  const bool has_diverged = finding.differs || records_.Update(region).has_diverged();
+  const store::CheckRecord record = records_.Update(region);
+  const bool has_diverged = finding.differs || record.has_diverged();
   if (has_diverged || has_copy) {
+    // A replica that was added since the mismatch must know of it too, because it may lead next.
+    const Index known = record.has_diverged() ? record.differed : Index();
     SendOutcome(round.region, {.region = region,
-                               .differed = finding.differs ? round.at : Index(),
+                               .differed = finding.differs ? round.at : known,
                                .agreed = pass.agreed()});
     // Only a pass at a later index can end these doubts, and an idle region has none.
     if (pass.next() == DataPosition() && (has_diverged || is_unchanged)) {

@@ -13,11 +13,14 @@
 #include "base/diagnostics/problem.h"
 #include "base/ids.h"
 #include "base/mutex.h"
+#include "base/status.h"
+#include "base/task.h"
 #include "base/time.h"
 #include "env/env.h"
 #include "kv/consistency/check_message.h"
 #include "kv/consistency/check_pass.h"
 #include "kv/consistency/check_records.h"
+#include "kv/consistency/region_check.h"
 #include "store/region_access.h"
 #include "store/store_watcher.h"
 
@@ -37,6 +40,10 @@ namespace rutile::kv {
 //
 // A region counts as diverged from a confirmed mismatch until a whole pass has found none. All its
 // replicas record that, and whichever leads reports it and checks it in every second round.
+//
+// An operator can also have a region checked at once, without pauses between the rounds; see
+// RegionCheck. A replica serves one query at a time, so the background check leaves that region
+// out.
 //
 // A majority is right only if it shares the replica's history. Earlier releases derived the cluster
 // id from the --cluster list, so nodes that were wiped and bootstrapped the cluster again look like
@@ -63,7 +70,15 @@ class ConsistencyChecker final : public store::StoreWatcher,
     Executor& executor;
     const Clock& clock;
     Logger& logger;
+    // Returns the executor that hashes a region's data. If it is null, `executor` does.
+    std::function<Executor&(RegionId)> executor_for = {};
   };
+  struct Request {
+    RegionId region = {};
+    std::size_t max_records = 0;  // The most differing records that are reported.
+    bool repairs = false;         // A replica that alone differs from the majority is rebuilt.
+  };
+  using CheckDone = UniqueFunction<void(const Result<RegionCheckReport>&)>;
   struct Totals {
     std::uint64_t bytes = 0;        // Bytes found equal, summed over all checks.
     std::uint64_t differences = 0;  // Confirmed mismatches.
@@ -80,8 +95,15 @@ class ConsistencyChecker final : public store::StoreWatcher,
   // others but were not rebuilt. Thread-safe.
   std::vector<Problem> Problems() const;
 
+  // Returns the diverged regions that this store leads. Thread-safe.
+  std::vector<store::LeaseState> ListDiverged() const;
+
+  // Checks a whole region now, and records the outcome like that of a background pass. It fails
+  // with kUnavailable unless this store leads the region and its epoch stays the same. Thread-safe.
+  void CheckNow(const Request& request, CheckDone done);
+
   // These implement StoreWatcher.
-  void OnRegionChanged(RegionId /*region*/) override {}
+  void OnRegionChanged(RegionId region) override;
   void OnDatagram(StoreId from, const store::Datagram& datagram) override;
 
  private:
@@ -89,22 +111,37 @@ class ConsistencyChecker final : public store::StoreWatcher,
   struct Round {
     std::uint64_t number = 0;
     store::Region region = {};
-    PeerId self = {};
     Instant until = {};  // The deadline for replies.
     Index at = {};       // The applied index at which the replicas hashed the slice.
     ConsistencyCheckPass::Replies replies = {};
   };
 
+  // A check that CheckNow() has started.
+  struct Requested {
+    RegionCheck check;
+    bool repairs = false;
+    CheckDone done = {};
+    // Only a pass at a later index than a known mismatch can clear it. So the first round waits
+    // until this index is applied, but not beyond `waits_until`.
+    Index first_index = {};
+    Instant waits_until = {};
+  };
+
   // Finishes a round that has timed out, and starts one for the next region that is due.
   void Tick();
-  // Returns the diverged regions that this store leads. Thread-safe.
-  std::vector<store::LeaseState> ListDiverged() const;
-  // Starts a round for the next of those, and returns whether there is one.
+  // Starts a round for the next diverged region, and returns whether there is one.
   bool BeginWithDiverged();
   void Begin(const store::LeaseState& lease_state);
-  // Runs on the replica's executor.
-  void SendQueries(const Round& round, const SliceQuery& query);
+  void BeginRequested(const Request& request, CheckDone done);
+  // Advances all requested checks, for as long as there are any.
+  void PollRequested();
+  // Finishes the round of a requested check if it is over, and begins the next or ends the check.
+  void AdvanceRequested(RegionId region);
+  void EndRequested(RegionId region, const Status& status);
+  // Sends `query` to all replicas, for the index at which the leader's log ends.
+  void SendQueries(const store::Region& region, const SliceQuery& query);
   void OnQuery(StoreId from, const SliceQuery& query);
+  // Posts the next piece of hashing to the region's executor.
   void HashSlice(StoreId to, SliceReply reply, std::shared_ptr<DataHasher> hasher);
   void OnReply(const SliceReply& reply);
   void FinishRound();
@@ -135,6 +172,8 @@ class ConsistencyChecker final : public store::StoreWatcher,
     Instant until = {};     // The region is not checked before this time.
   };
   std::map<RegionId, Cooldown> cooldowns_;
+  std::map<RegionId, Requested> requested_;
+  bool is_polling_ = false;  // A call of PollRequested() is scheduled.
   CheckRecords records_;
   // A region's epoch version, and the applied index of the first check at that version. An earlier
   // match says nothing about keys that a merge has added.

@@ -4,11 +4,13 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "base/random.h"
 #include "codec/keys.h"
@@ -71,6 +73,39 @@ class ConsistencyCheckerTest : public store::testing::SimulatedStores {
   bool Has(std::size_t i, int put) {
     const auto found = processes_[i].engine->Get(engine::ColumnFamily::kDefault, KeyOfPut(put));
     return found.ok() && found.value().has_value();
+  }
+  void Falsify(std::size_t i, int put, const std::string& value) {
+    engine::WriteBatch batch;
+    batch.Put(engine::ColumnFamily::kDefault, KeyOfPut(put), EncodeRawValue(value, 0));
+    ASSERT_TRUE(processes_[i].engine->Write(batch).ok());
+  }
+  // Has the leader check the region, and calls `meanwhile` every millisecond until it has finished.
+  Result<RegionCheckReport> CheckNow(
+      ConsistencyChecker::Request request = {.max_records = 10},
+      const std::function<void()>& meanwhile = [] {}) {
+    request.region = RegionOf(0);
+    const auto found = std::make_shared<std::optional<Result<RegionCheckReport>>>();
+    checkers_[AwaitLeaderOf(0)]->CheckNow(request,
+                                          [found](const auto& report) { found->emplace(report); });
+    // All of this time is less than the background check's pause between two slices.
+    for (int i = 0; i < 2000 && !*found; ++i) {
+      meanwhile();
+      world_.RunFor(Milliseconds(1));
+    }
+    return found->value_or(Status(Code::kDeadlineExceeded, "the check has not finished"));
+  }
+  // Returns one line for each record: its key, and the start of its value on each store.
+  static std::vector<std::string> Describe(const RegionCheckReport& report) {
+    std::vector<std::string> lines;
+    for (const RegionCheckReport::Versions& versions : report.records) {
+      std::string line = versions.begin()->second.key.substr(1 + KeyOf(0).size()) + ":";
+      for (std::size_t i = 0; i < kStores; ++i) {
+        const auto version = versions.find(PeerOf(0, i));
+        line += " " + (version == versions.end() ? "-" : version->second.prefix.substr(0, 3));
+      }
+      lines.push_back(line);
+    }
+    return lines;
   }
   std::uint64_t Differences() const {
     std::uint64_t all = 0;
@@ -206,6 +241,101 @@ TEST_F(ConsistencyCheckerTest, ConcurrentWritesCauseNoMismatch) {
   EXPECT_GT(checkers_[AwaitLeaderOf(0)]->totals().bytes, 0u);
 }
 
+TEST_F(ConsistencyCheckerTest, ARequestedCheckListsEachRecordThatDiffersOnce) {
+  Begin(1);
+  PutSome(30);
+  StartCheckers();
+  const RegionCheckReport equal = CheckNow().value();
+  EXPECT_TRUE(equal.differed.IsZero() && equal.silent.empty());
+  EXPECT_GT(equal.bytes, 30u * 50u);
+  Lose(0, 1);
+  Falsify(0, 17, "900");
+  Falsify(1, 17, std::string(500, '5'));
+  Lose(2, 18);
+  Falsify(1, 99, "new");
+  const RegionCheckReport all = CheckNow({.max_records = 4, .repairs = true}).value();
+  EXPECT_EQ(Describe(all), (std::vector<std::string>{"1: - vvv vvv", "17: 900 555 vvv",
+                                                     "18: vvv vvv -", "99: - new -"}));
+  EXPECT_FALSE(all.has_more_records || all.outvoted);
+  EXPECT_TRUE(ReportsDivergence());
+  const RegionCheckReport first = CheckNow({.max_records = 1}).value();
+  EXPECT_TRUE(first.records.size() == 1 && first.has_more_records);
+}
+
+TEST_F(ConsistencyCheckerTest, ARequestedCheckRebuildsAnOutvotedReplicaOnlyIfItMay) {
+  Begin(1);
+  PutSome(30);
+  StartCheckers();
+  const std::size_t follower = (AwaitLeaderOf(0) + 1) % kStores;
+  Lose(follower, 3);
+  EXPECT_EQ(CheckNow().value().outvoted, PeerOf(0, follower));
+  world_.RunFor(Seconds(10));
+  EXPECT_FALSE(Has(follower, 3));
+  ASSERT_TRUE(CheckNow({.repairs = true}).ok());
+  EXPECT_TRUE(world_.RunUntil([&] { return Has(follower, 3); }, Seconds(10)));
+}
+
+TEST_F(ConsistencyCheckerTest, ARequestedCheckEndsTheDivergenceOfAnIdleRegionAtOnce) {
+  Begin(1);
+  PutSome(5);
+  StartCheckers();
+  world_.RunFor(Seconds(1));
+  Lose(0, 3);
+  ASSERT_FALSE(CheckNow().value().differed.IsZero());
+  Lose(1, 3);
+  Lose(2, 3);
+  ASSERT_TRUE(CheckNow().value().differed.IsZero());
+  EXPECT_TRUE(checkers_[LeaderOf(0).value()]->Problems().empty());
+}
+
+TEST_F(ConsistencyCheckerTest, ARequestedCheckNamesAReplicaThatIsDownAndComparesTheOthers) {
+  Begin(1);
+  PutSome(30);
+  StartCheckers();
+  const std::size_t leader = AwaitLeaderOf(0);
+  const std::size_t down = (leader + 1) % kStores;
+  Kill(down);
+  world_.RunFor(Seconds(3));
+  const RegionCheckReport equal = CheckNow().value();
+  EXPECT_TRUE(equal.silent.contains(PeerOf(0, down)) && equal.agreed.IsZero());
+  Lose(leader, 1);
+  Lose(leader, 9);
+  EXPECT_EQ(CheckNow().value().records.size(), 2u);
+}
+
+TEST_F(ConsistencyCheckerTest, ARequestedCheckUnderWritesFindsOnlyTheRealDifference) {
+  Begin(1);
+  PutSome(60);
+  StartCheckers();
+  const std::size_t leader = AwaitLeaderOf(0);
+  int writes = 0;
+  const auto overwrite = [&] {
+    ++writes;
+    Put(leader, 0, std::to_string(10 + writes % 50), EncodeRawValue(std::to_string(writes), 0),
+        [](const store::WriteOutcome&) {});
+  };
+  const RegionCheckReport equal = CheckNow({}, overwrite).value();
+  EXPECT_TRUE(equal.differed.IsZero() && equal.silent.empty());
+  EXPECT_GT(writes, 3);
+  Lose(0, 5);
+  EXPECT_EQ(Describe(CheckNow({.max_records = 10}, overwrite).value()),
+            std::vector<std::string>{"5: - vvv vvv"});
+}
+
+TEST_F(ConsistencyCheckerTest, ARequestedCheckFailsIfTheMembersChange) {
+  Begin(1);
+  PutSome(200);
+  StartCheckers();
+  const std::size_t leader = AwaitLeaderOf(0);
+  const store::MemberStep removal{store::MemberStep::Kind::kRemove,
+                                  {.id = PeerOf(0, (leader + 1) % kStores)}};
+  const auto remove = [&] {
+    store(leader).ChangeMembers({.region = RegionOf(0)}, {removal},
+                                [](const store::ChangeOutcome&) {});
+  };
+  EXPECT_EQ(CheckNow({}, remove).status().code(), Code::kUnavailable);
+}
+
 // An engine with the records of one region, and its compaction filter.
 struct OneReplica {
   void Write(const engine::WriteBatch& batch) { engine.Write(batch); }
@@ -279,6 +409,26 @@ TEST(DataHasher, IgnoresObsoleteVersions) {
   EXPECT_GT(dropped, 100u);
 }
 
+TEST(DataHasher, ListsAHundredVersionsOfAKeyButCoversAll) {
+  const auto list = [](std::uint64_t versions) {
+    OneReplica replica;
+    engine::WriteBatch batch;
+    for (std::uint64_t i = 0; i < versions; ++i) {
+      batch.Put(engine::ColumnFamily::kWrite, mvcc::VersionKey("k", mvcc::Timestamp(999 - i)), "");
+    }
+    replica.Write(batch);
+    DataHasher hasher(
+        store::kFirstUserRegion,
+        {.snapshot = replica.engine->GetSnapshot(),
+         .ranges = {{engine::ColumnFamily::kWrite, codec::DataKey(""), codec::DataEndKey("")}}},
+        {}, 1, /*lists=*/true);
+    EXPECT_TRUE(hasher.Resume(SIZE_MAX).value());
+    return hasher.TakeListed();
+  };
+  EXPECT_EQ(list(300).size(), 100u);
+  EXPECT_NE(list(300).back().digest, list(299).back().digest);
+}
+
 TEST(ConsistencyCheckMessages, HaveGoldenBytes) {
   const auto expect = [](const ConsistencyCheckMessage& message, const std::string& bytes) {
     EXPECT_EQ(Encode(message), bytes);
@@ -290,6 +440,9 @@ TEST(ConsistencyCheckMessages, HaveGoldenBytes) {
   const DataHash found{.hash = 0x4142434445464748, .records = 2, .bytes = 3, .next = position};
   expect(SliceReply{RegionId(2), PeerId(3), 4, Index(5), found, true},
          "\2\2\3\4\5HGFEDCBA\2\3\6\1k\1");
+  const ListedRecord record{1, engine::ColumnFamily::kLock, "k", 0x4142434445464748, "v", 9, "d"};
+  expect(SliceReply{RegionId(2), PeerId(3), 4, Index(5), found, true, {record}},
+         "\2\2\3\4\5HGFEDCBA\2\3\6\1k\1\1\1\1kHGFEDCBA\1v\11\1d");
   expect(SliceVerdict{RegionId(2), PeerId(3), Index(5)}, "\3\2\3\5");
   expect(CheckOutcome{RegionId(2), Index(3), Index(5)}, "\4\2\3\5");
   EXPECT_EQ(store::EncodeCheckRecord({Index(1), Index(2), Index(3)}), "\1\2\3");

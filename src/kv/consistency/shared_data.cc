@@ -14,6 +14,8 @@ namespace {
 
 using engine::ColumnFamily;
 
+constexpr std::size_t kMaxListedVersions = 100;
+
 // Returns the position after the record. In the write CF it also skips the key's other versions,
 // because whether a version is obsolete depends on the newer ones.
 std::string PositionAfter(ColumnFamily family, std::string_view key) {
@@ -43,10 +45,11 @@ bool SharedRecords::Has(std::string_view key, std::string_view value) {
 }
 
 DataHasher::DataHasher(RegionId region, store::ApplyQueue::View view, DataPosition from,
-                       std::size_t slice_bytes)
+                       std::size_t slice_bytes, bool lists)
     : region_(region),
       view_(std::move(view)),
       slice_bytes_(slice_bytes),
+      lists_(lists),
       result_({.next = std::move(from)}) {}
 
 Result<std::optional<DataHash>> DataHasher::Resume(std::size_t bytes) {
@@ -89,6 +92,14 @@ void DataHasher::Add(std::string_view key, std::string_view value) {
   result_.hash = codec::Crc64(value, result_.hash) * 31;
   result_.bytes += key.size() + value.size();
   ++result_.records;
+  if (lists_) {
+    versions_ = key < result_.next.key ? versions_ + 1 : 1;
+    if (versions_ <= kMaxListedVersions) {
+      listed_.push_back(ListRecord(result_.next.range, range().family, key, value));
+    } else {
+      listed_.back().digest = codec::Crc64(value, codec::Crc64(key, listed_.back().digest));
+    }
+  }
   result_.next.key = PositionAfter(range().family, key);
 }
 

@@ -1,15 +1,19 @@
 #pragma once
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/status.h"
 #include "engine/kv_engine.h"
+#include "kv/consistency/listed_record.h"
 #include "mvcc/gc_classifier.h"
 #include "mvcc/types.h"
 #include "store/apply/apply_queue.h"
@@ -40,7 +44,7 @@ struct DataPosition {
   std::size_t range = 0;  // An index into the region's data ranges.
   std::string key = {};   // Empty means the start of the range.
 
-  friend bool operator==(const DataPosition&, const DataPosition&) = default;
+  friend auto operator<=>(const DataPosition&, const DataPosition&) = default;
 };
 
 // The digest of one slice, which replicas compare instead of their data.
@@ -60,12 +64,16 @@ struct DataHash {
 // Not thread-safe.
 class DataHasher {
  public:
-  // The slice ends with the key at which it reaches `slice_bytes`.
+  // The slice ends with the key at which it reaches `slice_bytes`. If `lists` is set, it also
+  // lists the records that it hashes.
   DataHasher(RegionId region, store::ApplyQueue::View view, DataPosition from,
-             std::size_t slice_bytes);
+             std::size_t slice_bytes, bool lists = false);
 
   // Reads about `bytes` more. Returns the hash, or nullopt if the slice is not finished yet.
   Result<std::optional<DataHash>> Resume(std::size_t bytes);
+  // A slice cannot end among the versions of a key. So only the newest hundred are listed, and the
+  // digest of the last covers the others.
+  std::vector<ListedRecord> TakeListed() { return std::move(listed_); }
 
  private:
   const store::DataRange& range() const { return view_.ranges[result_.next.range]; }
@@ -74,6 +82,9 @@ class DataHasher {
   const RegionId region_;
   const store::ApplyQueue::View view_;
   const std::size_t slice_bytes_;
+  const bool lists_;
+  std::vector<ListedRecord> listed_;
+  std::size_t versions_ = 0;  // How many records of the current key were hashed.
   DataHash result_;
   std::optional<SharedRecords> records_;
   std::unique_ptr<engine::Iterator> iterator_;  // Null until the current range is opened.

@@ -4,6 +4,8 @@
 #include <bit>
 #include <iterator>
 
+#include "kv/region_metadata.h"
+
 namespace rutile::kv {
 namespace {
 
@@ -133,6 +135,15 @@ std::optional<ExpiryIndex::Scan> ExpiryIndex::TakeDue(std::uint64_t now) {
               .is_survey = !entry.is_surveyed,
               .expects_expiry = !entry.expiring.empty(),
               .generation = entry.generation};
+}
+
+std::uint64_t ExpiryIndex::DueTime(RegionId region) {
+  const MutexLock lock(mutex_);
+  const auto found = regions_.find(region);
+  if (found == regions_.end() || !found->second.is_surveyed) return 0;
+  const Entry& entry = found->second;
+  return entry.expiring.empty() ? RegionMetadata::kNeverDue
+                                : entry.expiring.DueTime(entry.scanned_bytes);
 }
 
 // Buckets that have not expired stay, because the scan may have missed the latest writes.

@@ -32,7 +32,8 @@ class ExpiringBytes {
 
 // Knows which of a store's regions should be scanned for expired raw keys, and when, so that a
 // region without such keys costs nothing. Apply reports the values that it writes. A region whose
-// data has arrived in another way, or before the process started, is surveyed by one scan.
+// data has arrived in another way, or before the process started, is surveyed by one scan, once its
+// RegionMetadata::expiry_due has come.
 //
 // The index exists only in memory. It may overestimate, which causes an early scan.
 //
@@ -65,6 +66,8 @@ class ExpiryIndex {
   // another call that names it.
   std::optional<Scan> TakeDue(std::uint64_t now);
   void OnScanned(const Scan& scan, const Findings& findings);
+  // Returns the value for RegionMetadata::expiry_due.
+  std::uint64_t DueTime(RegionId region);
 
  private:
   struct Entry {

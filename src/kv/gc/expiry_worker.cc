@@ -5,6 +5,10 @@
 #include <optional>
 #include <variant>
 
+#include "base/diagnostics/probe.h"
+#include "codec/keys.h"
+#include "kv/region_metadata.h"
+
 namespace rutile::kv {
 namespace {
 
@@ -41,9 +45,47 @@ void ExpiryWorker::Poll() {
     if (!due->expects_expiry) behind_since_.reset();
     next_batch_ = {.api = deps_.api, .skips_txn_values = !due->expects_expiry};
     findings_ = {.cutoff = cutoff};
+    if (due->is_survey && PostponeSurvey()) return deps_.executor.Post([this] { Poll(); });
     return ScanBatch();
   }
   Start();
+}
+
+bool ExpiryWorker::PostponeSurvey() {
+  std::uint64_t due = 0;
+  store::Reader reader = [&](const store::ReadView* view, const store::RegionError*) {
+    if (view == nullptr) return;
+    const Result<RegionMetadata> metadata =
+        ReadMetaRecord(view->snapshot, codec::SafePointKey(region_.region), DecodeRegionMetadata);
+    if (metadata.ok()) due = metadata.value().expiry_due;
+  };
+  deps_.store.ReadApplied({.region = region_.region, .waits_in_place = true}, reader);
+  if (due <= findings_.cutoff) return false;
+  RUTILE_SOMETIMES(true, "store: a new leader need not look for expired keys");
+  if (due == RegionMetadata::kNeverDue) {
+    deps_.index.OnScanned(region_, {});
+  } else {
+    deps_.index.Schedule(region_.region, due);
+  }
+  return true;
+}
+
+void ExpiryWorker::RecordDueTime(RegionId region) {
+  const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(region);
+  if (!state || !deps_.may_record()) return;
+  const std::uint64_t due = deps_.index.DueTime(region);
+  const store::Mutation record{.kind = store::Mutation::Kind::kSetExpiryDue,
+                               .family = engine::ColumnFamily::kMeta,
+                               .key = state->region->start_key,
+                               .value = EncodeCommandTimestamp(mvcc::Timestamp(due))};
+  deps_.store.Write({.region = region}, {.mutations = {record}},
+                    [this, region, due](const store::WriteOutcome& outcome) {
+                      if (!std::holds_alternative<store::CommandResult>(outcome)) return;
+                      // An entry that preceded this one may have brought earlier expiries.
+                      deps_.executor.Post([this, region, due] {
+                        if (deps_.index.DueTime(region) < due) RecordDueTime(region);
+                      });
+                    });
 }
 
 void ExpiryWorker::ScanBatch() {
@@ -98,6 +140,7 @@ void ExpiryWorker::OnWritten(const store::WriteOutcome& outcome, std::size_t del
 void ExpiryWorker::Continue() {
   if (!next_batch_.from.empty()) return deps_.executor.PostAfter(pause_, [this] { ScanBatch(); });
   deps_.index.OnScanned(region_, findings_);
+  RecordDueTime(region_.region);
   max_deletions_ = std::min(2 * max_deletions_, kMaxDeletions);
   deps_.executor.PostAfter(pause_, [this] { Poll(); });
 }

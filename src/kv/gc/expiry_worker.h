@@ -40,6 +40,7 @@ class ExpiryWorker final : public store::StoreWatcher {
     codec::ApiVersion api;
     // Says whether all nodes can apply removals, and the time can be trusted for them.
     std::function<bool()> may_remove;
+    std::function<bool()> may_record;  // Says whether all nodes know RegionMetadata::expiry_due.
   };
 
   explicit ExpiryWorker(Deps deps) : deps_(std::move(deps)) {}
@@ -55,6 +56,10 @@ class ExpiryWorker final : public store::StoreWatcher {
   static constexpr std::size_t kMaxDeletions = 1024;
 
   void Poll();
+  // Returns whether the region's metadata has made its survey unnecessary for now.
+  bool PostponeSurvey();
+  // Proposes the region's due time, for the leaders that follow.
+  void RecordDueTime(RegionId region);
   void ScanBatch();
   void OnScanned(ExpiryBatch batch);
   void OnWritten(const store::WriteOutcome& outcome, std::size_t deletions);

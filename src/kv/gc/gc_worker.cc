@@ -5,7 +5,10 @@
 #include <utility>
 #include <variant>
 
+#include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
+#include "kv/gc/recent_records.h"
+#include "kv/region_metadata.h"
 
 namespace rutile::kv {
 
@@ -106,29 +109,57 @@ void GcWorker::Collect(RegionId region) {
   RegionGc::Options options = options_.region;
   options.remove_records = std::min(options.remove_records, batch_records_);
   const RegionState& state = regions_[region];
-  const std::optional<std::uint64_t> candidates = CountCandidates(region, state);
-  RegionGc::Request request{
-      .region = region,
-      .safe_point = safe_point_,
-      .safe_point_only = candidates && *candidates * options_.scan_one_in < state.pass->records,
-      .confirm = deps_.confirm};
-  const std::uint64_t changed = deps_.store.RecordsChanged(region).value_or(0);
+  const std::optional<std::uint64_t> counted = CountCandidates(region, state);
+  std::optional<Pass> known;
+  if (counted && state.pass) known = Pass{.records = state.pass->records, .above = *counted};
+  Run run{.request = {.region = region, .safe_point = safe_point_, .confirm = deps_.confirm},
+          .changed = deps_.store.RecordsChanged(region).value_or(0),
+          .merges = state.merges};
   Executor& scanner = deps_.executor_for ? deps_.executor_for(region) : deps_.executor;
-  scanner.Post([this, &scanner, request, options, candidates, changed]() mutable {
-    request.safe_point_only = request.safe_point_only && !MayFreeMuch(request.region, *candidates);
-    RUTILE_SOMETIMES(request.safe_point_only,
+  scanner.Post([this, &scanner, region, run, options, known]() mutable {
+    if (!known) known = run.recalled = RecallPass(region);
+    run.request.safe_point_only = known && known->above * options_.scan_one_in < known->records &&
+                                  !MayFreeMuch(region, known->above);
+    RUTILE_SOMETIMES(run.request.safe_point_only,
                      "store: GC skips the scan of a region with few changes");
-    RegionGc::Run(deps_.store, deps_.scheduler, scanner, request, options,
-                  [this, request, changed](const RegionGc::Completion& completion) {
-                    deps_.executor.Post([this, request, changed, completion] {
-                      OnRegionFinished(request, changed, completion);
-                    });
-                  });
+    RegionGc::Run(
+        deps_.store, deps_.scheduler, scanner, run.request, options,
+        [this, run](const RegionGc::Completion& completion) {
+          deps_.executor.Post([this, run, completion] { OnRegionFinished(run, completion); });
+        });
   });
 }
 
-void GcWorker::OnRegionFinished(const RegionGc::Request& request, std::uint64_t changed,
-                                const RegionGc::Completion& completion) {
+std::optional<GcWorker::Pass> GcWorker::RecallPass(RegionId region) const {
+  constexpr std::uint64_t kAssumedRecordBytes = 64;
+  const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(region);
+  if (!state) return std::nullopt;
+  const std::uint64_t records =
+      deps_.engine.ApproximateBytes(engine::ColumnFamily::kWrite, store::BoundsOf(*state->region)) /
+      kAssumedRecordBytes;
+  // The count is not paced, so it may read only a part of what a scan would.
+  const std::optional<std::uint64_t> recent =
+      CountRecentRecords(deps_.engine, *state->region,
+                         std::max<std::uint64_t>(records / 8, options_.region.scan_records));
+  if (!recent) return std::nullopt;
+  return Pass{.records = records, .above = *recent};
+}
+
+void GcWorker::RecordScan(const Run& run) {
+  const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(run.request.region);
+  // The scan may have missed the keys that a merge has added.
+  if (!state || state->region->merges != run.merges || !options_.may_record()) return;
+  const store::Mutation record{.kind = store::Mutation::Kind::kSetCollectedBelow,
+                               .family = engine::ColumnFamily::kMeta,
+                               .key = state->region->start_key,
+                               .value = EncodeCommandTimestamp(run.request.safe_point)};
+  deps_.store.Write({.region = run.request.region, .epoch = state->region->epoch},
+                    {.mutations = {record}}, [](const store::WriteOutcome&) {});
+}
+
+void GcWorker::OnRegionFinished(const Run& run, const RegionGc::Completion& completion) {
+  constexpr std::size_t kMinRecordedScan = 1000;  // A shorter one is cheaper to repeat.
+  const RegionGc::Request& request = run.request;
   const RegionId region = request.region;
   --running_;
   const bool finished = std::holds_alternative<TxnScheduler::Finished>(completion.result);
@@ -152,9 +183,17 @@ void GcWorker::OnRegionFinished(const RegionGc::Request& request, std::uint64_t 
     state.reached = request.safe_point;
     if (!finished) state.pass.reset();
     if (finished && !request.safe_point_only) {
-      state.pass = {.changed = changed + completion.progress.removed,
+      state.pass = {.changed = run.changed + completion.progress.removed,
                     .records = completion.progress.scanned - completion.progress.removed,
                     .above = completion.progress.above};
+      if (completion.progress.scanned >= kMinRecordedScan ||
+          RUTILE_BUGGIFY("buggify store: a short GC scan is recorded")) {
+        RecordScan(run);
+      }
+    } else if (finished && run.recalled) {
+      state.pass = {.changed = run.changed + completion.progress.removed,
+                    .records = run.recalled->records,
+                    .above = run.recalled->above + completion.progress.above};
     }
     batch_records_ = options_.region.remove_records;
   } else {

@@ -28,7 +28,7 @@ namespace rutile::kv {
 // below the safe point at the last scan, or were written since, can be obsolete or make others so.
 // If these are few (Options::scan_one_in), and so are their bytes even if each has the region's
 // largest value, the worker only raises the region's safe point and leaves the rest to compactions
-// (see GcCompactionFilter).
+// (see GcCompactionFilter). A new leader counts them with CountRecentRecords().
 //
 // The worker does not choose the safe point. It relies on all transactions below it having ended,
 // on all stores. Clients poll the safe point too, and abort their older reads cleanly. So that they
@@ -47,8 +47,10 @@ class GcWorker {
     // A region is scanned if at least one in this many of its records or bytes may be obsolete.
     std::uint64_t scan_one_in = 20;
     // The regions that are collected at a time. Most of them wait for a commit.
-    std::size_t concurrent_regions = 4;
+    std::size_t concurrent_regions = 8;
     RegionGc::Options region = {};
+    // Says whether all nodes know RegionMetadata::collected_below.
+    std::function<bool()> may_record = [] { return true; };
   };
   struct Deps {
     store::RegionAccess& store;
@@ -76,7 +78,7 @@ class GcWorker {
     std::size_t waiting = 0;          // Led regions that GC has yet to bring to the safe point.
   };
 
-  GcWorker(Deps deps, Options options)
+  GcWorker(Deps deps, const Options& options)
       : deps_(std::move(deps)), options_(options), batch_records_(options.region.remove_records) {}
 
   void Start();
@@ -102,6 +104,14 @@ class GcWorker {
     std::uint64_t merges = 0;
   };
 
+  // One collection of a region.
+  struct Run {
+    RegionGc::Request request = {};
+    std::uint64_t changed = 0;          // Store::RecordsChanged() at its start.
+    std::uint64_t merges = 0;           // The region's merge count at its start.
+    std::optional<Pass> recalled = {};  // See RecallPass().
+  };
+
   // A safe point that is not in use yet, and when it was learned.
   struct PendingSafePoint {
     mvcc::Timestamp safe_point = {};
@@ -123,9 +133,11 @@ class GcWorker {
   // Starts on the next queued regions, or polls once all have been collected.
   void CollectNext();
   void Collect(RegionId region);
-  // `changed` is Store::RecordsChanged() at the start of the run.
-  void OnRegionFinished(const RegionGc::Request& request, std::uint64_t changed,
-                        const RegionGc::Completion& completion);
+  // Estimates what a scan would find now, if one is recorded. It may block, and runs on any thread.
+  std::optional<Pass> RecallPass(RegionId region) const;
+  void OnRegionFinished(const Run& run, const RegionGc::Completion& completion);
+  // Proposes the safe point of a complete scan, for the leaders that follow.
+  void RecordScan(const Run& run);
 
   Deps deps_;
   Options options_;

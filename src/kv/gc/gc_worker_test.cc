@@ -258,6 +258,26 @@ TEST_F(GcWorkerTest, AFewLargeValuesAreEnoughForAScan) {
   EXPECT_THAT(CountOf(ColumnFamily::kDefault), Each(0U));
 }
 
+TEST_F(GcWorkerTest, ARestartCausesNoScanAndForgetsNoGarbage) {
+  std::vector<std::string> keys(1200);
+  for (std::size_t i = 0; i < keys.size(); ++i) keys[i] = Key("k" + std::to_string(i));
+  Write(keys, std::string(50, '1'));
+  CollectAll();
+  const auto restart_and_collect = [this] {
+    for (std::size_t i = 0; i < kStores; ++i) StopStore(i);
+    for (std::size_t i = 0; i < kStores; ++i) RestartStore(i);
+    leader_ = AwaitLeaderOf(0);
+    CollectAll();
+    return workers_[leader_]->totals();
+  };
+  Write({keys[0]}, "2");
+  const GcWorker::Totals totals = restart_and_collect();
+  EXPECT_GT(totals.skipped, 0U);
+  EXPECT_EQ(totals.scanned, 0U);
+  Write({keys.begin(), keys.begin() + 200}, "3");
+  EXPECT_EQ(restart_and_collect().records, 201U);
+}
+
 TEST_F(GcWorkerTest, GcStaysWithinTheRegion) {
   Write({Key("a")}, "1");
   Write({Key("a")}, "2");

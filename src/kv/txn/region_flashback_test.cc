@@ -16,6 +16,12 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
+TEST(RegionMetadata, HasGoldenBytesWithRecordedScans) {
+  const std::string bytes = std::string(40, '\0') + '\3' + std::string(7, '\0') + '\4';
+  EXPECT_EQ(EncodeRegionMetadata({.collected_below = Timestamp(3), .expiry_due = 4}), bytes);
+  EXPECT_EQ(EncodeRegionMetadata(DecodeRegionMetadata(bytes).value()), bytes);
+}
+
 TEST(RegionMetadata, RoundTripsAndRejectsCorruption) {
   const RegionMetadata plain{.safe_point = Timestamp(7)};
   EXPECT_EQ(EncodeRegionMetadata(plain), std::string("\0\0\0\0\0\0\0\x07", 8));

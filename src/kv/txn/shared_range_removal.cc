@@ -21,20 +21,31 @@ namespace rutile::kv {
 namespace {
 
 // Returns the encoded transactional key whose long value is this entry of the default CF, or an
-// empty view if the entry is a raw pair.
-Result<std::string_view> OwnerOfEntry(const engine::Cursor& entry, TxnValueFilter& filter) {
+// empty view if the entry is a raw pair. The cursor may omit blobs.
+Result<std::string_view> OwnerOfEntry(const engine::Cursor& entry, const engine::Snapshot& snapshot,
+                                      TxnValueFilter& filter) {
   const std::string_view key = codec::UserKey(entry.key());
   std::string_view suffix = key;
   if (!codec::DecodeMemcomparable(&suffix) || suffix.size() != engine::kVersionBytes) {
     return std::string_view();
   }
+  const std::string_view owner = key.substr(0, key.size() - suffix.size());
+  std::optional<std::string> blob;
+  if (entry.value().empty()) {
+    RUTILE_ASSIGN_OR_RETURN(const bool has_owner, filter.HasOwner(entry.key()));
+    if (has_owner) return owner;
+    RUTILE_ASSIGN_OR_RETURN(blob, snapshot.Get(engine::ColumnFamily::kDefault, entry.key()));
+    // A key that is newer than the snapshot must stay.
+    if (!blob) return std::string_view();
+  }
+  const std::string_view value = blob ? *blob : entry.value();
   // Few transactional values end as a raw one does, so most need no lookup.
-  if (DecodeRawValue(entry.value()).ok()) {
-    if (entry.value().size() <= mvcc::kShortValueMaxBytes) return std::string_view();
-    RUTILE_ASSIGN_OR_RETURN(const bool is_value, filter.Matches(entry.key(), entry.value()));
+  if (DecodeRawValue(value).ok()) {
+    if (value.size() <= mvcc::kShortValueMaxBytes) return std::string_view();
+    RUTILE_ASSIGN_OR_RETURN(const bool is_value, filter.Matches(entry.key(), value));
     if (!is_value) return std::string_view();
   }
-  return key.substr(0, key.size() - suffix.size());
+  return owner;
 }
 
 // Collects the deletions of the long values of whole keys, up to a size.
@@ -214,11 +225,13 @@ class SharedRangeRemoval : public std::enable_shared_from_this<SharedRangeRemova
                                                    {.lower = *next,
                                                     .upper = codec::DataEndKey(rest_.upper),
                                                     .max_skipped = view.time_slice->max_skipped(),
-                                                    .is_bulk = true});
+                                                    .is_bulk = true,
+                                                    .omits_blobs = true});
     for (entries->Seek(*next); entries->Valid(); entries->Next()) {
       next->assign(entries->key());
       view.time_slice->CountRecord(next->size() + entries->value().size());
-      RUTILE_ASSIGN_OR_RETURN(const std::string_view owner, OwnerOfEntry(*entries, filter));
+      RUTILE_ASSIGN_OR_RETURN(const std::string_view owner,
+                              OwnerOfEntry(*entries, view.snapshot, filter));
       if (!visit(codec::UserKey(*next), owner)) return true;
       next->push_back('\0');
       if (view.time_slice->IsExhausted()) return false;

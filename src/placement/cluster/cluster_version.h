@@ -53,6 +53,8 @@ inline constexpr std::uint64_t kDowntimeRecord = 8;
 inline constexpr std::uint64_t kRoundedBoundaries = 8;
 // Engines remember which replicas are copies and which regions have diverged.
 inline constexpr std::uint64_t kCheckRecords = 8;
+// Regions remember their scans for obsolete versions and expired keys.
+inline constexpr std::uint64_t kScanRecords = 8;
 inline constexpr std::uint64_t kNewest = kDowntimeRecord;
 
 }  // namespace rutile::placement::cluster_version

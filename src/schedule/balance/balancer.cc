@@ -76,6 +76,7 @@ std::vector<ReasonedOperator> PlanOperators(const ClusterInfo& cluster,
     if (boundaries.contains(end) || cluster.rules->Find(end).start_key == end ||
         keyspaces.Contains(end))
       planner.KeepEndKey(i);
+    if (cluster.diverged.contains(cluster.regions[i].region.id)) planner.Pause(i);
   }
   std::vector<ReasonedOperator> ops;
   for (const Operator& op : planner.Repair()) ops.emplace_back(op, ExplainRepair(op, cluster.view));
@@ -105,6 +106,9 @@ void Balancer::Start() {
 }
 
 void Balancer::OnOperatorStep(std::string_view payload) {
+  if (const std::optional<DivergenceReport> report = DecodeDivergenceReport(payload)) {
+    return diverged_.Add(*report, deps_.clock.Now());
+  }
   if (std::optional<LearnerCheck> check = DecodeLearnerCheck(payload)) {
     if (const StoreId asker = std::exchange(check->reply_to, StoreId()); !asker.IsZero()) {
       if (!HasData(deps_.store.GetLeaseState(check->region), check->peer)) return;
@@ -127,6 +131,7 @@ void Balancer::OnOperatorStep(std::string_view payload) {
   if (group && op->placement_term != Term() && op->placement_term < group->term) return;
   const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(op->region);
   if (!replica || !replica->is_leader || replica->region->epoch != op->epoch) return;
+  if (EndangersDiverged(*op, *replica->region)) return;
   if (op->leader != PeerId()) {
     deps_.transfer_leadership(op->region, op->leader, ExplainTransfer(deps_.placement, op->region));
   }
@@ -137,6 +142,31 @@ void Balancer::OnOperatorStep(std::string_view payload) {
   // If the change is rejected, the placement leader sends the step again on a later tick.
   deps_.store.ChangeMembers({.region = op->region, .epoch = op->epoch}, op->changes,
                             [](const store::ChangeOutcome&) {});
+}
+
+void Balancer::ReportDiverged() {
+  DivergenceReport report;
+  for (const store::LeaseState& led : deps_.list_diverged())
+    report.regions.push_back(led.region->id);
+  if (report.regions.empty()) return;
+  const std::string payload = Encode(report);
+  for (const placement::StoreStatus& store : deps_.placement.Stores()) {
+    Deliver(*this, deps_.store, store.info.id, payload);
+  }
+}
+
+bool Balancer::EndangersDiverged(const OperatorStep& step, const store::Region& region) const {
+  std::set<RegionId> regions = diverged();
+  for (const store::LeaseState& led : deps_.list_diverged()) regions.insert(led.region->id);
+  if (regions.contains(step.merge_into)) return true;
+  if (!regions.contains(region.id)) return false;
+  const auto removes_live_voter = [&](const store::MemberStep& change) {
+    const store::Peer* peer = region.FindPeer(change.peer.id);
+    return change.kind == StepKind::kRemove && peer != nullptr &&
+           peer->role != store::PeerRole::kLearner &&
+           (peer->store == deps_.store.id() || deps_.store.liveness().IsLive(peer->store));
+  };
+  return !step.merge_into.IsZero() || std::ranges::any_of(step.changes, removes_live_voter);
 }
 
 void Balancer::StartEvictingLeaders() {
@@ -173,6 +203,7 @@ void Balancer::OnTimer() {
 }
 
 void Balancer::Tick() {
+  ReportDiverged();
   const placement::StoreState own = deps_.placement.View()->StateOf(deps_.placement.self());
   if (!IsServing(own)) EvictLeaders(store::TransferReason::kDrain);
   const Instant now = deps_.clock.Now();
@@ -266,7 +297,11 @@ void Balancer::DispatchOperators(const placement::State& state) {
   if (state.moves.empty()) return;
   const ClusterInfo cluster = BuildWithoutRegions();
   const Fitter fitter(cluster.view);
+  const std::set<RegionId> frozen = diverged();
   for (const auto& [region, move] : state.moves) {
+    const auto source = cluster.store_indexes.find(move.from);
+    nodes.keeps_source = frozen.contains(region) && source != cluster.store_indexes.end() &&
+                         !IsGone(cluster.view.stores[source->second]);
     const std::optional<Route> route = deps_.placement.regions().FindRoute(region);
     const Demand& demand = fitter.DemandOf(route ? cluster.ViewOf(*route).policy : 0);
     nodes.wanted_voters = demand.wanted_voters;
@@ -485,8 +520,10 @@ void Balancer::Plan(const placement::State& state) {
   ClusterInfo cluster = BuildClusterInfo(deps_.placement, options_.max_down_time,
                                          /*unreported_age=*/tenure_.length());
   cluster.move_ages = history_.Ages(deps_.clock.Now());
+  cluster.diverged = diverged();
   const bool has_operations = !cluster.in_progress.empty() || !state.store_states.empty();
   ReportStuck(has_operations ? StuckOperations(cluster).Problems() : std::vector<Problem>());
+  FreezeDiverged(&cluster);
   RecordLearnerRules(&cluster);
   if (!cluster.view.rules_own_learners) RemoveOrphanedLearners(&cluster);
   MarkCandidates(&cluster);

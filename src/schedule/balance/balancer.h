@@ -15,6 +15,7 @@
 #include "placement/keyspace/keyspace_bounds.h"
 #include "placement/placement.h"
 #include "schedule/balance/cluster_info.h"
+#include "schedule/balance/diverged_regions.h"
 #include "schedule/balance/leader_tenure.h"
 #include "schedule/balance/move_history.h"
 #include "schedule/balance/operator_step.h"
@@ -40,8 +41,8 @@ namespace rutile::schedule {
 // region descriptors, so the next leader can resume it. Steps and placement commands are valid only
 // in the term in which they were decided.
 //
-// Start(), OnOperatorStep(), StartEvictingLeaders() and moves() are thread-safe. Everything else
-// runs on the executor. Nothing blocks.
+// Start(), OnOperatorStep(), StartEvictingLeaders(), moves() and diverged() are thread-safe.
+// Everything else runs on the executor. Nothing blocks.
 class Balancer {
  public:
   struct Options {
@@ -53,6 +54,8 @@ class Balancer {
     // disables merging.
     Duration merge_after = Seconds(3600);
   };
+  // Returns the regions that this store leads and whose replicas differ. Any thread may call it.
+  using ListDiverged = std::function<std::vector<store::LeaseState>()>;
   struct Deps {
     store::Store& store;
     placement::Placement& placement;
@@ -64,17 +67,19 @@ class Balancer {
     Logger& logger;
     ProblemRegistry& problems;
     std::function<placement::KeyspaceBounds()> keyspace_bounds;  // No merge crosses these.
+    ListDiverged list_diverged;
   };
   // The references in `deps` must outlive the object and the tasks that it posts.
   Balancer(const Options& options, Deps deps) : options_(options), deps_(std::move(deps)) {}
 
   void Start();
   // Executes an encoded OperatorStep. It is ignored if it is stale or this node does not lead the
-  // region. It also handles a LearnerCheck, which shares the channel.
+  // region. It also handles a LearnerCheck and a DivergenceReport, which share the channel.
   void OnOperatorStep(std::string_view payload);
   // From now on, transfers this node's leaders to other stores as soon as those can take them.
   void StartEvictingLeaders();
   const MoveHistory& moves() const { return history_; }
+  std::set<RegionId> diverged() const { return diverged_.At(deps_.clock.Now()); }
   // REQUIRES: this runs on the executor.
   void SetOptions(const Options& options, std::uint64_t region_bytes) {
     options_ = options;
@@ -88,6 +93,10 @@ class Balancer {
  private:
   void OnTimer();
   void Tick();
+  void ReportDiverged();
+  // Returns whether `step` would merge a diverged region, or remove a voter of it that is up. The
+  // placement leader may not have heard of the divergence yet.
+  bool EndangersDiverged(const OperatorStep& step, const store::Region& region) const;
   bool IsPlanDue(const placement::State& state, Instant now);
   void EvictLeaders(store::TransferReason reason);
   // Returns how long the store has sent no heartbeat, or a lower bound if this node has never
@@ -131,6 +140,7 @@ class Balancer {
   // The state at the last tick, if this node led placement then.
   std::shared_ptr<const placement::State> last_state_;
   MoveHistory history_;
+  DivergedRegions diverged_;
   std::size_t stuck_count_ = 0;       // The number of problems that are currently reported.
   std::set<StoreId> fencing_stores_;  // See StoreHeartbeat::accepts_fenced_steps.
   Instant last_plan_at_ = {};

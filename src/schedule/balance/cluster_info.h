@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "base/ids.h"
@@ -43,6 +44,7 @@ struct ClusterInfo {
   std::map<StoreId, ClusterView::StoreIndex> store_indexes = {};
   bool has_all_keys = false;                    // The regions cover all keys without a gap.
   std::map<RegionId, Duration> move_ages = {};  // The caller fills this from its MoveHistory.
+  std::set<RegionId> diverged = {};             // The caller fills this; see DivergedRegions.
   std::shared_ptr<const placement::PolicyMap> rules = {};
   placement::PdSettings settings = {};
   Duration max_down_time = {};  // See BuildClusterInfo().

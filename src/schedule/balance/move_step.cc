@@ -46,6 +46,12 @@ std::optional<OperatorStep> NextStep(const Route& route, const Move& move,
   const bool is_learner = to != nullptr && to->role != store::PeerRole::kVoter;
   const bool demotes = move.kind == placement::OperatorKind::kDemote;
   if (demotes && from != nullptr && from->role != store::PeerRole::kVoter) from = nullptr;
+  if (nodes.keeps_source && from != nullptr) {
+    *is_done = !is_learner || to->id != move.peer;
+    if (*is_done) return std::nullopt;
+    op.changes = {{StepKind::kRemove, {.id = to->id}}};
+    return op;
+  }
   // The target store is unusable, so the move is canceled and its learner removed. A later plan
   // picks another target.
   if (move.to != StoreId() && !nodes.expected.contains(move.to) && (to == nullptr || is_learner)) {

@@ -18,6 +18,8 @@ struct UsableStores {
   std::set<StoreId> up = {};        // The stores that have not been declared down.
   std::size_t wanted_voters = 0;    // See Demand::wanted_voters.
   bool prefers_leaders = false;     // A leader then hands over to the voter that replaces it.
+  // The replica that the move would remove may be the last right one, so the move is canceled.
+  bool keeps_source = false;
 };
 
 // Returns the next step of `move`. Returns nullopt if the region has no leader or is in a joint

@@ -56,6 +56,14 @@ TEST_F(MoveStepTest, AReplicaIsRemovedInTheStepThatPromotesItsSuccessor) {
   EXPECT_EQ(Next(ReplaceBy4(1), {1, 2, 3}, {4}), "transfer to 3");
 }
 
+TEST_F(MoveStepTest, AMoveIsCanceledIfItsSourceMustStay) {
+  stores_.keeps_source = true;
+  EXPECT_EQ(Next(ReplaceBy4(2), {1, 2, 3}), "done");
+  EXPECT_EQ(Next(ReplaceBy4(2), {1, 2, 3}, {4}), "remove 4");
+  EXPECT_EQ(Next(ReplaceBy4(1), {1, 2, 3, 4}), "done");
+  EXPECT_EQ(Next(Remove(4), {1, 2, 3, 4}), "done");
+}
+
 TEST_F(MoveStepTest, AMoveCanEndWithALearner) {
   placement::Move move = ReplaceBy4(3);
   move.kind = placement::OperatorKind::kDemote;

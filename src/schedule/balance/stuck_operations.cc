@@ -7,6 +7,8 @@
 #include <cstddef>
 #include <utility>
 
+#include "schedule/balance/diverged_regions.h"
+
 namespace rutile::schedule {
 namespace {
 
@@ -127,6 +129,11 @@ std::string StuckOperations::WhyMoveIsStuck(const Operator& move) const {
 
 std::string StuckOperations::WhyReplicaStays(std::uint32_t region) const {
   if (std::string why = WhyNoQuorum(region); !why.empty()) return why;
+  const auto is_gone = [this](StoreIndex store) { return IsGone(cluster_.view.stores[store]); };
+  if (cluster_.diverged.contains(cluster_.regions[region].region.id) &&
+      std::ranges::none_of(cluster_.view.regions[region].replicas(), is_gone)) {
+    return "its replicas have different data; see `rutile region check`";
+  }
   switch (planner_.DelayOf(region)) {
     case Planner::Delay::kInProgress:
       return WhyMoveIsStuck(*std::ranges::find(cluster_.in_progress, region, &Operator::region));

@@ -36,6 +36,7 @@ struct AppliedView {
   std::unique_ptr<const engine::Snapshot> snapshot = {};
   std::vector<DataRange> ranges = {};
   Index installed = {};  // See ApplyQueue::installed().
+  Index applied = {};
 };
 
 // A request for the AppliedView at an index.

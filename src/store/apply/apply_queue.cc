@@ -6,7 +6,6 @@
 
 #include "base/diagnostics/probe.h"
 #include "base/prefetch.h"
-#include "codec/keys.h"
 #include "env/disk_wait.h"
 #include "store/admin/split.h"
 #include "store/read/warm_up.h"
@@ -29,12 +28,9 @@ bool IsDataCommand(RegionId region, const Entry& entry) {
 }
 
 // Records that the replica's data are about to become a copy of another's.
-Result<StepProgress> RecordCopy(StepContext& context) {
-  RUTILE_ASSIGN_OR_RETURN(const CheckRecord record,
-                          ReadCheckRecord(context.engine, context.region));
+Result<StepProgress> RecordCopyStep(StepContext& context) {
   engine::WriteBatch batch;
-  batch.Put(engine::ColumnFamily::kMeta, codec::AppliedCheckKey(context.region),
-            EncodeCheckRecord(record.With({.copied = context.id.index})));
+  RUTILE_RETURN_IF_ERROR(RecordCopy(context.engine, context.region, context.id.index, &batch));
   RUTILE_RETURN_IF_ERROR(context.engine.Write(batch));
   return StepProgress::Done();
 }
@@ -344,7 +340,7 @@ Status ApplyQueue::BeginInstall(std::vector<ApplyWork>& works) {
   installing_ = std::make_unique<SnapshotInstall>(SnapshotFile(deps_.files, id_, id),
                                                   std::move(held), deps_.max_batch_bytes);
   std::vector<BlockingStep> steps;
-  if (deps_.has_check_records()) steps.emplace_back(RecordCopy);
+  if (deps_.has_check_records()) steps.emplace_back(RecordCopyStep);
   steps.emplace_back([this](StepContext& context) { return installing_->Step(context); });
   PauseForSteps(std::move(works), id, std::move(steps));
   return {};

@@ -86,7 +86,7 @@ class ApplyQueue {
   using ViewCallback = UniqueFunction<void(View view)>;
   // Runs `done` on the apply executor when exactly the entries up to `at` are applied. It never
   // runs if apply is already past `at`, a snapshot skips `at`, or a later request replaces this
-  // one.
+  // one. If `at` is zero, it runs at whatever position apply has, and replaces no request.
   void PushViewRequest(Index at, ViewCallback done);
 
   // Other threads may call only Ranges() on the result.

@@ -42,6 +42,10 @@ struct Mutation {
     // Deletes the raw key if its stored value still ends with `value`, the expiry that has passed.
     // Change feeds and history do not report it.
     kDeleteExpired = 11,
+    // These set kv::RegionMetadata's fields of the same names to `value`. `key` is any key in the
+    // region.
+    kSetCollectedBelow = 12,
+    kSetExpiryDue = 13,
   };
   Kind kind = Kind::kPut;
   engine::ColumnFamily family = engine::ColumnFamily::kDefault;

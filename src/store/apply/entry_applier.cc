@@ -134,16 +134,22 @@ Status EntryApplier::CommitStaged() {
 }
 
 Status EntryApplier::RequestView(ViewRequest request) {
+  if (request.at.IsZero()) return ServeView(std::move(request));
   view_ = std::move(request);
   return ServeViewIfReached();
 }
 
 Status EntryApplier::ServeViewIfReached() {
   if (!view_ || writer_.reached().index != view_->at) return {};
+  return ServeView(std::move(*std::exchange(view_, {})));
+}
+
+Status EntryApplier::ServeView(ViewRequest request) {
   RUTILE_RETURN_IF_ERROR(writer_.Flush());
-  std::exchange(view_, {})->done({.snapshot = writer_.deps().engine.GetSnapshot(),
-                                  .ranges = machine_->Ranges(region()),
-                                  .installed = installed()});
+  request.done({.snapshot = writer_.deps().engine.GetSnapshot(),
+                .ranges = machine_->Ranges(region()),
+                .installed = installed(),
+                .applied = writer_.applied().index});
   return {};
 }
 

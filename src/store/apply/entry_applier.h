@@ -90,6 +90,7 @@ class EntryApplier {
   // Writes a split or a merge step to the engine, and reloads the state machine.
   Status CommitStaged();
   Status ServeViewIfReached();
+  Status ServeView(ViewRequest request);
 
   ApplyListener& listener_;
   AdminApplier& admin_;

@@ -447,7 +447,8 @@ DamageRepair::ReplicaInfo ReplicaRegistry::Inspect(RegionId region) const {
   const LeaseState state = replica.lease_state();
   if (state.is_retired) return {};
   DamageRepair::ReplicaInfo facts{.has_data = !state.region->IsUninitialized(),
-                                  .is_leader = state.is_leader};
+                                  .is_leader = state.is_leader,
+                                  .region = state.region};
   const auto inconsistent = inconsistent_at_.find(region);
   if (replica.is_stuck()) {
     facts.defect = "the replica of region " + ToString(region) + " cannot apply its log";

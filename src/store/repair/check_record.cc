@@ -49,6 +49,14 @@ Result<CheckRecord> ReadCheckRecord(const engine::KvEngine& engine, RegionId reg
   return ReadCheckRecordFrom(engine, region);
 }
 
+Status RecordCopy(const engine::KvEngine& engine, RegionId region, Index at,
+                  engine::WriteBatch* batch) {
+  RUTILE_ASSIGN_OR_RETURN(const CheckRecord record, ReadCheckRecord(engine, region));
+  batch->Put(engine::ColumnFamily::kMeta, codec::AppliedCheckKey(region),
+             EncodeCheckRecord(record.With({.copied = at})));
+  return {};
+}
+
 Status InheritCheckRecord(RegionId from, RegionId to, Index at, ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(const CheckRecord giver, ReadCheckRecordFrom(batch, from));
   if (!giver.is_copy() && !giver.has_diverged()) return {};

@@ -24,7 +24,7 @@ struct CheckRecord {
   // Returns the later index of each event.
   CheckRecord With(const CheckRecord& other) const;
 
-  Index copied = {};    // The replica's data came from a snapshot.
+  Index copied = {};    // The replica took data from another.
   Index differed = {};  // The check confirmed a mismatch.
   Index agreed = {};    // A pass began in which all replicas matched.
 };
@@ -33,6 +33,10 @@ std::string EncodeCheckRecord(const CheckRecord& record);
 
 // Reads both parts of the record. A missing part counts as empty.
 Result<CheckRecord> ReadCheckRecord(const engine::KvEngine& engine, RegionId region);
+
+// Adds to `batch` that some of the replica's data come from another, as of the index `at`.
+Status RecordCopy(const engine::KvEngine& engine, RegionId region, Index at,
+                  engine::WriteBatch* batch);
 
 // Lets region `to` take over the doubts about `from` with its keys, as of the index `at` of `to`.
 Status InheritCheckRecord(RegionId from, RegionId to, Index at, ApplyBatch& batch);

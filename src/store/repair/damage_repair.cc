@@ -7,7 +7,9 @@
 #include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 #include "codec/keys.h"
-#include "codec/raw_history_keys.h"
+#include "store/repair/check_record.h"
+#include "store/repair/piece_reader.h"
+#include "store/repair/user_data.h"
 
 namespace rutile::store {
 namespace {
@@ -17,43 +19,31 @@ constexpr Duration kRepairRetryInterval = Milliseconds(200);
 // A damaged replica asks for a new confirmation every second.
 constexpr Duration kConfirmationLifetime = Seconds(5);
 
-// Returns the user keys whose raw history or data may lie in the engine keys [begin, end).
-std::vector<KeyRange> UserKeysBetween(const std::string& begin, const std::string& end) {
-  std::vector<KeyRange> ranges;
-  if (auto keys = codec::UserKeysOfRawHistory(begin, end)) ranges.push_back(*std::move(keys));
-  const auto add = [&](codec::RawCf cf) {
-    const std::string first = std::max(begin, codec::DataKey("", cf));
-    const std::string last = codec::DataEndKey("", cf);
-    if (first >= end || first >= last) return;
-    ranges.push_back({std::string(codec::UserKey(first, cf)),
-                      std::string(end >= last ? "" : codec::UserKey(end, cf))});
-  };
-  add(codec::RawCf::kDefault);
-  // A range that begins in the raw history is in the write CF, which has no other raw keys.
-  if (!begin.starts_with(codec::kRawHistoryPrefix)) std::ranges::for_each(codec::kExtraRawCfs, add);
+// Returns the parts of `range` that lie in the data of `region`.
+std::vector<PeerRepair::Need> NeedsOf(const Region& region, const engine::UnreadableRange& range,
+                                      bool is_lost) {
+  std::vector<PeerRepair::Need> needs;
+  for (const DataRange& data : UserDataOf(region)) {
+    const KeyRange part = KeyRange{data.begin, data.end}.Intersect({range.begin, range.end});
+    if (data.family != range.family || part.empty()) continue;
+    needs.push_back({region.id, range.family, part.lower, part.upper, is_lost});
+  }
+  return needs;
+}
+
+// No peer has this store's metadata, so its damage affects no replica in particular.
+std::vector<engine::UnreadableRange> UserRangesOf(const engine::Damage& sst) {
+  std::vector<engine::UnreadableRange> ranges;
+  if (sst.family == engine::ColumnFamily::kMeta) return ranges;
+  for (const KeyRange& keys : sst.Ranges()) {
+    ranges.push_back({sst.family, keys.lower, keys.upper, sst.what});
+  }
   return ranges;
 }
 
-// Returns whether any of the user keys `keys` may lie in the engine keys [begin, end).
-bool HasKeysBetween(const KeyRange& keys, const std::string& begin, const std::string& end) {
-  return std::ranges::any_of(UserKeysBetween(begin, end),
-                             [&](const KeyRange& range) { return !keys.Intersect(range).empty(); });
-}
-
-// Returns the ranges of the engine that hold the data and the raw history of the region's keys.
-std::vector<DataRange> UserDataOf(const Region& region) {
-  std::vector<DataRange> ranges;
-  for (const engine::ColumnFamily family : engine::kAllColumnFamilies) {
-    if (family == engine::ColumnFamily::kMeta) continue;
-    ranges.push_back({family, codec::DataKey(region.start_key), codec::DataEndKey(region.end_key)});
-  }
-  ranges.push_back({engine::ColumnFamily::kWrite, codec::RawHistoryStartKey(region.start_key),
-                    codec::RawHistoryEndKey(region.end_key)});
-  for (const codec::RawCf cf : codec::kExtraRawCfs) {
-    ranges.push_back({engine::ColumnFamily::kDefault, codec::DataKey(region.start_key, cf),
-                      codec::DataEndKey(region.end_key, cf)});
-  }
-  return ranges;
+bool HasDiverged(const engine::KvEngine& engine, RegionId region) {
+  const Result<CheckRecord> record = ReadCheckRecord(engine, region);
+  return record.ok() && record.value().has_diverged();
 }
 
 }  // namespace
@@ -63,7 +53,14 @@ DamageRepair::DamageRepair(Deps deps)
       scrubber_({.engine = deps_.engine,
                  .executor = deps_.executor,
                  .clock = deps_.clock,
-                 .on_failed_read = [this] { FindDamage(); }}) {}
+                 .on_failed_read = [this] { FindDamage(); }}),
+      peer_repair_({.engine = deps_.engine,
+                    .executor = deps_.executor,
+                    .clock = deps_.clock,
+                    .logger = deps_.logger,
+                    .peers = deps_.peers,
+                    .on_progress = [this] { ScheduleAdvance(); },
+                    .on_failure = deps_.on_failure}) {}
 
 void DamageRepair::Start() {
   ReserveUnownedRanges();
@@ -92,15 +89,38 @@ void DamageRepair::RunIfIntact(std::shared_ptr<const Region> region, Task task) 
     if (pending_scrubs_ > 0) return;
     // A replica that has just been started or split off does not know of its damage yet.
     const KeyRange keys{region->start_key, region->end_key};
-    for (const engine::UnreadableRange& lost : deps_.engine.LostRanges()) {
-      if (HasKeysBetween(keys, lost.begin, lost.end)) return;
-    }
-    for (const engine::Damage& sst : ssts_) {
-      if (sst.family == engine::ColumnFamily::kMeta) continue;
-      if (HasKeysBetween(keys, sst.first, sst.last + '\0')) return;
+    for (const engine::UnreadableRange& range : Unreadable()) {
+      for (const KeyRange& damaged : UserKeysIn(range)) {
+        if (!keys.Intersect(damaged).empty()) return;
+      }
     }
     task();
   });
+}
+
+void DamageRepair::OnPieceMessage(StoreId from, PieceMessage message) {
+  if (auto* reply = std::get_if<PieceReply>(&message)) {
+    return deps_.executor.Post([this, from, piece = std::move(*reply)]() mutable {
+      peer_repair_.OnReply(from, std::move(piece));
+    });
+  }
+  const PieceQuery& query = std::get<PieceQuery>(message);
+  deps_.peers.request_view(query.region, [this, from, query](AppliedView view) {
+    deps_.executor.Post([this, from, query, taken = std::move(view)] {
+      if (!deps_.inspect(query.region).defect.empty()) return;
+      const Result<PieceReply> reply = ReadPiece(query, taken, Unreadable());
+      if (!reply.ok()) FindDamage();
+      const PieceReply none{.number = query.number, .applied = taken.applied};
+      deps_.peers.send(from, ToDatagram(reply.ok() ? reply.value() : none));
+    });
+  });
+}
+
+std::vector<engine::UnreadableRange> DamageRepair::Unreadable() const {
+  std::vector<engine::UnreadableRange> ranges = deps_.engine.LostRanges();
+  for (const engine::Damage& sst : ssts_)
+    std::ranges::move(UserRangesOf(sst), std::back_inserter(ranges));
+  return ranges;
 }
 
 void DamageRepair::Discard(RegionId region, std::vector<DataRange> ranges, Task done) {
@@ -179,6 +199,7 @@ void DamageRepair::Advance() {
     return now - one.second > kConfirmationLifetime;
   });
   Status status = DropSsts();
+  if (status.ok()) status = DiscardRangesWithoutUserKeys();
   if (status.ok()) {
     ReserveUnownedRanges();
     status = RunDeletions();
@@ -210,12 +231,27 @@ Status DamageRepair::DropSsts() {
 bool DamageRepair::MayDrop(const engine::Damage& sst) {
   // No peer has this store's metadata. The engine restores such an SST from its own copy.
   if (sst.family == engine::ColumnFamily::kMeta) return false;
-  const std::vector<RegionId> owners = OwnersOf(sst.first, sst.last + '\0');
-  RUTILE_SOMETIMES(owners.size() > 1, "store: a damaged SST has keys of several regions");
-  return std::ranges::all_of(owners, [this](RegionId region) {
-    const ReplicaInfo replica = deps_.inspect(region);
-    return !replica.has_data || (!replica.is_leader && confirmed_.contains(region));
-  });
+  for (const engine::UnreadableRange& range : UserRangesOf(sst)) {
+    const std::vector<RegionId> owners = OwnersOf(range);
+    RUTILE_SOMETIMES(owners.size() > 1, "store: a damaged SST has keys of several regions");
+    for (const RegionId region : owners) {
+      const ReplicaInfo replica = deps_.inspect(region);
+      if (!replica.has_data || (!replica.is_leader && confirmed_.contains(region))) continue;
+      const auto is_covered = [this](const auto& need) { return peer_repair_.IsCovered(need); };
+      const auto needs = NeedsOf(*replica.region, range, /*is_lost=*/false);
+      if (needs.empty() || !std::ranges::all_of(needs, is_covered)) return false;
+    }
+  }
+  return true;
+}
+
+Status DamageRepair::DiscardRangesWithoutUserKeys() {
+  for (const engine::UnreadableRange& range : deps_.engine.LostRanges()) {
+    if (range.family == engine::ColumnFamily::kMeta || !UserKeysIn(range).empty()) continue;
+    Status status = deps_.engine.Discard(range.family, range.begin, range.end);
+    if (status.code() != Code::kCorruption) RUTILE_RETURN_IF_ERROR(status);
+  }
+  return {};
 }
 
 void DamageRepair::ReserveUnownedRanges() {
@@ -224,7 +260,7 @@ void DamageRepair::ReserveUnownedRanges() {
   std::vector<Region> reserved;
   deps_.with_regions([&](RegionMap& regions) {
     for (const engine::UnreadableRange& range : lost) {
-      for (const KeyRange& keys : UserKeysBetween(range.begin, range.end)) {
+      for (const KeyRange& keys : UserKeysIn(range)) {
         for (Region& gap : regions.Gaps(keys.lower, keys.upper)) {
           gap.id = RegionId(next_placeholder_--);
           regions.Claim(gap);
@@ -266,11 +302,7 @@ Status DamageRepair::RunDeletions() {
 
 Status DamageRepair::Delete(const std::vector<DataRange>& ranges) {
   for (const DataRange& range : ranges) {
-    // The range of an SST can reach just beyond the last user key.
-    std::string end = range.end == codec::DataEndKey("") ? std::string() : range.end;
-    // It can also span the unused keys between the raw history and the data.
-    if (end == codec::RawHistoryEndKey("")) end = codec::DataKey("");
-    RUTILE_RETURN_IF_ERROR(deps_.engine.Discard(range.family, range.begin, end));
+    RUTILE_RETURN_IF_ERROR(deps_.engine.Discard(range.family, range.begin, range.end));
   }
   return {};
 }
@@ -279,22 +311,27 @@ void DamageRepair::PublishStates() {
   std::set<std::string> lines;
   std::map<RegionId, DataState> states;
   for (const RegionId region : std::exchange(watched_, {})) states[region] = DataState::kIntact;
-  for (const engine::UnreadableRange& range : deps_.engine.LostRanges()) {
+  std::set<PeerRepair::Need> needs;
+  const auto add = [&](const engine::UnreadableRange& range, DataState state) {
     lines.insert(range.what);
-    for (const RegionId region : OwnersOf(range.begin, range.end)) {
-      states[region] = DataState::kLost;
+    for (const RegionId region : OwnersOf(range)) {
+      states[region] = state;
+      const ReplicaInfo replica = deps_.inspect(region);
+      // A replica with a defect needs a rebuild in any case.
+      if (!replica.has_data || (state == DataState::kLost && !replica.defect.empty())) continue;
+      std::ranges::move(NeedsOf(*replica.region, range, state == DataState::kLost),
+                        std::inserter(needs, needs.end()));
     }
-  }
+  };
+  for (const engine::UnreadableRange& range : deps_.engine.LostRanges())
+    add(range, DataState::kLost);
   for (const engine::Damage& sst : ssts_) {
     if (sst.family == engine::ColumnFamily::kMeta) {
       lines.insert(sst.what + "; this is metadata without an intact copy, so restart the node");
-      continue;
     }
-    lines.insert(sst.what);
-    for (const RegionId region : OwnersOf(sst.first, sst.last + '\0')) {
-      states[region] = DataState::kDamaged;
-    }
+    for (const engine::UnreadableRange& range : UserRangesOf(sst)) add(range, DataState::kDamaged);
   }
+  peer_repair_.SetNeeds(needs);
   for (auto& [region, state] : states) {
     ReplicaInfo replica = deps_.inspect(region);
     if (!replica.defect.empty()) {
@@ -302,6 +339,9 @@ void DamageRepair::PublishStates() {
       if (state == DataState::kIntact || !replica.has_data) state = DataState::kLost;
     } else if (!replica.has_data) {
       state = DataState::kIntact;
+    } else if (state == DataState::kLost && HasDiverged(deps_.engine, region)) {
+      // The rest of the replica may be the last right copy, so only PeerRepair may restore it.
+      state = DataState::kDamaged;
     }
     if (state != DataState::kIntact) watched_.insert(region);
     deps_.set_state(region, state);
@@ -313,10 +353,9 @@ void DamageRepair::PublishStates() {
   lines_.assign(lines.begin(), lines.end());
 }
 
-std::vector<RegionId> DamageRepair::OwnersOf(const std::string& begin,
-                                             const std::string& end) const {
+std::vector<RegionId> DamageRepair::OwnersOf(const engine::UnreadableRange& range) const {
   std::vector<RegionId> owners;
-  const std::vector<KeyRange> ranges = UserKeysBetween(begin, end);
+  const std::vector<KeyRange> ranges = UserKeysIn(range);
   deps_.with_regions([&](RegionMap& regions) {
     for (const KeyRange& keys : ranges) {
       std::ranges::copy(regions.Overlapping(keys.lower, keys.upper), std::back_inserter(owners));

@@ -21,20 +21,23 @@
 #include "store/apply/state_machine.h"
 #include "store/region/region_map.h"
 #include "store/repair/data_state.h"
+#include "store/repair/peer_repair.h"
 #include "store/repair/region_scrubber.h"
 
 namespace rutile::store {
 
 // Finds damaged SSTs in a store's engine and removes them.
 //
-// An SST may hold keys of many regions and can only be dropped as a whole. Repair has two phases,
+// Damage may cover keys of many regions, and can only be dropped as a whole. Repair has two phases,
 // so that no replica ever waits for another one while it is stopped:
 //
-//  1. Each replica with keys in the SST's range is kDamaged. It keeps working, gives up leadership,
+//  1. Each replica with keys in a damaged range is kDamaged. It keeps working, gives up leadership,
 //     and asks its leader to confirm that the leader has an intact copy. When all have that
-//     confirmation, the SST is dropped, and its range becomes a lost range of the engine.
+//     confirmation, the damage is dropped, and its ranges become lost ranges of the engine.
 //  2. Each replica with keys in a lost range is kLost, and is rebuilt on its own when its leader
 //     permits that. Lost ranges that belong to no replica are deleted.
+//
+// Where the leader does not help, PeerRepair completes either phase.
 //
 // The engine stores the lost ranges, and everything else is rediscovered, so a restart at any point
 // continues the repair. Methods run on `Deps::executor` unless they say otherwise.
@@ -46,6 +49,7 @@ class DamageRepair {
     bool is_leader = false;
     // Why the replica must be rebuilt even if the engine reports no damage. Usually empty.
     std::string defect = {};
+    std::shared_ptr<const Region> region = {};  // It is set if `has_data` is.
   };
   // The references outlive the repair.
   struct Deps {
@@ -59,6 +63,7 @@ class DamageRepair {
     std::function<void(RegionId, DataState)> set_state;
     std::function<void(const Status&)> on_failure;
     Executor* scrub_executor = nullptr;  // Verifies the engine's files. Defaults to `executor`.
+    PeerAccess peers = {};
   };
 
   explicit DamageRepair(Deps deps);
@@ -72,6 +77,8 @@ class DamageRepair {
   // Runs `task` if the region has been scrubbed and no damage overlaps it. The first call only
   // starts the scrub, so the caller must ask again. Called on any thread.
   void RunIfIntact(std::shared_ptr<const Region> region, Task task);
+  // Called on any thread.
+  void OnPieceMessage(StoreId from, PieceMessage message);
 
   // Deletes the data of a stopped replica, then runs `done`. Waits for current readers, and until
   // the damaged SSTs that block the deletion are dropped.
@@ -102,15 +109,20 @@ class DamageRepair {
   void Advance();
   Status DropSsts();
   bool MayDrop(const engine::Damage& sst);
+  // The keys of an SST can span the unused keys between the ranges of replicas.
+  Status DiscardRangesWithoutUserKeys();
   void ReserveUnownedRanges();
   Status RunDeletions();
   Status Delete(const std::vector<DataRange>& ranges);
   void PublishStates();
-  // Returns the regions that have keys in [begin, end), which are keys of the engine.
-  std::vector<RegionId> OwnersOf(const std::string& begin, const std::string& end) const;
+  // Returns the lost ranges and those of the known damage.
+  std::vector<engine::UnreadableRange> Unreadable() const;
+  // Returns the regions that may have keys in `range`.
+  std::vector<RegionId> OwnersOf(const engine::UnreadableRange& range) const;
 
   const Deps deps_;
   RegionScrubber scrubber_;
+  PeerRepair peer_repair_;
   std::vector<engine::Damage> ssts_;  // The damaged SSTs that the engine last reported.
   // When each region's leader last confirmed an intact copy.
   std::map<RegionId, Instant> confirmed_;

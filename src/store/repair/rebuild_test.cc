@@ -139,7 +139,7 @@ TEST_F(Rebuild, AnSstMayHaveDataOfSeveralRegions) {
   EXPECT_TRUE(world_.RunUntil([&] { return CountLeaders() == 2; }, Seconds(20)));
 }
 
-TEST_F(Rebuild, WaitsWhileAnotherVoterIsDown) {
+TEST_F(Rebuild, WhileAnotherVoterIsDownTheRepairIsInPlace) {
   Begin(1);
   PutSome(3);
   const std::size_t leader = AwaitLeaderOf(0);
@@ -147,8 +147,8 @@ TEST_F(Rebuild, WaitsWhileAnotherVoterIsDown) {
   const std::size_t away = (leader + 2) % kStores;
   Kill(away);
   Damage(damaged, 1);
-  world_.RunFor(Seconds(60));
-  EXPECT_FALSE(processes_[damaged].damage->empty());
+  EXPECT_FALSE(world_.RunUntil([&] { return store(damaged).IsRebuilding(); }, Seconds(60)));
+  EXPECT_TRUE(IsIntact(damaged));
   PutSome(2);  // The damaged replica is still needed for the quorum.
   Start(away);
   EXPECT_TRUE(BecomesIntact(damaged));
@@ -284,6 +284,7 @@ TEST_F(Rebuild, AnSstStaysWhileOneOfItsRegionsHasNoOtherReplica) {
   }
   ASSERT_EQ(store(leader).LastKnownDescriptor(RegionOf(1)).peers.size(), 1u);
   DamageShared(damaged);
+  processes_[damaged].damage->back().bad_key.clear();
   world_.RunFor(Seconds(60));
   EXPECT_EQ(processes_[damaged].damage->size(), 1u);
   EXPECT_TRUE(processes_[damaged].engine->LostRanges().empty());

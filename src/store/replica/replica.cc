@@ -707,7 +707,8 @@ void Replica::CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> d
                        .waiting_reads = admission_.reads(),
                        .last_term = tail.last().term,
                        .configuration = raft_.configuration(),
-                       .installs_snapshot = installing_.has_value()});
+                       .installs_snapshot = installing_.has_value(),
+                       .is_apply_stuck = rebuild_.is_apply_stuck()});
   });
 }
 

@@ -7,6 +7,7 @@
 
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
+#include "proto/rutile/consistency.pb.h"
 #include "proto/rutile/operator.pb.h"
 
 namespace rutile::backup {
@@ -62,6 +63,35 @@ Result<std::map<StoreId, std::string>> ConnectedStores(job::Cluster& cluster) {
     connected[StoreId(store.id())] = store.address();
   }
   return connected;
+}
+
+Result<std::set<std::uint64_t>> ListDivergedRegions(job::Cluster& cluster,
+                                                    const std::vector<BackupRange>& scope) {
+  constexpr std::uint64_t kPlacementRegion = 1;  // It has no keys.
+  RUTILE_ASSIGN_OR_RETURN(const auto connected, ConnectedStores(cluster));
+  std::vector<std::string> addresses;
+  addresses.reserve(connected.size());
+  for (const auto& [store, address] : connected) addresses.push_back(address);
+  std::set<std::uint64_t> diverged;
+  for (const auto& response :
+       cluster.CallNodes<ListDivergedResponse>(addresses, "/rutile.Consistency/ListDiverged",
+                                               ListDivergedRequest(), job::kBriefTimeout)) {
+    // An earlier release knows of no divergence, and a node that does not answer stops leading.
+    if (!response.ok()) continue;
+    for (const ComparedRegion& region : response.value().regions()) {
+      const auto overlaps = [&](const BackupRange& range) {
+        const auto encode = [&](const std::string& key) {
+          return key.empty() ? key : cluster.ToRegionKey(range.is_raw(), key);
+        };
+        const KeyRange boundaries{.lower = encode(range.lower()), .upper = encode(range.upper())};
+        return !boundaries.Intersect({region.start_key(), region.end_key()}).empty();
+      };
+      if (region.id() != kPlacementRegion && std::ranges::any_of(scope, overlaps)) {
+        diverged.insert(region.id());
+      }
+    }
+  }
+  return diverged;
 }
 
 Result<std::vector<BackupKeyspace>> ListKeyspaces(job::Cluster& cluster) {

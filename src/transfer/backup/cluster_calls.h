@@ -2,6 +2,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,9 @@ Result<std::vector<std::string>> StoreAddresses(job::Cluster& cluster);
 // Returns the address of each store that has recently sent placement a heartbeat. A call to any
 // other store would probably wait until its connection fails.
 Result<std::map<StoreId, std::string>> ConnectedStores(job::Cluster& cluster);
+// Returns the ids of the regions with keys of `scope` whose replicas are known to differ.
+Result<std::set<std::uint64_t>> ListDivergedRegions(job::Cluster& cluster,
+                                                    const std::vector<BackupRange>& scope);
 // Returns all keyspaces. API version V1 has none.
 Result<std::vector<BackupKeyspace>> ListKeyspaces(job::Cluster& cluster);
 // Returns whether the cluster setting `raw-history` is on.

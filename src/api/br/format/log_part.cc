@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "api/br/format/cipher.h"
-#include "api/br/format/zstd_frames.h"
 #include "base/hex.h"
 #include "codec/crc64.h"
 #include "codec/integers.h"
+#include "codec/zstd_frames.h"
 #include "crypto/digest.h"
 #include "mvcc/keys.h"
 
@@ -77,7 +77,7 @@ Result<::backup::DataFileInfo> LogPartWriter::Finish(bool compresses,
   const std::string entries = std::move(entries_);
   const std::size_t offset = file->size();
   if (compresses) {
-    RUTILE_RETURN_IF_ERROR(AppendZstdFrame(file, entries));
+    RUTILE_RETURN_IF_ERROR(codec::AppendZstdFrame(file, entries));
     info_.set_compression_type(::backup::ZSTD);
   } else {
     file->append(entries);
@@ -108,7 +108,7 @@ Result<std::string> OpenLogPart(std::string stored, const import_sstpb::KVMeta& 
   bool is_intact = false;
   if (part.compression_type() == ::backup::ZSTD) {
     entries.resize(part.length());
-    is_intact = DecompressZstd(stored, entries);
+    is_intact = codec::DecompressZstd(stored, entries);
   } else if (part.compression_type() == ::backup::UNKNOWN) {
     entries = std::move(stored);
     is_intact = entries.size() == part.length();

@@ -6,23 +6,20 @@
 #include <string>
 #include <utility>
 
-#include "api/br/format/sst_block.h"
 #include "codec/integers.h"
+#include "codec/sst_block.h"
 
 namespace rutile::br {
 namespace {
 
-constexpr std::size_t kSstFooterBytes = 53;
-constexpr std::uint64_t kBlockBasedTableMagic = 0x88e2'41b7'85f4'cff7;
+using codec::BlockChecksum;
+using codec::BlockCursor;
+using codec::BlockHandle;
+using codec::SstFooter;
+
 // RocksDB appends the record's type and a sequence number to each key.
 constexpr std::size_t kInternalSuffixBytes = 8;
 constexpr char kPutRecordType = 1;
-
-struct SstFooter {
-  BlockChecksum checksum = BlockChecksum::kCrc32c;
-  BlockHandle meta_index = {};
-  BlockHandle index = {};
-};
 
 Status MalformedSst(std::string_view what) {
   return Status(Code::kCorruption, fmt::format("the SST's {} is malformed", what));
@@ -31,29 +28,6 @@ Status MalformedSst(std::string_view what) {
 Status UnsupportedSst(std::string_view what) {
   return Status(Code::kCorruption,
                 fmt::format("the SST has {}, so it is corrupt or not a file of a backup", what));
-}
-
-Result<SstFooter> ParseSstFooter(std::string_view file) {
-  if (file.empty()) return Status(Code::kCorruption, "the file is empty, so it is not an SST");
-  if (file.size() < kSstFooterBytes ||
-      codec::DecodeFixed64(&file[file.size() - 8]) != kBlockBasedTableMagic) {
-    return Status(Code::kCorruption,
-                  fmt::format("the file's {} bytes do not end with an SST footer: it is truncated, "
-                              "is not an SST, or needs another encryption method or key",
-                              file.size()));
-  }
-  const std::uint32_t version = codec::DecodeFixed32(&file[file.size() - 12]);
-  if (version < 2 || version > 5) return UnsupportedSst(fmt::format("format version {}", version));
-  codec::Reader reader(file.substr(file.size() - kSstFooterBytes));
-  const std::uint8_t type = reader.Fixed8();
-  const SstFooter footer{.checksum = static_cast<BlockChecksum>(type),
-                         .meta_index = BlockHandle::Read(&reader),
-                         .index = BlockHandle::Read(&reader)};
-  if (!reader.ok()) return MalformedSst("footer");
-  if (footer.checksum < BlockChecksum::kCrc32c || footer.checksum > BlockChecksum::kXxh3) {
-    return UnsupportedSst(fmt::format("checksum type {}", type));
-  }
-  return footer;
 }
 
 // Returns the position of the properties, unless the file has a block that changes the meaning of
@@ -181,7 +155,7 @@ class BlockBasedSstReader final : public SstReader {
 }  // namespace
 
 Result<std::unique_ptr<SstReader>> SstReader::Open(std::string_view file) {
-  RUTILE_ASSIGN_OR_RETURN(const SstFooter footer, ParseSstFooter(file));
+  RUTILE_ASSIGN_OR_RETURN(const SstFooter footer, SstFooter::Parse(file));
   RUTILE_ASSIGN_OR_RETURN(const BlockHandle properties, FindSstProperties(file, footer));
   auto reader = std::make_unique<BlockBasedSstReader>(file, footer.checksum);
   RUTILE_RETURN_IF_ERROR(reader->Load(properties, footer.index));

@@ -7,6 +7,7 @@
 
 #include "base/entry_limits.h"
 #include "base/status.h"
+#include "codec/sst_block.h"
 
 namespace rutile::br {
 
@@ -25,7 +26,7 @@ class SstReader {
   // These bound the uncompressed size of a data block, and of the index or the properties.
   static constexpr std::size_t kMaxBlockBytes = kMessageCeilingBytes;
   static constexpr std::size_t kMaxMetaBlockBytes = std::size_t{32} << 20;
-  static constexpr std::size_t kMaxKeyBytes = std::size_t{64} << 10;
+  static constexpr std::size_t kMaxKeyBytes = codec::BlockCursor::kMaxKeyBytes;
 
   // Returns a reader that is not positioned yet. `file` must outlive it. Returns kCorruption if the
   // file is empty, truncated, corrupt, still encrypted, or has something that no backup has.

@@ -20,7 +20,6 @@
 #include <vector>
 
 #include "api/br/format/raw_record.h"
-#include "api/br/format/sst_block.h"
 #include "api/br/format/sst_reader.h"
 #include "api/br/format/sst_writer.h"
 #include "api/br/format/write_record.h"
@@ -28,6 +27,7 @@
 #include "base/random.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"
+#include "codec/sst_block.h"
 #include "mvcc/keys.h"
 
 namespace rutile::br {
@@ -118,7 +118,7 @@ void ResealFirstBlock(std::string* file, std::size_t size) {
 
 std::size_t SizeOfOnlyDataBlock(std::string_view file) {
   return codec::Reader(SstReader::Open(file).value()->Property("rocksdb.data.size")).Varint() -
-         BlockHandle::kTrailerBytes;
+         codec::BlockHandle::kTrailerBytes;
 }
 
 std::uint64_t TikvNumber(const SstReader& reader, std::string_view name) {

@@ -11,7 +11,9 @@
 #include "base/random.h"
 #include "codec/integers.h"
 #include "engine/read_meter.h"
+#include "engine/rocks/damage/rocks_damage.h"
 #include "engine/rocks/damage/rocks_orphans.h"
+#include "engine/rocks/rocks_compat.h"
 #include "engine/rocks/rocks_testing.h"
 #include "engine/rocks/rocks_value_sizes.h"
 #include "engine/testing/engines.h"
@@ -180,6 +182,23 @@ TEST_P(Blobs, AreNotReadWhenTheirRangeIsDropped) {
   EXPECT_EQ(Scan(), "ah");
 }
 
+TEST_P(Blobs, CanBeOmittedFromAScan) {
+  Put("aceg");
+  WriteBatch small;
+  for (int i = 1000; i < 1600; ++i) small.Put(kFamily, "d" + std::to_string(i), "v");
+  ASSERT_TRUE(engine_->Write(small).ok() && engine_->Flush().ok());
+  Reopen();
+  const auto snapshot = engine_->GetSnapshot();
+  const ReadMeter meter;
+  const auto iterator = snapshot->NewIterator(kFamily, {.upper = "g", .omits_blobs = true});
+  std::string seen;
+  for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
+    seen += iterator->value().empty() ? iterator->key() : iterator->value();
+  }
+  EXPECT_EQ(seen, "ac" + std::string(600, 'v') + "e");
+  EXPECT_LT(meter.counts().block_read_bytes, kMinBlobBytes);
+}
+
 TEST_P(Blobs, LargeValuesAmongManySmallOnesFreeTheirSpace) {
   const std::string large = noise_.substr(0, kMinBlobBytes / 2);
   WriteBatch puts;
@@ -340,6 +359,29 @@ TEST(BlobGc, CopiesValuesOnlyToFreeEnoughGarbage) {
   EXPECT_EQ(cutoff({90, 90, 90, 90}, {.file_bytes = 100, .is_idle = true}), 0u);
   // On a nearly full disk, a step copies no more than fits.
   EXPECT_EQ(cutoff({90, 90, 90, 90}, {.file_bytes = 100, .free_bytes = 100}), 1u);
+}
+
+TEST(BlobOptions, AreSetAgainAfterTheyHaveBeenReverted) {
+  const testing::TemporaryDirectory directory;
+  rocksdb::Options options;
+  options.create_if_missing = true;
+  std::unique_ptr<rocksdb::DB> db;
+  ASSERT_TRUE(rocksdb::DB::Open(options, directory.path(), OutPtr(db)).ok());
+  RocksSuspects suspects;
+  const RocksColumnFamily family{*db, db->DefaultColumnFamily(), directory.path(), suspects};
+  const BlobCatalog catalog(family);
+  RocksBlobs blobs(family, catalog, {.blob_gc_interval = std::chrono::milliseconds(1)});
+  blobs.Allow();
+  WriteBatch batch;
+  batch.Put(ColumnFamily::kDefault, "key", std::string(kMinBlobBytes, 'v'));
+  blobs.BeforeWrite(AllChangesOf(batch));
+  ASSERT_TRUE(db->GetOptions().enable_blob_files);
+
+  ASSERT_TRUE(db->SetOptions({{"enable_blob_files", "false"}}).ok());
+  EXPECT_TRUE(testing::Eventually([&] { return db->GetOptions().enable_blob_files; }));
+  ASSERT_TRUE(db->SetOptions({{"enable_blob_garbage_collection", "true"}}).ok());
+  EXPECT_TRUE(
+      testing::Eventually([&] { return !db->GetOptions().enable_blob_garbage_collection; }));
 }
 
 TEST(BlobReferenceFormat, HasGoldenBytes) {

@@ -102,7 +102,7 @@ std::vector<Damage> RocksScrubber::Step() {
   for (const std::uint64_t number : suspects) Verify(number);
   UpdateCompactionPauses();
   std::vector<Damage> all = damaged_blobs_.Current(families_.Of(ColumnFamily::kDefault));
-  for (const auto& [number, damage] : damaged_) all.push_back(damage);
+  for (const auto& [number, sst] : damaged_) all.push_back(sst.damage);
   return all;
 }
 
@@ -158,11 +158,15 @@ void RocksScrubber::Verify(std::uint64_t number) {
   ListSsts();
   if (!ssts_.contains(number)) return;
   if (is_meta && families_.meta_copies.Restore(info.path, status.ToString())) return;
-  damaged_[number] = {.family = info.family,
-                      .first = info.first,
-                      .last = info.last,
-                      .what = info.path + ": " + status.ToString(),
-                      .file = number};
+  DamagedSst& sst = damaged_[number];
+  sst.damage = {.family = info.family,
+                .first = info.first,
+                .last = info.last,
+                .what = info.path + ": " + status.ToString(),
+                .file = number};
+  if (!is_meta)
+    sst.blocks = FindBadBlocks(*families_.db.GetEnv(), info.path, sst.damage.Ranges()[0]);
+  if (sst.blocks) sst.damage.blocks = sst.blocks->keys;
 }
 
 void RocksScrubber::VerifyMeta() {
@@ -180,6 +184,12 @@ Status RocksScrubber::Drop(const Damage& sst) {
   const auto found = ssts_.find(sst.file);
   if (found == ssts_.end()) return {};
   const SstInfo info = found->second;
+  if (!sst.blocks.empty()) {
+    const auto known = damaged_.find(sst.file);
+    if (known != damaged_.end() && known->second.damage.blocks == sst.blocks)
+      return Salvage(sst.file);
+    return {Code::kUnavailable, info.path + " has other bad blocks"};
+  }
   if (info.first < sst.first || sst.last < info.last) {
     // The drop would lose more keys than the caller expects. The next step reports the new range.
     damaged_.erase(sst.file);
@@ -192,10 +202,30 @@ Status RocksScrubber::Drop(const Damage& sst) {
   return {};
 }
 
+Status RocksScrubber::Salvage(std::uint64_t number) {
+  const SstInfo info = ssts_.at(number);
+  const DamagedSst tried = damaged_.at(number);
+  Status status = RewriteWithout(families_.Of(info.family), info.path, info.level,
+                                 tried.blocks.value_or(BadBlocks()));
+  ListSsts();
+  if (status.code() == Code::kCorruption) {
+    damaged_.erase(number);
+    Verify(number);
+    // Unless more blocks have failed, the rewrite needs a damaged filter or neighbor.
+    const auto again = damaged_.find(number);
+    if (again != damaged_.end() && again->second.damage.blocks == tried.damage.blocks) {
+      again->second.damage.blocks.clear();
+    }
+    status = Status(Code::kUnavailable, status.ToString());
+  }
+  UpdateCompactionPauses();
+  return status;
+}
+
 void RocksScrubber::UpdateCompactionPauses() {
   for (const ColumnFamily family : kAllColumnFamilies) {
     bool pause = false;
-    for (const auto& [number, damage] : damaged_) pause = pause || damage.family == family;
+    for (const auto& [number, sst] : damaged_) pause = pause || sst.damage.family == family;
     bool& paused = paused_[static_cast<std::size_t>(family)];
     if (pause == paused) continue;
     // If this call fails, compactions keep failing on the damaged SST, and the next step retries

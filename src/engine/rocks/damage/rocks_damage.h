@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "base/mutex.h"
 #include "engine/kv_engine.h"
 #include "engine/rocks/blob/blob_catalog.h"
+#include "engine/rocks/damage/rocks_bad_blocks.h"
 #include "engine/rocks/damage/rocks_blob_damage.h"
 #include "engine/rocks/rocks_read.h"
 
@@ -74,7 +76,14 @@ class RocksScrubber {
     int level = 0;
   };
 
+  struct DamagedSst {
+    Damage damage = {};
+    std::optional<BadBlocks> blocks = {};  // It is set if the rest of the SST can be saved.
+  };
+
   void ListSsts();
+  // Drops only the bad blocks of the SST `number`.
+  Status Salvage(std::uint64_t number);
   void Verify(std::uint64_t number);
   // Disables automatic compactions for exactly the column families that have a damaged SST.
   void UpdateCompactionPauses();
@@ -88,9 +97,9 @@ class RocksScrubber {
   DamagedBlobs damaged_blobs_;
   std::uint64_t bytes_ahead_ = 0;  // What earlier steps have read beyond their share.
 
-  std::map<std::uint64_t, SstInfo> ssts_;    // The last listing, by file number.
-  std::uint64_t last_verified_ = 0;          // The file number that the current pass has reached.
-  std::map<std::uint64_t, Damage> damaged_;  // The key is the file number.
+  std::map<std::uint64_t, SstInfo> ssts_;  // The last listing, by file number.
+  std::uint64_t last_verified_ = 0;        // The file number that the current pass has reached.
+  std::map<std::uint64_t, DamagedSst> damaged_;  // The key is the file number.
   std::array<bool, kAllColumnFamilies.size()> paused_ = {};
   std::atomic<std::uint64_t> passes_ = 0;
 };

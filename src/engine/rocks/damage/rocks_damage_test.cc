@@ -357,7 +357,8 @@ TEST(RocksDamage, AnSstThatFailsReadsIsFoundAndCanBeDropped) {
     for (const Damage& found : engine->FindDamage()) {
       ++dropped;
       DropWhenIdle(*engine, found);
-      EXPECT_EQ(engine->Get(ColumnFamily::kDefault, KeyOf(200)).status().code(), Code::kCorruption);
+      EXPECT_EQ(engine->Get(ColumnFamily::kDefault, found.Ranges()[0].lower).status().code(),
+                Code::kCorruption);
       ASSERT_TRUE(engine->Discard(ColumnFamily::kDefault, KeyOf(200), KeyOf(300)).ok());
       ASSERT_TRUE(engine->Discard(ColumnFamily::kDefault, KeyOf(300), KeyOf(400)).ok());
     }
@@ -368,6 +369,37 @@ TEST(RocksDamage, AnSstThatFailsReadsIsFoundAndCanBeDropped) {
     EXPECT_EQ(engine->Get(ColumnFamily::kDefault, KeyOf(400)).value(), "newer");
   }
   EXPECT_GT(dropped, 10);
+}
+
+// The SST has two bad blocks and an index of several partitions, and hides older values.
+TEST_P(OneDamagedSst, LosesOnlyItsBadBlocks) {
+  constexpr int kKeys = 20'000;
+  const std::string value(200, 'n');
+  const TemporaryDirectory directory;
+  auto engine = OpenRocksEngine({.directory = directory.path()}).value();
+  FlushAsSst(*engine, directory.path(), PutsOf(ColumnFamily::kDefault, 0, kKeys, "older"));
+  ASSERT_TRUE(engine->Compact(ColumnFamily::kDefault, {}).ok());
+  FlushAsSst(*engine, directory.path(), PutsOf(ColumnFamily::kDefault, 0, kKeys, value));
+  ASSERT_TRUE(!GetParam() || engine->Compact(ColumnFamily::kDefault, {}).ok());
+  engine = nullptr;
+  const std::filesystem::path sst = ListSstFiles(directory.path()).back();
+  FlipByte(sst, std::filesystem::file_size(sst) / 8);
+  FlipByte(sst, std::filesystem::file_size(sst) / 2);
+  engine = OpenRocksEngine({.directory = directory.path()}).value();
+  const std::vector<Damage> found = engine->FindDamage();
+  ASSERT_EQ(found.size(), 1U);
+  ASSERT_EQ(found[0].blocks.size(), 2U);
+  DropWhenIdle(*engine, found[0]);
+  EXPECT_TRUE(engine->FindDamage().empty());
+  ASSERT_TRUE(engine->Compact(ColumnFamily::kDefault, {}).ok());
+  int lost = 0;
+  for (int i = 0; i < kKeys; ++i) {
+    const auto read = engine->Get(ColumnFamily::kDefault, KeyOf(i));
+    lost += read.ok() ? 0 : 1;
+    ASSERT_TRUE(!read.ok() || read.value() == value) << i;
+  }
+  EXPECT_GT(lost, 40);
+  EXPECT_LT(lost, 100);
 }
 
 class DamagedMeta : public ::testing::Test, public LogSink {

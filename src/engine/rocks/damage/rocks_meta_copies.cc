@@ -43,9 +43,11 @@ RocksMetaCopies::RocksMetaCopies(std::string directory, rocksdb::Env& env, rocks
 void RocksMetaCopies::Save(const std::string& sst) const {
   std::string bytes;
   if (!rocksdb::ReadFileToString(&raw_env_, sst, &bytes).ok()) return;
-  // If the disk is full, the scrubber makes the copy later.
-  rocksdb::WriteStringToFile(&raw_env_, bytes, WithExtension(sst, kCopyExtension))
-      .PermitUncheckedError();
+  // RocksDB parses an SST's properties before it verifies them, and may abort on a torn copy. It
+  // deletes leftovers with this extension. If the disk is full, the scrubber makes the copy later.
+  const std::string temporary = WithExtension(sst, ".dbtmp");
+  if (!rocksdb::WriteStringToFile(&raw_env_, bytes, temporary, /*should_sync=*/true).ok()) return;
+  raw_env_.RenameFile(temporary, WithExtension(sst, kCopyExtension)).PermitUncheckedError();
 }
 
 void RocksMetaCopies::Refresh(const std::string& sst) const {

@@ -16,7 +16,7 @@ namespace rutile::engine {
 //
 // These SSTs hold the descriptors and applied positions of all replicas, so no peer can replace
 // one. They are small. The copy of 000012.sst is 000012.copy, byte for byte, so it is encrypted if
-// the SST is. Copies are not synced, and are verified before they are used.
+// the SST is. A crash may lose a copy but never tears one. Each is verified before it is used.
 //
 // All calls are thread-safe, may block, and leave things as they are if they fail.
 class RocksMetaCopies {

@@ -1,10 +1,10 @@
-#include "api/br/format/zstd_frames.h"
+#include "codec/zstd_frames.h"
 
 #include <zstd.h>
 
 #include <memory>
 
-namespace rutile::br {
+namespace rutile::codec {
 
 Status AppendZstdFrame(std::string* out, std::string_view bytes) {
   static thread_local const std::unique_ptr<ZSTD_CCtx, std::size_t (*)(ZSTD_CCtx*)> context(
@@ -26,4 +26,4 @@ bool DecompressZstd(std::string_view frames, std::span<char> out) {
                                frames.size()) == out.size();
 }
 
-}  // namespace rutile::br
+}  // namespace rutile::codec

@@ -1,4 +1,4 @@
-#include "api/br/format/sst_block.h"
+#include "codec/sst_block.h"
 
 #define XXH_INLINE_ALL
 #include <fmt/core.h>
@@ -8,11 +8,10 @@
 
 #include <bit>
 
-#include "api/br/format/sst_reader.h"
-#include "api/br/format/zstd_frames.h"
 #include "codec/crc32c.h"
+#include "codec/zstd_frames.h"
 
-namespace rutile::br {
+namespace rutile::codec {
 namespace {
 
 // These are RocksDB's numbers for the compression types that TiKV can write.
@@ -21,12 +20,56 @@ constexpr std::uint8_t kSnappyBlock = 1;
 constexpr std::uint8_t kLz4Block = 4;
 constexpr std::uint8_t kZstdBlock = 7;
 
-// `bytes` is a stored block followed by its compression type.
+// Returns a block without its restart points and its hash index, or kCorruption.
+Result<std::string_view> EntriesOfBlock(std::string_view block) {
+  constexpr std::uint32_t kHasHashIndex = std::uint32_t{1} << 31;
+  const auto malformed = [] { return Status(Code::kCorruption, "malformed restart points"); };
+  if (block.size() < 4) return malformed();
+  const std::uint32_t footer = DecodeFixed32(&block[block.size() - 4]);
+  std::uint64_t tail = 4 + std::uint64_t{4} * (footer & ~kHasHashIndex);
+  if ((footer & kHasHashIndex) != 0) {
+    // The hash index has one byte per bucket, followed by their number in two bytes.
+    if (block.size() < 6) return malformed();
+    tail += 2 + (DecodeFixed32(&block[block.size() - 6]) & 0xffff);
+  }
+  if (tail > block.size()) return malformed();
+  return block.substr(0, block.size() - tail);
+}
+
+}  // namespace
+
+Result<SstFooter> SstFooter::Parse(std::string_view file) {
+  constexpr std::uint64_t kBlockBasedTableMagic = 0x88e2'41b7'85f4'cff7;
+  const auto unsupported = [](const std::string& what) {
+    return Status(Code::kCorruption,
+                  "the SST has " + what + ", so it is corrupt or not a file of a backup");
+  };
+  if (file.empty()) return Status(Code::kCorruption, "the file is empty, so it is not an SST");
+  if (file.size() < kBytes || DecodeFixed64(&file[file.size() - 8]) != kBlockBasedTableMagic) {
+    return Status(Code::kCorruption,
+                  fmt::format("the file's {} bytes do not end with an SST footer: it is truncated, "
+                              "is not an SST, or needs another encryption method or key",
+                              file.size()));
+  }
+  const std::uint32_t version = DecodeFixed32(&file[file.size() - 12]);
+  if (version < 2 || version > 5) return unsupported(fmt::format("format version {}", version));
+  Reader reader(file.substr(file.size() - kBytes));
+  const std::uint8_t type = reader.Fixed8();
+  const SstFooter footer{.checksum = static_cast<BlockChecksum>(type),
+                         .meta_index = BlockHandle::Read(&reader),
+                         .index = BlockHandle::Read(&reader)};
+  if (!reader.ok()) return Status(Code::kCorruption, "the SST's footer is malformed");
+  if (footer.checksum < BlockChecksum::kCrc32c || footer.checksum > BlockChecksum::kXxh3) {
+    return unsupported(fmt::format("checksum type {}", type));
+  }
+  return footer;
+}
+
 std::uint32_t ChecksumOfBlock(BlockChecksum checksum, std::string_view bytes) {
   constexpr std::uint32_t kCrcMask = 0xa282'ead8;
   constexpr std::uint32_t kTypeMultiplier = 0x6b90'83d9;
   switch (checksum) {
-    case BlockChecksum::kCrc32c: return std::rotr(codec::Crc32c(bytes), 15) + kCrcMask;
+    case BlockChecksum::kCrc32c: return std::rotr(Crc32c(bytes), 15) + kCrcMask;
     case BlockChecksum::kXxHash: return XXH32(bytes.data(), bytes.size(), 0);
     case BlockChecksum::kXxHash64:
       return static_cast<std::uint32_t>(XXH64(bytes.data(), bytes.size(), 0));
@@ -36,23 +79,10 @@ std::uint32_t ChecksumOfBlock(BlockChecksum checksum, std::string_view bytes) {
          (static_cast<std::uint8_t>(bytes.back()) * kTypeMultiplier);
 }
 
-// Returns a block without its restart points and its hash index, or kCorruption.
-Result<std::string_view> EntriesOfBlock(std::string_view block) {
-  constexpr std::uint32_t kHasHashIndex = std::uint32_t{1} << 31;
-  const auto malformed = [] { return Status(Code::kCorruption, "malformed restart points"); };
-  if (block.size() < 4) return malformed();
-  const std::uint32_t footer = codec::DecodeFixed32(&block[block.size() - 4]);
-  std::uint64_t tail = 4 + std::uint64_t{4} * (footer & ~kHasHashIndex);
-  if ((footer & kHasHashIndex) != 0) {
-    // The hash index has one byte per bucket, followed by their number in two bytes.
-    if (block.size() < 6) return malformed();
-    tail += 2 + (codec::DecodeFixed32(&block[block.size() - 6]) & 0xffff);
-  }
-  if (tail > block.size()) return malformed();
-  return block.substr(0, block.size() - tail);
+bool HasValidTrailer(BlockChecksum checksum, std::string_view bytes) {
+  const std::size_t checked = bytes.size() - 4;
+  return ChecksumOfBlock(checksum, bytes.substr(0, checked)) == DecodeFixed32(&bytes[checked]);
 }
-
-}  // namespace
 
 Status BlockCursor::Load(BlockHandle handle) {
   entries_ = {};
@@ -65,7 +95,7 @@ Status BlockCursor::Load(BlockHandle handle) {
     return corrupt("it extends beyond the end of the file");
   }
   const std::string_view checked = file_.substr(handle.offset, handle.size + 1);
-  if (ChecksumOfBlock(checksum_, checked) != codec::DecodeFixed32(&file_[handle.end() - 4])) {
+  if (!HasValidTrailer(checksum_, file_.substr(handle.offset, handle.end() - handle.offset))) {
     return corrupt("checksum mismatch");
   }
   Result<std::string_view> block =
@@ -85,7 +115,7 @@ Result<std::string_view> BlockCursor::Decompress(std::uint8_t type, std::string_
         fmt::format("compression type {} is not supported; use LZ4, Snappy or ZSTD", type));
   }
   // A compressed block begins with its uncompressed size. Snappy's own header has the same form.
-  codec::Reader reader(stored);
+  Reader reader(stored);
   const std::uint64_t size = type == kUncompressedBlock ? stored.size() : reader.Varint();
   if (size > max_block_bytes_ || stored.size() > max_block_bytes_) {
     return Status(Code::kCorruption,
@@ -118,14 +148,14 @@ void BlockCursor::Rewind() {
 }
 
 bool BlockCursor::UpdateKey(std::uint64_t shared, std::string_view suffix) {
-  if (shared > key_.size() || shared + suffix.size() > SstReader::kMaxKeyBytes) return false;
+  if (shared > key_.size() || shared + suffix.size() > kMaxKeyBytes) return false;
   key_.resize(shared);
   key_.append(suffix);
   return true;
 }
 
 bool BlockCursor::Next() {
-  codec::Reader reader(rest_);
+  Reader reader(rest_);
   const std::uint64_t shared = reader.Varint();
   const std::uint64_t suffix_size = reader.Varint();
   const std::uint64_t value_size = reader.Varint();
@@ -138,11 +168,11 @@ bool BlockCursor::Next() {
 bool BlockCursor::NextHandle(bool is_delta_encoded, BlockHandle* handle) {
   if (!is_delta_encoded) {
     if (!Next()) return false;
-    codec::Reader reader(value_);
+    Reader reader(value_);
     *handle = BlockHandle::Read(&reader);
     return reader.Done();
   }
-  codec::Reader reader(rest_);
+  Reader reader(rest_);
   const std::uint64_t shared = reader.Varint();
   const std::string_view suffix = reader.Bytes();
   if (shared == 0) {
@@ -155,4 +185,4 @@ bool BlockCursor::NextHandle(bool is_delta_encoded, BlockHandle* handle) {
   return reader.ok() && UpdateKey(shared, suffix);
 }
 
-}  // namespace rutile::br
+}  // namespace rutile::codec

@@ -8,9 +8,9 @@
 #include "base/status.h"
 #include "codec/integers.h"
 
-namespace rutile::br {
+namespace rutile::codec {
 
-// The blocks of RocksDB's block-based table format, for SstReader. All input is untrusted.
+// The blocks of RocksDB's block-based table format. All input is untrusted.
 
 // The position of a block in its file. `size` excludes the trailer.
 struct BlockHandle {
@@ -20,17 +20,35 @@ struct BlockHandle {
   std::uint64_t offset = 0;
   std::uint64_t size = 0;
 
-  static BlockHandle Read(codec::Reader* reader) { return {reader->Varint(), reader->Varint()}; }
+  static BlockHandle Read(Reader* reader) { return {reader->Varint(), reader->Varint()}; }
   std::uint64_t end() const { return offset + size + kTrailerBytes; }
 };
 
 // The values are those of the first byte of the footer.
 enum class BlockChecksum : std::uint8_t { kCrc32c = 1, kXxHash = 2, kXxHash64 = 3, kXxh3 = 4 };
 
+struct SstFooter {
+  static constexpr std::size_t kBytes = 53;
+
+  // `file` needs to hold only the end of the SST. Returns kCorruption if that is not a footer.
+  static Result<SstFooter> Parse(std::string_view file);
+
+  BlockChecksum checksum = BlockChecksum::kCrc32c;
+  BlockHandle meta_index = {};
+  BlockHandle index = {};
+};
+
+// `bytes` is a stored block followed by its compression type.
+std::uint32_t ChecksumOfBlock(BlockChecksum checksum, std::string_view bytes);
+// `bytes` is a stored block followed by its trailer.
+bool HasValidTrailer(BlockChecksum checksum, std::string_view bytes);
+
 // Holds one block at a time and iterates forward over its entries. It ignores the restart points,
 // which only speed up seeks. Not thread-safe.
 class BlockCursor {
  public:
+  static constexpr std::size_t kMaxKeyBytes = std::size_t{64} << 10;
+
   BlockCursor(std::string_view file, BlockChecksum checksum, std::size_t max_block_bytes)
       : file_(file), checksum_(checksum), max_block_bytes_(max_block_bytes) {}
   BlockCursor(const BlockCursor&) = delete;
@@ -70,4 +88,4 @@ class BlockCursor {
   std::string_view value_;
 };
 
-}  // namespace rutile::br
+}  // namespace rutile::codec
