@@ -92,6 +92,13 @@ void CollectStatusOf(const std::vector<std::shared_ptr<Replica>>& replicas,
   }
 }
 
+// Such a command is no load, and must not make an idle region look written.
+bool RecordsScan(const Command& command) {
+  if (command.mutations.empty()) return false;
+  const Mutation::Kind kind = command.mutations.front().kind;
+  return kind == Mutation::Kind::kSetExpiryDue || kind == Mutation::Kind::kSetCollectedBelow;
+}
+
 PeerAccess PeerAccessOf(const StoreOptions& options, const StoreDeps& deps,
                         const ReplicaRegistry& registry) {
   const auto stores_of = [&options, &registry](RegionId region) {
@@ -303,7 +310,7 @@ void Store::Write(const RequestHeader& header, Command command, WriteDone done, 
     if (full) return done(RegionError(*std::move(full)));
   }
   std::string payload = EncodeCommand(command);
-  if (state && state->is_leader) {
+  if (state && state->is_leader && !RecordsScan(command)) {
     if (samples_.ShouldSample()) samples_.AddWrite(header.region, command);
     const Flow flow{.bytes = payload.size(), .keys = command.mutations.size(), .requests = 1};
     registry_->CountTraffic(*replica, {.written = flow});
