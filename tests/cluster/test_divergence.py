@@ -77,7 +77,8 @@ class Divergence(ClusterTest):
 
         self.assert_error(self.cli('region', 'check', '--keep', 'n3'), 2, 'REGION')
         self.assert_error(self.cli('region', 'check', region, '--keep', 'n9'), 2, 'no replica')
-        self.assertIn('would discard', self.assert_ok(self.cli('region', 'check', region, '--keep', 'n1', '--dry-run')).stdout)
+        planned = self.assert_ok(self.cli('region', 'check', region, '--keep', 'n1', '--dry-run'))
+        self.assertIn('would discard', planned.stdout)
         self.assertIn(' 0 with differences', self.assert_ok(self.cli('region', 'check', region, '--keep', 'n3')).stdout)
         self.assert_ok(self.cli('scan'), 'balance\t100\nzone\teast\n')
         self.assert_ok(self.cli('backup', 'create', self.path('backups')))
