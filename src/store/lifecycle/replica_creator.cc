@@ -108,7 +108,7 @@ void ReplicaCreator::Open(RegionId region, const UninitializedPeer& peer, bool h
              "created an uninitialized replica; waiting for its first snapshot",
              {"region", ToString(region)}, {"peer", ToString(peer.self)});
   if (!peer.recovered) return StartEmpty({.id = region}, peer.self, {.fresh = true});
-  if (peer.snapshot_region && has_range) {
+  if (peer.snapshot_region) {
     return StartEmpty(*peer.snapshot_region, peer.self, *peer.recovered);
   }
   // Only the hard state is kept.

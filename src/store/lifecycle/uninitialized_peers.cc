@@ -4,6 +4,7 @@
 #include <cstddef>
 
 #include "base/diagnostics/probe.h"
+#include "base/key_range.h"
 
 namespace rutile::store {
 namespace {
@@ -20,7 +21,32 @@ bool IsNewer(const Region& region, const Region& than) {
          region.epoch.conf_version >= than.epoch.conf_version;
 }
 
+bool IsRemoved(const UninitializedPeer& peer) {
+  return !peer.known.IsUninitialized() && peer.known.HasRemoved(peer.self);
+}
+
+bool MayResumeSnapshot(const UninitializedPeer& peer, const RegionMap& ranges) {
+  return peer.snapshot_region && !peer.is_opening && !IsRemoved(peer) &&
+         ranges.IsFree(*peer.snapshot_region);
+}
+
 }  // namespace
+
+void UninitializedPeers::Add(RegionId region, UninitializedPeer peer) {
+  if (peer.snapshot_region) with_snapshot_.insert(region);
+  peers_[region] = std::move(peer);
+}
+
+bool UninitializedPeers::AwaitsOlderSnapshot(const Region& region, const RegionMap& ranges) const {
+  const KeyRange keys{region.start_key, region.end_key};
+  return std::ranges::any_of(with_snapshot_, [&](RegionId other) {
+    const UninitializedPeer& peer = peers_.at(other);
+    if (other == region.id || !MayResumeSnapshot(peer, ranges)) return false;
+    const Region& snapshot = *peer.snapshot_region;
+    return snapshot.epoch.version < region.epoch.version &&
+           !keys.Intersect({snapshot.start_key, snapshot.end_key}).empty();
+  });
+}
 
 void UninitializedPeers::OnMessage(RegionId region, StoreId from, raft::Message message) {
   UninitializedPeer& peer = peers_[region];
@@ -51,12 +77,15 @@ UninitializedPeers::Decision UninitializedPeers::Decide(RegionId region, bool ma
   if (found == peers_.end() || found->second.is_opening) return {};
   UninitializedPeer& peer = found->second;
   const Region& known = peer.known;
-  const bool is_removed = !known.IsUninitialized() && known.HasRemoved(peer.self);
+  const bool is_removed = IsRemoved(peer);
   if (is_removed && !peer.recovered) {
     peers_.erase(found);  // It has left nothing on disk.
     return {};
   }
-  const bool has_range = known.FindPeer(peer.self) != nullptr && ranges.IsFree(known);
+  const bool resumes_snapshot = MayResumeSnapshot(peer, ranges);
+  const Region& wanted = resumes_snapshot ? *peer.snapshot_region : known;
+  const bool has_range = known.FindPeer(peer.self) != nullptr && ranges.IsFree(wanted) &&
+                         !AwaitsOlderSnapshot(wanted, ranges);
   RUTILE_SOMETIMES(!known.IsUninitialized() && !ranges.IsFree(known),
                    "store: a message for a child region arrives before the split is applied");
   // The log of a removed peer may hold a split whose children can get their data only through it.
@@ -68,7 +97,8 @@ UninitializedPeers::Decision UninitializedPeers::Decide(RegionId region, bool ma
     peer.last_query = now;
     return {.query = peer.from};
   }
-  if (has_range) ranges.Claim(known);
+  if (has_range) ranges.Claim(wanted);
+  if (!resumes_snapshot) peer.snapshot_region.reset();
   peer.is_opening = true;
   return {.open = peer, .has_range = has_range};
 }
@@ -79,6 +109,7 @@ bool UninitializedPeers::AcceptsSplit(RegionId region) const {
 }
 
 std::optional<UninitializedPeer> UninitializedPeers::Take(RegionId region) {
+  with_snapshot_.erase(region);
   auto node = peers_.extract(region);
   if (node.empty()) return std::nullopt;
   return std::move(node.mapped());

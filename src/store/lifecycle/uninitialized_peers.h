@@ -2,6 +2,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -47,7 +48,9 @@ struct UninitializedPeer {
 // No replica is created while another region has its keys here. So a member that has not applied a
 // split yet neither votes nor acknowledges for the child; the child gets the latest message when it
 // starts. A power loss can also roll the engine back to before a split while the child's log
-// survives. Such a peer keeps its log and waits in the same way.
+// survives. Such a peer keeps its log and waits in the same way. If that log begins with a
+// snapshot, the peer needs the snapshot's keys, which include those of the children that it has
+// split off since. They wait for it, and get their data from its splits.
 //
 // Not thread-safe: ReplicaRegistry guards it with its mutex.
 class UninitializedPeers {
@@ -66,7 +69,7 @@ class UninitializedPeers {
   explicit UninitializedPeers(const Clock& clock) : clock_(clock) {}
 
   // Adds a peer whose log a restart found.
-  void Add(RegionId region, UninitializedPeer peer) { peers_[region] = std::move(peer); }
+  void Add(RegionId region, UninitializedPeer peer);
   // Records a message for a peer of `region`, and adds the peer if it is unknown.
   void OnMessage(RegionId region, StoreId from, raft::Message message);
   // Returns whether a message for `peer` would leave the region's waiting peer as it is.
@@ -90,8 +93,12 @@ class UninitializedPeers {
   bool AnyHasLog() const;
 
  private:
+  // Returns whether a waiting peer is about to claim some keys of `region` for an older snapshot.
+  bool AwaitsOlderSnapshot(const Region& region, const RegionMap& ranges) const;
+
   const Clock& clock_;
   std::map<RegionId, UninitializedPeer> peers_;
+  std::set<RegionId> with_snapshot_;  // The peers that were added with a `snapshot_region`.
 };
 
 }  // namespace rutile::store

@@ -56,6 +56,45 @@ TEST_F(UninitializedPeersTest, APeerIsOpenedOnceAndOnlyWhenItsKeysAreFree) {
   EXPECT_FALSE(Decide().open);
 }
 
+// The region's snapshot has the keys from "a", and it has split off those before "b" since.
+class PeerWithSnapshotTest : public UninitializedPeersTest {
+ protected:
+  PeerWithSnapshotTest() {
+    snapshot_.start_key = "a";
+    snapshot_.epoch.version = 0;
+    peers_.Add(kRegion,
+               {.self = PeerId(71), .recovered = RecoveredReplica(), .snapshot_region = snapshot_});
+    child_.id = RegionId(8);
+    child_.start_key = "a";
+    child_.end_key = "b";
+    peers_.OnMessage(child_.id, kSender, {.to = PeerId(81)});
+    peers_.OnDescriptor(child_);
+  }
+
+  Region snapshot_ = Descriptor(71);
+  Region child_ = Descriptor(81);
+};
+
+TEST_F(PeerWithSnapshotTest, ItsChildWaitsWhileItClaimsAllKeysOfTheSnapshot) {
+  EXPECT_FALSE(peers_.Decide(child_.id, true, ranges_).open);
+  ASSERT_TRUE(peers_.OnDescriptor(Descriptor(71)));
+  EXPECT_TRUE(Decide().open.value_or(UninitializedPeer()).snapshot_region);
+  EXPECT_FALSE(ranges_.IsFree(child_));
+}
+
+TEST_F(PeerWithSnapshotTest, ItGivesUpTheSnapshotIfAnotherRegionHasSomeOfItsKeys) {
+  ASSERT_TRUE(ranges_.Claim(child_));
+  ASSERT_TRUE(peers_.OnDescriptor(Descriptor(71)));
+  const UninitializedPeers::Decision decision = Decide();
+  EXPECT_TRUE(decision.has_range);
+  EXPECT_FALSE(decision.open.value_or(UninitializedPeer()).snapshot_region);
+}
+
+TEST_F(PeerWithSnapshotTest, ItsChildDoesNotWaitOnceItIsRemoved) {
+  ASSERT_TRUE(peers_.OnDescriptor(Descriptor(74, /*conf_version=*/3)));
+  EXPECT_TRUE(peers_.Decide(child_.id, true, ranges_).has_range);
+}
+
 TEST_F(UninitializedPeersTest, AnOlderDescriptorIsIgnored) {
   ReceiveMessageFor(71);
   EXPECT_TRUE(peers_.OnDescriptor(Descriptor(71, /*conf_version=*/3)));
