@@ -332,15 +332,10 @@ SimulationOptions DrawOptions(std::uint64_t seed, std::function<void(const std::
   DrawApply(seed, &options.cluster);
   DrawFeatures(seed, &options);
   DrawSites(seed, &options);
-  // Bad blocks need an expendable node: a single replica would lose the data that it cannot read.
   SeededRandom blocks(seed ^ 0xB10C4u);
   if (!options.faults.expendable.empty())
     options.faults.bad_blocks = OneOf<std::size_t>(blocks, {0, 0, 1, 3});
-  // They may hit any node only if none is lost, because a replica that cannot apply needs a quorum.
-  const bool loses_node = std::ranges::any_of(options.faults.faults, [](const auto& one) {
-    return one.fault == Fault::kBitRot || one.fault == Fault::kDiskLost;
-  });
-  options.faults.spreads_bad_blocks = !loses_node && options.dead.empty();
+  options.faults.spreads_bad_blocks = !blocks.OneIn(4);
   SeededRandom compression(seed ^ 0x124C4u);
   options.cluster.wal.compress_from_bytes = OneOf<std::size_t>(compression, {0, 1, 64, 4096});
   SeededRandom streams(seed ^ 0x57EA35u);

@@ -4,6 +4,7 @@ from __future__ import annotations
 import argparse
 import dataclasses
 import random
+import shutil
 import subprocess
 import time
 
@@ -38,11 +39,10 @@ class Replacement:
 
 
 def replacement(binary: str, options: argparse.Namespace) -> Replacement:
-    """Moves every region to an empty node, with the snapshots that also replace a dead one."""
+    """One of three nodes loses its disk and returns empty."""
     data = MixedData(options.gib * GIB, max(1, round(options.gib * GIB / REPLACED_REGION_BYTES)))
-    with started(1, *NO_MERGES, program=binary, parent=options.directory) as cluster:
-        sender, = cluster.nodes
-        _command(cluster, binary, 'node', 'replicas', '1')
+    with started(3, *NO_MERGES, program=binary, parent=options.directory) as cluster:
+        receiver = cluster.nodes[-1]
         cluster.split(data.split_keys())
         gib = 0.0
         with routed.Client(cluster.nodes) as client:
@@ -50,31 +50,26 @@ def replacement(binary: str, options: argparse.Namespace) -> Replacement:
                 client.put(pairs)
                 gib += bytes_of(pairs) / GIB
         await_rest(cluster)
-        receiver = cluster.add('n2', '--join', sender.address)
-        receiver.program = binary
-        receiver.start().await_log('node is ready')
-        _command(cluster, binary, 'node', 'remove', sender.name, '--wait-seconds', '0')
-        receiver.await_log('starting a replica move')
-        before, begin = [cpu_seconds(node) for node in cluster.nodes], time.monotonic()
-        sent = 0.0
+        receiver.kill()
+        shutil.rmtree(receiver.directory)
+        receiver.start().await_listening()
 
         def has_all_regions() -> bool:
-            nonlocal sent
-            time.sleep(0.1)
-            sent = cpu_seconds(sender) - before[0] if sender.running() else sent  # It exits once it is removed.
+            time.sleep(0.5)
             replicas = [one for one in receiver.status()['replicas'] if one['kind'] == 'keys']
-            return len(replicas) >= data.ranges and all(len(one['members']) == 1 for one in replicas)
+            return len([one for one in replicas if one['applied'] > 0]) >= data.ranges
 
+        harness.wait_until('the new store', receiver.status)
+        before, begin = [cpu_seconds(node) for node in cluster.nodes], time.monotonic()
         harness.wait_until('the regions to arrive', has_all_regions)
         seconds = time.monotonic() - begin
-        sender.stop()
-        cluster.nodes.remove(sender)
         await_rest(cluster)
-        sent, received = sent / gib, (cpu_seconds(receiver) - before[1]) / gib
+        *sent, received = ((cpu_seconds(node) - at) / gib for node, at in zip(cluster.nodes, before, strict=True))
         with routed.Client(cluster.nodes) as client:
             if client.scan(*data.bounds(0), store=receiver.status()['store_id']) != data.pairs(0):
                 raise Failure('the new node has other data than was written')
-        return Replacement(sent + received, sent, received, gib * 1024 / seconds, receiver.disk_bytes('kv') / GIB / gib)
+        return Replacement(sum(sent) + received, sum(sent), received, gib * 1024 / seconds,
+                           receiver.disk_bytes('kv') / GIB / gib)
 
 
 @dataclasses.dataclass

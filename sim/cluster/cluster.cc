@@ -165,6 +165,9 @@ Result<std::unique_ptr<engine::KvEngine>> Cluster::OpenEngine(std::size_t node) 
       std::make_unique<GuardedEngine>(std::move(backlogged), *process.control),
       [this, node](const engine::WriteBatch& batch) {
         for (const WriteObserver& observer : write_observers_) observer(node, batch);
+      },
+      [this, node](engine::ColumnFamily family, std::string_view key) {
+        if (is_last_copy_ && is_last_copy_(node, family, key)) processes_[node].damage->clear();
       }));
 }
 

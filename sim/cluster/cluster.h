@@ -127,6 +127,11 @@ class Cluster {
   void DamageRecord(std::size_t node, std::size_t choice);
   // If the node has damaged SSTs that it has not dropped, kills it and makes them readable again.
   void RestoreSsts(std::size_t node);
+  // From now on, a node's damaged SSTs become readable again when apply needs the last copy of a
+  // key.
+  using IsLastCopy =
+      std::function<bool(std::size_t node, engine::ColumnFamily, std::string_view key)>;
+  void RestoreSstsForApply(IsLastCopy is_last_copy) { is_last_copy_ = std::move(is_last_copy); }
   // Returns the ranges that a running node cannot scan.
   std::vector<engine::UnreadableRange> UnreadableRanges(std::size_t node) const;
   // Returns the number of damaged SSTs and lost ranges that are not repaired yet.
@@ -238,6 +243,7 @@ class Cluster {
   std::unique_ptr<StatusLookups> status_lookups_;  // The first lookup creates it.
   CoreObserver core_observer_;
   std::vector<WriteObserver> write_observers_;
+  IsLastCopy is_last_copy_;
   std::vector<std::string> violations_;
   std::set<std::size_t> damaged_;  // See ExpectDamage().
   std::size_t damaged_ssts_ = 0;   // The number of SSTs damaged so far, used to name them.

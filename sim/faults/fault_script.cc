@@ -286,9 +286,9 @@ void AddLoadFaults(Random& random, const FaultScriptOptions& options, std::size_
 
 void AddBadBlocks(Random& random, const FaultScriptOptions& options, std::size_t nodes,
                   Duration time, FaultScript* script) {
-  const std::size_t node = options.expendable.empty()
-                               ? random.Below(nodes)
-                               : options.expendable[random.Below(options.expendable.size())];
+  // Without an expendable node, a region may have a single replica, which could not be repaired.
+  if (options.expendable.empty()) return;
+  const std::size_t node = options.expendable[random.Below(options.expendable.size())];
   for (std::size_t i = 0; i < options.bad_blocks; ++i) {
     TimedFault fault{.at = DrawSpan(random, time), .fault = Fault::kBadBlock};
     DrawDetails(random, options, nodes, &fault);

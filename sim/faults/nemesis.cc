@@ -603,7 +603,7 @@ void Nemesis::Stop(const std::vector<std::size_t>& dead) {
       cluster_.Kill(node);
     }
   }
-  if (count(Fault::kBadBlock) > 0) redundancy_.ProtectLastCopies();
+  if (count(Fault::kBadBlock) > 0) redundancy_.ProtectLastCopies(expendable_);
   if (observer_) observer_(nullptr);
 }
 

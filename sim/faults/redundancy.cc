@@ -1,10 +1,14 @@
 #include "sim/faults/redundancy.h"
 
 #include <algorithm>
+#include <functional>
+#include <string>
 #include <utility>
 
 #include "codec/keys.h"
+#include "engine/range_guard.h"
 #include "placement/cluster/replacement.h"
+#include "store/apply/applied_position.h"
 #include "store/repair/user_data.h"
 #include "store/store.h"
 
@@ -82,7 +86,7 @@ bool Redundancy::HasCopyOfEachKey(const Replicas& replicas) const {
   bool has_voter = false;
   for (const auto& [node, replica] : replicas) {
     const store::Peer* peer = newest->region.FindPeer(replica.self);
-    if (peer == nullptr || replica.committed < compacted || replica.is_apply_stuck) continue;
+    if (peer == nullptr || replica.committed < compacted) continue;
     has_voter = has_voter || peer->role != store::PeerRole::kLearner;
     if (cluster_.is_up(node)) unreadable.push_back(cluster_.UnreadableRanges(node));
   }
@@ -93,7 +97,40 @@ bool Redundancy::HasCopyOfEachKey(const Replicas& replicas) const {
   return missing.empty();
 }
 
-void Redundancy::ProtectLastCopies() {
+bool Redundancy::IsLastCopy(std::size_t node, engine::ColumnFamily family,
+                            std::string_view key) const {
+  const engine::UnreadableRange wanted{family, std::string(key), std::string(key) + '\0'};
+  const store::Region* region = nullptr;
+  for (const auto& [id, one] : regions_) {
+    const bool has_key =
+        id >= store::kFirstUserRegion && !PartsIn(store::UserDataOf(one), {wanted}).empty();
+    if (has_key && (region == nullptr || one.epoch.version > region->epoch.version)) region = &one;
+  }
+  if (region == nullptr || !cluster_.is_up(node)) return true;
+  const auto applied_on = [&](std::size_t i) {
+    return store::ReadApplied(cluster_.node(i)->engine(), region->id)
+        .value()
+        .value_or(LogId())
+        .index;
+  };
+  for (std::size_t i = 0; i < cluster_.size(); ++i) {
+    if (i == node || expendable_.contains(i) || !cluster_.is_up(i)) continue;
+    const bool is_current = region->PeerOn(cluster_.store(i)) != nullptr &&
+                            !applied_on(node).IsZero() && applied_on(i) >= applied_on(node);
+    if (is_current && engine::Partition({wanted}, cluster_.UnreadableRanges(i)).inside.empty())
+      return false;
+  }
+  return true;
+}
+
+void Redundancy::ProtectLastCopies(std::set<std::size_t> expendable) {
+  expendable_ = std::move(expendable);
+  // Apply gives up a key that it cannot read, so a later poll would be too late.
+  cluster_.RestoreSstsForApply(std::bind_front(&Redundancy::IsLastCopy, this));
+  PollCopies();
+}
+
+void Redundancy::PollCopies() {
   const std::set<RegionId> before = std::exchange(endangered_, {});
   for (const auto& [id, replicas] : std::exchange(polled_, {})) {
     if (HasCopyOfEachKey(replicas)) continue;
@@ -111,7 +148,7 @@ void Redundancy::ProtectLastCopies() {
       }
     });
   }
-  world_.After(kLastCopyPollInterval, [this] { ProtectLastCopies(); });
+  world_.After(kLastCopyPollInterval, [this] { PollCopies(); });
 }
 
 }  // namespace rutile::sim

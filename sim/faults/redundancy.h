@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <map>
 #include <set>
+#include <string_view>
 #include <vector>
 
 #include "base/ids.h"
@@ -26,20 +27,24 @@ class Redundancy {
   // Returns whether every region keeps a majority if all of `nodes` are lost.
   bool SurvivesLossOf(const std::set<std::size_t>& nodes) const;
   // From now on, makes damaged SSTs readable again if they hold the last copy of a key. SSTs
-  // that a node has dropped stay lost.
-  void ProtectLastCopies();
+  // that a node has dropped stay lost. Copies on `expendable` nodes may be lost at any time.
+  void ProtectLastCopies(std::set<std::size_t> expendable);
 
  private:
   using Replicas = std::map<std::size_t, store::ReplicaStatus>;  // The key is the node.
 
   void OnWrite(const engine::WriteBatch& batch);
+  void PollCopies();
+  // Returns whether no other node is sure to have applied as much and to be able to read the key.
+  bool IsLastCopy(std::size_t node, engine::ColumnFamily family, std::string_view key) const;
   bool HasCopyOfEachKey(const Replicas& replicas) const;
 
   World& world_;
   Cluster& cluster_;
+  std::set<std::size_t> expendable_;
   // The newest descriptor that any node has written, even if that node is down now.
   std::map<RegionId, store::Region> regions_;
-  // The responses to the last poll of ProtectLastCopies().
+  // The responses to the last PollCopies().
   std::map<RegionId, Replicas> polled_;
   // The regions that had a key without a copy at the poll before that.
   std::set<RegionId> endangered_;

@@ -43,7 +43,7 @@ TEST_F(RedundancyTest, OneOfThreeVotersIsKilled) {
 }
 
 TEST_F(RedundancyTest, OnlyTheLastCopyIsRestored) {
-  redundancy_.ProtectLastCopies();
+  redundancy_.ProtectLastCopies({});
   cluster_.network().Partition({StoreId(1)}, {StoreId(2), StoreId(3)});
   Damage(0);
   world_.RunFor(Seconds(40));

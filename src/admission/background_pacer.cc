@@ -20,7 +20,7 @@ constexpr std::size_t IndexOfWork(Work work) { return static_cast<std::size_t>(w
 
 std::string_view ToString(Work work) {
   constexpr std::array<std::string_view, kAllWork.size()> kNames = {
-      "long_read", "backup", "import", "download", "gc", "snapshot", "feed_scan"};
+      "long_read", "backup", "import", "download", "gc", "snapshot", "feed_scan", "scrub"};
   return kNames[IndexOfWork(work)];
 }
 

@@ -22,10 +22,11 @@ enum class Work : std::uint8_t {
   kGc,
   kSnapshot,
   kFeedScan,
+  kScrub,
 };
 inline constexpr std::array kAllWork = {Work::kLongRead, Work::kBackup, Work::kImport,
                                         Work::kDownload, Work::kGc,     Work::kSnapshot,
-                                        Work::kFeedScan};
+                                        Work::kFeedScan, Work::kScrub};
 std::string_view ToString(Work work);
 
 // Makes a node's background work give way to its clients.

@@ -143,7 +143,7 @@ rutile_library(api_br
     br/restore/restore_calls.cc
     br/storage/bucket_credentials.cc
     br/storage/storage_policy.cc
-  DEPS api codec_pairs codec_sst crypto external_storage node proto
+  DEPS api codec_pairs codec_sst crypto engine external_storage node proto
   LIBS ${RUTILE_ROCKSDB} OpenSSL::Crypto ${LZ4} ${SNAPPY} ${ZSTD})
 
 rutile_test(api

@@ -55,6 +55,7 @@ rutile_library(engine
     rocks/damage/rocks_sst_dropper.cc
     rocks/rocks_backlog.cc
     rocks/rocks_batch.cc
+    rocks/rocks_block_reuse.cc
     rocks/rocks_boundaries.cc
     rocks/rocks_compaction_filter.cc
     rocks/rocks_crc.cc
@@ -73,6 +74,7 @@ rutile_library(engine
     rocks/rocks_space.cc
     rocks/rocks_sst_writer.cc
     rocks/rocks_status.cc
+    rocks/rocks_string_env.cc
     rocks/rocks_value_sizes.cc
     rocks/rocks_versions.cc
     sorted_map.cc
@@ -81,6 +83,10 @@ rutile_library(engine
 if(rocksdb STREQUAL "RocksDB::rocksdb")
   set(crc _ZN7rocksdb6crc32c6ExtendEjPKcm)  # See rocks/rocks_crc.cc.
   target_link_options(rutile_engine INTERFACE LINKER:--wrap=${crc},--undefined=__wrap_${crc})
+  foreach(call ZSTD_compress_usingDict ZSTD_decompress_usingDict)  # See rocks/rocks_block_reuse.h.
+    target_link_options(rutile_engine INTERFACE LINKER:--wrap=${call},--undefined=__wrap_${call})
+  endforeach()
+  set_property(DIRECTORY APPEND PROPERTY COMPILE_DEFINITIONS RUTILE_WRAPS_ZSTD)
 endif()
 
 # Engines in temporary directories, for the tests of this module and of those that depend on it.
@@ -112,6 +118,7 @@ rutile_test(engine
     memory/memory_engine_test.cc
     rocks/blob/rocks_blobs_test.cc
     rocks/damage/rocks_damage_test.cc
+    rocks/rocks_block_reuse_test.cc
     rocks/rocks_boundaries_test.cc
     rocks/rocks_engine_test.cc
     rocks/rocks_exchange_test.cc

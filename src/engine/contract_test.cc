@@ -514,6 +514,45 @@ TEST_P(EngineContract, AnSstCanBeIngestedAgainAfterACrash) {
   EXPECT_EQ(Get(ColumnFamily::kDefault, Numbered(7)), "value");
 }
 
+TEST_P(EngineContract, AnEncodedSstCarriesTheRecordsIfItIsComplete) {
+  constexpr int kRecords = 3000;
+  const auto value_of = [](int i) {
+    return std::string(static_cast<std::size_t>(i % 500), 'v') + Numbered(i);
+  };
+  for (int i = 0; i < kRecords; ++i) Put(ColumnFamily::kDefault, Numbered(i), value_of(i));
+  ASSERT_TRUE(engine_->Flush().ok());
+  ASSERT_TRUE(engine_->Compact(ColumnFamily::kDefault, {}).ok());
+  // Some of the stored blocks are outdated.
+  Put(ColumnFamily::kDefault, Numbered(1000), "newer");
+  DeleteRange(ColumnFamily::kDefault, Numbered(2000), Numbered(2001));
+  std::string bytes;
+  {
+    const auto snapshot = engine_->GetSnapshot();
+    const auto records = snapshot->NewIterator(ColumnFamily::kDefault, {.is_bulk = true});
+    const auto encoder = engine_->NewSstEncoder(ColumnFamily::kDefault);
+    for (records->Seek(""); records->Valid(); bytes += encoder->TakeBytes()) {
+      ASSERT_TRUE(encoder->Consume(*records).ok());
+    }
+    ASSERT_TRUE(encoder->Finish().ok());
+    bytes += encoder->TakeBytes();
+  }
+  DeleteRange(ColumnFamily::kDefault, Numbered(0), Numbered(kRecords));
+  const SstFile sst{ColumnFamily::kDefault, "received"};
+  for (const std::size_t missing : {1U, 0U}) {
+    const auto receiver = engine_->NewSstReceiver(sst).value();
+    ASSERT_TRUE(receiver->Append(bytes.substr(0, 100)).ok());
+    ASSERT_TRUE(receiver->Append(bytes.substr(100, bytes.size() - 100 - missing)).ok());
+    ASSERT_EQ(receiver->Finish().ok(), missing == 0);
+  }
+  ASSERT_TRUE(engine_->Ingest({sst}).ok());
+  EXPECT_EQ(Get(ColumnFamily::kDefault, Numbered(1000)), "newer");
+  EXPECT_EQ(Get(ColumnFamily::kDefault, Numbered(2000)), std::nullopt);
+  for (int i = 0; i < kRecords; ++i) {
+    if (i == 1000 || i == 2000) continue;
+    ASSERT_EQ(Get(ColumnFamily::kDefault, Numbered(i)), value_of(i));
+  }
+}
+
 TEST_P(EngineContract, IngestingAMissingSstChangesNothing) {
   Put(ColumnFamily::kDefault, "a", "stays");
   EXPECT_EQ(engine_->Ingest({{ColumnFamily::kDefault, "nowhere"}}).code(), Code::kCorruption);

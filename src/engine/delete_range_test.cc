@@ -258,12 +258,12 @@ TEST_P(DeleteRangesTest, ALastingSnapshotDoesNotSeeALargeIngestion) {
   EXPECT_EQ(Describe(*lasting), kBefore);
 }
 
-TEST_P(DeleteRangesTest, DamageLeavesLostRanges) {
+TEST_P(DeleteRangesTest, DamageLeavesOnlyItsOwnRangeLost) {
   int changes = 0;
   hook_ = [&](KvEngine&) { return ++changes == 3 ? Status(Code::kCorruption, "bad") : Status(); };
   EXPECT_EQ(engine_->DeleteRanges(Deletion()).code(), Code::kCorruption);
-  EXPECT_EQ(Describe(), "Corruption Corruption set");
-  EXPECT_EQ(engine_->LostRanges().size(), 2u);
+  EXPECT_EQ(Describe(), "Corruption 200 set");
+  EXPECT_EQ(engine_->LostRanges().size(), 1u);
 }
 
 TEST_P(DeleteRangesTest, ALostRangeBeyondTheFirstKeysPreventsTheDeletion) {

@@ -20,6 +20,9 @@ class ForwardingEngine : public KvEngine {
 
   Status Write(const WriteBatch& batch) override { return engine_->Write(batch); }
   Status DeleteRanges(const WriteBatch& batch) override { return engine_->DeleteRanges(batch); }
+  Status DeleteAroundDamage(const WriteBatch& batch) override {
+    return engine_->DeleteAroundDamage(batch);
+  }
   std::unique_ptr<const Snapshot> GetSnapshot() const override { return engine_->GetSnapshot(); }
   std::unique_ptr<const Snapshot> GetLastingSnapshot() const override {
     return engine_->GetLastingSnapshot();
@@ -35,6 +38,12 @@ class ForwardingEngine : public KvEngine {
   std::optional<std::uint64_t> WriteHeadroom() const override { return engine_->WriteHeadroom(); }
   Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) override {
     return engine_->NewSstWriter(sst);
+  }
+  std::unique_ptr<SstEncoder> NewSstEncoder(ColumnFamily family) override {
+    return engine_->NewSstEncoder(family);
+  }
+  Result<std::unique_ptr<SstReceiver>> NewSstReceiver(const SstFile& sst) override {
+    return engine_->NewSstReceiver(sst);
   }
   Status Ingest(const std::vector<SstFile>& ssts) override { return engine_->Ingest(ssts); }
   Status IngestWithoutIsolation(const std::vector<SstFile>& ssts) override {

@@ -172,6 +172,29 @@ class SstWriter {
   virtual Status Finish() = 0;
 };
 
+// Builds an SST for another node's engine, and hands out its bytes as they are ready. Only one
+// thread at a time may use an encoder.
+class SstEncoder {
+ public:
+  virtual ~SstEncoder() = default;
+  // Adds the record at `cursor`, and moves the cursor to the next one. Keys must be strictly
+  // increasing. The encoder may reuse the compressed blocks that the cursor reads.
+  virtual Status Consume(Cursor& cursor) = 0;
+  // Completes the SST. Requires at least one record.
+  virtual Status Finish() = 0;
+  // Returns the bytes that have been produced since the last call.
+  virtual std::string TakeBytes() = 0;
+};
+
+// Stores the output of an SstEncoder as an external SST. SstWriter's rules apply.
+class SstReceiver {
+ public:
+  virtual ~SstReceiver() = default;
+  virtual Status Append(std::string_view bytes) = 0;
+  // Syncs the file, but not its directory. Fails if this engine cannot open it.
+  virtual Status Finish() = 0;
+};
+
 // Tells the engine where its owner has divided the key space, that is, where regions begin and end.
 // The boundaries apply to all column families except kMeta. Implementations must be thread-safe and
 // must not call the engine.
@@ -228,8 +251,11 @@ class KvEngine {
   //
   // Snapshots that are taken during the call cannot read a large range, and neither can older ones
   // if SSTs are dropped. After kCorruption, either nothing has changed, or `batch` has been applied
-  // except that its ranges are lost ranges.
+  // except that the damaged parts of its ranges are lost ranges.
   virtual Status DeleteRanges(const WriteBatch& batch) { return Write(batch); }
+  // Works like DeleteRanges(), but succeeds despite damaged and lost keys in its ranges. Those may
+  // be lost ranges afterwards.
+  virtual Status DeleteAroundDamage(const WriteBatch& batch) { return DeleteRanges(batch); }
   virtual std::unique_ptr<const Snapshot> GetSnapshot() const = 0;
   // Returns a snapshot that later range deletions and ingestions leave intact, for a reader that
   // cannot retry. While it is open, they take time in proportion to the number of keys.
@@ -263,6 +289,9 @@ class KvEngine {
   // Creates an external SST. This engine can ingest it, and so can one that is opened later in the
   // same directory.
   virtual Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) = 0;
+  // These two create such an SST from the records of another engine of the same kind.
+  virtual std::unique_ptr<SstEncoder> NewSstEncoder(ColumnFamily family) = 0;
+  virtual Result<std::unique_ptr<SstReceiver>> NewSstReceiver(const SstFile& sst) = 0;
   // Adds all records of `ssts` atomically, in all column families. They bypass the memtables, where
   // bulk data would displace other writes and be written to disk more than once. They override
   // existing keys and the records of earlier files in the list. Older snapshots do not see them,
@@ -294,8 +323,8 @@ class KvEngine {
   virtual Status Compact(ColumnFamily family, const Bounds& bounds) = 0;
 
   // Runs one step of the scrubber, which verifies the SSTs on which a read has failed and the next
-  // few megabytes of the others. Returns all known damage that still exists. Blocking; only one
-  // thread at a time may call it.
+  // megabytes of the others. Returns all known damage that still exists. Blocking; only one thread
+  // at a time may call it.
   virtual std::vector<Damage> FindDamage() { return {}; }
   // Removes damage that FindDamage() has returned. Its Ranges() become lost ranges. Returns
   // kUnavailable if the SST is in use, or FindDamage() now has other ranges for it. Blocking; it
@@ -304,7 +333,7 @@ class KvEngine {
   // Returns the ranges whose contents are unknown. Reads in them fail with kCorruption, also after
   // a restart, until they are discarded.
   virtual std::vector<UnreadableRange> LostRanges() const { return {}; }
-  // Makes `range` a lost range. This is durable with the next flush.
+  // Makes `range` a lost range, and cancels a refill of it. This is durable with the next flush.
   virtual Status MarkLost(const UnreadableRange& range);
   // These restore a lost range while it is being written. `records` must put the keys before `end`
   // as they were at some moment between the two calls, and may change kMeta too. That part is then

@@ -101,9 +101,7 @@ class LostRangeEngine final : public ForwardingEngine {
     }
     for (const UnreadableRange& range : interrupted) {
       RUTILE_SOMETIMES(true, "engine: a crash interrupted the deletion of a large range");
-      // A damaged SST makes only this range a lost range.
-      Status status = FinishDeletion({range}, /*drops_files=*/true);
-      if (!status.ok() && status.code() != Code::kCorruption) return status;
+      RUTILE_RETURN_IF_ERROR(FinishDeletion({range}, /*drops_files=*/true).status());
     }
     return {};
   }
@@ -118,30 +116,16 @@ class LostRangeEngine final : public ForwardingEngine {
   Status DeleteRanges(const WriteBatch& batch) override {
     RUTILE_ASSIGN_OR_RETURN(const bool is_large, HasLargeDeletions(*this, batch));
     if (!is_large) return Write(batch);
-    RangeGuard::Ranges deleted;
-    WriteBatch rest;
-    std::uint64_t bytes = 0;
-    for (const WriteBatch::Change& change : batch.changes()) {
-      if (!MayBeLarge(change)) {
-        rest.Add(change);
-        continue;
-      }
-      deleted.push_back({change.family, change.key, change.value, kBeingDeleted});
-      bytes += ApproximateBytes(change.family, {.lower = change.key, .upper = change.value});
-    }
-    const bool has_files =
-        bytes >= kMinDroppedBytes || RUTILE_BUGGIFY("buggify engine: a small range has SSTs");
-    RUTILE_ASSIGN_OR_RETURN(const DeletionTracker::Ticket ticket,
-                            BeginDeletion(deleted, has_files, std::move(rest)));
-    // Dropping files is durable immediately, so the records must be durable first.
-    if (ticket.drops_files) RUTILE_RETURN_IF_ERROR(Flush());
-    Status status = FinishDeletion(deleted, ticket.drops_files);
-    // After any other error, the node stops and the ranges stay unreadable until then.
-    if (status.ok() || status.code() == Code::kCorruption) {
-      deletions_.End(ticket, WrittenSequence());
-    }
-    deletions_.ForgetEnded(*this);
-    return status;
+    RUTILE_ASSIGN_OR_RETURN(const RangeGuard::Ranges damaged,
+                            DeleteLarge(batch, /*may_be_lost=*/false));
+    return damaged.empty() ? Status() : Status(Code::kCorruption, damaged.front().what);
+  }
+
+  Status DeleteAroundDamage(const WriteBatch& batch) override {
+    const Result<bool> is_large = HasLargeDeletions(*this, batch);
+    if (is_large.ok() && !is_large.value()) return Write(batch);
+    if (is_large.status().code() != Code::kCorruption) RUTILE_RETURN_IF_ERROR(is_large.status());
+    return DeleteLarge(batch, /*may_be_lost=*/true).status();
   }
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
@@ -179,6 +163,7 @@ class LostRangeEngine final : public ForwardingEngine {
   // The scrubber's periodic call also releases the deletions that no snapshot depends on.
   std::vector<Damage> FindDamage() override {
     deletions_.ForgetEnded(*this);
+    MutexLock scrubbing(scrub_mutex_);
     return ForwardingEngine::FindDamage();
   }
 
@@ -186,7 +171,8 @@ class LostRangeEngine final : public ForwardingEngine {
 
   Status MarkLost(const UnreadableRange& range) override {
     MutexLock changing(records_mutex_);
-    return AddRecords({range}, {});
+    CancelRefillOf({range});
+    return Partition({range}, *lost()).outside.empty() ? Status() : AddRecords({range}, {});
   }
 
   Status DropDamaged(const Damage& sst) override {
@@ -195,6 +181,7 @@ class LostRangeEngine final : public ForwardingEngine {
     }
     // Dropping an SST is durable immediately, whereas a blob is dropped by an ordinary write.
     if (!sst.is_blob) RUTILE_RETURN_IF_ERROR(Flush());
+    MutexLock scrubbing(scrub_mutex_);
     return ForwardingEngine::DropDamaged(sst);
   }
 
@@ -296,6 +283,11 @@ class LostRangeEngine final : public ForwardingEngine {
     refill_.Cancel();
   }
 
+  void CancelRefillOf(const RangeGuard::Ranges& ranges) {
+    MutexLock refilling(refill_mutex_);
+    for (const UnreadableRange& range : ranges) refill_.CancelIfOverlaps(range);
+  }
+
   // Returns the key ranges of `ssts` outside kMeta. Returns none if the files are too small to be
   // worth interrupting reads, or if one cannot be read, which the ingestion itself reports.
   RangeGuard::Ranges RangesIfLarge(const std::vector<SstFile>& ssts) const {
@@ -340,50 +332,99 @@ class LostRangeEngine final : public ForwardingEngine {
     return Write(batch);
   }
 
-  // Makes `deleted` unreadable, and writes their records together with `batch`.
-  Result<DeletionTracker::Ticket> BeginDeletion(const RangeGuard::Ranges& deleted, bool has_files,
-                                                WriteBatch batch) {
+  // Applies `batch`, and returns the parts of its ranges that damage has turned into lost ranges.
+  // Unless `may_be_lost` is set, it fails if some of their keys are lost already.
+  Result<RangeGuard::Ranges> DeleteLarge(const WriteBatch& batch, bool may_be_lost) {
+    RangeGuard::Ranges deleted;
+    WriteBatch rest;
+    std::uint64_t bytes = 0;
+    for (const WriteBatch::Change& change : batch.changes()) {
+      if (!MayBeLarge(change)) {
+        rest.Add(change);
+        continue;
+      }
+      deleted.push_back({change.family, change.key, change.value, kBeingDeleted});
+      bytes += ApproximateBytes(change.family, {.lower = change.key, .upper = change.value});
+    }
+    const bool has_files =
+        bytes >= kMinDroppedBytes || RUTILE_BUGGIFY("buggify engine: a small range has SSTs");
+    RUTILE_ASSIGN_OR_RETURN(const DeletionTracker::Ticket ticket,
+                            BeginDeletion(&deleted, has_files, may_be_lost, std::move(rest)));
+    // Dropping files is durable immediately, so the records must be durable first.
+    if (ticket.drops_files) RUTILE_RETURN_IF_ERROR(Flush());
+    // After an error, the node stops and the ranges stay unreadable until then.
+    RUTILE_ASSIGN_OR_RETURN(RangeGuard::Ranges damaged,
+                            FinishDeletion(deleted, ticket.drops_files));
+    deletions_.End(ticket, WrittenSequence());
+    deletions_.ForgetEnded(*this);
+    return damaged;
+  }
+
+  // Makes `*deleted` unreadable, and writes their records together with `batch`. The deletion also
+  // repairs the lost ranges that it covers, if older snapshots can be kept from reading them.
+  // Otherwise they are removed from `*deleted`.
+  Result<DeletionTracker::Ticket> BeginDeletion(RangeGuard::Ranges* deleted, bool has_files,
+                                                bool may_be_lost, WriteBatch batch) {
     MutexLock changing(records_mutex_);
-    for (const UnreadableRange& range : deleted) {
+    RangePartition parts = Partition(*deleted, *lost());
+    for (const UnreadableRange& range : may_be_lost ? RangeGuard::Ranges() : parts.inside) {
       RUTILE_RETURN_IF_ERROR(RangeGuard(lost()).Check(range.family, range.begin, range.end));
     }
-    const DeletionTracker::Ticket ticket = deletions_.Begin(deleted, has_files);
-    RUTILE_RETURN_IF_ERROR(AddRecords(deleted, std::move(batch)));
+    CancelRefillOf(parts.inside);
+    const DeletionTracker::Ticket ticket =
+        deletions_.Begin(*deleted, has_files || !parts.inside.empty());
+    if (!ticket.drops_files) *deleted = std::move(parts.outside);
+    RUTILE_RETURN_IF_ERROR(AddRecords(*deleted, std::move(batch)));
     return ticket;
   }
 
-  // Deletes the data of `deleted`, and then their records. If a damaged SST prevents that, they
-  // become lost ranges.
-  Status FinishDeletion(const RangeGuard::Ranges& deleted, bool drops_files) {
-    Status status;
-    for (const UnreadableRange& range : deleted) {
-      if (drops_files) status = DropFiles(range.family, range.begin, range.end);
+  // Deletes the data of `ranges`, and returns the parts in which damage prevents that.
+  Result<RangeGuard::Ranges> DeleteData(RangeGuard::Ranges ranges, bool drops_files) {
+    RangeGuard::Ranges damaged;
+    for (std::size_t i = 0; i < ranges.size(); ++i) {
+      UnreadableRange range = ranges[i];
+      Status status = drops_files ? DropFiles(range.family, range.begin, range.end) : Status();
       if (status.ok()) status = DeleteEachKey(base(), range.family, range.begin, range.end);
-      if (!status.ok()) break;
+      if (status.ok()) continue;
+      if (status.code() != Code::kCorruption) return status;
+      range.what = "a damaged SST interrupted a range deletion: " + status.ToString();
+      RangeGuard::Ranges known;
+      for (const Damage& sst : FindDamage()) {
+        for (const KeyRange& keys : sst.Ranges())
+          known.push_back({sst.family, keys.lower, keys.upper});
+      }
+      RangePartition parts = Partition({std::move(range)}, known);
+      // A broken file in level 0 fails the scans of other keys too.
+      if (parts.inside.empty()) std::swap(parts.inside, parts.outside);
+      std::ranges::move(parts.inside, std::back_inserter(damaged));
+      std::ranges::move(parts.outside, std::back_inserter(ranges));
     }
-    if (!status.ok() && status.code() != Code::kCorruption) return status;
+    return damaged;
+  }
+
+  // Deletes the data of `deleted`, and then their records. Returns the damaged parts, which have
+  // become lost ranges.
+  Result<RangeGuard::Ranges> FinishDeletion(const RangeGuard::Ranges& deleted, bool drops_files) {
+    RUTILE_ASSIGN_OR_RETURN(RangeGuard::Ranges damaged, DeleteData(deleted, drops_files));
     MutexLock changing(records_mutex_);
     WriteBatch batch;
     RangeGuard::Ranges next;
-    for (UnreadableRange record : records_) {
+    for (const UnreadableRange& record : records_) {
       // If a damaged SST was dropped in the meantime, its range has another record and stays lost.
-      const bool is_finished =
-          IsBeingDeleted(record) && std::ranges::any_of(deleted, [&](const auto& range) {
-            return Overlaps(record, range.family, range.begin, range.end);
-          });
-      if (!is_finished) {
-        next.push_back(std::move(record));
-      } else if (status.ok()) {
+      if (IsBeingDeleted(record) && !Partition({record}, deleted).inside.empty()) {
         batch.Delete(ColumnFamily::kMeta, LostRangeKeyOf(record));
       } else {
-        record.what = "a damaged SST interrupted a range deletion: " + status.ToString();
-        PutLostRange(std::move(record), &next, &batch);
+        next.push_back(record);
       }
+    }
+    for (const UnreadableRange& range : damaged) {
+      next = SubtractLostRange(next, range.family, range.begin, range.end, &batch);
+      PutLostRange(range, &next, &batch);
     }
     RUTILE_RETURN_IF_ERROR(Write(batch));
     last_deletion_ = WrittenSequence();
     SetRecords(std::move(next));
-    return status;
+    return damaged;
   }
 
   std::shared_ptr<const RangeGuard::Ranges> lost() const {
@@ -414,6 +455,9 @@ class LostRangeEngine final : public ForwardingEngine {
   // records_mutex_.
   Mutex refill_mutex_;
   RefillJournal refill_ GUARDED_BY(refill_mutex_);
+
+  // A deletion that meets damage runs the scrubber too. No other mutex is held with this one.
+  Mutex scrub_mutex_;
 
   mutable Mutex mutex_;
   std::shared_ptr<const RangeGuard::Ranges> lost_ GUARDED_BY(mutex_);

@@ -122,6 +122,32 @@ TEST_F(LostRangesTest, ARefillFailsIfItCouldExposeWrongData) {
   ASSERT_TRUE(engine_->Discard(ColumnFamily::kDefault, "c", "d").ok());
   EXPECT_EQ(engine_->FinishRefill("g", {}).code(), Code::kUnavailable);
   EXPECT_EQ(Lost(), "[d,g)");
+  // A peer's copy may be older than the write that has made this key unknown.
+  ASSERT_TRUE(engine_->BeginRefill(ColumnFamily::kDefault, "d", "g").ok());
+  ASSERT_TRUE(engine_->MarkLost({ColumnFamily::kDefault, "e", "f", "a swap"}).ok());
+  EXPECT_EQ(engine_->FinishRefill("g", {}).code(), Code::kUnavailable);
+  EXPECT_EQ(Lost(), "[d,g)");
+}
+
+TEST_F(LostRangesTest, ADeletionRepairsThemUnlessALastingSnapshotIsOpen) {
+  WriteBatch batch;
+  batch.DeleteRange(ColumnFamily::kDefault, "b", "f");
+  {
+    const auto lasting = engine_->GetLastingSnapshot();
+    ASSERT_TRUE(engine_->BeginRefill(ColumnFamily::kDefault, "c", "g").ok());
+    ASSERT_TRUE(engine_->DeleteAroundDamage(batch).ok());
+  }
+  EXPECT_EQ(engine_->FinishRefill("g", {}).code(), Code::kUnavailable);
+  EXPECT_EQ(Lost(), "[c,g)");
+  EXPECT_EQ(Scan({.upper = "c"}), "a");
+  {
+    const auto older = engine_->GetSnapshot();
+    ASSERT_TRUE(engine_->DeleteAroundDamage(batch).ok());
+    EXPECT_FALSE(older->Get(ColumnFamily::kDefault, "e").ok());
+  }
+  Reopen();
+  EXPECT_EQ(Lost(), "[f,g)");
+  EXPECT_EQ(Scan({.upper = "f"}), "a");
 }
 
 }  // namespace

@@ -149,4 +149,26 @@ std::unique_ptr<Cursor> RangeGuardSource::NewGuardedVersionCursor(const Snapshot
   return guard->GuardVersions(std::move(cursor));
 }
 
+RangePartition Partition(RangeGuard::Ranges ranges, const RangeGuard::Ranges& others) {
+  RangePartition parts{.outside = std::move(ranges)};
+  for (const UnreadableRange& other : others) {
+    for (UnreadableRange& range : std::exchange(parts.outside, {})) {
+      if (!Overlaps(range, other.family, other.begin, other.end)) {
+        parts.outside.push_back(std::move(range));
+        continue;
+      }
+      if (range.begin < other.begin) {
+        parts.outside.emplace_back(range).end = other.begin;
+        range.begin = other.begin;
+      }
+      if (other.end < range.end) {
+        parts.outside.emplace_back(range).begin = other.end;
+        range.end = other.end;
+      }
+      parts.inside.push_back(std::move(range));
+    }
+  }
+  return parts;
+}
+
 }  // namespace rutile::engine

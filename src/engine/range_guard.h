@@ -55,4 +55,12 @@ class RangeGuardSource {
 bool Overlaps(const UnreadableRange& range, ColumnFamily family, std::string_view begin,
               std::string_view end);
 
+// The parts of some ranges that lie in others, and the remaining parts.
+struct RangePartition {
+  RangeGuard::Ranges inside = {};
+  RangeGuard::Ranges outside = {};
+};
+// The parts keep the descriptions that they have in `ranges`.
+RangePartition Partition(RangeGuard::Ranges ranges, const RangeGuard::Ranges& others);
+
 }  // namespace rutile::engine

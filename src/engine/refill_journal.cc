@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
+#include "engine/range_guard.h"
 
 namespace rutile::engine {
 
@@ -10,6 +11,10 @@ void RefillJournal::Begin(ColumnFamily family, KeyRange keys) {
   family_ = family;
   keys_ = std::move(keys);
   writes_.Clear();
+}
+
+void RefillJournal::CancelIfOverlaps(const UnreadableRange& range) {
+  if (keys_ && Overlaps(range, family_, keys_->lower, keys_->upper)) Cancel();
 }
 
 void RefillJournal::Record(const WriteBatch& batch) {

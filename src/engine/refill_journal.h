@@ -19,6 +19,7 @@ class RefillJournal {
  public:
   void Begin(ColumnFamily family, KeyRange keys);
   void Cancel() { *this = {}; }
+  void CancelIfOverlaps(const UnreadableRange& range);
 
   // Cancels the refill if `batch` deletes a range in it, or too much has been recorded.
   void Record(const WriteBatch& batch);

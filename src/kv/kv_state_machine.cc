@@ -35,9 +35,15 @@ bool BypassesHints(const store::Command& command, mvcc::Timestamp safe_point) {
   });
 }
 
+store::DataRange RangeOfKey(engine::ColumnFamily family, const std::string& key) {
+  return {family, key, key + '\0'};
+}
+
 Status DeleteIfStillExpired(const store::Mutation& mutation, store::ApplyBatch& batch) {
   std::string key = codec::DataKey(mutation.key, mutation.raw_cf);
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored, batch.Get(mutation.family, key));
+  const Result<std::optional<std::string>> read = batch.Get(mutation.family, key);
+  if (!read.ok()) return batch.ContinueDespite(read.status(), RangeOfKey(mutation.family, key));
+  const std::optional<std::string>& stored = read.value();
   if (stored && stored->ends_with(mutation.value)) {
     batch.changes().Delete(mutation.family, std::move(key));
   }
@@ -64,7 +70,7 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
   }
   // Transactions, whose values may look like raw ones, have no time in their commands.
   if (command.now_seconds != 0 || command.is_import) RecordExpiry(command, batch);
-  store::CommandResult result;
+  store::WriteOutcome outcome;
   for (store::Mutation& mutation : command.mutations) {
     switch (mutation.kind) {
       case store::Mutation::Kind::kPut:
@@ -80,7 +86,7 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
                               codec::DataEndKey(mutation.value, mutation.raw_cf)));
         break;
       case store::Mutation::Kind::kCompareAndSwap: {
-        RUTILE_ASSIGN_OR_RETURN(result, ApplyCompareAndSwap(command, mutation, batch));
+        RUTILE_ASSIGN_OR_RETURN(outcome, ApplyCompareAndSwap(command, mutation, batch));
         break;
       }
       case store::Mutation::Kind::kRaiseSafePoint: {
@@ -111,7 +117,7 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
       }
     }
   }
-  return store::WriteOutcome(std::move(result));
+  return outcome;
 }
 
 void KvStateMachine::ListReads(std::string_view bytes, std::vector<std::string>* keys) const {
@@ -162,24 +168,29 @@ void KvStateMachine::OnSnapshotInstalled() {
   if (expiry_ != nullptr) expiry_->OnBulkChange(id_);
 }
 
-Result<store::CommandResult> KvStateMachine::ApplyCompareAndSwap(const store::Command& command,
-                                                                 const store::Mutation& mutation,
-                                                                 store::ApplyBatch& batch) const {
+Result<store::WriteOutcome> KvStateMachine::ApplyCompareAndSwap(const store::Command& command,
+                                                                const store::Mutation& mutation,
+                                                                store::ApplyBatch& batch) const {
   const std::string key = codec::DataKey(mutation.key, mutation.raw_cf);
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored, batch.Get(mutation.family, key));
+  const Result<std::optional<std::string>> read = batch.Get(mutation.family, key);
+  if (!read.ok()) {
+    RUTILE_RETURN_IF_ERROR(batch.ContinueDespite(read.status(), RangeOfKey(mutation.family, key)));
+    return store::WriteOutcome(store::RegionError(store::Undetermined{read.status().ToString()}));
+  }
+  const std::optional<std::string>& stored = read.value();
   store::CommandResult result;
   if (stored) {
     RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(*stored));
     if (raw.IsLive(command.now_seconds)) result.previous = std::string(raw.value);
   }
   result.swapped = result.previous == mutation.expected;
-  if (!result.swapped) return result;
+  if (!result.swapped) return store::WriteOutcome(std::move(result));
   if (mutation.swap_deletes) {
     batch.changes().Delete(mutation.family, key);
   } else {
     batch.changes().Put(mutation.family, key, mutation.value);
   }
-  return result;
+  return store::WriteOutcome(std::move(result));
 }
 
 Result<store::WriteOutcome> KvStateMachine::ApplyIngest(std::string_view value,
@@ -320,11 +331,11 @@ Status KvStateMachine::CommitMerge(const store::Region& source, store::ApplyBatc
   RUTILE_RETURN_IF_ERROR(
       RaiseSafePoint({.value = EncodeCommandTimestamp(source_metadata.safe_point)}, batch));
   metadata.safe_point = std::max(metadata.safe_point, source_metadata.safe_point);
-  const std::string stored = EncodeRegionMetadata(metadata);
+  const RegionMetadata stored = metadata;
   metadata.hint_epoch = std::max(metadata.hint_epoch, source_metadata.hint_epoch);
   metadata.collected_below = std::min(metadata.collected_below, source_metadata.collected_below);
   metadata.expiry_due = std::min(metadata.expiry_due, source_metadata.expiry_due);
-  if (EncodeRegionMetadata(metadata) != stored) StoreMetadata(metadata, batch);
+  if (metadata != stored) StoreMetadata(metadata, batch);
   batch.changes().Delete(engine::ColumnFamily::kMeta, codec::SafePointKey(source.id));
   return {};
 }

@@ -42,9 +42,9 @@ class KvStateMachine final : public store::StateMachine {
                                                   store::ApplyBatch& batch) override;
 
  private:
-  Result<store::CommandResult> ApplyCompareAndSwap(const store::Command& command,
-                                                   const store::Mutation& mutation,
-                                                   store::ApplyBatch& batch) const;
+  Result<store::WriteOutcome> ApplyCompareAndSwap(const store::Command& command,
+                                                  const store::Mutation& mutation,
+                                                  store::ApplyBatch& batch) const;
   Result<store::WriteOutcome> ApplyIngest(std::string_view value, mvcc::Timestamp timestamp,
                                           store::ApplyBatch& batch);
 

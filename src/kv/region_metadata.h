@@ -62,6 +62,8 @@ struct RegionMetadata {
   mvcc::Timestamp collected_below = {};  // The safe point of a complete GC scan.
   // No scan for expired raw keys is needed before this Unix time. Writes with a TTL lower it.
   std::uint64_t expiry_due = 0;
+
+  friend bool operator==(const RegionMetadata&, const RegionMetadata&) = default;
 };
 std::string EncodeRegionMetadata(const RegionMetadata& metadata);
 Result<RegionMetadata> DecodeRegionMetadata(std::string_view bytes);

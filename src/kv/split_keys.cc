@@ -131,7 +131,8 @@ Result<bool> HoldsAtLeast(const engine::KvEngine& engine, const store::Region& r
   }
   const auto snapshot = engine.GetSnapshot();
   std::uint64_t found = 0;
-  for (const auto& [family, range] : ranges) {
+  for (auto& [family, range] : ranges) {
+    range.is_bulk = true;
     const auto records = snapshot->NewIterator(family, range);
     for (records->Seek(range.lower); records->Valid(); records->Next()) {
       found += records->key().size() + records->value().size();

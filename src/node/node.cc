@@ -210,6 +210,7 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
            .check_quorum_space =
                std::bind_front(&schedule::PeerDisks::CheckQuorumSpace, &node->peer_disks_),
            .has_check_records = has_version(placement::cluster_version::kCheckRecords),
+           .has_sst_snapshots = has_version(placement::cluster_version::kSstSnapshots),
            .engine_history = engine.history},
           {.clock = environment.clock,
            .random = environment.random,

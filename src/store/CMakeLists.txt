@@ -83,6 +83,7 @@ rutile_library(store
     snapshot/snapshot_manager.cc
     snapshot/snapshot_receiver.cc
     snapshot/snapshot_sender.cc
+    snapshot/snapshot_source.cc
     store.cc
     watcher_list.cc
   DEPS base codec codec_crc env raft wal engine admission)

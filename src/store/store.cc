@@ -183,7 +183,8 @@ void Store::CreateComponents(std::shared_ptr<RegionBoundaries> boundaries) {
   reader_ = std::make_unique<LocalReader>(
       LocalReader::Deps{options_, deps_, *registry_, samples_, log_metrics_.read_time, pacer_});
   snapshots_ = std::make_unique<SnapshotManager>(
-      SnapshotManager::Deps{options_.replica, deps_, *registry_, disk_, *disk_monitor_, pacer_},
+      SnapshotManager::Deps{options_.replica, deps_, *registry_, disk_, *disk_monitor_, pacer_,
+                            options_.has_sst_snapshots},
       deps_.random.Next() >> 1);
   repair_ = std::make_unique<DamageRepair>(
       DamageRepair::Deps{.engine = deps_.engine,
@@ -199,6 +200,7 @@ void Store::CreateComponents(std::shared_ptr<RegionBoundaries> boundaries) {
                              },
                          .on_failure = on_failure,
                          .scrub_executor = &deps_.executors.MaintenanceFor(kPlacementRegion),
+                         .pacer = &pacer_,
                          .peers = PeerAccessOf(options_, deps_, *registry_)});
   destroyer_ = std::make_unique<ReplicaDestroyer>(ReplicaDestroyer::Deps{
       options_, deps_, *logs_, *registry_, *snapshots_, *repair_, on_failure});

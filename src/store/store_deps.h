@@ -54,6 +54,8 @@ struct StoreOptions {
   std::function<std::optional<DiskFull>(const Region&, bool uses_reserve)> check_quorum_space = {};
   // Returns whether the engine may hold a CheckRecord. Called on any thread.
   std::function<bool()> has_check_records = [] { return true; };
+  // Returns whether all stores accept snapshots that consist of SSTs. Called on any thread.
+  std::function<bool()> has_sst_snapshots = [] { return true; };
   EngineHistory engine_history = EngineHistory::kComplete;
 };
 

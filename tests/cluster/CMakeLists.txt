@@ -13,6 +13,7 @@ set(extended_cases
     test_chart.Validation
     test_console.Views.test_regions_are_paged_and_found_while_the_view_refreshes
     test_copy_follow.Transactional.test_the_destination_has_whole_transactions_through_kills_of_everything
+    test_damaged_ssts.DamagedSsts.test_replicas_that_are_all_damaged_combine_their_parts_and_apply_swaps_and_deletions
     test_encryption.Encryption.test_a_cluster_is_encrypted_by_a_node_that_takes_the_place_of_another
     test_encryption.Encryption.test_a_node_without_a_key_joins_only_when_allowed_and_can_decrypt_the_cluster
     test_from_tikv.Keyspaces.test_ttls_are_kept_through_a_restart_of_pd_and_a_tso_that_is_ahead

@@ -3,6 +3,7 @@ import glob
 import os
 import random
 
+from features import without
 from harness import ClusterTest, endpoints, run, wait_until
 
 _random = random.Random(0)
@@ -87,6 +88,42 @@ class DamagedSsts(ClusterTest):
         self.await_log(damaged[1], 'has recovered the log entries')
         for node in damaged:
             self.assert_has_all_data(node)
+
+    @without('tiny-regions')  # All three blocks must belong to one region.
+    def test_replicas_that_are_all_damaged_combine_their_parts_and_apply_swaps_and_deletions(self):
+        for node in self.nodes:
+            self.assertEqual(node.stop(), 0)
+        for number, node in enumerate(self.nodes, 1):
+            path = max(engine_files(node, '*.sst'), key=os.path.getsize)
+            flip(path, os.path.getsize(path) * number // 8)
+            node.start()
+        for node in self.nodes:
+            self.await_log(node, 'the disk has damaged data')
+        # A swap reads its key on every replica. It leaves the value as it is, so a retry is harmless.
+        for key, value in map(str.split, PAIRS.splitlines()[:200:5]):
+            run('cas', key, value, '--expect', value, at=self.at)
+        self.assert_ok(run('delete-range', 'a1110', 'a1200', at=self.at))
+        self.await_log(self.nodes[0], 'dropped a damaged SST')
+        self.await_healthy()
+        self.assertFalse(any('stopped applying' in node.output() for node in self.nodes))
+        lines = PAIRS.splitlines(keepends=True)
+        self.assert_ok(run('scan', 'a', 'y', '--limit', '1000', at=self.at), ''.join(lines[:110] + lines[200:]))
+        self.assert_ok(run('region', 'check', at=self.at))
+
+    @without('tiny-regions')  # The snapshot must be large enough for SSTs.
+    def test_a_large_replica_is_rebuilt_from_the_senders_ssts(self):
+        pairs = ''.join(f'y{i}\t{_random.randbytes(4000).hex()}\n' for i in range(500))
+        self.assert_ok(run('batch-put', '-', stdin=pairs, at=self.at))
+        for node in self.nodes:  # A clean stop flushes, and only then is the region's size exact.
+            self.assertEqual(node.stop(), 0)
+            node.start().await_listening()
+        self.await_healthy()
+        node, region = self.nodes[1], self.region_of('y')
+        old = self.peer_of(node, region)
+        self.assert_ok(run('region', 'rebuild-peer', str(region), str(old), at=self.at))
+        wait_until('a new peer', lambda: self.peer_of(node, region) != old)
+        self.assert_has_all_data(node)
+        self.assert_ok(run('region', 'check', at=self.at))
 
     def test_a_node_with_unreadable_metadata_is_rebuilt(self):
         node = self.nodes[2]

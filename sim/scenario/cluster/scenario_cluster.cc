@@ -186,6 +186,11 @@ void ClusterLevel::Send(std::size_t index, std::size_t node, bool follower) {
     std::optional<std::string> seen;
     if constexpr (std::is_same_v<decltype(reply), kv::RawReply<std::optional<std::string>>>) {
       if (reply.index() == 0) seen = std::get<0>(reply);
+    } else if constexpr (std::is_same_v<decltype(reply), kv::RawReply<store::CommandResult>>) {
+      if (const auto* result = std::get_if<0>(&reply)) {
+        seen = result->previous;
+        calls_[index]->call.swapped = result->swapped;
+      }
     }
     CompleteCall(index, CallOutcomeOf(reply), std::move(seen));
   };
@@ -193,6 +198,11 @@ void ClusterLevel::Send(std::size_t index, std::size_t node, bool follower) {
   if (call.call.kind == RegisterCall::Kind::kGet) {
     header.from_follower = follower;
     raw.Get(header, call.key, done);
+  } else if (call.call.kind == RegisterCall::Kind::kCompareAndSwap) {
+    raw.CompareAndSwap(
+        header,
+        {.key = call.key, .expected = call.call.expected, .value = call.call.value.value_or("")},
+        done);
   } else {
     raw.Put(header, {{.key = call.key, .value = *call.call.value}}, done);
   }

@@ -63,6 +63,7 @@ class ClusterLevel final : public ScenarioLevel {
   void AddNodeVerbs();
   void AddScaleVerbs();
   void AddClientVerbs();
+  void AddSwapVerb();
   void AddNetworkVerbs();
   void AddDiskVerbs();
   void AddDamageVerbs();

@@ -107,6 +107,26 @@ void ClusterLevel::AddClusterVerbs() {
       });
 }
 
+void ClusterLevel::AddSwapVerb() {
+  AddVerb("swap", "NODE \"KEY\" from \"VALUE\" to \"VALUE\" as NAME",
+          "compares and swaps a key, without waiting",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RegisterCall call{.kind = RegisterCall::Kind::kCompareAndSwap};
+            RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+            RUTILE_ASSIGN_OR_RETURN(const std::string key, words.QuotedString());
+            RUTILE_RETURN_IF_ERROR(words.Require("from"));
+            RUTILE_ASSIGN_OR_RETURN(call.expected, words.QuotedString());
+            RUTILE_RETURN_IF_ERROR(words.Require("to"));
+            RUTILE_ASSIGN_OR_RETURN(call.value, words.QuotedString());
+            RUTILE_RETURN_IF_ERROR(words.Require("as"));
+            RUTILE_ASSIGN_OR_RETURN(const std::string name, words.Word("a name"));
+            return MakeAction([=, this]() -> Status {
+              RUTILE_ASSIGN_OR_RETURN(named_calls_[name], StartCall(node, key, call, false));
+              return {};
+            });
+          });
+}
+
 void ClusterLevel::AddClientVerbs() {
   AddVerb("put", "NODE \"KEY\" \"VALUE\" [as NAME]",
           "writes a key and waits for the response, which must be a success; with `as NAME` it "
@@ -124,6 +144,7 @@ void ClusterLevel::AddClientVerbs() {
               return {};
             });
           });
+  AddSwapVerb();
   AddVerb("propose", "NODE N entries", "writes N keys, one after another",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
@@ -366,7 +387,7 @@ std::vector<std::string> ClusterLevel::conditions() const {
       "NODE.regions OP VALUE   (number of user regions)",
       "NODE.leaders OP VALUE   (number of groups that it leads, including placement)",
       "NODE.conf-version OP VALUE   (first user region; each membership change raises it)",
-      "NODE.snapshots OP VALUE   (replicas installed from a snapshot, if no log was compacted)",
+      "NODE.snapshots OP VALUE   (replicas that have installed a snapshot since their start)",
       "NODE.role OP \"TEXT\"",
       "leader NODE [of \"KEY\"] | no leader | leader but NODE | up NODE | down NODE",
       "voters \"KEY\" NODE...   (the exact voters of the region with the key)",
@@ -405,9 +426,8 @@ Result<ScenarioField> ClusterLevel::CompileField(std::size_t node, const std::st
   if (field == "snapshots") {
     return ScenarioField([this, node]() -> ScenarioValue {
       const auto statuses = StatusesOf(node);
-      return static_cast<std::uint64_t>(std::ranges::count_if(statuses, [](const Replica& status) {
-        return status.base > store::kInitialLogId.index;
-      }));
+      return static_cast<std::uint64_t>(std::ranges::count_if(
+          statuses, [](const Replica& status) { return !status.installed.IsZero(); }));
     });
   }
   if (field == "damage") {

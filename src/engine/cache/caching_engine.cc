@@ -67,6 +67,7 @@ class CachingEngine final : public ForwardingEngine {
     return status;
   }
   Status DeleteRanges(const WriteBatch& batch) override { return Write(batch); }
+  Status DeleteAroundDamage(const WriteBatch& batch) override { return Write(batch); }
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
     return std::make_unique<CachedSnapshot>(Published(), cache_, /*is_bulk=*/false);

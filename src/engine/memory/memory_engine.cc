@@ -193,6 +193,14 @@ class MemoryEngine final : public BackingEngine {
     return NewMemorySstWriter(files_, sst);
   }
 
+  std::unique_ptr<SstEncoder> NewSstEncoder(ColumnFamily family) override {
+    return NewMemorySstEncoder(family);
+  }
+
+  Result<std::unique_ptr<SstReceiver>> NewSstReceiver(const SstFile& sst) override {
+    return NewMemorySstReceiver(files_, sst);
+  }
+
   Status Ingest(const std::vector<SstFile>& ssts) override {
     std::vector<SortedMap> records;
     for (const SstFile& sst : ssts) {

@@ -290,6 +290,14 @@ class RocksEngine final : public BackingEngine {
     return NewRocksSstWriter(Of(sst.family), base_env_, sst.path);
   }
 
+  std::unique_ptr<SstEncoder> NewSstEncoder(ColumnFamily family) override {
+    return NewRocksSstEncoder(Of(family));
+  }
+
+  Result<std::unique_ptr<SstReceiver>> NewSstReceiver(const SstFile& sst) override {
+    return NewRocksSstReceiver(Of(sst.family), base_env_, sst.path);
+  }
+
   Status Ingest(const std::vector<SstFile>& ssts) override {
     RUTILE_RETURN_IF_ERROR(helpers_.health->Check());
     return FailureOr(IngestIntoRocks(families_, ssts, /*is_isolated=*/true));

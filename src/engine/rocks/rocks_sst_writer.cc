@@ -6,6 +6,7 @@
 #include <rocksdb/snapshot.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/sst_file_writer.h>
+#include <rocksdb/table.h>
 #include <rocksdb/table_properties.h>
 
 #include <algorithm>
@@ -17,7 +18,9 @@
 #include <string_view>
 #include <utility>
 
+#include "engine/rocks/rocks_block_reuse.h"
 #include "engine/rocks/rocks_status.h"
+#include "engine/rocks/rocks_string_env.h"
 
 namespace rutile::engine {
 namespace {
@@ -97,6 +100,66 @@ class RocksSstWriter final : public SstWriter {
   std::optional<rocksdb::SstFileWriter> writer_;
 };
 
+class RocksSstEncoder final : public SstEncoder {
+ public:
+  explicit RocksSstEncoder(const RocksColumnFamily& family)
+      : writer_(OptionsFor(family), family, "encoded.sst") {}
+
+  Status Consume(Cursor& cursor) override {
+    const BlockReuse::Scope scope(reuse_);
+    RUTILE_RETURN_IF_ERROR(writer_.Put(cursor.key(), cursor.value()));
+    cursor.Next();
+    return {};
+  }
+  Status Finish() override {
+    const BlockReuse::Scope scope(reuse_);
+    return writer_.Finish();
+  }
+  std::string TakeBytes() override { return std::exchange(bytes_, {}); }
+
+ private:
+  rocksdb::Options OptionsFor(const RocksColumnFamily& family) const {
+    rocksdb::Options options = family.db.GetOptions(family.handle);
+    options.env = env_.get();
+    auto table = *options.table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
+    table.flush_block_policy_factory = reuse_.NewFlushPolicyFactory();
+    options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+    return options;
+  }
+
+  std::string bytes_;
+  const std::unique_ptr<rocksdb::Env> env_ = NewStringEnv(&bytes_);
+  BlockReuse reuse_;
+  RocksSstWriter writer_;
+};
+
+class RocksSstReceiver final : public SstReceiver {
+ public:
+  RocksSstReceiver(const RocksColumnFamily& family, std::string path,
+                   std::unique_ptr<rocksdb::WritableFile> file)
+      : family_(family), path_(std::move(path)), file_(std::move(file)) {}
+
+  // Each part starts its way to the disk, so that a sync of the Raft log never waits for all of it.
+  Status Append(std::string_view bytes) override {
+    RUTILE_RETURN_IF_ERROR(FromRocks(file_->Append(bytes), family_.directory));
+    const std::uint64_t offset = std::exchange(size_, size_ + bytes.size());
+    return FromRocks(file_->RangeSync(offset, bytes.size()), family_.directory);
+  }
+
+  // The ingestion verifies all checksums, and finds the file in the page cache.
+  Status Finish() override {
+    RUTILE_RETURN_IF_ERROR(FromRocks(file_->Sync(), family_.directory));
+    RUTILE_RETURN_IF_ERROR(FromRocks(file_->Close(), family_.directory));
+    return ExtentOfRocksSst(family_, path_).status();
+  }
+
+ private:
+  const RocksColumnFamily family_;
+  const std::string path_;
+  const std::unique_ptr<rocksdb::WritableFile> file_;
+  std::uint64_t size_ = 0;
+};
+
 }  // namespace
 
 Result<std::unique_ptr<SstWriter>> NewRocksSstWriter(const RocksColumnFamily& family,
@@ -105,6 +168,21 @@ Result<std::unique_ptr<SstWriter>> NewRocksSstWriter(const RocksColumnFamily& fa
   options.env = &env;
   return std::unique_ptr<SstWriter>(std::make_unique<RocksSstWriter>(
       std::move(options), family, AbsolutePath(family.directory, path)));
+}
+
+std::unique_ptr<SstEncoder> NewRocksSstEncoder(const RocksColumnFamily& family) {
+  return std::make_unique<RocksSstEncoder>(family);
+}
+
+Result<std::unique_ptr<SstReceiver>> NewRocksSstReceiver(const RocksColumnFamily& family,
+                                                         rocksdb::Env& env,
+                                                         const std::string& path) {
+  const rocksdb::EnvOptions options(family.db.GetDBOptions());
+  std::unique_ptr<rocksdb::WritableFile> file;
+  RUTILE_RETURN_IF_ERROR(FromRocks(
+      env.NewWritableFile(AbsolutePath(family.directory, path), &file, options), family.directory));
+  return std::unique_ptr<SstReceiver>(
+      std::make_unique<RocksSstReceiver>(family, path, std::move(file)));
 }
 
 Result<SstExtent> ExtentOfRocksSst(const RocksColumnFamily& family, const std::string& path) {

@@ -21,6 +21,10 @@ namespace rutile::engine {
 // not fit fails.
 Result<std::unique_ptr<SstWriter>> NewRocksSstWriter(const RocksColumnFamily& family,
                                                      rocksdb::Env& env, const std::string& path);
+std::unique_ptr<SstEncoder> NewRocksSstEncoder(const RocksColumnFamily& family);
+Result<std::unique_ptr<SstReceiver>> NewRocksSstReceiver(const RocksColumnFamily& family,
+                                                         rocksdb::Env& env,
+                                                         const std::string& path);
 Result<SstExtent> ExtentOfRocksSst(const RocksColumnFamily& family, const std::string& path);
 // Implements KvEngine::Ingest() and KvEngine::IngestWithoutIsolation().
 Status IngestIntoRocks(const RocksColumnFamilies& families, const std::vector<SstFile>& ssts,

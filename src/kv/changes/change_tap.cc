@@ -309,6 +309,19 @@ void ChangeTap::OnLoaded(const store::Region& region) {
   taps_->OnLoaded(*this, region, std::exchange(has_skipped_entries_, false));
 }
 
+// If damage hides what the command changes, the watchers must not get a gap, so they are
+// interrupted.
+Status ChangeTap::RecordOrInterrupt(Index index, const store::Command& command,
+                                    store::ApplyBatch& batch) {
+  Status status = Record(index, command, batch);
+  if (status.ok()) return status;
+  RUTILE_RETURN_IF_ERROR(batch.ContinueDespite(std::move(status), std::nullopt));
+  RUTILE_ASSIGN_OR_RETURN(const store::Region region, StoredRegion(region_, batch));
+  has_skipped_entries_ = true;
+  OnLoaded(region);
+  return {};
+}
+
 Status ChangeTap::Record(Index index, const store::Command& command, store::ApplyBatch& batch) {
   if (is_watched_) {
     RUTILE_ASSIGN_OR_RETURN(TappedCommand tapped, Summarize(index, command, batch));
@@ -325,7 +338,8 @@ Status ChangeTap::Record(Index index, const store::Command& command, store::Appl
 Status ChangeTap::RecordRaw(Index index, const store::Command& command, store::ApplyBatch& batch) {
   TappedRawCommand tapped{.region = region_, .index = index};
   if (IsRawWrite(command)) {
-    RUTILE_ASSIGN_OR_RETURN(tapped.changes, RawChangesOf(command, batch));
+    const auto fail = [](const std::string& /*key*/, Status error) { return error; };
+    RUTILE_ASSIGN_OR_RETURN(tapped.changes, RawChangesOf(command, batch, fail));
   }
   bool is_transactional = false;
   for (const store::Mutation& mutation : command.mutations) {

@@ -161,7 +161,7 @@ class ChangeTap {
     last_index_.store(index.value());
     if (taps_ == nullptr) return {};
     const bool has_ranges = !ranges_.empty() || taps_->ranges_version_.load() != ranges_version_;
-    return is_watched_.load() || has_ranges ? Record(index, command, batch) : Status();
+    return is_watched_.load() || has_ranges ? RecordOrInterrupt(index, command, batch) : Status();
   }
   // These correspond to the methods of store::StateMachine.
   void OnSnapshotInstalled() { has_skipped_entries_ = true; }
@@ -170,6 +170,7 @@ class ChangeTap {
  private:
   friend class ChangeTaps;
 
+  Status RecordOrInterrupt(Index index, const store::Command& command, store::ApplyBatch& batch);
   Status Record(Index index, const store::Command& command, store::ApplyBatch& batch);
   Status RecordRaw(Index index, const store::Command& command, store::ApplyBatch& batch);
 

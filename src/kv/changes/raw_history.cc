@@ -101,13 +101,18 @@ bool IsRawWrite(const store::Command& command) {
 }
 
 Result<std::vector<RawKeyChange>> RawChangesOf(const store::Command& command,
-                                               store::ApplyBatch& batch) {
+                                               store::ApplyBatch& batch,
+                                               const OnUnreadableKey& on_unreadable) {
   std::vector<RawKeyChange> changes;
   std::map<std::string_view, std::size_t> positions;
   for (const store::Mutation& mutation : command.mutations) {
     if (mutation.kind == store::Mutation::Kind::kDeleteRange) continue;
-    RUTILE_ASSIGN_OR_RETURN(std::optional<RawChange> change,
-                            RawChangeOf(mutation, command.now_seconds, batch));
+    Result<std::optional<RawChange>> read = RawChangeOf(mutation, command.now_seconds, batch);
+    if (!read.ok()) {
+      RUTILE_RETURN_IF_ERROR(on_unreadable(mutation.key, read.status()));
+      continue;
+    }
+    std::optional<RawChange>& change = read.value();
     if (!change) continue;
     // The last mutation of a key wins. All of them have the same old value, because the batch does
     // not show a command its own changes.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -51,8 +52,11 @@ struct RawKeyChange {
   RawChange change = {};
 };
 // Returns what the raw write `command` is about to do, with one element for each key. A
-// compare-and-swap that does not match and a range deletion yield none.
+// compare-and-swap that does not match and a range deletion yield none. Neither does a key whose
+// read has failed, if `on_unreadable` returns OK for it.
+using OnUnreadableKey = std::function<Status(const std::string& key, Status error)>;
 Result<std::vector<RawKeyChange>> RawChangesOf(const store::Command& command,
-                                               store::ApplyBatch& batch);
+                                               store::ApplyBatch& batch,
+                                               const OnUnreadableKey& on_unreadable);
 
 }  // namespace rutile::kv

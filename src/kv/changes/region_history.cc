@@ -8,6 +8,7 @@
 
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
+#include "codec/raw_history_keys.h"
 #include "kv/changes/bulk_changes.h"
 #include "kv/changes/raw_history.h"
 #include "kv/ingest/ingest_command.h"
@@ -86,7 +87,15 @@ Status RegionHistory::Record(const store::Command& command, store::ApplyBatch& b
 
 Status RegionHistory::RecordRawWrite(const store::Command& command, store::ApplyBatch& batch) {
   const mvcc::Timestamp timestamp(command.timestamp);
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<RawKeyChange> changes, RawChangesOf(command, batch));
+  // The range includes the key's later records, so that repeated writes share one lost range.
+  const auto lose_record = [&](const std::string& key, Status error) {
+    return batch.ContinueDespite(
+        std::move(error),
+        store::DataRange{engine::ColumnFamily::kWrite, codec::RawHistoryStartKey(key),
+                         RawHistoryKey(key, timestamp) + '\0'});
+  };
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<RawKeyChange> changes,
+                          RawChangesOf(command, batch, lose_record));
   for (const RawKeyChange& one : changes) {
     batch.changes().Put(engine::ColumnFamily::kWrite, RawHistoryKey(one.key, timestamp),
                         EncodeRawChange(one.change));

@@ -103,6 +103,18 @@ TEST_F(ReplicatedHistoryTest, AnSstWithBothHistoryAndVersionsIsRepaired) {
   EXPECT_TRUE(HistoryReaches(10));
 }
 
+TEST_F(ReplicatedHistoryTest, ReplicasThatEachLackAnOldValueFetchItsRecordsFromEachOther) {
+  PutRaw(10, Now());
+  world_.RunFor(Seconds(1));
+  for (std::size_t i = 0; i < kStores; ++i) {
+    const std::string key = codec::DataKey(RawKey(i));
+    processes_[i].damage->push_back({.first = key, .last = key, .what = "a bad block"});
+  }
+  PutRaw(10, Now());
+  PutRaw(10, Now());
+  EXPECT_TRUE(HistoryReaches(30));
+}
+
 TEST_F(ReplicatedHistoryTest, GcRemovesTheRecordsAtOrBelowTheSafePoint) {
   StartGc();
   PutRaw(100, Now());

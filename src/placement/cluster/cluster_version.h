@@ -55,6 +55,8 @@ inline constexpr std::uint64_t kRoundedBoundaries = 8;
 inline constexpr std::uint64_t kCheckRecords = 8;
 // Regions remember their scans for obsolete versions and expired keys.
 inline constexpr std::uint64_t kScanRecords = 8;
+// Large snapshots are sent as SSTs.
+inline constexpr std::uint64_t kSstSnapshots = 8;
 inline constexpr std::uint64_t kNewest = kDowntimeRecord;
 
 }  // namespace rutile::placement::cluster_version

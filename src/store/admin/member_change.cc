@@ -47,6 +47,19 @@ Status CheckPromotion(const Peer& peer, const MemberStep& step, const LeaderView
                                         ", and must reach " + ToString(required));
 }
 
+// A damaged leader has found no intact peer to hand over to, so any peer with data may have the
+// last copy of a key.
+Status CheckRemoval(const MemberStep& step, const LeaderView& view) {
+  const bool is_empty = std::ranges::any_of(view.peers, [&](const raft::PeerStatus& peer) {
+    return peer.id == step.peer.id && peer.lately_active && peer.match.IsZero();
+  });
+  if (!view.is_damaged || is_empty) return {};
+  return Status(Code::kUnavailable,
+                ToString(step) +
+                    ": the leader has damaged data, and this peer may have the last "
+                    "copy; wait for the repair, which `rutile status` reports");
+}
+
 // Checks that the voters that remain after the change include a majority that is responsive and
 // caught up. A change that leaves the voters unchanged always passes.
 Status CheckMajority(const raft::Configuration& before, raft::Configuration after,
@@ -118,6 +131,8 @@ Result<raft::ConfigurationChange> PlanChange(const Region& region,
     if (peer == nullptr) return InvalidStep(step, "it is not a member of " + ToString(region));
     if (step.kind == StepKind::kPromote) {
       RUTILE_RETURN_IF_ERROR(CheckPromotion(*peer, step, view));
+    } else if (step.kind == StepKind::kRemove) {
+      RUTILE_RETURN_IF_ERROR(CheckRemoval(step, view));
     } else if (step.kind == StepKind::kDemote && peer->role == PeerRole::kLearner) {
       return InvalidStep(step, "it is already a learner");
     }

@@ -49,6 +49,7 @@ struct LeaderView {
   // The commit index of at most one election timeout ago. A peer whose log has reached it counts as
   // caught up.
   Index catch_up_index = {};
+  bool is_damaged = false;  // The leader cannot read all of its data.
 };
 LeaderView MakeLeaderView(const raft::Raft& leader);
 

@@ -67,6 +67,17 @@ TEST(PlanChange, ASingleStepNeedsNoJointConfiguration) {
   EXPECT_EQ(Describe({Step(Kind::kRemove, 109)}), "voters (101,102,103)");
 }
 
+TEST(PlanChange, ADamagedLeaderRemovesOnlyAPeerWithoutData) {
+  const auto remove = [](std::uint64_t peer, Index learner) {
+    LeaderView view = View(learner);
+    view.is_damaged = true;
+    return PlanChange(ThreeAndALearner(), {Step(Kind::kRemove, peer)}, view).status();
+  };
+  EXPECT_THAT(remove(103, Index()).message(), HasSubstr("may have the last copy"));
+  EXPECT_EQ(remove(109, Index(30)).code(), Code::kUnavailable);
+  EXPECT_TRUE(remove(109, Index()).ok());
+}
+
 TEST(PlanChange, SeveralStepsUseAJointConfigurationWithAutoLeave) {
   const auto after = After({Step(Kind::kPromote, 109), Step(Kind::kRemove, 101)});
   ASSERT_TRUE(after.ok());

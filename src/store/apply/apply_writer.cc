@@ -7,6 +7,12 @@
 #include "store/apply/applied_position.h"
 
 namespace rutile::store {
+namespace {
+
+// Every read consults the lost ranges. Beyond this many, apply stops and waits for a rebuild.
+constexpr std::size_t kMaxLostRanges = 1024;
+
+}  // namespace
 
 Result<std::optional<std::string>> ApplyWriter::Get(engine::ColumnFamily family,
                                                     std::string_view key) {
@@ -14,6 +20,23 @@ Result<std::optional<std::string>> ApplyWriter::Get(engine::ColumnFamily family,
   Result<std::optional<std::string>> found = deps_.engine.Get(family, key);
   RUTILE_RETURN_IF_ERROR(RecordCorruption(found.status()));
   return found;
+}
+
+bool ApplyWriter::HasPeers() const {
+  return admin_.region().id >= kFirstUserRegion && admin_.region().peers.size() > 1;
+}
+
+// A replica that stopped here would be no copy of its intact keys for its peers any more.
+Status ApplyWriter::ContinueDespite(Status error, const std::optional<DataRange>& unknown) {
+  if (!saw_corruption_ || !HasPeers() || deps_.engine.LostRanges().size() >= kMaxLostRanges) {
+    return error;
+  }
+  RUTILE_SOMETIMES(true, "store: apply continues despite a damaged key");
+  saw_corruption_ = false;
+  if (!unknown) return {};
+  return deps_.engine.MarkLost({unknown->family, unknown->begin, unknown->end,
+                                "region " + ToString(admin_.region().id) +
+                                    " has applied a write that depends on a damaged key"});
 }
 
 // Earlier entries are written first, so that the engine can tell how large the range is.
@@ -32,15 +55,20 @@ Status ApplyWriter::DeferLargeDeletions() {
     const CachedReadsOnly cached;  // Other regions must not wait for the disk.
     return engine::HasLargeDeletions(deps_.engine, changes_);
   }();
-  RUTILE_RETURN_IF_ERROR(RecordCorruption(is_large.status()));
-  if (!is_large.value()) return {};
+  const bool is_damaged = is_large.status().code() == Code::kCorruption && HasPeers();
+  RUTILE_SOMETIMES(is_damaged, "store: a range deletion continues despite damaged keys");
+  if (!is_damaged) {
+    RUTILE_RETURN_IF_ERROR(RecordCorruption(is_large.status()));
+    if (!is_large.value()) return {};
+  }
   RUTILE_SOMETIMES(true, "store: a range is deleted in a blocking step");
   CountRecords();
-  Defer([changes =
-             std::exchange(changes_, {})](StepContext& context) mutable -> Result<StepProgress> {
+  Defer([changes = std::exchange(changes_, {}),
+         has_peers = HasPeers()](StepContext& context) mutable -> Result<StepProgress> {
     changes.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(context.region),
                 EncodeApplied(context.id));
-    RUTILE_RETURN_IF_ERROR(context.engine.DeleteRanges(changes));
+    RUTILE_RETURN_IF_ERROR(has_peers ? context.engine.DeleteAroundDamage(changes)
+                                     : context.engine.DeleteRanges(changes));
     return StepProgress::Done();
   });
   return {};

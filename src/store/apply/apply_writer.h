@@ -38,6 +38,7 @@ class ApplyWriter final : public ApplyBatch {
   engine::WriteBatch& changes() override { return changes_; }
   Result<std::optional<std::string>> Get(engine::ColumnFamily family,
                                          std::string_view key) override;
+  Status ContinueDespite(Status error, const std::optional<DataRange>& unknown) override;
   void Defer(BlockingStep step) override { steps_.push_back(std::move(step)); }
   Status DeleteRange(engine::ColumnFamily family, std::string begin, std::string end) override;
   void RecordMetadataChange() override { changes_metadata_ = true; }
@@ -87,6 +88,8 @@ class ApplyWriter final : public ApplyBatch {
   void AddRecordsChanged(std::uint64_t count);
 
  private:
+  // Returns whether other replicas could restore keys that this one loses.
+  bool HasPeers() const;
   Status Write();
   // Counts the changed versions, and schedules a flush if the changes delete data.
   void CountRecords();

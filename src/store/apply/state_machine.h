@@ -40,6 +40,12 @@ class ApplyBatch {
   // changes().
   virtual Result<std::optional<std::string>> Get(engine::ColumnFamily family,
                                                  std::string_view key) = 0;
+  // Decides whether the entry can go on after Get() has failed with `error`, and returns `error` if
+  // not. `unknown` has the keys whose new contents depend on the read. They become unreadable until
+  // a peer has restored them.
+  virtual Status ContinueDespite(Status error, const std::optional<DataRange>& /*unknown*/) {
+    return error;
+  }
   // Adds a step that runs after StateMachine::Apply() has returned, and before any of the current
   // entry's changes() are written and its proposal completes. Steps run in the order of the calls.
   virtual void Defer(BlockingStep /*step*/) {

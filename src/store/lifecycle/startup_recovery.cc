@@ -215,13 +215,9 @@ Status StartupRecovery::Open(const Contents& registry, Region region, PeerId sel
                              const wal::RegionLog* log) {
   const std::size_t repaired = repairs_.size();
   RecoveredReplica recovered;
-  RUTILE_ASSIGN_OR_RETURN(
-      const std::optional<std::string> stored,
-      deps_.store.engine.Get(engine::ColumnFamily::kMeta, codec::AppliedKey(region.id)));
-  LogId applied;
-  if (stored) {
-    RUTILE_ASSIGN_OR_RETURN(applied, DecodeApplied(*stored));
-  }
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<LogId> stored,
+                          ReadApplied(deps_.store.engine, region.id));
+  const LogId applied = stored.value_or(LogId());
   if (log != nullptr) {
     RUTILE_ASSIGN_OR_RETURN(recovered, ReadLog(*log, applied, &region));
   } else if (applied.index > kInitialLogId.index) {

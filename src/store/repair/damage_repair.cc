@@ -158,7 +158,9 @@ std::vector<std::string> DamageRepair::Describe() const {
 void DamageRepair::Scrub() {
   deps_.executor.PostAfter(kScrubInterval, [this] { Scrub(); });
   scrubber_.Expire();
-  if (pending_scrubs_ == 0) FindDamage();
+  const bool is_paused =
+      deps_.pacer != nullptr && deps_.pacer->RemainingPause(admission::Work::kScrub) > Duration();
+  if (pending_scrubs_ == 0 && !is_paused) FindDamage();
 }
 
 void DamageRepair::FindDamage() {
@@ -168,8 +170,11 @@ void DamageRepair::FindDamage() {
   }
   pending_scrubs_ = 1;
   (deps_.scrub_executor != nullptr ? *deps_.scrub_executor : deps_.executor).Post([this] {
+    const Instant began = deps_.clock.Now();
+    std::vector<engine::Damage> damage = deps_.engine.FindDamage();
+    if (deps_.pacer != nullptr) deps_.pacer->Charge(admission::Work::kScrub, began);
     deps_.executor.Post(
-        [this, found = deps_.engine.FindDamage()]() mutable { OnDamageFound(std::move(found)); });
+        [this, found = std::move(damage)]() mutable { OnDamageFound(std::move(found)); });
   });
 }
 

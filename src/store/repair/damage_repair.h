@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "admission/background_pacer.h"
 #include "base/diagnostics/log.h"
 #include "base/ids.h"
 #include "base/mutex.h"
@@ -63,6 +64,7 @@ class DamageRepair {
     std::function<void(RegionId, DataState)> set_state;
     std::function<void(const Status&)> on_failure;
     Executor* scrub_executor = nullptr;  // Verifies the engine's files. Defaults to `executor`.
+    admission::BackgroundPacer* pacer = nullptr;  // If it is set, it paces the periodic steps.
     PeerAccess peers = {};
   };
 

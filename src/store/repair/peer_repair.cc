@@ -5,7 +5,6 @@
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
-#include "codec/keys.h"
 #include "store/apply/applied_position.h"
 #include "store/repair/check_record.h"
 #include "store/repair/piece_reader.h"
@@ -21,10 +20,8 @@ constexpr Duration kCoverageLifetime = Seconds(60);
 
 // Returns zero if the position is unknown.
 Index StoredAppliedIndex(const engine::KvEngine& engine, RegionId region) {
-  const auto stored = engine.Get(engine::ColumnFamily::kMeta, codec::AppliedKey(region));
-  if (!stored.ok()) return {};
-  const Result<LogId> applied = DecodeApplied(stored.value().value_or(""));
-  return applied.ok() ? applied.value().index : Index();
+  const Result<std::optional<LogId>> applied = ReadApplied(engine, region);
+  return applied.ok() ? applied.value().value_or(LogId()).index : Index();
 }
 
 }  // namespace

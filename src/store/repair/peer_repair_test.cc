@@ -29,9 +29,13 @@ class RepairFromPeers : public testing::SimulatedStores {
   static std::string Stored(std::uint64_t key) { return codec::DataKey(KeyOf(0) + KeyOf(key)); }
   // An empty value deletes the key.
   void Write(std::uint64_t key, const std::string& value) {
-    const Mutation change{.kind = value.empty() ? Mutation::Kind::kDelete : Mutation::Kind::kPut,
-                          .key = KeyOf(0) + KeyOf(key),
-                          .value = value};
+    Apply({.kind = value.empty() ? Mutation::Kind::kDelete : Mutation::Kind::kPut,
+           .key = KeyOf(0) + KeyOf(key),
+           .value = value});
+    expected_[Stored(key)] = value;
+    if (value.empty()) expected_.erase(Stored(key));
+  }
+  void Apply(const Mutation& change) {
     for (bool is_written = false; !is_written && !HasFailure();) {
       std::optional<WriteOutcome> outcome;
       store(LeaderOf(0).value_or(0))
@@ -41,8 +45,6 @@ class RepairFromPeers : public testing::SimulatedStores {
       is_written = outcome && std::holds_alternative<CommandResult>(*outcome);
       if (!is_written) world_.RunFor(Milliseconds(100));
     }
-    expected_[Stored(key)] = value;
-    if (value.empty()) expected_.erase(Stored(key));
   }
   // Makes the keys from `first` to `last` unreadable.
   void Damage(std::size_t i, std::uint64_t first, std::uint64_t last) {
@@ -90,6 +92,17 @@ TEST_F(RepairFromPeers, WritesDuringTheRepairAreKept) {
     Write(random.Below(kKeys), random.OneIn(3) ? "" : std::to_string(i));
   }
   EXPECT_TRUE(AreAllRepaired());
+  ExpectAllIntact();
+}
+
+TEST_F(RepairFromPeers, ARangeDeletionPassesTheDamageOfEachReplica) {
+  Fill();
+  for (std::size_t i = 0; i < kStores; ++i) Damage(i, 10 * i + 2, 10 * i + 7);
+  Apply({.kind = Mutation::Kind::kDeleteRange,
+         .key = KeyOf(0) + KeyOf(5),
+         .value = KeyOf(0) + KeyOf(25)});
+  expected_.erase(expected_.find(Stored(5)), expected_.find(Stored(25)));
+  Write(14, "after the deletion");
   ExpectAllIntact();
 }
 

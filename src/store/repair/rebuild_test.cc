@@ -169,7 +169,7 @@ TEST_F(Rebuild, ACrashAtAnyMomentLosesNothing) {
 }
 
 // Applying a compare-and-swap has to read the damaged key.
-TEST_F(Rebuild, AReplicaThatCannotApplyIsRebuilt) {
+TEST_F(Rebuild, AReplicaThatCannotApplyASwapIsRebuilt) {
   Begin(1);
   PutSome(4);
   const std::size_t leader = AwaitLeaderOf(0);
@@ -179,19 +179,15 @@ TEST_F(Rebuild, AReplicaThatCannotApplyIsRebuilt) {
   EXPECT_TRUE(BecomesIntact(follower));
 }
 
-TEST_F(Rebuild, ALeaderThatCannotApplyServesNoReads) {
+TEST_F(Rebuild, ALeaderThatCannotApplyASwapNeverReturnsTheOldValue) {
   const std::size_t leader = BeginTwo();
   DamageShared(leader, /*scrub_steps=*/1000);
-  std::optional<bool> is_served;
-  store(leader).Write({.region = RegionOf(0)}, SwapOfPut2(), [&](const WriteOutcome& outcome) {
-    EXPECT_TRUE(std::holds_alternative<RegionError>(outcome));
-    // The other replicas apply the swap, so this read would return an outdated value.
-    store(leader).Read({.region = RegionOf(0)}, [&](const ReadView* view, const RegionError*) {
-      is_served = view != nullptr;
-    });
-  });
-  ASSERT_TRUE(world_.RunUntil([&] { return is_served.has_value(); }, Seconds(20)));
-  EXPECT_EQ(is_served, false);
+  const WriteOutcome outcome = Run(leader, SwapOfPut2());
+  EXPECT_TRUE(std::holds_alternative<Undetermined>(std::get<RegionError>(outcome)));
+  processes_[leader].damage->clear();  // The other replicas have applied the swap.
+  const auto snapshot = processes_[leader].engine->GetSnapshot();
+  EXPECT_FALSE(snapshot->Get(engine::ColumnFamily::kDefault, codec::DataKey(KeyOf(0) + "2")).ok());
+  EXPECT_TRUE(snapshot->Get(engine::ColumnFamily::kDefault, codec::DataKey(KeyOf(0) + "3")).ok());
 }
 
 TEST_F(Rebuild, ApplyMeetsASharedSstBeforeTheScrubber) {

@@ -708,7 +708,7 @@ void Replica::CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> d
                        .last_term = tail.last().term,
                        .configuration = raft_.configuration(),
                        .installs_snapshot = installing_.has_value(),
-                       .is_apply_stuck = rebuild_.is_apply_stuck()});
+                       .installed = apply_.installed()});
   });
 }
 

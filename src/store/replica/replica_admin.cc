@@ -110,8 +110,9 @@ void Replica::ChangeMembers(ChangeRequest request) {
     std::optional<RegionError> error = CheckRequest(request.epoch, request.peer);
     if (!error && !raft_.is_leader()) error = members_.NotLeaderError(raft_.leader());
     if (error) return request.done(*std::move(error));
-    Result<raft::ConfigurationChange> change =
-        PlanChange(region(), request.steps, MakeLeaderView(raft_));
+    LeaderView view = MakeLeaderView(raft_);
+    view.is_damaged = rebuild_.is_damaged();
+    Result<raft::ConfigurationChange> change = PlanChange(region(), request.steps, view);
     if (!change.ok()) return request.done(change.status());
     if (split_merge_.MayHavePendingMerge(raft_)) {
       return request.done(Status(Code::kUnavailable, "region " + ToString(region_id()) +

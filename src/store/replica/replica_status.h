@@ -45,7 +45,7 @@ struct ReplicaStatus {
   // The configuration in force, which is the newest in the log. `region` has the applied one.
   raft::Configuration configuration = {};
   bool installs_snapshot = false;
-  bool is_apply_stuck = false;  // Apply has met damaged data, and waits for a rebuild.
+  Index installed = {};  // The last snapshot that it has installed since it was started, or zero.
 };
 
 }  // namespace rutile::store

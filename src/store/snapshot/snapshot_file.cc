@@ -19,9 +19,8 @@ namespace {
 constexpr std::size_t kBlockHeaderBytes = 8;
 
 constexpr char kUnfinishedSuffix[] = ".part";
-// This matches the size of the SSTs that the engine writes itself.
-constexpr std::uint64_t kTargetSstBytes = std::uint64_t{16} << 20;
-// This bit of the column family byte marks a record that refers to an SST.
+// This bit of the column family byte marks a record that refers to an SST, or carries a part
+// of one.
 constexpr std::uint8_t kSstFlag = 0x80;
 
 std::string PathOf(RegionId region, LogId id) {
@@ -52,13 +51,42 @@ std::optional<RecordView> ConsumeRecord(std::string_view* block) {
   return record;
 }
 
+void AppendRecord(std::string* out, const RecordView& record) {
+  codec::PutFixed8(out, record.family);
+  codec::PutBytes(out, record.key);
+  codec::PutBytes(out, record.value);
+}
+
+std::uint8_t SstTagOf(engine::ColumnFamily family) {
+  return static_cast<std::uint8_t>(family) | kSstFlag;
+}
+
+std::string EncodeCount(std::uint64_t records) {
+  std::string bytes;
+  codec::PutVarint(&bytes, records);
+  return bytes;
+}
+
+bool HasSstPart(std::string_view block) {
+  while (const std::optional<RecordView> record = ConsumeRecord(&block)) {
+    if ((record->family & kSstFlag) != 0) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 void AppendSnapshotRecord(std::string* out, engine::ColumnFamily family, std::string_view key,
                           std::string_view value) {
-  codec::PutFixed8(out, static_cast<std::uint8_t>(family));
-  codec::PutBytes(out, key);
-  codec::PutBytes(out, value);
+  AppendRecord(out, {.family = static_cast<std::uint8_t>(family), .key = key, .value = value});
+}
+
+void AppendSnapshotSstPart(std::string* out, engine::ColumnFamily family, std::string_view bytes) {
+  AppendRecord(out, {.family = SstTagOf(family), .value = bytes});
+}
+
+void AppendSnapshotSstEnd(std::string* out, engine::ColumnFamily family, std::uint64_t records) {
+  AppendRecord(out, {.family = SstTagOf(family), .key = EncodeCount(records)});
 }
 
 SnapshotReader::SnapshotReader(std::unique_ptr<File> file, std::uint64_t size, std::string path)
@@ -159,7 +187,8 @@ Result<std::unique_ptr<SnapshotFileWriter>> SnapshotFileWriter::Create(FileSyste
 }
 
 Status SnapshotFileWriter::Append(std::string_view block) {
-  if (ssts_.empty() && inline_buffer_.size() + block.size() <= max_inline_bytes_) {
+  if (ssts_.empty() && inline_buffer_.size() + block.size() <= max_inline_bytes_ &&
+      !HasSstPart(block)) {
     inline_buffer_.append(block);
     return {};
   }
@@ -173,11 +202,13 @@ Status SnapshotFileWriter::AppendBlockToSsts(std::string_view block) {
   while (!block.empty()) {
     const std::optional<RecordView> record = ConsumeRecord(&block);
     if (!record) return Status(Code::kCorruption, path_ + ": received a malformed record");
-    const auto family = static_cast<engine::ColumnFamily>(record->family);
+    const auto family = static_cast<engine::ColumnFamily>(record->family & ~kSstFlag);
     // Metadata records stay in the file. There are few of them, and their keys lie between those of
     // other regions.
     if (family == engine::ColumnFamily::kMeta) {
       AppendSnapshotRecord(&inline_records, family, record->key, record->value);
+    } else if ((record->family & kSstFlag) != 0) {
+      RUTILE_RETURN_IF_ERROR(AppendSstPart(family, record->key, record->value));
     } else {
       RUTILE_RETURN_IF_ERROR(AppendRecordToSst(family, record->key, record->value));
     }
@@ -201,20 +232,34 @@ Status SnapshotFileWriter::AppendRecordToSst(engine::ColumnFamily family, std::s
                                              std::string_view value) {
   // Raw history and the extra raw column families follow the data keys, but sort far before them.
   const std::string_view prefix = key.substr(0, 1);
-  if (sst_writer_ != nullptr && (sst_bytes_ >= kTargetSstBytes ||
+  if (sst_writer_ != nullptr && (sst_bytes_ >= kSnapshotSstBytes ||
                                  ssts_.back().file.family != family || sst_prefix_ != prefix)) {
     RUTILE_RETURN_IF_ERROR(FinishSst());
   }
   if (sst_writer_ == nullptr) {
-    ssts_.push_back(
-        {.file = {.family = family, .path = SstPath(path_ + kUnfinishedSuffix, ssts_.size())}});
-    RUTILE_ASSIGN_OR_RETURN(sst_writer_, engine_.NewSstWriter(ssts_.back().file));
+    RUTILE_ASSIGN_OR_RETURN(sst_writer_, engine_.NewSstWriter(AddSst(family)));
     sst_bytes_ = 0;
     sst_prefix_ = prefix;
   }
   ++ssts_.back().records;
   sst_bytes_ += key.size() + value.size();
   return sst_writer_->Put(key, value);
+}
+
+Status SnapshotFileWriter::AppendSstPart(engine::ColumnFamily family, std::string_view end,
+                                         std::string_view bytes) {
+  if (sst_receiver_ == nullptr) {
+    RUTILE_ASSIGN_OR_RETURN(sst_receiver_, engine_.NewSstReceiver(AddSst(family)));
+  }
+  if (end.empty()) return sst_receiver_->Append(bytes);
+  ssts_.back().records = codec::Reader(end).Varint();
+  return std::exchange(sst_receiver_, nullptr)->Finish();
+}
+
+const engine::SstFile& SnapshotFileWriter::AddSst(engine::ColumnFamily family) {
+  ssts_.push_back(
+      {.file = {.family = family, .path = SstPath(path_ + kUnfinishedSuffix, ssts_.size())}});
+  return ssts_.back().file;
 }
 
 Status SnapshotFileWriter::FinishSst() {
@@ -224,6 +269,7 @@ Status SnapshotFileWriter::FinishSst() {
 }
 
 Status SnapshotFileWriter::Finish() {
+  if (sst_receiver_ != nullptr) return {Code::kCorruption, path_ + ": its last SST is incomplete"};
   if (sst_writer_ != nullptr) RUTILE_RETURN_IF_ERROR(FinishSst());
   RUTILE_RETURN_IF_ERROR(AppendToFile(inline_buffer_));
   // The SSTs get their final names only now, because a complete snapshot of the same log position
@@ -233,11 +279,7 @@ Status SnapshotFileWriter::Finish() {
   }
   std::string names;
   for (const SnapshotSst& sst : ssts_) {
-    codec::PutFixed8(&names, static_cast<std::uint8_t>(sst.file.family) | kSstFlag);
-    codec::PutBytes(&names, {});
-    std::string records;
-    codec::PutVarint(&records, sst.records);
-    codec::PutBytes(&names, records);
+    AppendRecord(&names, {.family = SstTagOf(sst.file.family), .value = EncodeCount(sst.records)});
   }
   RUTILE_RETURN_IF_ERROR(AppendToFile(names));
   RUTILE_RETURN_IF_ERROR(file_->Sync());
@@ -247,6 +289,7 @@ Status SnapshotFileWriter::Finish() {
 
 void SnapshotFileWriter::Abandon() {
   file_.reset();
+  sst_receiver_.reset();
   sst_writer_.reset();
   // Errors are ignored, because the next start removes leftovers too.
   static_cast<void>(files_.Remove(path_ + kUnfinishedSuffix));

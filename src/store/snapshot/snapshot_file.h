@@ -25,6 +25,14 @@ struct SnapshotRecord {
 void AppendSnapshotRecord(std::string* out, engine::ColumnFamily family, std::string_view key,
                           std::string_view value);
 
+// These append the records that carry an SST on the wire: its bytes in any number of parts, and
+// then the number of its records.
+void AppendSnapshotSstPart(std::string* out, engine::ColumnFamily family, std::string_view bytes);
+void AppendSnapshotSstEnd(std::string* out, engine::ColumnFamily family, std::uint64_t records);
+
+// The size of the keys and values in one SST of a snapshot.
+inline constexpr std::uint64_t kSnapshotSstBytes = std::uint64_t{16} << 20;
+
 // An SST that holds some of a snapshot's records, next to the snapshot file.
 struct SnapshotSst {
   engine::SstFile file = {};
@@ -86,7 +94,7 @@ Result<Region> ReadDescriptor(const SnapshotFile& file, RegionId region);
 //
 // A snapshot of up to kMaxInlineBytes is stored in the file itself, and is later installed with
 // ordinary engine writes. The data of a larger one go into SSTs that the engine ingests, so they
-// are written only once and do not delay other writes.
+// are written only once and do not delay other writes. Usually the sender has built those.
 //
 // Not thread-safe.
 class SnapshotFileWriter {
@@ -111,6 +119,10 @@ class SnapshotFileWriter {
   Status AppendBlockToSsts(std::string_view block);
   Status AppendRecordToSst(engine::ColumnFamily family, std::string_view key,
                            std::string_view value);
+  // `end` is empty except in the last record of an SST.
+  Status AppendSstPart(engine::ColumnFamily family, std::string_view end, std::string_view bytes);
+  // Adds an SST to `ssts_`, and returns its file.
+  const engine::SstFile& AddSst(engine::ColumnFamily family);
   Status FinishSst();
 
   FileSystem& files_;
@@ -122,7 +134,9 @@ class SnapshotFileWriter {
   // Buffers all records for as long as the snapshot may still fit into the file itself.
   std::string inline_buffer_;
   std::vector<SnapshotSst> ssts_;
-  std::unique_ptr<engine::SstWriter> sst_writer_;  // Writes the last of `ssts_`. Null between SSTs.
+  // One of these writes the last of `ssts_`. Both are null between SSTs.
+  std::unique_ptr<engine::SstReceiver> sst_receiver_;
+  std::unique_ptr<engine::SstWriter> sst_writer_;
   std::uint64_t sst_bytes_ = 0;
   std::string sst_prefix_;  // The first byte of all keys in the last SST.
 };

@@ -47,7 +47,8 @@ void SnapshotManager::Send(RegionId region, PeerId from, const Peer& to, Term te
       .from = from,
       .to = to,
       .term = term,
-      .ranges_of = [replica](const Region& stored) { return replica->machine().Ranges(stored); }};
+      .ranges_of = [replica](const Region& stored) { return replica->machine().Ranges(stored); },
+      .may_send_ssts = deps_.has_sst_snapshots()};
   Worker& worker = WorkerOf(region);
   worker.executor.Post([&worker, request = std::move(request)]() mutable {
     worker.sender.Start(std::move(request));

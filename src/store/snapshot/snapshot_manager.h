@@ -38,6 +38,7 @@ class SnapshotManager {
     DiskGuard& disk;
     DiskMonitor& disk_monitor;
     admission::BackgroundPacer& pacer;
+    std::function<bool()> has_sst_snapshots = [] { return true; };  // See StoreOptions.
   };
 
   // SnapshotSender describes `first_transfer_number`.

@@ -3,13 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 #include "base/entry_limits.h"
 #include "codec/keys.h"
 #include "store/admin/membership.h"
-#include "store/apply/apply_queue.h"
-#include "store/snapshot/snapshot_file.h"
+#include "store/apply/applied_position.h"
 
 namespace rutile::store {
 namespace {
@@ -61,19 +59,18 @@ void SnapshotSender::Start(Request request) {
 }
 
 Status SnapshotSender::Open(Transfer& transfer) {
-  transfer.snapshot = engine_.GetSnapshot();
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> applied,
-                          transfer.snapshot->Get(engine::ColumnFamily::kMeta,
-                                                 codec::AppliedKey(transfer.request.region)));
+  std::unique_ptr<const engine::Snapshot> snapshot = engine_.GetSnapshot();
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<LogId> applied,
+                          ReadApplied(*snapshot, transfer.request.region));
   if (!applied) return Status(Code::kNotFound, "the region has no applied position yet");
-  RUTILE_ASSIGN_OR_RETURN(transfer.meta.id, DecodeApplied(*applied));
+  transfer.meta.id = *applied;
   // Another peer may lead by now, and this store may have applied entries of that later term.
   transfer.term = std::max(transfer.request.term, transfer.meta.id.term);
   // The descriptor is written together with the applied position, so it lists the members at that
   // position, regardless of configuration entries appended since.
   const std::string key = codec::RegionKey(transfer.request.region);
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> descriptor,
-                          transfer.snapshot->Get(engine::ColumnFamily::kMeta, key));
+                          snapshot->Get(engine::ColumnFamily::kMeta, key));
   if (!descriptor) return Status(Code::kNotFound, "the region has no descriptor");
   RUTILE_ASSIGN_OR_RETURN(const Region region, DecodeRegion(*descriptor));
   // The receiver would conclude from this descriptor that it is not a member. Its addition will be
@@ -84,43 +81,13 @@ Status SnapshotSender::Open(Transfer& transfer) {
   }
   transfer.meta.configuration = ConfigurationOf(region);
   // The descriptor comes first, so that a restart during the install finds it immediately.
-  transfer.ranges = {{engine::ColumnFamily::kMeta, key, key + '\0'}};
+  std::vector<DataRange> ranges = {{engine::ColumnFamily::kMeta, key, key + '\0'}};
   for (DataRange& range : std::exchange(transfer.request.ranges_of, {})(region)) {
-    transfer.ranges.push_back(std::move(range));
+    ranges.push_back(std::move(range));
   }
+  transfer.source = std::make_unique<SnapshotSource>(
+      engine_, std::move(snapshot), std::move(ranges), transfer.request.may_send_ssts);
   return {};
-}
-
-Result<std::string> SnapshotSender::ReadNextChunk(Transfer& transfer) {
-  std::string data;
-  // A snapshot that needs a second chunk is likely to fill it. The last record overshoots the
-  // limit.
-  if (transfer.accepted)
-    data.reserve(options_.snapshot_chunk_bytes + options_.snapshot_chunk_bytes / 8);
-  const std::vector<DataRange>& ranges = transfer.ranges;
-  while (data.size() < options_.snapshot_chunk_bytes) {
-    if (transfer.iterator == nullptr) {
-      if (transfer.range == ranges.size()) {
-        transfer.complete = true;
-        break;
-      }
-      const DataRange& range = ranges[transfer.range];
-      transfer.iterator = transfer.snapshot->NewIterator(
-          range.family, {.lower = range.begin, .upper = range.end, .is_bulk = true});
-      transfer.iterator->Seek(range.begin);
-    }
-    if (!transfer.iterator->Valid()) {
-      RUTILE_RETURN_IF_ERROR(transfer.iterator->status());
-      transfer.iterator.reset();
-      ++transfer.range;
-      continue;
-    }
-    AppendSnapshotRecord(&data, ranges[transfer.range].family, transfer.iterator->key(),
-                         transfer.iterator->value());
-    transfer.iterator->Next();
-    if (RUTILE_BUGGIFY("buggify store: a small part of a snapshot")) break;
-  }
-  return data;
 }
 
 Status SnapshotSender::FillWindow(Transfer& transfer) {
@@ -128,7 +95,9 @@ Status SnapshotSender::FillWindow(Transfer& transfer) {
   // A chunk holds at least one row, so their number alone would not bound the memory.
   while (!transfer.complete && transfer.sent.size() < window &&
          BytesOfChunks(transfer.sent) < kLargeEntryBytes) {
-    RUTILE_ASSIGN_OR_RETURN(std::string data, ReadNextChunk(transfer));
+    RUTILE_ASSIGN_OR_RETURN(std::string data,
+                            transfer.source->ReadChunk(options_.snapshot_chunk_bytes));
+    transfer.complete = transfer.source->is_complete();
     SnapshotChunk chunk{.region = transfer.request.region,
                         .from = transfer.request.from,
                         .to = transfer.request.to.id,
@@ -159,8 +128,7 @@ void SnapshotSender::OnReply(const SnapshotChunkReply& reply) {
   if (reply.refused) {
     transfer.refused = true;
     transfer.sent.clear();
-    transfer.iterator.reset();
-    transfer.snapshot.reset();
+    transfer.source.reset();
     return;  // CheckTransfers() ends it.
   }
   const auto acknowledged = transfer.sent.lower_bound(reply.next);

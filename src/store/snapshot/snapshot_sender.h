@@ -19,6 +19,7 @@
 #include "store/options.h"
 #include "store/peer_message.h"
 #include "store/region/region.h"
+#include "store/snapshot/snapshot_source.h"
 
 namespace rutile::store {
 
@@ -60,6 +61,7 @@ class SnapshotSender {
     // Returns the region's data ranges; the sender adds the descriptor. Called once, before Start()
     // returns.
     std::function<std::vector<DataRange>(const Region&)> ranges_of = {};
+    bool may_send_ssts = true;  // See SnapshotSource.
   };
   // Starts a transfer, unless one to that peer is in progress.
   void Start(Request request);
@@ -78,10 +80,7 @@ class SnapshotSender {
     std::uint64_t number = 0;  // See SnapshotChunk::transfer.
     raft::SnapshotMeta meta = {};
     Term term = {};
-    std::unique_ptr<const engine::Snapshot> snapshot = {};
-    std::vector<DataRange> ranges = {};
-    std::unique_ptr<engine::Iterator> iterator = {};
-    std::size_t range = 0;                             // The index in `ranges` of `iterator`.
+    std::unique_ptr<SnapshotSource> source = {};
     std::map<std::uint64_t, SnapshotChunk> sent = {};  // Unacknowledged chunks by number.
     std::uint64_t next_chunk = 0;
     bool complete = false;   // The last chunk has been built.
@@ -100,8 +99,6 @@ class SnapshotSender {
   // Builds and sends chunks until the window is full.
   Status FillWindow(Transfer& transfer);
   void SendChunk(const Transfer& transfer, SnapshotChunk* chunk);
-  // Returns the records for the next chunk, and sets `complete` at the end of the snapshot.
-  Result<std::string> ReadNextChunk(Transfer& transfer);
   void AddProgress(const Request& request, std::uint64_t bytes);
   void End(const Key& key, bool sent);
   void CheckTransfers();

@@ -13,6 +13,7 @@
 
 #include "codec/keys.h"
 #include "engine/memory/memory_engine.h"
+#include "engine/memory/memory_sst.h"
 #include "env/sim/sim_clock.h"
 #include "env/sim/sim_executor.h"
 #include "env/sim/sim_files.h"
@@ -54,6 +55,8 @@ class SnapshotTest : public ::testing::Test {
         options_, *engine_, clock_, *sender_executor_, pacer_, first_number,
         [this](StoreId to, std::string message) {
           ++chunks_sent_;
+          const auto chunk = std::get<SnapshotChunk>(DecodePeerMessage(message).value());
+          has_sent_sst_ = has_sent_sst_ || chunk.data.starts_with('\x80');
           from_sender_->SendBulk(to, std::move(message));
         },
         [this](StoreId to) { return from_sender_->BulkTransferTime(to); },
@@ -113,9 +116,12 @@ class SnapshotTest : public ::testing::Test {
     data_[{ColumnFamily::kMeta, codec::RegionKey(kSentRegion)}] = descriptor;
     ASSERT_TRUE(engine_->Write(batch).ok());
   }
-  void Start(PeerId to = kTo, Term term = Term(9)) {
-    SnapshotSender::Request request{
-        .region = kSentRegion, .from = kFrom, .to = {.id = to, .store = kReceiver}, .term = term};
+  void Start(PeerId to = kTo, Term term = Term(9), bool may_send_ssts = true) {
+    SnapshotSender::Request request{.region = kSentRegion,
+                                    .from = kFrom,
+                                    .to = {.id = to, .store = kReceiver},
+                                    .term = term,
+                                    .may_send_ssts = may_send_ssts};
     request.ranges_of = [](const Region&) {
       std::vector<DataRange> ranges;
       for (const ColumnFamily family : {ColumnFamily::kDefault, ColumnFamily::kWrite}) {
@@ -138,6 +144,16 @@ class SnapshotTest : public ::testing::Test {
     while (reader.Next(&record).value()) {
       const bool is_new = pairs.emplace(std::pair(record.family, record.key), record.value).second;
       EXPECT_TRUE(is_new) << record.key;
+    }
+    for (const SnapshotSst& sst : reader.ssts()) {
+      const engine::SortedMap records = engine::ReadMemorySst(files_, sst.file).value();
+      EXPECT_EQ(records.size(), sst.records);
+      EXPECT_TRUE(receiver_engine_->Ingest({sst.file}).ok());
+      const auto snapshot = receiver_engine_->GetSnapshot();
+      const auto ingested = snapshot->NewIterator(sst.file.family, {});
+      for (ingested->Seek(""); ingested->Valid(); ingested->Next()) {
+        pairs.emplace(std::pair(sst.file.family, ingested->key()), ingested->value());
+      }
     }
     return pairs;
   }
@@ -189,6 +205,7 @@ class SnapshotTest : public ::testing::Test {
   std::vector<SnapshotChunk> complete_;
   SnapshotChunkReply last_reply_;
   std::uint64_t chunks_sent_ = 0;
+  bool has_sent_sst_ = false;
 };
 
 TEST_F(SnapshotTest, TransfersAllRangesInChunks) {
@@ -211,7 +228,37 @@ TEST_F(SnapshotTest, TransfersAllRangesInChunks) {
   EXPECT_EQ(chunks_sent_, complete_[0].number + 1) << "chunks were resent on a link without loss";
 }
 
-// The Raft core would ignore a snapshot whose last entry has a higher term than its message.
+TEST_F(SnapshotTest, ALargeOneIsSentAsSstsOnlyToAReceiverThatAcceptsThem) {
+  Connect();
+  Fill(12'000);
+  for (const bool may_send_ssts : {false, true}) {
+    ends_.clear();
+    Start(kTo, Term(9), may_send_ssts);
+    ASSERT_TRUE(RunUntilEnd());
+    EXPECT_THAT(ends_, ElementsAre("sent 40@3 to 12"));
+    EXPECT_EQ(has_sent_sst_, may_send_ssts);
+    EXPECT_THAT(Files(), ElementsAre("7-40-3", "7-40-3.0", "7-40-3.1"));
+    EXPECT_TRUE(Received() == data_);
+    for (const ColumnFamily family : {ColumnFamily::kDefault, ColumnFamily::kWrite}) {
+      ASSERT_TRUE(receiver_engine_->Discard(family, "", "").ok());
+    }
+  }
+}
+
+TEST_F(SnapshotTest, AnIncompleteSstIsRejected) {
+  Connect();
+  for (const bool has_end : {false, true}) {
+    SnapshotChunk chunk = MakeChunk(has_end ? 2 : 1, 0, /*last=*/true);
+    chunk.data.clear();
+    AppendSnapshotSstPart(&chunk.data, ColumnFamily::kWrite, "part");
+    if (has_end) AppendSnapshotSstEnd(&chunk.data, ColumnFamily::kWrite, 300);
+    EXPECT_EQ(chunk.data.substr(0, 7), std::string("\x82\0\4part", 7));
+    EXPECT_EQ(chunk.data.substr(7), std::string("\x82\2\xac\2\0", has_end ? 5 : 0));
+    EXPECT_TRUE(Deliver(chunk).refused);
+    EXPECT_THAT(Files(), IsEmpty());
+  }
+}
+
 TEST_F(SnapshotTest, APausedTransferResumes) {
   Connect();
   Fill(300);
@@ -225,6 +272,7 @@ TEST_F(SnapshotTest, APausedTransferResumes) {
   EXPECT_EQ(Received(), data_);
 }
 
+// The Raft core would ignore a snapshot whose last entry has a higher term than its message.
 TEST_F(SnapshotTest, CarriesAtLeastTheTermOfItsLastEntry) {
   Connect();
   Fill(3);

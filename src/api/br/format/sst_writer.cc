@@ -1,7 +1,6 @@
 #include "api/br/format/sst_writer.h"
 
 #include <rocksdb/env.h>
-#include <rocksdb/file_system.h>
 #include <rocksdb/options.h>
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/table.h>
@@ -11,6 +10,7 @@
 #include <utility>
 
 #include "api/br/format/tikv_properties.h"
+#include "engine/rocks/rocks_string_env.h"
 
 namespace rutile::br {
 namespace {
@@ -20,58 +20,6 @@ constexpr std::size_t kTikvBlockBytes = std::size_t{32} << 10;
 // the buffer would copy it and fault in its pages again each time.
 constexpr std::size_t kSmallFileBytes = std::size_t{1} << 20;
 constexpr std::size_t kLargeFileBytes = std::size_t{40} << 20;
-
-// A file system in which the only writable file is a string.
-class StringFileSystem final : public rocksdb::FileSystemWrapper {
- public:
-  explicit StringFileSystem(std::string* bytes)
-      : FileSystemWrapper(rocksdb::FileSystem::Default()), bytes_(bytes) {}
-
-  const char* Name() const override { return "StringFileSystem"; }
-  rocksdb::IOStatus NewWritableFile(const std::string&, const rocksdb::FileOptions&,
-                                    std::unique_ptr<rocksdb::FSWritableFile>* file,
-                                    rocksdb::IODebugContext*) override {
-    *file = std::make_unique<File>(bytes_);
-    return {};
-  }
-  // RocksDB deletes a file that it could not finish. That call must not reach the disk.
-  rocksdb::IOStatus DeleteFile(const std::string&, const rocksdb::IOOptions&,
-                               rocksdb::IODebugContext*) override {
-    bytes_->clear();
-    return {};
-  }
-
- private:
-  class File final : public rocksdb::FSWritableFile {
-   public:
-    explicit File(std::string* bytes) : bytes_(bytes) {}
-
-    using FSWritableFile::Append;
-    rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions&,
-                             rocksdb::IODebugContext*) override {
-      if (bytes_->size() + data.size() > kSmallFileBytes) bytes_->reserve(kLargeFileBytes);
-      bytes_->append(data.data(), data.size());
-      return {};
-    }
-    rocksdb::IOStatus Close(const rocksdb::IOOptions&, rocksdb::IODebugContext*) override {
-      return {};
-    }
-    rocksdb::IOStatus Flush(const rocksdb::IOOptions&, rocksdb::IODebugContext*) override {
-      return {};
-    }
-    rocksdb::IOStatus Sync(const rocksdb::IOOptions&, rocksdb::IODebugContext*) override {
-      return {};
-    }
-    std::uint64_t GetFileSize(const rocksdb::IOOptions&, rocksdb::IODebugContext*) override {
-      return bytes_->size();
-    }
-
-   private:
-    std::string* bytes_;
-  };
-
-  std::string* bytes_;
-};
 
 class TikvCollector final : public rocksdb::TablePropertiesCollector {
  public:
@@ -143,7 +91,7 @@ class MemorySstWriter final : public SstWriter {
  public:
   // Like TiKV, it names no column family, so the file can be ingested into any.
   explicit MemorySstWriter(const SstOptions& options)
-      : env_(rocksdb::NewCompositeEnv(std::make_shared<StringFileSystem>(&bytes_))),
+      : env_(engine::NewStringEnv(&bytes_)),
         writer_(rocksdb::EnvOptions(), TikvSstOptions(options, env_.get()),
                 /*column_family=*/nullptr, /*invalidate_page_cache=*/false) {}
 
@@ -151,6 +99,7 @@ class MemorySstWriter final : public SstWriter {
 
   Status Put(std::string_view key, std::string_view value) override {
     RUTILE_RETURN_IF_ERROR(FromSstFileWriter(writer_.Put(key, value)));
+    if (bytes_.size() > kSmallFileBytes) bytes_.reserve(kLargeFileBytes);
     ++count_;
     return {};
   }

@@ -19,10 +19,12 @@
 namespace rutile::engine {
 namespace {
 
-// One step of the scrubber verifies SSTs until it has read this much. Opening a file has a cost of
-// its own, so a small SST counts as the minimum.
+// One step of the scrubber verifies SSTs until it has read at least this much. Opening a file has a
+// cost of its own, so a small SST counts as the minimum.
 constexpr std::uint64_t kScrubStepBytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t kScrubMinSstBytes = std::uint64_t{256} << 10;
+// A large engine has larger steps. At one step in four seconds, a pass takes at most two days.
+constexpr std::uint64_t kMaxScrubStepsPerPass = 43'200;
 
 // Extracts the file number from a message such as "... in /data/kv/000012.sst offset 5 size 9".
 // RocksDB reports the location of an error only in this form.
@@ -90,14 +92,15 @@ std::vector<Damage> RocksScrubber::Step() {
     ListSsts();
     next = sizes_.upper_bound(last_verified_);
   }
+  const std::uint64_t step_bytes = std::max(kScrubStepBytes, total_bytes_ / kMaxScrubStepsPerPass);
   std::uint64_t bytes = bytes_ahead_;
-  while (next != sizes_.end() && bytes < kScrubStepBytes) {
+  while (next != sizes_.end() && bytes < step_bytes) {
     last_verified_ = next->first;
     bytes += std::max(next->second, kScrubMinSstBytes);
     Verify(last_verified_);  // This may list the SSTs again.
     next = sizes_.upper_bound(last_verified_);
   }
-  bytes_ahead_ = bytes - std::min(bytes, kScrubStepBytes);
+  bytes_ahead_ = bytes - std::min(bytes, step_bytes);
   if (next == sizes_.end()) passes_.fetch_add(1, std::memory_order_relaxed);
   for (const std::uint64_t number : suspects) Verify(number);
   UpdateCompactionPauses();
@@ -131,6 +134,8 @@ void RocksScrubber::ListSsts() {
   for (const auto& [number, blob] : blobs_->files) {
     if (blob.live_bytes > 0) sizes_[number] = blob.record_bytes;
   }
+  total_bytes_ = 0;
+  for (const auto& [number, bytes] : sizes_) total_bytes_ += bytes;
 }
 
 void RocksScrubber::Verify(std::uint64_t number) {

@@ -93,6 +93,7 @@ class RocksScrubber {
   RocksSstDropper& dropper_;
   // The sizes of the files to verify, by number: all SSTs and the blob files that they refer to.
   std::map<std::uint64_t, std::uint64_t> sizes_;
+  std::uint64_t total_bytes_ = 0;            // The sum of `sizes_`.
   std::shared_ptr<const BlobLayout> blobs_;  // The last listing of blob files.
   DamagedBlobs damaged_blobs_;
   std::uint64_t bytes_ahead_ = 0;  // What earlier steps have read beyond their share.
