@@ -32,6 +32,7 @@ rutile_library(kv
     gc/expiry_worker.cc
     gc/gc_worker.cc
     gc/history_gc.cc
+    gc/raw_key_survey.cc
     gc/recent_records.cc
     gc/region_gc.cc
     gc/safe_point.cc

@@ -35,6 +35,18 @@ bool BypassesHints(const store::Command& command, mvcc::Timestamp safe_point) {
   });
 }
 
+// A transaction writes its long value together with a lock or a version.
+bool MayAddRawKeys(const store::Command& command) {
+  bool adds_value = false;
+  bool is_transactional = false;
+  for (const store::Mutation& mutation : command.mutations) {
+    const bool adds = mutation.kind == store::Mutation::Kind::kPut ||
+                      mutation.kind == store::Mutation::Kind::kCompareAndSwap;
+    (mutation.family == engine::ColumnFamily::kDefault ? adds_value : is_transactional) |= adds;
+  }
+  return adds_value && (!is_transactional || command.now_seconds != 0);
+}
+
 store::DataRange RangeOfKey(engine::ColumnFamily family, const std::string& key) {
   return {family, key, key + '\0'};
 }
@@ -67,6 +79,11 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
   RUTILE_RETURN_IF_ERROR(history_.OnCommand(command, batch));
   if (has_hints() && BypassesHints(command, metadata_.safe_point)) {
     RUTILE_RETURN_IF_ERROR(AdvanceHintEpoch(batch));
+  }
+  if (metadata_.raw_keys != RawKeys::kUnknown && MayAddRawKeys(command)) {
+    RegionMetadata metadata = metadata_;
+    metadata.raw_keys = RawKeys::kUnknown;
+    StoreMetadata(metadata, batch);
   }
   // Transactions, whose values may look like raw ones, have no time in their commands.
   if (command.now_seconds != 0 || command.is_import) RecordExpiry(command, batch);
@@ -106,6 +123,7 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view byt
         break;
       case store::Mutation::Kind::kSetCollectedBelow:
       case store::Mutation::Kind::kSetExpiryDue:
+      case store::Mutation::Kind::kSetRawKeys:
         RUTILE_RETURN_IF_ERROR(RecordScan(mutation, batch));
         break;
       case store::Mutation::Kind::kIngest:
@@ -156,8 +174,12 @@ Status KvStateMachine::RecordScan(const store::Mutation& mutation, store::ApplyB
   RegionMetadata metadata = metadata_;
   if (mutation.kind == store::Mutation::Kind::kSetExpiryDue) {
     metadata.expiry_due = time.value();
-  } else {
+  } else if (mutation.kind == store::Mutation::Kind::kSetCollectedBelow) {
     metadata.collected_below = time;
+  } else if (time.value() == static_cast<std::uint64_t>(RawKeys::kChecking)) {
+    metadata.raw_keys = RawKeys::kChecking;
+  } else if (metadata.raw_keys == RawKeys::kChecking) {
+    metadata.raw_keys = RawKeys::kNone;
   }
   StoreMetadata(metadata, batch);
   return {};
@@ -204,11 +226,15 @@ Result<store::WriteOutcome> KvStateMachine::ApplyIngest(std::string_view value,
   const bool has_raw_keys =
       std::ranges::count(command.imports, 0U, &ImportContents::write_records) > 0;
   std::string metadata;
-  if (has_hints() || metadata_.expiry_due != 0 || !metadata_.collected_below.IsZero()) {
+  if (has_hints() || metadata_.expiry_due != 0 || !metadata_.collected_below.IsZero() ||
+      metadata_.raw_keys != RawKeys::kUnknown) {
     RegionMetadata next = metadata_;
     if (has_hints()) next.hint_epoch = next.hint_epoch.Next();
     next.collected_below = {};
-    if (has_raw_keys) next.expiry_due = 0;
+    if (has_raw_keys) {
+      next.expiry_due = 0;
+      next.raw_keys = RawKeys::kUnknown;
+    }
     StoreMetadata(next, batch);
     metadata = EncodeRegionMetadata(next);
   }
@@ -335,6 +361,7 @@ Status KvStateMachine::CommitMerge(const store::Region& source, store::ApplyBatc
   metadata.hint_epoch = std::max(metadata.hint_epoch, source_metadata.hint_epoch);
   metadata.collected_below = std::min(metadata.collected_below, source_metadata.collected_below);
   metadata.expiry_due = std::min(metadata.expiry_due, source_metadata.expiry_due);
+  metadata.raw_keys = std::min(metadata.raw_keys, source_metadata.raw_keys);
   if (metadata != stored) StoreMetadata(metadata, batch);
   batch.changes().Delete(engine::ColumnFamily::kMeta, codec::SafePointKey(source.id));
   return {};

@@ -57,7 +57,9 @@ std::optional<store::RegionError> CheckFlashback(const FlashbackState& state, Re
 
 std::string EncodeRegionMetadata(const RegionMetadata& metadata) {
   std::string bytes = EncodeCommandTimestamp(metadata.safe_point);
-  const bool has_scans = !metadata.collected_below.IsZero() || metadata.expiry_due != 0;
+  const bool has_raw_keys = metadata.raw_keys != RawKeys::kUnknown;
+  const bool has_scans =
+      has_raw_keys || !metadata.collected_below.IsZero() || metadata.expiry_due != 0;
   const bool has_hints = has_scans || !metadata.hint_epoch.IsZero();
   if (has_hints || metadata.flashback != FlashbackState()) {
     bytes += EncodeFlashback(metadata.flashback);
@@ -67,7 +69,16 @@ std::string EncodeRegionMetadata(const RegionMetadata& metadata) {
     codec::PutBigEndian64(&bytes, metadata.collected_below.value());
     codec::PutBigEndian64(&bytes, metadata.expiry_due);
   }
+  if (has_raw_keys) codec::PutFixed8(&bytes, static_cast<std::uint8_t>(metadata.raw_keys));
   return bytes;
+}
+
+store::Command ScanRecordCommand(const store::Region& region, store::Mutation::Kind kind,
+                                 std::uint64_t value) {
+  return {.mutations = {{.kind = kind,
+                         .family = engine::ColumnFamily::kMeta,
+                         .key = region.start_key,
+                         .value = EncodeCommandTimestamp(mvcc::Timestamp(value))}}};
 }
 
 Result<RegionMetadata> DecodeRegionMetadata(std::string_view bytes) {
@@ -79,6 +90,13 @@ Result<RegionMetadata> DecodeRegionMetadata(std::string_view bytes) {
   RegionMetadata metadata{.safe_point = mvcc::Timestamp(codec::DecodeBigEndian64(bytes.data()))};
   bytes.remove_prefix(kTimestampBytes);
   if (bytes.empty()) return metadata;
+  if (bytes.size() == kFlashbackBytes + 3 * sizeof(std::uint64_t) + 1) {
+    metadata.raw_keys = static_cast<RawKeys>(bytes.back());
+    if (metadata.raw_keys > RawKeys::kNone) {
+      return Status(Code::kCorruption, "malformed region metadata: unknown state of raw keys");
+    }
+    bytes.remove_suffix(1);
+  }
   if (bytes.size() == kFlashbackBytes + 3 * sizeof(std::uint64_t)) {
     metadata.expiry_due = codec::DecodeBigEndian64(&bytes[bytes.size() - sizeof(std::uint64_t)]);
     bytes.remove_suffix(2 * sizeof(std::uint64_t));

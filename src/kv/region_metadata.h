@@ -8,6 +8,8 @@
 #include "base/status.h"
 #include "engine/kv_engine.h"
 #include "mvcc/types.h"
+#include "store/apply/command.h"
+#include "store/region/region.h"
 #include "store/region/region_error.h"
 
 namespace rutile::kv {
@@ -49,6 +51,14 @@ Result<FlashbackState> DecodeFlashback(std::string_view bytes);
 std::optional<store::RegionError> CheckFlashback(const FlashbackState& state, RegionId region,
                                                  mvcc::Timestamp flashback);
 
+// What is known about raw keys in a region's default column family. Any write that may add one
+// resets it to kUnknown.
+enum class RawKeys : std::uint8_t {
+  kUnknown = 0,
+  kChecking = 1,  // The leader is looking for them. kNone can follow only this state.
+  kNone = 2,
+};
+
 // The state that is replicated with a region's data, in one record of the meta CF: its GC safe
 // point (see gc/safe_point.h), its flashback state, the epoch of its last-change hints,
 // and what lets a new leader skip scans for garbage.
@@ -62,11 +72,17 @@ struct RegionMetadata {
   mvcc::Timestamp collected_below = {};  // The safe point of a complete GC scan.
   // No scan for expired raw keys is needed before this Unix time. Writes with a TTL lower it.
   std::uint64_t expiry_due = 0;
+  RawKeys raw_keys = RawKeys::kUnknown;
 
   friend bool operator==(const RegionMetadata&, const RegionMetadata&) = default;
 };
 std::string EncodeRegionMetadata(const RegionMetadata& metadata);
 Result<RegionMetadata> DecodeRegionMetadata(std::string_view bytes);
+
+// Returns the command that records the result of a scan of `region`, with one of the kinds of
+// mutation that set a field of RegionMetadata.
+store::Command ScanRecordCommand(const store::Region& region, store::Mutation::Kind kind,
+                                 std::uint64_t value);
 
 // Decodes the record at `key` in the meta CF of an engine, a snapshot or an apply batch. A missing
 // record yields the default value.

@@ -96,7 +96,8 @@ void CollectStatusOf(const std::vector<std::shared_ptr<Replica>>& replicas,
 bool RecordsScan(const Command& command) {
   if (command.mutations.empty()) return false;
   const Mutation::Kind kind = command.mutations.front().kind;
-  return kind == Mutation::Kind::kSetExpiryDue || kind == Mutation::Kind::kSetCollectedBelow;
+  return kind == Mutation::Kind::kSetExpiryDue || kind == Mutation::Kind::kSetCollectedBelow ||
+         kind == Mutation::Kind::kSetRawKeys;
 }
 
 PeerAccess PeerAccessOf(const StoreOptions& options, const StoreDeps& deps,

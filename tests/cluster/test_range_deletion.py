@@ -1,4 +1,6 @@
 """A transactional range deletion leaves the raw keys among its values alone."""
+import time
+
 from change_feed import Client
 from features import without
 from followers import destroy_range
@@ -10,6 +12,7 @@ class AmongRawKeys(ClusterTest):
     def test_both_calls_delete_only_transactional_keys(self):
         node = self.serving()
         client = Client(node.address)
+        time.sleep(2)  # The first region records that it has no raw keys, which the puts below must undo.
         # There are more regions than UnsafeDestroyRange deletes at a time.
         keys = [b'k%02d' % i for i in range(20)]
         for key in keys:

@@ -74,11 +74,8 @@ void ExpiryWorker::RecordDueTime(RegionId region) {
   const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(region);
   if (!state || !deps_.may_record()) return;
   const std::uint64_t due = deps_.index.DueTime(region);
-  const store::Mutation record{.kind = store::Mutation::Kind::kSetExpiryDue,
-                               .family = engine::ColumnFamily::kMeta,
-                               .key = state->region->start_key,
-                               .value = EncodeCommandTimestamp(mvcc::Timestamp(due))};
-  deps_.store.Write({.region = region}, {.mutations = {record}},
+  deps_.store.Write({.region = region},
+                    ScanRecordCommand(*state->region, store::Mutation::Kind::kSetExpiryDue, due),
                     [this, region, due](const store::WriteOutcome& outcome) {
                       if (!std::holds_alternative<store::CommandResult>(outcome)) return;
                       // An entry that preceded this one may have brought earlier expiries.
@@ -141,6 +138,9 @@ void ExpiryWorker::Continue() {
   if (!next_batch_.from.empty()) return deps_.executor.PostAfter(pause_, [this] { ScanBatch(); });
   deps_.index.OnScanned(region_, findings_);
   RecordDueTime(region_.region);
+  if (region_.is_survey && deps_.api == codec::ApiVersion::kV1 && deps_.may_record()) {
+    raw_key_survey_.Start(region_.region);
+  }
   max_deletions_ = std::min(2 * max_deletions_, kMaxDeletions);
   deps_.executor.PostAfter(pause_, [this] { Poll(); });
 }

@@ -12,6 +12,7 @@
 #include "env/env.h"
 #include "kv/gc/expiry_index.h"
 #include "kv/gc/expiry_scan.h"
+#include "kv/gc/raw_key_survey.h"
 #include "store/region_access.h"
 #include "store/store_watcher.h"
 
@@ -40,7 +41,7 @@ class ExpiryWorker final : public store::StoreWatcher {
     codec::ApiVersion api;
     // Says whether all nodes can apply removals, and the time can be trusted for them.
     std::function<bool()> may_remove;
-    std::function<bool()> may_record;  // Says whether all nodes know RegionMetadata::expiry_due.
+    std::function<bool()> may_record;  // Says whether all nodes know the records of scans.
   };
 
   explicit ExpiryWorker(Deps deps) : deps_(std::move(deps)) {}
@@ -69,7 +70,9 @@ class ExpiryWorker final : public store::StoreWatcher {
   const Deps deps_;
   std::atomic<std::uint64_t> removed_ = 0;
 
-  // The rest is used only on the executor. These three describe the region in progress.
+  // The rest is used only on the executor.
+  RawKeySurvey raw_key_survey_{deps_.store, deps_.executor};
+  // These three describe the region in progress.
   ExpiryIndex::Scan region_;
   ExpiryScan next_batch_;
   ExpiryIndex::Findings findings_;

@@ -149,12 +149,10 @@ void GcWorker::RecordScan(const Run& run) {
   const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(run.request.region);
   // The scan may have missed the keys that a merge has added.
   if (!state || state->region->merges != run.merges || !options_.may_record()) return;
-  const store::Mutation record{.kind = store::Mutation::Kind::kSetCollectedBelow,
-                               .family = engine::ColumnFamily::kMeta,
-                               .key = state->region->start_key,
-                               .value = EncodeCommandTimestamp(run.request.safe_point)};
   deps_.store.Write({.region = run.request.region, .epoch = state->region->epoch},
-                    {.mutations = {record}}, [](const store::WriteOutcome&) {});
+                    ScanRecordCommand(*state->region, store::Mutation::Kind::kSetCollectedBelow,
+                                      run.request.safe_point.value()),
+                    [](const store::WriteOutcome&) {});
 }
 
 void GcWorker::OnRegionFinished(const Run& run, const RegionGc::Completion& completion) {

@@ -6,7 +6,9 @@
 
 #include "codec/keys.h"
 #include "kv/changes/timestamped_writes.h"
+#include "kv/gc/raw_key_survey.h"
 #include "kv/raw/raw_kv.h"
+#include "kv/region_metadata.h"
 #include "kv/testing/txn_stores.h"
 #include "mvcc/records.h"
 
@@ -55,11 +57,24 @@ class RawAmongTransactions : public testing::TxnStores {
                txn::CommitRequest{.keys = {key_}, .start_ts = start_, .commit_ts = Now()}));
   }
 
+  void StartSurvey() {
+    if (!survey_)
+      survey_.emplace(store(leader_), processes_[leader_].machine->NewExecutor("survey"));
+    survey_->Start(kRegion);
+  }
+  bool IsKnownToLackRawKeys() {
+    world_.RunFor(Seconds(1));
+    const auto metadata = ReadMetaRecord(*processes_[(leader_ + 1) % kStores].engine,
+                                         codec::SafePointKey(kRegion), DecodeRegionMetadata);
+    return metadata.value().raw_keys == RawKeys::kNone;
+  }
+
   const std::string key_ = Key("k");
   const std::string long_value_ = std::string(400, 'v');
   mvcc::Timestamp start_;
   std::optional<TimestampedWrites> writes_;
   std::optional<RawKv> raw_;
+  std::optional<RawKeySurvey> survey_;
   std::string outcome_;
   TimestampDone timestamp_done_;
 };
@@ -75,6 +90,47 @@ TEST_F(RawAmongTransactions, ARangeDeletionRemovesOnlyTheRawKeys) {
   EXPECT_EQ(Read(key_, Now()), long_value_);
   world_.RunFor(Seconds(1));
   EXPECT_THAT(CountOf(engine::ColumnFamily::kDefault), ::testing::Each(1));
+}
+
+TEST_F(RawAmongTransactions, ARegionIsKnownToLackRawKeysUntilOneIsWritten) {
+  Write({key_}, long_value_);
+  StartSurvey();
+  Write({Key("during")}, long_value_);
+  EXPECT_TRUE(IsKnownToLackRawKeys());
+  raw_->Put(Header(), {{.key = Key("raw")}}, Reply());
+  ASSERT_EQ(Outcome(), "done");
+  EXPECT_FALSE(IsKnownToLackRawKeys());
+  StartSurvey();
+  EXPECT_FALSE(IsKnownToLackRawKeys());
+}
+
+TEST_F(RawAmongTransactions, ARegionThatIsKnownToLackRawKeysIsDroppedWithoutAScan) {
+  StartSurvey();
+  ASSERT_TRUE(IsKnownToLackRawKeys());
+  Write({key_}, long_value_);
+  processes_[leader_].damage->push_back({.first = codec::DataKey(StartKeyOf(0)),
+                                         .last = codec::DataKey(StartKeyOf(1)),
+                                         .what = "a scan would fail here",
+                                         .scrub_steps = 1000});
+  bool is_removed = false;
+  kv().DeleteRange(Header(), Key("a"), Key("z"), /*notify_only=*/false,
+                   [&](const TxnReply<RangeRemoved>& reply) {
+                     is_removed = std::holds_alternative<RangeRemoved>(reply);
+                   });
+  world_.RunFor(Seconds(1));
+  EXPECT_TRUE(is_removed);
+}
+
+TEST_F(RawAmongTransactions, ARawWriteAtAnyMomentOfASurveyIsNotMissed) {
+  for (int delay = 0; delay < 40; ++delay) {
+    StartSurvey();
+    world_.RunFor(Microseconds(100) * delay);
+    raw_->Put(Header(), {{.key = Key("raw")}}, Reply());
+    ASSERT_EQ(Outcome(), "done");
+    EXPECT_FALSE(IsKnownToLackRawKeys()) << delay;
+    raw_->Delete(Header(), {Key("raw")}, Reply());
+    ASSERT_EQ(Outcome(), "done");
+  }
 }
 
 TEST_F(RawAmongTransactions, ARangeThatHoldsOnlyTheValueOfALockLeavesIt) {

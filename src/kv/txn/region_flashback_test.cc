@@ -20,6 +20,10 @@ TEST(RegionMetadata, HasGoldenBytesWithRecordedScans) {
   const std::string bytes = std::string(40, '\0') + '\3' + std::string(7, '\0') + '\4';
   EXPECT_EQ(EncodeRegionMetadata({.collected_below = Timestamp(3), .expiry_due = 4}), bytes);
   EXPECT_EQ(EncodeRegionMetadata(DecodeRegionMetadata(bytes).value()), bytes);
+  const RegionMetadata without_raw_keys{.raw_keys = RawKeys::kNone};
+  EXPECT_EQ(EncodeRegionMetadata(without_raw_keys), std::string(49, '\0') + '\2');
+  EXPECT_TRUE(DecodeRegionMetadata(std::string(49, '\0') + '\2').value() == without_raw_keys);
+  EXPECT_FALSE(DecodeRegionMetadata(bytes + '\3').ok());
 }
 
 TEST(RegionMetadata, RoundTripsAndRejectsCorruption) {

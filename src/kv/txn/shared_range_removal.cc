@@ -9,10 +9,12 @@
 #include <variant>
 #include <vector>
 
+#include "base/diagnostics/probe.h"
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
 #include "kv/bulk/txn_value_filter.h"
 #include "kv/changes/timestamped_writes.h"
+#include "kv/gc/safe_point.h"
 #include "kv/raw/raw_value.h"
 #include "kv/txn/range_removal.h"
 #include "mvcc/types.h"
@@ -220,6 +222,12 @@ class SharedRangeRemoval : public std::enable_shared_from_this<SharedRangeRemova
   // Scans from the engine key `*next`, which it advances. Returns false if it needs another time
   // slice.
   Result<bool> ScanSome(const store::ReadView& view, Visitor& visit, std::string* next) const {
+    if (!batch_) {
+      RUTILE_ASSIGN_OR_RETURN(const RegionMetadata metadata, ReadRegionMetadata(view));
+      RUTILE_SOMETIMES(metadata.raw_keys == RawKeys::kNone,
+                       "store: a range is dropped without a scan for raw keys");
+      if (metadata.raw_keys == RawKeys::kNone) return true;
+    }
     TxnValueFilter filter(view.snapshot);
     const auto entries = view.snapshot.NewIterator(engine::ColumnFamily::kDefault,
                                                    {.lower = *next,

@@ -29,11 +29,12 @@ struct SharedRangeRemovalDeps {
 // column family with raw keys, which must stay. The range is encoded like region boundaries and
 // must lie in the region.
 //
-// The leader scans that column family. If the range has no raw key and none is written meanwhile,
-// one command deletes it from all column families, which drops whole SSTs. Otherwise each command
-// deletes the locks and write records of a part of the range, and its long values by key. If it
-// fails after the first part, the error is Undetermined. Replicas make no decision of their own, so
-// all versions apply these commands identically.
+// The leader scans that column family, unless the region has recorded that it has no raw keys. If
+// the range has no raw key and none is written meanwhile, one command deletes it from all column
+// families, which drops whole SSTs. Otherwise each command deletes the locks and write records of a
+// part of the range, and its long values by key. If it fails after the first part, the error is
+// Undetermined. Replicas make no decision of their own, so all versions apply these commands
+// identically.
 void RemoveAmongRawKeys(SharedRangeRemovalDeps deps, const store::RequestHeader& header,
                         KeyRange range, TxnDone<RangeRemoved> done);
 

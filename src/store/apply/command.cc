@@ -95,7 +95,7 @@ Result<Command> DecodeCommand(std::string_view bytes) {
     Mutation mutation;
     const std::uint8_t kind = reader.Fixed8();
     const std::uint8_t family = reader.Fixed8();
-    if (kind < 1 || kind > 13 || family > kRawWriteFamily) {
+    if (kind < 1 || kind > 14 || family > kRawWriteFamily) {
       return Status(Code::kCorruption, "command: unknown mutation");
     }
     mutation.kind = static_cast<Mutation::Kind>(kind);

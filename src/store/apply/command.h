@@ -46,6 +46,7 @@ struct Mutation {
     // region.
     kSetCollectedBelow = 12,
     kSetExpiryDue = 13,
+    kSetRawKeys = 14,
   };
   Kind kind = Kind::kPut;
   engine::ColumnFamily family = engine::ColumnFamily::kDefault;
