@@ -34,6 +34,8 @@ constexpr Duration kSplitTimeout = Seconds(10);
 constexpr Duration kSplitRetryBackoff = Milliseconds(50);
 // Limits the regions that result from one size-based split.
 constexpr std::size_t kMaxChildren = 10;
+// Flushes share the executor, and a task that blocks it for long counts as a stalled disk.
+constexpr Duration kSizeCheckSlice = Milliseconds(100);
 constexpr std::size_t kIdleRegionsPerCheck = 200;
 constexpr std::size_t kMaxRotationLength = 60;
 
@@ -88,27 +90,36 @@ bool RegionSplitter::WouldBreakClients(const std::vector<std::string>& keys) con
 }
 
 void RegionSplitter::CheckSizes() {
-  deps_.executor.PostAfter(options_.check_interval, [this] { CheckSizes(); });
   FindTransactionalKeys();
-  const std::vector<MeasuredSize> before = std::exchange(sizes_, {});
+  ++check_count_;
+  ContinueCheck({.leaders = deps_.store.ListLeaderLeaseStates()});
+}
+
+void RegionSplitter::ContinueCheck(SizeCheck check) {
   // Compactions change a region's size even without writes, so idle regions are also measured, in
   // rotation.
   const std::size_t rotation_length =
-      std::clamp<std::size_t>(before.size() / kIdleRegionsPerCheck, 1, kMaxRotationLength);
-  ++check_count_;
-  std::map<RegionId, std::uint32_t> reported;
-  for (const store::LeaseState& replica : deps_.store.ListLeaderLeaseStates()) {
+      std::clamp<std::size_t>(sizes_.size() / kIdleRegionsPerCheck, 1, kMaxRotationLength);
+  const Instant slice_end = deps_.clock.Now() + kSizeCheckSlice;
+  while (check.sizes.size() < check.leaders.size()) {
+    const store::LeaseState& replica = check.leaders[check.sizes.size()];
     const RegionId id = replica.region->id;
-    const auto known = std::ranges::lower_bound(before, id, {}, &MeasuredSize::region);
-    const bool is_due = known == before.end() || known->region != id ||
+    const auto known = std::ranges::lower_bound(sizes_, id, {}, &MeasuredSize::region);
+    const bool is_due = known == sizes_.end() || known->region != id ||
                         known->applied != replica.applied || oversized_.Contains(id) ||
-                        (sizes_.size() + check_count_) % rotation_length == 0;
+                        (check.sizes.size() + check_count_) % rotation_length == 0;
     const std::uint32_t kib = is_due ? MeasureAndSplit(*replica.region) : known->kib;
-    sizes_.push_back({.region = id, .applied = replica.applied, .kib = kib});
-    if (is_due || kib >= 1024) reported.emplace_hint(reported.end(), id, kib);
+    check.sizes.push_back({.region = id, .applied = replica.applied, .kib = kib});
+    if (is_due || kib >= 1024) check.reported.emplace_hint(check.reported.end(), id, kib);
+    if (is_due && deps_.clock.Now() >= slice_end) {
+      return deps_.executor.Post(
+          [this, rest = std::move(check)]() mutable { ContinueCheck(std::move(rest)); });
+    }
   }
-  deps_.placement.heartbeats().ReportSizes(reported);
+  sizes_ = std::move(check.sizes);
+  deps_.placement.heartbeats().ReportSizes(check.reported);
   ReportOversized();
+  deps_.executor.PostAfter(options_.check_interval, [this] { CheckSizes(); });
 }
 
 void RegionSplitter::ReportOversized() {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -105,6 +106,13 @@ class RegionSplitter {
     std::uint32_t kib = 0;
   };
 
+  // One pass over the regions that are led here.
+  struct SizeCheck {
+    std::vector<store::LeaseState> leaders = {};
+    std::vector<MeasuredSize> sizes = {};  // These belong to the first of `leaders`.
+    std::map<RegionId, std::uint32_t> reported = {};
+  };
+
   bool IsRestoring(RegionId region) const {
     return deps_.is_restoring && deps_.is_restoring(region);
   }
@@ -115,6 +123,8 @@ class RegionSplitter {
   bool MayBreakClients(const std::vector<std::string>& keys) const;
   bool WouldBreakClients(const std::vector<std::string>& keys) const;
   void CheckSizes();
+  // Measures regions for a short time, and then lets the executor's other tasks run.
+  void ContinueCheck(SizeCheck check);
   void SplitInHalfNow(const store::RequestHeader& header, store::SplitDone done);
   void SplitNearNow(RegionId region, const std::string& key);
   // Starts a split if the region is too large. Returns its size in KiB.

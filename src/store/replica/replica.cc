@@ -413,6 +413,8 @@ void Replica::Step(StoreId from, raft::Message& message, std::uint64_t promise_e
   Prefetch();
   if (teardown_.is_stopped() || !members_.Accepts(message)) return;
   if (message.snapshot && DeferSnapshot(from, message)) return;
+  // As the leader, it could serve nothing until the install ends. The transfer times out instead.
+  if (message.type == raft::MessageType::kTimeoutNow && is_installing()) return;
   if (members_.OnMessage(from, message)) host_.NotifyRemovedPeer(from, message.from, region());
   SyncLiveness();
   if (promise_epoch != 0 && lease_.OnPromise(from, message, promise_epoch, deps_.liveness, raft_)) {
