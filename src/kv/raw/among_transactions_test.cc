@@ -64,8 +64,8 @@ class RawAmongTransactions : public testing::TxnStores {
   }
   bool IsKnownToLackRawKeys() {
     world_.RunFor(Seconds(1));
-    const auto metadata = ReadMetaRecord(*processes_[(leader_ + 1) % kStores].engine,
-                                         codec::SafePointKey(kRegion), DecodeRegionMetadata);
+    const auto metadata = ReadMetaRecord(*processes_[leader_].engine, codec::SafePointKey(kRegion),
+                                         DecodeRegionMetadata);
     return metadata.value().raw_keys == RawKeys::kNone;
   }
 
@@ -97,7 +97,7 @@ TEST_F(RawAmongTransactions, ARegionIsKnownToLackRawKeysUntilOneIsWritten) {
   StartSurvey();
   Write({Key("during")}, long_value_);
   EXPECT_TRUE(IsKnownToLackRawKeys());
-  raw_->Put(Header(), {{.key = Key("raw")}}, Reply());
+  raw_->Put(Header(), {{.key = StartKeyOf(0) + "raw"}}, Reply());
   ASSERT_EQ(Outcome(), "done");
   EXPECT_FALSE(IsKnownToLackRawKeys());
   StartSurvey();
@@ -105,9 +105,9 @@ TEST_F(RawAmongTransactions, ARegionIsKnownToLackRawKeysUntilOneIsWritten) {
 }
 
 TEST_F(RawAmongTransactions, ARegionThatIsKnownToLackRawKeysIsDroppedWithoutAScan) {
+  Write({key_}, long_value_);
   StartSurvey();
   ASSERT_TRUE(IsKnownToLackRawKeys());
-  Write({key_}, long_value_);
   processes_[leader_].damage->push_back({.first = codec::DataKey(StartKeyOf(0)),
                                          .last = codec::DataKey(StartKeyOf(1)),
                                          .what = "a scan would fail here",
@@ -125,10 +125,10 @@ TEST_F(RawAmongTransactions, ARawWriteAtAnyMomentOfASurveyIsNotMissed) {
   for (int delay = 0; delay < 40; ++delay) {
     StartSurvey();
     world_.RunFor(Microseconds(100) * delay);
-    raw_->Put(Header(), {{.key = Key("raw")}}, Reply());
+    raw_->Put(Header(), {{.key = StartKeyOf(0) + "raw"}}, Reply());
     ASSERT_EQ(Outcome(), "done");
     EXPECT_FALSE(IsKnownToLackRawKeys()) << delay;
-    raw_->Delete(Header(), {Key("raw")}, Reply());
+    raw_->Delete(Header(), {StartKeyOf(0) + "raw"}, Reply());
     ASSERT_EQ(Outcome(), "done");
   }
 }
