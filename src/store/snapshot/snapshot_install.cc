@@ -55,7 +55,8 @@ Status SnapshotInstall::Begin(StepContext& context) {
   ++context.records_changed;  // The deletion of the old data counts as one record.
   engine::WriteBatch deletions;
   for (const DataRange& range : held_) deletions.DeleteRange(range.family, range.begin, range.end);
-  return context.engine.DeleteRanges(deletions);
+  // A replica that stopped here might be missing from the quorum that its rebuild needs.
+  return context.engine.DeleteAroundDamage(deletions);
 }
 
 Result<bool> SnapshotInstall::WriteNextBatch(StepContext& context) {
