@@ -40,8 +40,8 @@ std::uint64_t TimestampLead::BoundInClusterTime(std::uint64_t bound_ms) const {
 }
 
 TimestampLead TimestampLead::Rebased(std::uint64_t bound_ms, std::uint64_t cluster_ms) const {
-  // Each leader starts at its predecessor's bound, so after several elections in quick succession
-  // the bound is more than one window ahead. It lags only until the next Tso::Checkpoint().
+  // Earlier releases raise the bound by a window at each election, so it may be several windows
+  // ahead. It lags only until the next Tso::Checkpoint().
   constexpr std::uint64_t kMaxBoundLeadMs = 10 * TimestampOracle::kWindowMs;
   constexpr std::uint64_t kMaxBoundLagMs = 180'000;
   const std::uint64_t reached_ms =

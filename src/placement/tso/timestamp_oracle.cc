@@ -18,11 +18,13 @@ void TimestampOracle::BeginTerm(Term term, std::uint64_t replicated_bound_ms) {
 
 std::optional<std::uint64_t> TimestampOracle::RequestBound(std::uint64_t wall_ms) {
   if (term_ == Term() || is_bound_pending_) return std::nullopt;
-  const std::uint64_t now_ms = std::max(wall_ms, last_.physical_ms);
   RUTILE_SOMETIMES(wall_ms + kWindowMs < last_.physical_ms, "placement: the clock is far behind");
-  if (now_ms + kWindowMs / 2 < bound_ms_) return std::nullopt;
+  // The window counts from the clock, or each election would put timestamps a window further ahead.
+  if (std::max(wall_ms + kWindowMs / 2, last_.physical_ms + kSpareMs / 2) < bound_ms_) {
+    return std::nullopt;
+  }
   is_bound_pending_ = true;
-  return now_ms + kWindowMs;
+  return std::max(wall_ms + kWindowMs, last_.physical_ms + kSpareMs);
 }
 
 void TimestampOracle::OnBoundCommitted(Term term, std::uint64_t bound_ms) {

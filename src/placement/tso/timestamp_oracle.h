@@ -33,6 +33,8 @@ class TimestampOracle {
   // How far a new bound is ahead of the clock. A larger window means fewer writes, but a larger
   // jump after a change of leader.
   static constexpr std::uint64_t kWindowMs = 3000;
+  // The room below a bound for timestamps that cannot follow the clock. It holds 26 million.
+  static constexpr std::uint64_t kSpareMs = 100;
 
   // Starts the leadership of `term`. `replicated_bound_ms` must be the highest bound of all earlier
   // terms. Nothing is granted until a bound of this term is replicated.

@@ -64,6 +64,28 @@ TEST(TimestampOracle, ANewLeaderBeginsAboveEverythingGrantedBefore) {
   EXPECT_GT(*first, *last);
 }
 
+TEST(TimestampOracle, ManyElectionsLeaveTheBoundNearTheClock) {
+  TimestampOracle oracle;
+  std::uint64_t bound = 0;
+  for (std::uint64_t term = 1; term <= 100; ++term) {
+    const std::uint64_t wall = 500 * term;
+    oracle.BeginTerm(Term(term), bound);
+    bound = oracle.RequestBound(wall).value_or(0);
+    oracle.OnBoundCommitted(Term(term), bound);
+    ASSERT_TRUE(oracle.Grant(Term(term), 1, wall));
+    ASSERT_EQ(bound, wall + TimestampOracle::kWindowMs);
+  }
+}
+
+TEST(TimestampOracle, RaisesTheBoundInTimeWhileItIsAheadOfTheClock) {
+  TimestampOracle oracle;
+  oracle.BeginTerm(Term(1), 60'000);
+  for (int i = 0; i < 1000; ++i) {
+    if (const auto bound = oracle.RequestBound(1000)) oracle.OnBoundCommitted(Term(1), *bound);
+    ASSERT_TRUE(oracle.Grant(Term(1), Timestamp::kMaxLogical, 1000)) << i;
+  }
+}
+
 TEST(TimestampOracle, AnOldTermGrantsNothing) {
   TimestampOracle oracle;
   oracle.BeginTerm(Term(2), 0);

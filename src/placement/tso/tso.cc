@@ -95,9 +95,8 @@ std::uint64_t Tso::PhysicalNow(const State& state) const {
 }
 
 std::uint64_t Tso::PhysicalToGrant(std::uint64_t now_ms) const {
-  constexpr std::uint64_t kSpareMs = 100;  // They hold 26 million timestamps.
   if (!late_ || !late_->is_repeated || clock_.Now() >= late_->expires) return now_ms;
-  return std::min(now_ms, late_->bound_ms - kSpareMs);
+  return std::min(now_ms, late_->bound_ms - TimestampOracle::kSpareMs);
 }
 
 void Tso::RecordCommitTime(std::uint64_t bound_ms, Instant proposed) {
