@@ -66,6 +66,11 @@ void ClusterLevel::AddDamageVerbs() {
             RUTILE_ASSIGN_OR_RETURN(const engine::DamagedSst sst, ReadDamagedSst(words));
             return MakeAction([=, this] { cluster_->DamageSst(node - 1, sst); });
           });
+  AddVerb("good-ssts", "NODE", "stops a node with damaged SSTs, which are then readable again",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+            return MakeAction([=, this] { cluster_->RestoreSsts(node - 1); });
+          });
   AddVerb("bad-metadata", "NODE",
           "damages a meta SST and its copy on the disk of a node that is down",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {

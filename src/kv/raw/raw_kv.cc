@@ -266,6 +266,19 @@ Result<std::optional<RawValue>> Find(const store::ReadView& view, RawCf cf, std:
   return std::optional(raw);
 }
 
+struct SwappedKey {
+  RawCf cf = RawCf::kDefault;
+  std::string key = {};
+};
+
+// A replica that cannot read the key of a swap gives up its copy. So the leader proposes the swap
+// only after it has read its own.
+RawReply<Done> CheckReadable(const store::ReadView& view, const SwappedKey& swapped) {
+  if (auto error = NotInRegion(view.region, swapped.key)) return std::move(*error);
+  const auto found = view.snapshot.Get(kFamily, codec::DataKey(swapped.key, swapped.cf));
+  return found.ok() ? RawReply<Done>(Done{}) : found.status();
+}
+
 }  // namespace
 
 Status RawKv::CheckKey(std::string_view key) const {
@@ -453,15 +466,19 @@ void RawKv::Write(const store::RequestHeader& header, std::vector<store::Mutatio
     if (!IsEncoded() && HasVersionSuffix(mutation.key) && mutation.raw_cf == RawCf::kDefault)
       suspects.push_back(mutation.key);
   }
-  if (suspects.empty() || transactions_ == nullptr) {
-    return Propose(header, std::move(mutations), std::move(done));
+  if (transactions_ == nullptr) suspects.clear();
+  std::optional<SwappedKey> swapped;
+  if (mutations.front().kind == store::Mutation::Kind::kCompareAndSwap) {
+    swapped = {.cf = mutations.front().raw_cf, .key = mutations.front().key};
   }
+  if (suspects.empty() && !swapped) return Propose(header, std::move(mutations), std::move(done));
   store::RequestHeader pinned = header;
   std::ranges::sort(suspects);
   std::vector<KeyRange> ranges;
   ranges.reserve(suspects.size());
   for (const std::string& key : suspects) ranges.push_back({key, key + '\0'});
-  const auto fence = TryFence(std::move(ranges), &pinned);
+  const auto fence = ranges.empty() ? std::make_shared<const std::vector<KeyRange>>()
+                                    : TryFence(std::move(ranges), &pinned);
   auto propose = [this, pinned, fence, mutations = std::move(mutations),
                   done = std::move(done)](RawReply<Done> checked) mutable {
     if (auto error = ErrorOf<T>(std::move(checked))) return done(*std::move(error));
@@ -476,13 +493,13 @@ void RawKv::Write(const store::RequestHeader& header, std::vector<store::Mutatio
                  reply(std::move(outcome));
                });
   };
-  auto check = [keys = std::move(suspects)](
+  auto check = [keys = std::move(suspects), swapped = std::move(swapped)](
                    const store::ReadView& view) mutable -> std::optional<RawReply<Done>> {
     for (; !keys.empty(); keys.pop_back()) {
       if (view.time_slice->IsExhausted()) return std::nullopt;
       if (Status status = CheckNoTxnValueAt(view, keys.back()); !status.ok()) return status;
     }
-    return Done{};
+    return swapped ? CheckReadable(view, *swapped) : Done{};
   };
   Read<Done>(pinned, std::move(propose), std::move(check));
 }
