@@ -51,7 +51,9 @@ Status CheckPromotion(const Peer& peer, const MemberStep& step, const LeaderView
 // last copy of a key.
 Status CheckRemoval(const MemberStep& step, const LeaderView& view) {
   const bool is_empty = std::ranges::any_of(view.peers, [&](const raft::PeerStatus& peer) {
-    return peer.id == step.peer.id && peer.lately_active && peer.match.IsZero();
+    // The match index alone is zero after each election.
+    return peer.id == step.peer.id && peer.lately_active && peer.match.IsZero() &&
+           peer.applied.IsZero();
   });
   if (!view.is_damaged || is_empty) return {};
   return Status(Code::kUnavailable,

@@ -76,6 +76,13 @@ TEST(PlanChange, ADamagedLeaderRemovesOnlyAPeerWithoutData) {
   EXPECT_THAT(remove(103, Index()).message(), HasSubstr("may have the last copy"));
   EXPECT_EQ(remove(109, Index(30)).code(), Code::kUnavailable);
   EXPECT_TRUE(remove(109, Index()).ok());
+
+  LeaderView elected = View(/*learner=*/Index());
+  elected.is_damaged = true;
+  PeerOf(elected, 109).applied = Index(25);
+  EXPECT_THAT(
+      PlanChange(ThreeAndALearner(), {Step(Kind::kRemove, 109)}, elected).status().message(),
+      HasSubstr("may have the last copy"));
 }
 
 TEST(PlanChange, SeveralStepsUseAJointConfigurationWithAutoLeave) {

@@ -228,11 +228,7 @@ std::vector<LeaseState> ReplicaRegistry::ListLeaderLeaseStates() const {
   states.reserve(led.size());
   for (const RegionId region : led) {
     std::optional<LeaseState> state = GetLeaseState(region);
-    // A replica can win an election before it has installed its first snapshot. Its empty
-    // descriptor would seem to cover all keys.
-    if (state && state->is_leader && !state->region->IsUninitialized()) {
-      states.push_back(*std::move(state));
-    }
+    if (state && state->is_leader) states.push_back(*std::move(state));
   }
   return states;
 }

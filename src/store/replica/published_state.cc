@@ -14,9 +14,12 @@ void PublishedState::PublishLeaseState(const raft::Raft& raft,
                                        const Conditions& conditions,
                                        const std::shared_ptr<const LeaseQuorum>& quorum) {
   const raft::LogTail& tail = raft.tail();
+  // A replica can win an election before it has installed its first snapshot. Its empty descriptor
+  // would seem to cover all keys.
+  const bool can_lead = !conditions.is_stopped && !region->IsUninitialized();
   LeaseState state{.self = raft.id(),
                    .term = raft.term(),
-                   .is_leader = raft.is_leader() && !conditions.is_stopped,
+                   .is_leader = raft.is_leader() && can_lead,
                    .leader = conditions.is_stopped ? PeerId() : raft.leader(),
                    .lease_until = {},
                    .generation = conditions.generation,
