@@ -125,11 +125,24 @@ std::uint64_t BlobReferences::BytesBefore(std::string_view key) const {
   return next == samples.begin() ? 0 : std::prev(next)->bytes;
 }
 
+std::vector<const BlobLayout::Sst*> BlobLayout::Overlapping(std::string_view begin,
+                                                            std::string_view end) const {
+  std::vector<const Sst*> found;
+  for (const std::vector<std::uint64_t>& run : runs) {
+    auto next = std::ranges::partition_point(
+        run, [&](std::uint64_t number) { return ssts.at(number).last < begin; });
+    for (; next != run.end() && (end.empty() || ssts.at(*next).first < end); ++next) {
+      found.push_back(&ssts.at(*next));
+    }
+  }
+  return found;
+}
+
 std::uint64_t BlobLayout::BytesIn(std::string_view begin, std::string_view end) const {
+  if (end <= begin) return 0;
   std::uint64_t bytes = 0;
-  for (const auto& [number, sst] : ssts) {
-    if (sst.last < begin || end <= sst.first) continue;
-    bytes += sst.references->BytesBefore(end) - sst.references->BytesBefore(begin);
+  for (const Sst* sst : Overlapping(begin, end)) {
+    bytes += sst->references->BytesBefore(end) - sst->references->BytesBefore(begin);
   }
   return bytes;
 }
@@ -137,9 +150,9 @@ std::uint64_t BlobLayout::BytesIn(std::string_view begin, std::string_view end) 
 std::vector<Bounds> BlobLayout::SplitAtSsts(std::string begin, const std::string& end) const {
   const auto is_before_end = [&](const std::string& key) { return end.empty() || key < end; };
   std::set<std::string> cuts;
-  for (const auto& [number, sst] : ssts) {
-    if (sst.HasMostlyBlobs() && begin <= sst.first && is_before_end(sst.last))
-      cuts.insert(sst.last);
+  for (const Sst* sst : Overlapping(begin, end)) {
+    if (sst->HasMostlyBlobs() && begin <= sst->first && is_before_end(sst->last))
+      cuts.insert(sst->last);
   }
   std::vector<Bounds> ranges;
   for (const std::string& cut : cuts) {
@@ -180,8 +193,11 @@ BlobLayout BlobCatalog::Load(const BlobLayout& previous) const {
         .record_bytes = file.total_blob_bytes};
   }
   for (const rocksdb::LevelMetaData& level : metadata.levels) {
+    layout.runs.emplace_back();
     for (const rocksdb::SstFileMetaData& file : level.files) {
       if (file.oldest_blob_file_number == 0) continue;
+      if (level.level == 0) layout.runs.emplace_back();
+      layout.runs.back().push_back(file.file_number);
       layout.ssts[file.file_number] = {.path = file.db_path + file.name,
                                        .first = file.smallestkey,
                                        .last = file.largestkey,

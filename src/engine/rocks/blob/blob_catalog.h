@@ -53,6 +53,8 @@ struct BlobLayout {
     std::shared_ptr<const BlobReferences> references = {};  // It is empty if the SST is unreadable.
   };
 
+  // Returns the SSTs that overlap [begin, end). An empty `end` is no limit.
+  std::vector<const Sst*> Overlapping(std::string_view begin, std::string_view end) const;
   // Estimates the size of the blob records with keys in [begin, end).
   std::uint64_t BytesIn(std::string_view begin, std::string_view end) const;
   // Splits [begin, end) into ranges that contain no SST with mostly blobs entirely, by leaving out
@@ -62,6 +64,8 @@ struct BlobLayout {
   // The keys are file numbers, so the oldest file comes first.
   std::map<std::uint64_t, BlobFile> files = {};
   std::map<std::uint64_t, Sst> ssts = {};
+  // Lists the numbers of all `ssts`. Those of one run are in key order and do not overlap.
+  std::vector<std::vector<std::uint64_t>> runs = {};
   bool is_complete = true;    // Whether all of `ssts` were readable.
   std::uint64_t version = 0;  // RocksDB's super version number.
 };

@@ -340,6 +340,23 @@ TEST_P(Blobs, OnlyOrphanedFilesAreRemoved) {
 
 INSTANTIATE_TEST_SUITE_P(Encryption, Blobs, ::testing::Bool());
 
+TEST(BlobLayoutTest, FindsTheSstsOfARangeInEachRun) {
+  const BlobLayout layout{.ssts = {{1, {.first = "a", .last = "c"}},
+                                   {2, {.first = "d", .last = "f"}},
+                                   {3, {.first = "g", .last = "i"}},
+                                   {4, {.first = "b", .last = "h"}}},
+                          .runs = {{4}, {}, {1, 2, 3}}};
+  const auto firsts = [&](std::string_view begin, std::string_view end) {
+    std::string keys;
+    for (const BlobLayout::Sst* sst : layout.Overlapping(begin, end)) keys += sst->first;
+    return keys;
+  };
+  EXPECT_EQ(firsts("f", "g"), "bd");
+  EXPECT_EQ(firsts("", "b"), "a");
+  EXPECT_EQ(firsts("d", ""), "bdg");
+  EXPECT_EQ(firsts("j", ""), "");
+}
+
 TEST(BlobGc, CopiesValuesOnlyToFreeEnoughGarbage) {
   const auto cutoff = [](std::initializer_list<std::uint64_t> live_percentages,
                          const BlobGcConditions& conditions = {.file_bytes = 100}) {
