@@ -167,6 +167,7 @@ class Node {
   void CollectStatus(UniqueFunction<void(std::string json)> done, StatusScope scope = {});
   // Returns this node's current view of the whole cluster.
   schedule::ClusterInfo GetClusterInfo() const;
+  bool IsDiverged(RegionId region) const { return scheduler_->IsDiverged(region); }
   Duration max_down_time() const { return scheduler_->max_down_time(); }
   schedule::RegionMerger& merger() { return scheduler_->merger(); }
   // Returns that view as JSON; see ClusterJson().

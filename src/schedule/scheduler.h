@@ -78,6 +78,8 @@ class Scheduler {
   // Returns the cluster as this node sees it. A store that has never reported counts as
   // disconnected for `uptime`.
   ClusterInfo GetClusterInfo(Duration uptime) const;
+  // Returns whether the region's leader has recently reported that its replicas differ.
+  bool IsDiverged(RegionId region) const { return balancer_.diverged().contains(region); }
   // Returns how long a store may be disconnected before its replicas are replaced.
   Duration max_down_time() const { return max_down_time_; }
 

@@ -1,13 +1,16 @@
 """`rutile region check` finds replicas with different data, and rebuilds them from the one that the operator keeps."""
 import concurrent.futures
 import json
+import os
 import shutil
 import subprocess
 
 import features
 import harness
+import protos
 from features import without
 from harness import NEWEST_VERSION, ClusterTest, endpoints, run, wait_until
+from streams import Connection, framed
 
 
 def engine_key(key):
@@ -27,7 +30,8 @@ def falsify(node, key, value):
 
 class Divergence(ClusterTest):
     def start(self):
-        self.nodes = self.serving_cluster()
+        os.mkdir(self.path('br'))
+        self.nodes = self.serving_cluster('--external-storage', self.path('br'))
         self.at = endpoints(self.nodes)
         for node in self.nodes:
             wait_until('the cluster version', lambda: (node.status() or {}).get('cluster_version') == NEWEST_VERSION)
@@ -37,6 +41,17 @@ class Divergence(ClusterTest):
 
     def region_of(self, key):
         return json.loads(self.assert_ok(self.cli('region', 'show', '--key', key, '--json')).stdout)['region']
+
+    def ask_like_br(self, node):
+        """Returns the node's responses to a backup of the raw keys."""
+        prefix, version = (b'r\0\0\0', 2) if 'keyspaces' in harness.enabled.names else (b'', 0)
+        request = {'storage_backend': {'local': {'path': self.path('br').encode()}}, 'is_raw_kv': 1, 'cf': b'default',
+                   'start_key': prefix + b'a', 'end_key': prefix + b'z', 'dst_api_version': version}
+        with Connection(node.address) as connection:
+            stream = connection.accept_responses().begin(
+                '/backup.Backup/backup', framed(protos.encode('backup.BackupRequest', request)))
+            connection.reply(stream)
+        return b''.join(connection.messages(stream))
 
     @without('encryption')  # ldb cannot open an encrypted engine.
     def test_the_operator_sees_the_keys_that_differ_and_keeps_the_right_replica(self):
@@ -72,6 +87,10 @@ class Divergence(ClusterTest):
         backup = self.cli('backup', 'create', self.path('backups'), '--json')
         self.assert_error(backup, 1, 'is complete', f'region {region} differ')
         self.assertEqual(json.loads(backup.stdout)['diverged_regions'], [int(region)])
+        segment = self.assert_ok(self.cli('backup', 'archive', self.path('backups'), '--once', '--json'))
+        self.assertEqual(json.loads(segment.stdout)['diverged_regions'], [int(region)])
+        self.assertIn(f'region {region} differ', segment.stderr)
+        wait_until("BR's error", lambda: any(b'`rutile region check`' in self.ask_like_br(n) for n in self.nodes))
         if keyspace:
             self.assert_ok(self.cli('backup', 'create', self.path('others'), '--keys', 'txn', '--allow-empty'))
 

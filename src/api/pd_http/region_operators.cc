@@ -113,7 +113,7 @@ Status TransferRegionLeader(StoreCaller& stores, const placement::Route& route, 
 
 // The scheduler would cancel a move or a merge of such a region.
 Status CheckNotDiverged(const node::Node& node, RegionId region) {
-  if (!node.GetClusterInfo().diverged.contains(region)) return {};
+  if (!node.IsDiverged(region)) return {};
   return CannotRun("the replicas of region " + ToString(region) +
                    " have different data; see `rutile region check`");
 }

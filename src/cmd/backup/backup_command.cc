@@ -201,7 +201,15 @@ Status RunLogBackup(BackupJob& job) {
   }
   const auto print = [&job](const BackupManifest& segment) {
     const std::string until = backup::FormatTimestamp(segment.timestamp());
-    job.Print("archived up to " + until + ": " + FormatBackupSize(segment), BackupJson(segment));
+    std::set<std::uint64_t> diverged;
+    CollectDiverged(job, {segment.scope().begin(), segment.scope().end()}, &diverged);
+    OrderedJson json = BackupJson(segment);
+    if (!diverged.empty()) {
+      json["diverged_regions"] = diverged;
+      const Status error = DivergedBackupError(segment.timestamp(), diverged);
+      job.progress.PrintNote("warning: " + std::string(error.message()));
+    }
+    job.Print("archived up to " + until + ": " + FormatBackupSize(segment), std::move(json));
     return FlushOutput();
   };
   return backup::LogBackupLoop(log_backup, *job.cluster, job.repository,

@@ -102,6 +102,7 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
   void OpenRange() {
     if (const auto* error = std::get_if<store::RegionError>(&admission_)) return GiveUp(*error);
     if (const auto* status = std::get_if<Status>(&admission_)) return GiveUp(*status);
+    if (const Status status = CheckNotDiverged(); !status.ok()) return GiveUp(status);
     const BackupSpec& spec = job_->spec_;
     snapshot_ = node_.engine().GetSnapshot();
     const Result<kv::RegionMetadata> metadata =
@@ -123,6 +124,14 @@ class BackupJob::Lane : public std::enable_shared_from_this<Lane> {
       job_->stream_->Send(response);
     }
     EndRange();
+  }
+
+  // BR's protocol has no warnings, so only an error can tell that the data may be wrong.
+  Status CheckNotDiverged() const {
+    if (!node_.IsDiverged(region().id)) return {};
+    return Status(Code::kFailedPrecondition,
+                  "its replicas have different data; run `rutile region check`, or back up with "
+                  "`rutile backup create`, which reports this and still finishes");
   }
 
   // Returns whether the replica has had the range's data, and the range's safe point, at all times
