@@ -16,9 +16,33 @@
 namespace rutile::engine {
 namespace {
 
+constexpr std::uint32_t kBlobMagicNumber = 0x00248f37;
+constexpr std::size_t kBlobHeaderBytes = 30;
+constexpr std::size_t kBlobCompressionOffset = 13;
 constexpr std::size_t kBlobFooterBytes = 32;
 
 std::uint32_t MaskCrc(std::uint32_t crc) { return std::rotr(crc, 15) + 0xa282ead8; }
+
+// The header has no checksum, but all its fields are known.
+std::string BlobHeaderOf(std::uint8_t compression) {
+  std::string header;
+  codec::PutFixed32(&header, kBlobMagicNumber);
+  codec::PutFixed32(&header, 1);  // The format version.
+  codec::PutFixed32(&header, 0);  // The column family.
+  codec::PutFixed8(&header, 0);   // The flags.
+  codec::PutFixed8(&header, compression);
+  header.resize(kBlobHeaderBytes);
+  return header;
+}
+
+// Its count of records is zero, which no read depends on.
+std::string ValidBlobFooter() {
+  std::string footer;
+  codec::PutFixed32(&footer, kBlobMagicNumber);
+  footer.resize(kBlobFooterBytes - sizeof(std::uint32_t));
+  codec::PutFixed32(&footer, MaskCrc(codec::Crc32c(footer)));
+  return footer;
+}
 
 bool IsBlobFooter(std::string_view bytes) {
   codec::Reader footer(bytes);
@@ -32,22 +56,26 @@ class BlobVerifier {
   explicit BlobVerifier(rocksdb::SequentialFile& file) : file_(file) {}
 
   rocksdb::Status Verify(const BlobFile& blob) {
-    Expect(Read(kHeaderBytes) == HeaderOf(blob), "bad header");
+    Expect(Read(kBlobHeaderBytes) == BlobHeaderOf(blob.compression), "bad header");
     for (std::uint64_t done = 0; status_.ok() && done < blob.record_bytes;) done += VerifyRecord();
     return VerifyFooter();
   }
 
   rocksdb::Status VerifyRecordAt(const BlobFile& blob, std::uint64_t offset) {
-    Expect(Read(kHeaderBytes) == HeaderOf(blob), "bad header");
-    Skip(offset - kHeaderBytes);
-    const std::uint64_t end = offset + VerifyRecord();
-    Skip(kHeaderBytes + blob.record_bytes - end);
-    return VerifyFooter();
+    Expect(Read(kBlobHeaderBytes)
+               .substr(0, kBlobCompressionOffset + 1)
+               .ends_with(static_cast<char>(blob.compression)),
+           "bad header");
+    Skip(offset - kBlobHeaderBytes);
+    VerifyRecord();
+    // RocksDB reads no record that reaches into the place of the footer.
+    Expect(Read(kBlobFooterBytes).size() == kBlobFooterBytes, "truncated file");
+    return status_;
   }
 
   std::vector<std::string> ReadKeys(const BlobFile& blob) {
     std::vector<std::string> keys;
-    Skip(kHeaderBytes);
+    Skip(kBlobHeaderBytes);
     for (std::uint64_t done = 0; done < blob.record_bytes;) {
       const RecordHeader header = ReadRecordHeader();
       if (!status_.ok() || header.key_bytes > kReadBytes) break;
@@ -59,21 +87,7 @@ class BlobVerifier {
   }
 
  private:
-  static constexpr std::uint32_t kMagicNumber = 0x00248f37;
-  static constexpr std::size_t kHeaderBytes = 30;
   static constexpr std::size_t kReadBytes = std::size_t{256} << 10;
-
-  // The header has no checksum, but all its fields are known.
-  static std::string HeaderOf(const BlobFile& blob) {
-    std::string header;
-    codec::PutFixed32(&header, kMagicNumber);
-    codec::PutFixed32(&header, 1);  // The format version.
-    codec::PutFixed32(&header, 0);  // The column family.
-    codec::PutFixed8(&header, 0);   // The flags.
-    codec::PutFixed8(&header, blob.compression);
-    header.resize(kHeaderBytes);
-    return header;
-  }
 
   struct RecordHeader {
     std::uint64_t key_bytes = 0;
@@ -155,8 +169,11 @@ class BlobFileSystem final : public rocksdb::FileSystemWrapper {
     if (!path.ends_with(".blob")) return status;
     ThreadBlobPath() = path;
     if (!status.ok()) return status;
+    std::uint64_t size = 0;
+    status = target()->GetFileSize(path, options.io_options, &size, debug);
+    if (!status.ok()) return status;
     const auto slot = std::make_shared<Slot>(std::move(*file));
-    *file = std::make_unique<Reader>(path, slot);
+    *file = std::make_unique<Reader>(path, size, slot);
     MutexLock lock(mutex_);
     opened_[NameOf(path)] = slot;
     return status;
@@ -174,19 +191,29 @@ class BlobFileSystem final : public rocksdb::FileSystemWrapper {
 
   class Reader final : public rocksdb::FSRandomAccessFile {
    public:
-    Reader(std::string path, std::shared_ptr<Slot> slot)
-        : path_(std::move(path)), slot_(std::move(slot)) {}
+    Reader(std::string path, std::uint64_t file_bytes, std::shared_ptr<Slot> slot)
+        : path_(std::move(path)), file_bytes_(file_bytes), slot_(std::move(slot)) {}
 
     rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size,
                            const rocksdb::IOOptions& options, rocksdb::Slice* result, char* scratch,
                            rocksdb::IODebugContext* debug) const override {
       ThreadBlobPath() = path_;
       if (*slot_ == nullptr) return rocksdb::IOStatus::PathNotFound(path_);
-      return (*slot_)->Read(offset, size, options, result, scratch, debug);
+      rocksdb::IOStatus status = (*slot_)->Read(offset, size, options, result, scratch, debug);
+      if (!status.ok() || result->size() != size) return status;
+      std::string intact;
+      if (offset == 0 && size == kBlobHeaderBytes) {
+        intact = BlobHeaderOf(static_cast<std::uint8_t>((*result)[kBlobCompressionOffset]));
+      } else if (size == kBlobFooterBytes && offset + size == file_bytes_) {
+        intact = ValidBlobFooter();
+      }
+      if (!intact.empty()) *result = {scratch, intact.copy(scratch, size)};
+      return status;
     }
 
    private:
     const std::string path_;
+    const std::uint64_t file_bytes_;
     const std::shared_ptr<Slot> slot_;
   };
 

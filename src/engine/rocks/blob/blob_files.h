@@ -27,7 +27,7 @@ struct BlobFile {
 // Reads `blob` from disk and verifies every byte. RocksDB has no call that does this for one file.
 rocksdb::Status VerifyBlobFile(rocksdb::Env& env, const BlobFile& blob);
 
-// Verifies what a read of one value needs: the record at `offset`, the header and the footer.
+// Verifies what a read of one value needs: the record at `offset` and the header's compression.
 rocksdb::Status VerifyBlobRecord(rocksdb::Env& env, const BlobFile& blob, std::uint64_t offset);
 
 // Returns the keys of the records up to the first damaged record header. They are not verified.
@@ -38,6 +38,9 @@ bool LacksBlobFooter(rocksdb::Env& env, const std::string& path);
 
 // Wraps `base` in a file system that closes a blob file when it is deleted. RocksDB 7.8 leaves the
 // file open in its table cache, so its space would not be freed.
+//
+// It also gives RocksDB a valid header and footer, so that damage in them does not make all values
+// unreadable. Each record has its own checksum.
 std::shared_ptr<rocksdb::FileSystem> NewBlobFileSystem(
     const std::shared_ptr<rocksdb::FileSystem>& base);
 

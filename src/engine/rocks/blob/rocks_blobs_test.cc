@@ -268,17 +268,28 @@ TEST_P(Blobs, LiveValuesMoveOutOfFilesThatAreMostlyGarbage) {
   EXPECT_TRUE(engine_->FindDamage().empty());
 }
 
-TEST_P(Blobs, DamageIsFoundInEachPartOfAFile) {
+TEST_P(Blobs, DamageIsFoundInEachPartThatAValueNeeds) {
   Put("a");
   Compact();
   const std::string path = *Files().begin();
   const std::streamoff start = GetParam() ? crypto::Keyring::kHeaderBytes : 0;
-  for (const std::streamoff at : {start + 13, start + 40, start + 999, std::streamoff{-9}}) {
+  for (const std::streamoff at : {start + 13, start + 40, start + 999}) {
     Flip(path, at);
     Reopen();
     EXPECT_EQ(engine_->FindDamage().size(), 1u) << at;
     Flip(path, at);
   }
+}
+
+TEST_P(Blobs, ValuesStayReadableDespiteADamagedHeaderAndFooter) {
+  Put("ab");
+  Compact();
+  const std::streamoff start = GetParam() ? crypto::Keyring::kHeaderBytes : 0;
+  for (const std::streamoff at : {start + 1, start + 20, std::streamoff{-30}})
+    Flip(*Files().begin(), at);
+  Reopen();
+  EXPECT_TRUE(engine_->FindDamage().empty());
+  EXPECT_EQ(Scan(), "ab");
 }
 
 TEST_P(Blobs, DamageAffectsOnlyTheKeysOfBadRecords) {

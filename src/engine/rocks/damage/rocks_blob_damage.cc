@@ -69,6 +69,10 @@ void DamagedBlobs::Verify(const RocksColumnFamily& family, const BlobLayout& lay
     if (!referrer.is_newest || !IsDamage(VerifyBlobRecord(env, file, begin))) continue;
     by_key_[referrer.key] = {number, offset, file.path + ": " + status.ToString()};
   }
+  if (std::ranges::any_of(by_key_, is_in_file)) return;
+  rocksdb::Warn(family.db.GetDBOptions().info_log,
+                "%s is damaged outside its current values; check the disk: %s", file.path.c_str(),
+                status.ToString().c_str());
 }
 
 std::vector<Damage> DamagedBlobs::Current(const RocksColumnFamily& family) {
