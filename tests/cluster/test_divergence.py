@@ -62,6 +62,7 @@ class Divergence(ClusterTest):
         self.assert_ok(self.cli('batch-put', '-', stdin='balance\t100\nzone\teast\n'))
         self.assert_ok(self.cli('region', 'check'))  # All replicas have now applied the writes.
         region = str(self.region_of('balance'))
+        self.assert_ok(self.cli('backup', 'create', self.path('backups')))
         for node in self.nodes:
             node.stop()
         falsify(self.nodes[0], b'balance', b'900')
@@ -87,6 +88,10 @@ class Divergence(ClusterTest):
         backup = self.cli('backup', 'create', self.path('backups'), '--json')
         self.assert_error(backup, 1, 'is complete', f'region {region} differ')
         self.assertEqual(json.loads(backup.stdout)['diverged_regions'], [int(region)])
+        self.assert_error(self.cli('backup', 'prune', self.path('backups'), '--keep', '1'), 1, 'replicas differed')
+        self.assertEqual(self.cli('backup', 'list', self.path('backups')).stdout.count('wrong data'), 1)
+        for command in (['remove-peer', region, '1'], ['rebuild-peer', region, '1'], ['move-peer', region, '1', '2']):
+            self.assert_error(self.cli('region', *command), 1, 'last right one')
         segment = self.assert_ok(self.cli('backup', 'archive', self.path('backups'), '--once', '--json'))
         self.assertEqual(json.loads(segment.stdout)['diverged_regions'], [int(region)])
         self.assertIn(f'region {region} differ', segment.stderr)

@@ -168,15 +168,16 @@ Status CreateBackup(BackupJob& job) {
   // A region that is repaired during the backup may have been read before that.
   std::set<std::uint64_t> diverged;
   CollectDiverged(job, options.scope, &diverged);
+  options.list_diverged = [&] {
+    CollectDiverged(job, options.scope, &diverged);
+    return diverged;
+  };
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest manifest,
                           backup::Create(*job.cluster, job.repository, options));
-  CollectDiverged(job, options.scope, &diverged);
-  OrderedJson json = BackupJson(manifest);
-  if (!diverged.empty()) json["diverged_regions"] = diverged;
   job.result = fmt::format("backup {}: {}", manifest.timestamp(), FormatBackupSize(manifest));
   job.Print(fmt::format("backup {} of {}: {}", manifest.timestamp(),
                         backup::FormatTimestamp(manifest.timestamp()), FormatBackupSize(manifest)),
-            std::move(json));
+            BackupJson(manifest));
   const Status recorded =
       backup::RecordBackup(*job.cluster, job.repository.storage().location(), manifest.timestamp());
   if (!recorded.ok()) {

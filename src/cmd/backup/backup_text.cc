@@ -111,6 +111,8 @@ OrderedJson BackupJson(const BackupManifest& manifest) {
                       {"bytes", totals.bytes},
                       {"written_bytes", manifest.written_bytes()}};
   if (!manifest.key_id().empty()) json["key_id"] = manifest.key_id();
+  for (const std::uint64_t region : manifest.diverged_regions())
+    json["diverged_regions"].push_back(region);
   return json;
 }
 
@@ -139,6 +141,7 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
                                 FormatBackupSize(manifest)));
     json["backups"].push_back(BackupJson(manifest));
     if (!manifest.key_id().empty()) lines.back() += "; key " + manifest.key_id();
+    if (!manifest.diverged_regions().empty()) lines.back() += "; may hold wrong data";
     if (chain.empty()) continue;
     AppendLogCoverage(manifest, chain.back().until, known_gaps, &lines.back(),
                       &json["backups"].back());

@@ -14,6 +14,7 @@
 #include "cmd/cluster/region_key.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
+#include "transfer/backup/cluster_calls.h"
 
 namespace rutile::cmd {
 namespace {
@@ -30,6 +31,8 @@ struct RegionFlags {
   RegionKey at = {};
   bool as_json = false;
   bool is_dry_run = false;
+  bool discards_replica = false;
+  bool is_forced = false;
 };
 
 // An action may add fields to the result that --json prints.
@@ -46,8 +49,20 @@ void AddCurrentMembers(RegionAdmin& admin, OrderedJson& result) {
   }
 }
 
+Status CheckReplicasAgree(ClientSession& session, std::uint64_t region) {
+  const auto diverged = backup::ListDivergedRegions(session, {BackupRange()});
+  if (!diverged.ok() || !diverged.value().contains(region)) return {};
+  return Status(Code::kFailedPrecondition,
+                fmt::format("the replicas of region {0} differ, and this one may be the last right "
+                            "one; choose with `rutile region check {0}`, or pass --force",
+                            region));
+}
+
 Status Run(const RegionFlags& flags, const RegionAction& action) {
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
+  if (flags.discards_replica && !flags.is_forced) {
+    RUTILE_RETURN_IF_ERROR(CheckReplicasAgree(*session, flags.region));
+  }
   RegionAdmin admin(*session, RegionId(flags.region), Seconds(flags.wait_seconds),
                     flags.as_json ? stderr : stdout);
   if (flags.is_dry_run) {
@@ -142,6 +157,12 @@ void AddRegion(CLI::App& app, int* exit_code) {
                  exit_code, [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
                    return admin.RebuildPeer(PeerId(given.peer));
                  }));
+  for (const char* name : {"remove-peer", "move-peer", "rebuild-peer"}) {
+    region->get_subcommand(name)
+        ->parse_complete_callback([flags] { flags->discards_replica = true; })
+        ->add_flag("--force", flags->is_forced,
+                   "Discard the replica even if it differs from the others");
+  }
   for (const char* name : {"remove-peer", "rebuild-peer"}) {
     AddDryRun(*region->get_subcommand(name), &flags->is_dry_run);
   }

@@ -24,9 +24,8 @@ constexpr const char* kKeptReplicaSteps =
     "the data: stop them and run `rutile recover`. Otherwise replace the replica with `rutile "
     "region rebuild-peer`";
 constexpr const char* kDivergedRegionSteps =
-    "a single replica that differs from a majority is rebuilt within minutes. If this problem "
-    "remains, reads may depend on the leader and backups may be wrong: run `rutile region check` "
-    "to see the keys that differ and to choose the right replica";
+    "reads may depend on the leader and backups may be wrong: run `rutile region check`, which "
+    "shows the keys that differ and says whether you must choose the right replica";
 constexpr std::size_t kMaxRequestedChecks = 64;
 constexpr Duration kRequestedPollInterval = Milliseconds(20);
 
@@ -124,7 +123,7 @@ void ConsistencyChecker::BeginRequested(const Request& request, CheckDone done) 
   if (!options_.has_check_records()) {
     return done(Status(Code::kFailedPrecondition,
                        "a check on demand needs cluster version 8; finish the upgrade of all "
-                       "nodes, and see `rutile status`"));
+                       "nodes, or wait a few seconds if the cluster is new"));
   }
   const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(region);
   if (!state || !state->is_leader) {

@@ -454,6 +454,7 @@ Result<BackupManifest> Create(job::Cluster& cluster, Repository& repository,
     options.work.on_note(std::string(status.message()));
   }
   FinalizeManifest(&manifest);
+  for (const std::uint64_t region : options.list_diverged()) manifest.add_diverged_regions(region);
   const Status published = Publish(repository, *lock, options, manifest);
   barrier->Release();
   RUTILE_RETURN_IF_ERROR(published);

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <set>
 #include <vector>
 
 #include "job/cluster.h"
@@ -16,6 +18,8 @@ struct CreateOptions {
   bool allows_empty = true;             // If false, a backup without keys fails with kNotFound.
   CheckDepth check = CheckDepth::kChecksum;           // How to check the files that it reuses.
   std::uint64_t span_bytes = std::uint64_t{8} << 20;  // The target size of a span.
+  // Returns the regions for BackupManifest::diverged_regions, once all keys have been read.
+  std::function<std::set<std::uint64_t>()> list_diverged = [] { return std::set<std::uint64_t>(); };
   job::WorkOptions work = {};
 };
 

@@ -91,6 +91,15 @@ class Pruner {
 
   // Backups are only removed in favor of an intact backup of the same cluster that has keys.
   Status CheckCanDrop(std::span<const std::uint64_t> dropped, std::span<const std::uint64_t> kept) {
+    const auto is_trusted = [this](std::uint64_t id) {
+      const Result<BackupManifest> manifest = repository_.LoadBackup(id);
+      return manifest.ok() && manifest.value().diverged_regions().empty();
+    };
+    if (std::ranges::none_of(kept, is_trusted) && std::ranges::any_of(dropped, is_trusted)) {
+      return Status(Code::kFailedPrecondition,
+                    "every backup that would be kept was made while replicas differed, so nothing "
+                    "was removed; run `rutile region check` and back up again, or raise --keep");
+    }
     Status damage;
     for (auto id = kept.rbegin(); id != kept.rend(); ++id) {
       RUTILE_ASSIGN_OR_RETURN(const BackupManifest manifest, repository_.LoadBackup(*id));
