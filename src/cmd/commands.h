@@ -78,7 +78,10 @@ Status PrintDryRun(const std::string& effect, bool as_json = false);
 void ReserveStandardStreams();
 // Returns true if stdout is a terminal.
 bool IsOutputTerminal();
-// Prints a line to stdout. The line may contain any bytes.
+// Prints any bytes to stdout. A terminal gets control characters escaped, except for line feeds and
+// tabs. So it does from all functions here that print.
+void PrintText(std::string_view text);
+// The same, with a line ending.
 void PrintLine(std::string_view line);
 // The same, but it flushes the line.
 void PrintNow(std::string_view line);
