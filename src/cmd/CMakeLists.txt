@@ -61,6 +61,7 @@ rutile_library(cmd SOURCES
   pd_http.cc
   serve/config_file.cc
   serve/free_port.cc
+  serve/log_file.cc
   serve/playground.cc
   serve/serve.cc
   serve/serve_flags.cc

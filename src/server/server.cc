@@ -408,6 +408,7 @@ void Server::Impl::AnnounceProcess(const Process& process) {
 // Starts the checks for unreachable addresses, encryption key problems, deleted files and peers
 // that have moved.
 void Server::Impl::StartChecks() {
+  peers_->router().SetStarting(true);
   node_->problems().AddSource([this] { return peers_->router().Problems(); });
   if (const std::optional<Problem> problem =
           FindLoopbackProblem(options_, membership_->initial_cluster().members)) {
@@ -476,7 +477,7 @@ client::Connect Server::Impl::ClientConnect() {
 void Server::Impl::Reconfigure(const ServerOptions& next) {
   logger_.SetLevel(next.log_level);
   telemetry_.slow_requests().SetThreshold(next.slow_request);
-  security_->guard().SetMode(next.access_control);
+  security_->SetAccessControl(next.access_control);
   idle_memory_.SetCacheBytes(next.block_cache_bytes);
   node_->Reconfigure(NodeOptionsOf(next, idle_memory_));
   gc_->Reschedule(GcScheduleOf(next));
@@ -492,7 +493,9 @@ void Server::Impl::Watch() {
   client_port_->CheckFeedAccess();
   idle_memory_.Settle();
   gc_->SweepLocks(node_->feeds().GetStatistics().locked_ranges);
-  security_->ReloadCertificates(options_.advertise);
+  security_->Reload({.name = name(), .address = options_.advertise},
+                    /*has_peers=*/membership_->Addresses().size() > 1, node_->problems());
+  if (node_->health().NotReadyReason().empty()) peers_->router().SetStarting(false);
   directory_.CheckEncryption(name(), node_->placement(), node_->problems());
   directory_.CheckDeletedFiles(clock_.Now(), node_->problems());
   if (const std::optional<std::string> exception = TakeLastCaughtException()) {

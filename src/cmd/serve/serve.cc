@@ -34,6 +34,7 @@
 #include "server/storage/data_encryption.h"
 #include "transport/h2/certificate.h"
 #include "transport/h2/tls.h"
+#include "server/bootstrap/own_cluster.h"
 
 namespace rutile::cmd {
 namespace {
@@ -61,6 +62,19 @@ Status CheckOwnCertificate(const server::ServerOptions& server, bool is_strict) 
   return {};
 }
 
+// Only `config check` fails for this, because the peers may trust other CAs than this node does. A
+// single node's CA file may be meant for its clients alone.
+Status CheckCertificateForPeers(const server::ServerOptions& server, bool is_strict) {
+  const bool has_peers = server.cluster.find(',') != std::string::npos || !server.join.empty() ||
+                         server::HasKnownPeers(server.data);
+  if (server.tls.cert.empty() || (!has_peers && server.tls.ca.empty())) return {};
+  const Status status = transport::CheckPeersAccept(server.tls);
+  if (status.ok() || (!has_peers && status.code() != Code::kInvalidArgument)) return {};
+  if (is_strict) return Status(Code::kInvalidArgument, status.message()).WithContext("TLS");
+  PrintWarning(status.WithContext("TLS").message());
+  return {};
+}
+
 // Checks that the TLS, secret and encryption key files are usable.
 Status CheckFiles(const server::ServerOptions& server, bool is_strict) {
   if (!server.tls.empty()) {
@@ -72,7 +86,8 @@ Status CheckFiles(const server::ServerOptions& server, bool is_strict) {
   if (!server.encryption_key_file.empty()) {
     RUTILE_RETURN_IF_ERROR(server::ReadMasterKeys(server.encryption_key_file).status());
   }
-  return CheckOwnCertificate(server, is_strict);
+  RUTILE_RETURN_IF_ERROR(CheckOwnCertificate(server, is_strict));
+  return CheckCertificateForPeers(server, is_strict);
 }
 
 // Reports what a start would reject or warn about, without changing the data directory.
@@ -160,20 +175,17 @@ void PrintListening(const std::string& name, const std::string& address,
 }
 
 int RunNode(const server::ServerOptions& options, const server::GivenSettings& given) {
-  using OpenFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
   const bool has_audit_file = !options.audit_log.empty();
-  const OpenFile audit_file(has_audit_file ? std::fopen(options.audit_log.c_str(), "ae") : nullptr,
-                            std::fclose);
-  if (has_audit_file && audit_file == nullptr) {
-    return Fail(Status(Code::kInvalidArgument,
-                       "--audit-log " + options.audit_log + ": " + std::strerror(errno)));
+  LogFile audit_file(options.audit_log);
+  if (const Status opened = has_audit_file ? audit_file.Open() : Status(); !opened.ok()) {
+    return Fail(Status(opened.code(), "--audit-log " + std::string(opened.message())));
   }
   const sigset_t signals = BlockSignals();
   const posix::PosixClock clock;
   StderrLog log(clock);
   Logger logger(log, options.log_level);
   std::optional<StderrLog> audit_log;
-  if (has_audit_file) audit_log.emplace(clock, audit_file.get());
+  if (has_audit_file) audit_log.emplace(clock, &audit_file);
   // The audit log ignores --log-level.
   Logger audit(audit_log ? *audit_log : log, LogLevel::kInfo);
   server::Server::Process process = MakeProcessHooks(log);
