@@ -8,6 +8,7 @@ rutile_library(cmd SOURCES
   admin/gc.cc
   admin/keyspace.cc
   admin/limit_command.cc
+  admin/upgrade_command.cc
   backup/backup_command.cc
   backup/backup_events.cc
   backup/backup_text.cc

@@ -51,6 +51,7 @@ void AddRegion(CLI::App& app, int* exit_code);
 void AddRegionCheck(CLI::App& region, int* exit_code);
 void AddRegionListing(CLI::App& region, int* exit_code);
 void AddRule(CLI::App& app, int* exit_code);
+void AddUpgrade(CLI::App& app, int* exit_code);
 void AddWal(CLI::App& app, int* exit_code);
 void AddBench(CLI::App& app, int* exit_code);
 void AddSim(CLI::App& app, int* exit_code);

@@ -46,6 +46,7 @@ void AddCommands(CLI::App& app, std::string_view first_word, int* exit_code) {
       {AddCopy, {"copy"}},
       {AddMigrate, {"migrate"}},
       {AddAccess, {"access"}},
+      {AddUpgrade, {"upgrade"}},
       {AddConfig, {"config"}},
       {AddEvents, {"events"}},
       {AddDoctor, {"doctor"}},

@@ -51,6 +51,7 @@
 #include "server/storage/storage.h"
 #include "server/telemetry.h"
 #include "transport/h2/h2_channel.h"
+#include "server/settings/flag_publisher.h"
 
 namespace rutile::server {
 namespace {
@@ -147,6 +148,7 @@ class Server::Impl {
   IdleMemory idle_memory_{options_.block_cache_bytes,
                           [this](std::size_t bytes) { storage_.ResizeBlockCache(bytes); }};
   std::unique_ptr<NodeSettings> settings_;
+  std::optional<FlagPublisher> publisher_;
   std::unique_ptr<Membership> membership_;
 
   // Once the node exists, the threads are shut down before any field below is destroyed.
@@ -253,13 +255,23 @@ Status Server::Impl::LoadConfiguration(const Process& process) {
                           .logger = logger_,
                           .executor = threads_.operations(),
                           .apply = [this](const ServerOptions& next) { Reconfigure(next); }}));
-  return {};
+  return settings_->AssumeFirstAdmin(options_.first_admin).WithContext("--first-admin");
 }
 
 Status Server::Impl::FindCluster(const Process& process) {
   const ClusterFinder finder = NewFinder(process);
   RUTILE_ASSIGN_OR_RETURN(OwnCluster own, FindOwnCluster(finder, &options_));
   RUTILE_RETURN_IF_ERROR(CheckMayStart(finder, own, options_));
+  // A new or returning node learns the cluster's settings only after it has begun to serve.
+  if (!options_.secret_file.empty() && !security_->is_access_control_on() &&
+      AskWhetherPeersEnforceAccess(finder, own)) {
+    security_->FollowEnforcingPeers();
+  }
+  // The cluster that a node joins may have removed that user.
+  if (!own.cluster.is_initial) RUTILE_RETURN_IF_ERROR(settings_->AssumeFirstAdmin(""));
+  publisher_.emplace(FlagPublisher::Flags{.enforces_access = process.given.Get("access-control") == "on",
+                                          .cluster_version = options_.cluster_version,
+                                          .first_admin = own.cluster.is_initial ? options_.first_admin : ""});
   // A node must start on a full disk, too. These files only help with a later move.
   static_cast<void>(SaveOwnAddress(directory_.files(), options_));
   static_cast<void>(SaveClusterToken(directory_.files(), options_));
@@ -384,7 +396,7 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
       options_.listen, max_connections, std::move(methods),
       [this] { return peers_->ReplicationTime(); }, [this] { return peers_->has_large_rows(); }));
   if (options_.status_listen.empty()) return {};
-  RUTILE_ASSIGN_OR_RETURN(status_port_, OpenStatusPort(options_.status_listen, deps));
+  RUTILE_ASSIGN_OR_RETURN(status_port_, OpenStatusPort(options_.status_listen, options_.is_status_port_restricted, deps));
   return {};
 }
 
@@ -490,6 +502,7 @@ void Server::Impl::Watch() {
     static_cast<void>(WriteFileAtomically(directory_.files(), ".", kLargeRowsFile, ""));
   }
   settings_->Update(*node_->placement().View()->settings);
+  publisher_->Publish(node_->placement());
   client_port_->CheckFeedAccess();
   idle_memory_.Settle();
   gc_->SweepLocks(node_->feeds().GetStatistics().locked_ranges);
@@ -515,6 +528,13 @@ void Server::Impl::OnMembersChanged(const std::vector<placement::Member>& member
 
 node::ProcessStatus Server::Impl::DescribeProcess() {
   node::ProcessStatus status{.warnings = settings_->warnings()};
+  const std::uint64_t replicas = node_->placement().replicas();
+  // With --cluster, the flag is a part of the cluster's id and must stay.
+  if (options_.replicas != 0 && options_.replicas != replicas && options_.cluster.empty()) {
+    status.warnings.push_back(fmt::format("--replicas {} is ignored, because the cluster has {}; "
+                                          "change that with `rutile node replicas`, or remove the flag",
+                                          options_.replicas, replicas));
+  }
   for (std::string& warning : peers_->Warnings()) status.warnings.push_back(std::move(warning));
   for (const auto& [protocol, name, count] : telemetry_.unsupported_calls().List()) {
     status.unsupported_calls.push_back({.protocol = protocol, .name = name, .count = count});

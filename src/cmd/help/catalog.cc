@@ -121,6 +121,9 @@ constexpr CatalogEntry kExamples[] = {
     {"tidb-sql", "--served"},
     {"txn", ""},
     {"txn", "< transfer.txt"},
+    {"upgrade finalize", ""},
+    {"upgrade hold", ""},
+    {"upgrade show", "--json"},
     {"version", "--json"},
     {"wal dump", "--data /var/lib/rutile --region 12 --from 100"},
     {"wal export", "--data /var/lib/rutile --region 12 --out region-12.log"},
@@ -137,7 +140,7 @@ constexpr CatalogEntry kCommandSections[] = {
     {"Server commands", "serve playground"},
     {"Data commands", "put get delete delete-range scan batch-put cas watch txn keyspace"},
     {"Cluster commands",
-     "status node region rule config access limit backup copy migrate gc recover"},
+     "status node region rule config access limit backup copy migrate upgrade gc recover"},
     {"Diagnostic commands", "doctor events debug-bundle wal bench sim"},
 };
 

@@ -45,6 +45,8 @@ struct ServeCommand {
   bool restore_identity = false;
   bool accept_stale_copy = false;
   bool allow_unencrypted = false;
+  bool status_metrics_only = false;
+  std::string first_admin = {};
 };
 
 // Checks that clients and peers can trust this node's certificate at its advertised address. Unless
@@ -264,6 +266,8 @@ Result<int> Serve(ServeCommand* serve, CLI::App& command) {
   RUTILE_ASSIGN_OR_RETURN(const server::ResolvedSettings resolved, server::Resolve(given, stored));
   server::ServerOptions options = resolved.server;
   options.allow_unencrypted = serve->allow_unencrypted;
+  options.is_status_port_restricted = serve->status_metrics_only;
+  options.first_admin = serve->first_admin;
   if (const Status names = server::CheckNodeNames(options); !names.ok()) {
     // A node that an earlier release created with such a name must still start.
     const bool is_new = node::LoadIdentity(files).status().code() == Code::kNotFound;
@@ -300,6 +304,15 @@ ServeCommand& AddServeCommand(CLI::App* command, int* exit_code) {
   command
       ->add_flag("--allow-unencrypted", serve->allow_unencrypted,
                  "Allow a new node without --encryption-key-file to join an encrypted cluster")
+      ->group(std::string(config::kSecuritySection));
+  command
+      ->add_flag("--status-metrics-only", serve->status_metrics_only,
+                 "Serve only /metrics, /livez and /readyz on the status port")
+      ->group(std::string(config::kSecuritySection));
+  command
+      ->add_option("--first-admin", serve->first_admin,
+                   "Common name of a certificate that becomes an administrator, once for each cluster")
+      ->option_text("NAME")
       ->group(std::string(config::kSecuritySection));
   OnRunWithCode(*command, exit_code, [serve, command] { return Serve(serve.get(), *command); });
   return *serve;
