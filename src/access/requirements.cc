@@ -10,12 +10,12 @@
 #include <map>
 
 #include "access/log_task_rights.h"
+#include "codec/reserved_keys.h"
 #include "codec/tidb_keys.h"
 #include "proto/etcd.pb.h"
 #include "proto/kvrpcpb.pb.h"
-#include "proto/rutile/node.pb.h"
-#include "codec/reserved_keys.h"
 #include "proto/meta_storagepb.pb.h"
+#include "proto/rutile/node.pb.h"
 
 namespace rutile::access {
 namespace {
@@ -227,7 +227,9 @@ Requirement RequirementFor(std::string_view method, const Message* request) {
   if (request != nullptr && !method.starts_with("/tikvpb.") && WritesLogTask(*request)) {
     return {.always_audited = false};
   }
-  if (const std::string* key = request == nullptr || method.starts_with("/tikvpb.") ? nullptr : ChangedMetadataKey(*request);
+  if (const std::string* key = request == nullptr || method.starts_with("/tikvpb.")
+                                   ? nullptr
+                                   : ChangedMetadataKey(*request);
       key != nullptr && codec::IsAdministrativeRecord(*key)) {
     // A log backup writes its checkpoint every few seconds.
     return {.always_audited = key->starts_with(codec::kUpgradeHoldPrefix)};

@@ -27,6 +27,8 @@ inline constexpr int kExitDataFailed = 70;
 // Each of these functions registers its subcommands on `app`. The subcommand that runs sets
 // `*exit_code`.
 void AddServe(CLI::App& app, int* exit_code);
+void AddInit(CLI::App& app, int* exit_code);
+void AddCert(CLI::App& app, int* exit_code);
 void AddBackup(CLI::App& app, int* exit_code);
 void AddCopy(CLI::App& app, int* exit_code);
 void AddAccess(CLI::App& app, int* exit_code);

@@ -7,8 +7,8 @@
 
 #include "base/printable.h"
 #include "codec/cluster_history.h"
-#include "job/retry.h"
 #include "codec/reserved_keys.h"
+#include "job/retry.h"
 
 namespace rutile::job {
 namespace {

@@ -22,6 +22,7 @@
 #include "env/posix/posix_clock.h"
 #include "feed/feeds.h"
 #include "monitoring/status/node_metrics.h"
+#include "node/health/health_monitor.h"
 #include "node/node.h"
 #include "recovery/service.h"
 #include "server/bootstrap/changed_list.h"
@@ -51,7 +52,6 @@
 #include "server/storage/storage.h"
 #include "server/telemetry.h"
 #include "transport/h2/h2_channel.h"
-#include "server/settings/flag_publisher.h"
 
 namespace rutile::server {
 namespace {
@@ -148,7 +148,6 @@ class Server::Impl {
   IdleMemory idle_memory_{options_.block_cache_bytes,
                           [this](std::size_t bytes) { storage_.ResizeBlockCache(bytes); }};
   std::unique_ptr<NodeSettings> settings_;
-  std::optional<FlagPublisher> publisher_;
   std::unique_ptr<Membership> membership_;
 
   // Once the node exists, the threads are shut down before any field below is destroyed.
@@ -269,9 +268,6 @@ Status Server::Impl::FindCluster(const Process& process) {
   }
   // The cluster that a node joins may have removed that user.
   if (!own.cluster.is_initial) RUTILE_RETURN_IF_ERROR(settings_->AssumeFirstAdmin(""));
-  publisher_.emplace(FlagPublisher::Flags{.enforces_access = process.given.Get("access-control") == "on",
-                                          .cluster_version = options_.cluster_version,
-                                          .first_admin = own.cluster.is_initial ? options_.first_admin : ""});
   // A node must start on a full disk, too. These files only help with a later move.
   static_cast<void>(SaveOwnAddress(directory_.files(), options_));
   static_cast<void>(SaveClusterToken(directory_.files(), options_));
@@ -396,7 +392,8 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
       options_.listen, max_connections, std::move(methods),
       [this] { return peers_->ReplicationTime(); }, [this] { return peers_->has_large_rows(); }));
   if (options_.status_listen.empty()) return {};
-  RUTILE_ASSIGN_OR_RETURN(status_port_, OpenStatusPort(options_.status_listen, options_.is_status_port_restricted, deps));
+  RUTILE_ASSIGN_OR_RETURN(status_port_, OpenStatusPort(options_.status_listen,
+                                                       options_.is_status_port_restricted, deps));
   return {};
 }
 
@@ -502,7 +499,7 @@ void Server::Impl::Watch() {
     static_cast<void>(WriteFileAtomically(directory_.files(), ".", kLargeRowsFile, ""));
   }
   settings_->Update(*node_->placement().View()->settings);
-  publisher_->Publish(node_->placement());
+  settings_->PublishFlags(node_->placement(), options_.cluster_version);
   client_port_->CheckFeedAccess();
   idle_memory_.Settle();
   gc_->SweepLocks(node_->feeds().GetStatistics().locked_ranges);
@@ -531,9 +528,10 @@ node::ProcessStatus Server::Impl::DescribeProcess() {
   const std::uint64_t replicas = node_->placement().replicas();
   // With --cluster, the flag is a part of the cluster's id and must stay.
   if (options_.replicas != 0 && options_.replicas != replicas && options_.cluster.empty()) {
-    status.warnings.push_back(fmt::format("--replicas {} is ignored, because the cluster has {}; "
-                                          "change that with `rutile node replicas`, or remove the flag",
-                                          options_.replicas, replicas));
+    status.warnings.push_back(
+        fmt::format("--replicas {} is ignored, because the cluster has {}; "
+                    "change that with `rutile node replicas`, or remove the flag",
+                    options_.replicas, replicas));
   }
   for (std::string& warning : peers_->Warnings()) status.warnings.push_back(std::move(warning));
   for (const auto& [protocol, name, count] : telemetry_.unsupported_calls().List()) {

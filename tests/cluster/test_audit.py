@@ -6,13 +6,14 @@ import urllib.error
 import urllib.request
 
 import protos
-import wire
 from features import without
 from harness import ClusterTest, run, wait_until
+from streams import Connection, framed
 
 # A method needs a record unless it matches one of these.
 READS = r'/(Get|List|Load|Scan|BatchScan|Query|Is|Check|Watch|Survey|Status|Cluster|Identify|Gather|Tso)\w*$'
 CHANGES_DATA = r'Backup/(Export|Stage|Ingest)|StoreGlobalConfig|AcquireTokenBuckets|Node/Peer'
+UNIMPLEMENTED = 12
 CONTROL_SERVICES = ('/rutile.', '/pdpb.', '/keyspacepb.', '/resource_manager.')
 
 
@@ -49,7 +50,7 @@ class Audit(ClusterTest):
         for text, outcome in (('ledger', 'ok'), ('nobody', 'failed'), ('replica-schedule-limit', 'ok'),
                               ('no-such-setting', 'failed')):
             record, = self.records(text)
-            self.assertRegex(record, f'user=carol .*outcome="?{outcome}')
+            self.assertRegex(record, rf'\[user=carol\].*\[outcome="?{outcome}')
         self.assertNotIn('SetNode', self.log.read_text())
 
     def test_a_renamed_file_is_replaced(self):
@@ -61,10 +62,11 @@ class Audit(ClusterTest):
     def test_every_method_that_may_change_the_cluster_has_a_record(self):
         methods = [method for method in protos.request_types()
                    if method.startswith(CONTROL_SERVICES) and not re.search(f'{READS}|{CHANGES_DATA}', method)]
-        self.assertGreater(len(methods), 20)
-        for method in methods:
-            wire.call(self.at, method, b'')
+        with Connection(self.at) as connection:
+            connection.accept_responses()
+            served = [method for method in methods
+                      if connection.reply(connection.begin(method, framed(b''))).status != UNIMPLEMENTED]
+        self.assertGreater(len(served), 20)
         self.assert_ok(run('access', 'add-user', 'last', at=self.at))
         self.records('last')
-        text, status = self.log.read_text(), run('status', '--json', at=self.at).stdout
-        self.assertEqual([method for method in methods if f'call={method} ' not in text and method not in status], [])
+        self.assertEqual([method for method in served if f'[call={method}]' not in self.log.read_text()], [])

@@ -22,7 +22,7 @@ WITHOUT_JSON = {
     'it is a server': ('serve', 'playground'),
     'it is a shell': ('txn',),
     'its result is its exit code': ('config check', 'node accept-clock'),
-    'its result is a file': ('debug-bundle',),
+    'its result is a file': ('debug-bundle', 'init', 'cert add-node', 'cert issue', 'cert renew'),
     'it prints a text in another language': ('tidb-sql', 'completion', 'man', 'help'),
     'it prints a report that a person must judge': ('recover', 'sim'),
 }

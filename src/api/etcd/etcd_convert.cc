@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "placement/command_limits.h"
 #include "api/etcd/reserved_keys.h"
+#include "placement/command_limits.h"
 
 namespace rutile::rpc {
 namespace {
@@ -61,8 +61,7 @@ Result<EtcdOp> ToOperation(const etcd::RequestOp& op, int max_operations) {
   switch (op.request_case()) {
     case etcd::RequestOp::kRequestRange: return ToOperation(ToRangeOp(op.request_range()));
     case etcd::RequestOp::kRequestPut: return ToOperation(ToPutOp(op.request_put()));
-    case etcd::RequestOp::kRequestDeleteRange:
-      return ToDeleteOp(op.request_delete_range());
+    case etcd::RequestOp::kRequestDeleteRange: return ToDeleteOp(op.request_delete_range());
     case etcd::RequestOp::kRequestTxn: {
       RUTILE_ASSIGN_OR_RETURN(EtcdTxn txn, ToLimitedTxn(op.request_txn(), max_operations));
       std::vector<EtcdTxn> nested;
@@ -212,8 +211,8 @@ Result<placement::EtcdPutOp> ToPutOp(const etcd::PutRequest& request) {
 Result<EtcdOp> ToDeleteOp(const etcd::DeleteRangeRequest& request) {
   if (request.key().empty()) return EmptyKey();
   RUTILE_RETURN_IF_ERROR(CheckSize(request));
-  return WithoutReservedKeys({.keys = {.key = request.key(), .end = request.range_end()},
-                                 .prev_kv = request.prev_kv()});
+  return WithoutReservedKeys(
+      {.keys = {.key = request.key(), .end = request.range_end()}, .prev_kv = request.prev_kv()});
 }
 
 Result<EtcdTxn> ToTxn(const etcd::TxnRequest& request) {

@@ -50,7 +50,8 @@ void FillPut(const placement::EtcdOpResult& result, etcdserverpb::PutResponse* r
 // `response` is that of etcd's DeleteRange or of MetaStorage's Delete.
 template <class Response>
 void FillDelete(const placement::EtcdOpResult& result, Response* response) {
-  for (const placement::EtcdKeyValuePtr& pair : result.kvs) FillPair(*pair, response->add_prev_kvs());
+  for (const placement::EtcdKeyValuePtr& pair : result.kvs)
+    FillPair(*pair, response->add_prev_kvs());
   response->set_deleted(response->deleted() + result.count);
   for (const placement::EtcdOpResult& part : result.results) FillDelete(part, response);
 }

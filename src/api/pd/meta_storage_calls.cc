@@ -6,14 +6,14 @@
 
 #include "api/etcd/etcd_convert.h"
 #include "api/etcd/protect_log_task.h"
+#include "api/etcd/reserved_keys.h"
 #include "api/etcd/watch_sender.h"
 #include "api/pd/placement_call.h"
 #include "api/pd/placement_service.h"
+#include "codec/reserved_keys.h"
 #include "placement/etcd/apply.h"
 #include "placement/etcd/watch_feed.h"
 #include "proto/meta_storagepb.pb.h"
-#include "api/etcd/reserved_keys.h"
-#include "codec/reserved_keys.h"
 
 namespace rutile::rpc {
 namespace {

@@ -1,5 +1,7 @@
 // Implements `rutile access`, which manages users and roles. See docs/operate/access.md.
 
+#include "cmd/admin/access_command.h"
+
 #include <fmt/core.h>
 
 #include <CLI/CLI.hpp>
@@ -182,6 +184,19 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
 }
 
 }  // namespace
+
+Status AddUserWithGrant(ClientSession& session, const UserGrant& grant) {
+  const AccessFlags flags{.user = grant.user,
+                          .role = grant.user,
+                          .right = grant.right,
+                          .prefix = grant.prefix,
+                          .format = grant.format};
+  for (const ChangeAccessRequest::Kind kind :
+       {ChangeAccessRequest::GRANT, ChangeAccessRequest::ADD_USER, ChangeAccessRequest::ASSIGN}) {
+    RUTILE_RETURN_IF_ERROR(ChangeAccess(flags, session, kind));
+  }
+  return {};
+}
 
 void AddAccess(CLI::App& app, int* exit_code) {
   CLI::App* access = app.add_subcommand("access", "Manage users, roles and permissions");

@@ -59,9 +59,11 @@ Status ShowUpgrade(const UpgradeFlags& flags, ClientSession& session) {
     return {};
   }
   PrintLine(fmt::format("cluster version {}, {}", state.version,
-                        state.holds.empty() ? "not held: it rises once all nodes support a newer one"
-                                            : "held until `rutile upgrade finalize`"));
-  if (!state.held_by.empty()) PrintLine("node " + state.held_by + " does not support a newer one yet");
+                        state.holds.empty()
+                            ? "not held: it rises once all nodes support a newer one"
+                            : "held until `rutile upgrade finalize`"));
+  if (!state.held_by.empty())
+    PrintLine("node " + state.held_by + " does not support a newer one yet");
   if (state.can_rise) PrintLine("all nodes support a newer one");
   return {};
 }
@@ -82,8 +84,9 @@ Status FinalizeUpgrade(const UpgradeFlags& flags, ClientSession& session) {
                       "without --cluster-version, or remove it");
   }
   if (flags.is_dry_run) {
-    return PrintDryRun(before.can_rise ? "raise the cluster version, after which no rollback is possible"
-                                       : "end any hold, without a change of the cluster version now",
+    return PrintDryRun(before.can_rise
+                           ? "raise the cluster version, after which no rollback is possible"
+                           : "end any hold, without a change of the cluster version now",
                        flags.as_json);
   }
   for (const job::Cluster::Metadata& hold : before.holds) {

@@ -234,7 +234,8 @@ Findings CheckSecurity(const std::string& name, const GetSettingsResponse& setti
                 values["access-control"] != "on"),
           Grade({.check = "encryption",
                  .node = name,
-                 .measured = is_encrypted ? "the data is encrypted at rest" : "the data is not encrypted at rest",
+                 .measured = is_encrypted ? "the data is encrypted at rest"
+                                          : "the data is not encrypted at rest",
                  .threshold = "warns without encryption at rest",
                  .fix = "replace the node with one that has an --encryption-key-file"},
                 !is_encrypted)};

@@ -143,7 +143,8 @@ Status DoDeleteRange(const KeyFlags& flags, TextFormat format, ClientSession& se
 std::string FormatPair(const PairLayout& layout, const PairWithTtl& entry) {
   switch (layout.syntax) {
     case PairLayout::Syntax::kLines:
-      if (layout.format != TextFormat::kText || !IsOutputTerminal()) return FormatPairLine(layout, entry);
+      if (layout.format != TextFormat::kText || !IsOutputTerminal())
+        return FormatPairLine(layout, entry);
       // Line feeds and tabs in the data would look like further pairs.
       return FormatPairLine(layout, {{Printable(entry.pair.first, std::string::npos),
                                       Printable(entry.pair.second, std::string::npos)},

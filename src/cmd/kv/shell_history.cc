@@ -45,9 +45,11 @@ Result<std::vector<std::string>> ShellHistory::Load() {
   constexpr std::size_t kMaxFileBytes = std::size_t{128} << 20;
   const Result<std::string> text = posix::ReadFile(path_, kMaxFileBytes);
   if (!text.ok()) {
-    return Status(Code::kIoError, std::string(text.status().message()) + "; --history names another file");
+    return Status(Code::kIoError,
+                  std::string(text.status().message()) + "; --history names another file");
   }
-  for (std::string_view rest = text.value(); !rest.empty();) lines.emplace_back(TakeField(&rest, '\n'));
+  for (std::string_view rest = text.value(); !rest.empty();)
+    lines.emplace_back(TakeField(&rest, '\n'));
   if (lines.size() > kMinKeptLines) {
     const bool needs_trim = lines.size() > 2 * kMinKeptLines;
     lines.erase(lines.begin(), lines.end() - static_cast<std::ptrdiff_t>(kMinKeptLines));

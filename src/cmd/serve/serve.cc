@@ -26,6 +26,7 @@
 #include "env/posix/posix_files.h"
 #include "server/bootstrap/directory_check.h"
 #include "server/bootstrap/loopback_check.h"
+#include "server/bootstrap/own_cluster.h"
 #include "server/ports/console.h"
 #include "server/security/secrets.h"
 #include "server/server.h"
@@ -34,7 +35,6 @@
 #include "server/storage/data_encryption.h"
 #include "transport/h2/certificate.h"
 #include "transport/h2/tls.h"
-#include "server/bootstrap/own_cluster.h"
 
 namespace rutile::cmd {
 namespace {
@@ -73,7 +73,7 @@ Status CheckCertificateForPeers(const server::ServerOptions& server, bool is_str
   const Status status = transport::CheckPeersAccept(server.tls);
   if (status.ok() || (!has_peers && status.code() != Code::kInvalidArgument)) return {};
   if (is_strict) return Status(Code::kInvalidArgument, status.message()).WithContext("TLS");
-  PrintWarning(status.WithContext("TLS").message());
+  PrintWarning("TLS: " + std::string(status.message()));
   return {};
 }
 
@@ -310,8 +310,9 @@ ServeCommand& AddServeCommand(CLI::App* command, int* exit_code) {
                  "Serve only /metrics, /livez and /readyz on the status port")
       ->group(std::string(config::kSecuritySection));
   command
-      ->add_option("--first-admin", serve->first_admin,
-                   "Common name of a certificate that becomes an administrator, once for each cluster")
+      ->add_option(
+          "--first-admin", serve->first_admin,
+          "Common name of a certificate that becomes an administrator, once for each cluster")
       ->option_text("NAME")
       ->group(std::string(config::kSecuritySection));
   OnRunWithCode(*command, exit_code, [serve, command] { return Serve(serve.get(), *command); });

@@ -9,8 +9,8 @@
 #include <thread>
 
 #include "base/diagnostics/log.h"
-#include "env/env.h"
 #include "cmd/serve/log_file.h"
+#include "env/env.h"
 
 namespace rutile::cmd {
 

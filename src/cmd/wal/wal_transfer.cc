@@ -81,7 +81,8 @@ Result<int> WalImport(const WalFlags& flags) {
                   "nothing was changed; to proceed despite the warning, pass --i-accept-data-loss");
   }
   // The import holds the file and its entries in memory.
-  RUTILE_ASSIGN_OR_RETURN(const std::string bytes, posix::ReadFile(flags.in, posix::MemoryLimit() / 4));
+  RUTILE_ASSIGN_OR_RETURN(const std::string bytes,
+                          posix::ReadFile(flags.in, posix::MemoryLimit() / 4));
   const Result<wal::RegionCopy> read = wal::DecodeRegionCopy(bytes);
   if (!read.ok()) return Status(read.status()).WithContext("--in " + flags.in);
   const wal::RegionCopy& copy = read.value();

@@ -48,7 +48,8 @@ Result<std::string> ReadFile(const std::string& path, std::size_t max_bytes) {
 }
 
 Result<std::string> ReadText(const std::string& path) {
-  RUTILE_ASSIGN_OR_RETURN(const auto lines, TextLines::Open(path, TextLines::LoneCr::kEndsLine, kMaxSmallFileBytes));
+  RUTILE_ASSIGN_OR_RETURN(const auto lines,
+                          TextLines::Open(path, TextLines::LoneCr::kEndsLine, kMaxSmallFileBytes));
   std::string text;
   while (true) {
     RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> line, lines->Next());

@@ -46,13 +46,18 @@ bool LooksLikeUtf16(std::string_view line) {
 }
 
 TextLines::TextLines(std::string path, int fd, LoneCr lone_cr, std::size_t max_line_bytes)
-    : path_(std::move(path)), fd_(fd), lone_cr_(lone_cr), max_line_bytes_(max_line_bytes), start_offset_(::lseek(fd, 0, SEEK_CUR)) {}
+    : path_(std::move(path)),
+      fd_(fd),
+      lone_cr_(lone_cr),
+      max_line_bytes_(max_line_bytes),
+      start_offset_(::lseek(fd, 0, SEEK_CUR)) {}
 
 TextLines::~TextLines() {
   if (fd_ != STDIN_FILENO) ::close(fd_);
 }
 
-Result<std::unique_ptr<TextLines>> TextLines::Open(const std::string& path, LoneCr lone_cr, std::size_t max_line_bytes) {
+Result<std::unique_ptr<TextLines>> TextLines::Open(const std::string& path, LoneCr lone_cr,
+                                                   std::size_t max_line_bytes) {
   const int fd = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) {
     return Status(Code::kInvalidArgument,
@@ -118,8 +123,9 @@ Result<std::size_t> TextLines::FindLineEnd() {
 Status TextLines::DetectEncoding() {
   line_number_ = 1;
   if (buffer_.empty() && !is_at_end_) RUTILE_RETURN_IF_ERROR(Fill().status());
-  needs_whole_input_ = buffer_.starts_with(kUtf16LeBom) || buffer_.starts_with(kUtf16BeBom) ||
-                       (buffer_.find('\n') == std::string::npos && buffer_.find('\r') != std::string::npos);
+  needs_whole_input_ =
+      buffer_.starts_with(kUtf16LeBom) || buffer_.starts_with(kUtf16BeBom) ||
+      (buffer_.find('\n') == std::string::npos && buffer_.find('\r') != std::string::npos);
   RUTILE_RETURN_IF_ERROR(FindLineEnd().status());
   const std::string_view text = buffer_;
   for (const auto& [bytes, message] : kOtherFileTypes) {

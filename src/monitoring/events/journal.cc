@@ -1,9 +1,10 @@
 #include "monitoring/events/journal.h"
-#include "base/diagnostics/event.h"
 
 #include <algorithm>
 #include <functional>
 #include <utility>
+
+#include "base/diagnostics/event.h"
 
 namespace rutile::monitoring {
 namespace {

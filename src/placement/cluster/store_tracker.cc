@@ -1,11 +1,12 @@
 #include "placement/cluster/store_tracker.h"
-#include "base/text.h"
-#include "codec/reserved_keys.h"
 
 #include <fmt/core.h>
 
 #include <memory>
 #include <utility>
+
+#include "base/text.h"
+#include "codec/reserved_keys.h"
 
 namespace rutile::placement {
 namespace {
@@ -33,8 +34,10 @@ std::string StoreStatus::RutileVersion() const {
 
 std::string VersionAgreement::ExplainBelow(std::uint64_t needed) const {
   if (is_on_hold) {
-    return fmt::format("the cluster is held at version {}, and this needs version {}: run `rutile "
-                       "upgrade finalize`", version, needed);
+    return fmt::format(
+        "the cluster is held at version {}, and this needs version {}: run `rutile "
+        "upgrade finalize`",
+        version, needed);
   }
   return fmt::format("the cluster is held at version {} by node {}, and this needs version {}",
                      version, held_by, needed) +

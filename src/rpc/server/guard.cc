@@ -7,9 +7,9 @@
 
 #include "access/audit_text.h"
 #include "access/requirements.h"
+#include "base/printable.h"
 #include "crypto/digest.h"
 #include "proto/tikvpb.pb.h"
-#include "base/printable.h"
 
 namespace rutile::rpc {
 namespace {
@@ -103,7 +103,8 @@ class Guard::GuardedCaller final : public transport::Caller {
  private:
   // Audits a denial, and passes the user and the change to `record` if the call needs a record.
   template <class Record>
-  std::optional<Denial> Decide(std::string_view method, const google::protobuf::MessageLite* request,
+  std::optional<Denial> Decide(std::string_view method,
+                               const google::protobuf::MessageLite* request,
                                const Record& record) const {
     const AccessControl mode = guard_.mode();
     if (mode == AccessControl::kOff) return std::nullopt;

@@ -109,7 +109,8 @@ void UnaryCall::Start(const std::string& path, Duration timeout) {
   if (!request_.charge.Resize(request_.bytes + arena_.SpaceAllocated())) {
     return Reject(TooManyRequestBytes());
   }
-  if (const auto denial = caller_ ? caller_->AdmitUnary(path, request_.message, &request_.audit) : std::nullopt) {
+  if (const auto denial =
+          caller_ ? caller_->AdmitUnary(path, request_.message, &request_.audit) : std::nullopt) {
     return DenyCall(*stream_, *denial, method_.recorder);
   }
   if (timeout > Duration() && method_.apply_timeout != nullptr)

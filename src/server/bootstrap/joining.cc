@@ -14,10 +14,10 @@
 #include "client/routing/placement_client.h"
 #include "config/address_url.h"
 #include "node/bootstrap/known_nodes.h"
+#include "proto/rutile/operator.pb.h"
 #include "server/bootstrap/loopback_check.h"
 #include "server/bootstrap/own_address.h"
 #include "transport/h2/listen_address.h"
-#include "proto/rutile/operator.pb.h"
 
 namespace rutile::server {
 namespace {

@@ -27,10 +27,11 @@ void CertificateWatch::Collect(const CertificateWatch* watch, MetricSnapshot* ou
                 "Expiry time of the node's TLS certificate in seconds since the Unix epoch, or 0 "
                 "without TLS.",
                 watch == nullptr ? 0 : watch->expiry());
-  out->AddGauge("rutile_certificate_chain_expiry_timestamp_seconds",
-                "Earliest expiry time among the node's TLS certificate and its CAs in seconds since "
-                "the Unix epoch, or 0 without TLS.",
-                watch == nullptr ? 0 : watch->chain_expiry());
+  out->AddGauge(
+      "rutile_certificate_chain_expiry_timestamp_seconds",
+      "Earliest expiry time among the node's TLS certificate and its CAs in seconds since "
+      "the Unix epoch, or 0 without TLS.",
+      watch == nullptr ? 0 : watch->chain_expiry());
 }
 
 void CertificateWatch::ReadExpiries() {
@@ -56,7 +57,8 @@ std::string CertificateWatch::Fingerprint() const {
   return hashes;
 }
 
-Status CertificateWatch::Reload(const std::string& address, bool has_peers, const std::string& fingerprint) {
+Status CertificateWatch::Reload(const std::string& address, bool has_peers,
+                                const std::string& fingerprint) {
   RUTILE_ASSIGN_OR_RETURN(const auto server, TlsContext::Load(files_, TlsContext::Side::kServer));
   RUTILE_ASSIGN_OR_RETURN(const auto client, TlsContext::Load(files_, TlsContext::Side::kClient));
   RUTILE_RETURN_IF_ERROR(Check(address, has_peers));

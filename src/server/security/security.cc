@@ -1,11 +1,11 @@
 #include "server/security/security.h"
 
-#include <vector>
 #include <utility>
+#include <vector>
 
+#include "env/posix/read_file.h"
 #include "server/security/secrets.h"
 #include "transport/h2/listen_address.h"
-#include "env/posix/read_file.h"
 #include "transport/h2/metadata.h"
 
 namespace rutile::server {
@@ -51,8 +51,8 @@ void Security::Reload(const placement::Member& self, bool has_peers, ProblemRegi
   failed_reloads_ = status.ok() ? 0 : failed_reloads_ + 1;
   if (failed_reloads_ <= kToleratedFailures) return problems.Clear(kKind);
   problems.Set(kKind, {.kind = kKind,
-                       .what = "node " + self.name + " would not work after a restart: " +
-                               std::string(status.message()),
+                       .what = "node " + self.name +
+                               " would not work after a restart: " + std::string(status.message()),
                        .action = "correct the file before you restart the node"});
 }
 

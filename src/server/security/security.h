@@ -6,14 +6,14 @@
 #include <vector>
 
 #include "base/diagnostics/log.h"
+#include "base/diagnostics/problem.h"
 #include "base/status.h"
 #include "env/env.h"
+#include "placement/cluster/membership.h"
 #include "rpc/server/guard.h"
 #include "server/security/certificate_watch.h"
 #include "server/server_options.h"
 #include "transport/channel.h"
-#include "base/diagnostics/problem.h"
-#include "placement/cluster/membership.h"
 
 namespace rutile::server {
 

@@ -30,7 +30,8 @@ class SecurityTest : public ::testing::Test {
 TEST_F(SecurityTest, NodePresentsTheFirstSecretOfTheFile) {
   const auto security =
       LoadWithSecrets("# rotated\nnew-secret-0123456789\nold-secret-0123456789\n");
-  EXPECT_EQ(security.value()->channel_options().metadata(), transport::MakeAuthMetadata("new-secret-0123456789"));
+  EXPECT_EQ(security.value()->channel_options().metadata(),
+            transport::MakeAuthMetadata("new-secret-0123456789"));
 }
 
 TEST_F(SecurityTest, AChangedSecretIsAdoptedAndABrokenOneIsAProblem) {

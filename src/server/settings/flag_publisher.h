@@ -3,7 +3,6 @@
 #include <atomic>
 #include <cstdint>
 #include <string>
-#include <utility>
 
 #include "base/status.h"
 #include "placement/placement.h"
@@ -28,13 +27,11 @@ class FlagPublisher {
     std::string first_admin = {};
   };
 
-  explicit FlagPublisher(Flags flags) : flags_(std::move(flags)) {}
-
-  // Proposes one of the changes that placement lacks, unless one is in flight. Call it periodically.
-  void Publish(placement::Placement& placement);
+  // Proposes one of the changes that placement lacks, unless one is in flight. Call it
+  // periodically.
+  void Publish(const Flags& flags, placement::Placement& placement);
 
  private:
-  const Flags flags_;
   std::atomic<bool> is_proposing_ = false;
 };
 

@@ -11,7 +11,6 @@
 #include "codec/integers.h"
 #include "placement/change_setting.h"
 #include "proto/rutile/operator.pb.h"
-#include "server/settings/flag_publisher.h"
 
 namespace rutile::server {
 namespace {
@@ -87,6 +86,13 @@ Result<std::unique_ptr<NodeSettings>> NodeSettings::Open(Deps deps) {
 Status NodeSettings::AssumeFirstAdmin(std::string name) {
   first_admin_ = std::move(name);
   return SetUsers();
+}
+
+void NodeSettings::PublishFlags(placement::Placement& placement, std::uint64_t cluster_version) {
+  publisher_.Publish({.enforces_access = deps_.given.Get("access-control") == "on",
+                      .cluster_version = cluster_version,
+                      .first_admin = first_admin_},
+                     placement);
 }
 
 Status NodeSettings::SetUsers() {

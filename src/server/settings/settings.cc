@@ -153,8 +153,9 @@ Result<ResolvedSettings> Resolve(const GivenSettings& given, const placement::Se
     following.flags.erase(kAccessControl);
     following.file.erase(kAccessControl);
     RUTILE_ASSIGN_OR_RETURN(ResolvedSettings resolved, Resolve(following, cluster));
-    resolved.warnings.push_back("this node's access-control " + given.Get(kAccessControl) +
-                                " is ignored, because the cluster's mode is stricter; remove the flag");
+    resolved.warnings.push_back(
+        "this node's access-control " + given.Get(kAccessControl) +
+        " is ignored, because the cluster's mode is stricter; remove the flag");
     return resolved;
   }
   if (LacksSecretForStoredAccessControl(given, cluster) && !given.is_stored_access_control_stale) {

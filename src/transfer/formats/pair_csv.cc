@@ -25,7 +25,7 @@ std::string WithoutFormulas(std::string_view bytes) {
   for (const char c : FormatColumn(TextFormat::kText, bytes)) {
     const bool is_risky =
         c == ';' || (text.empty() && kFormulaStarts.find(c) != std::string_view::npos);
-    text += is_risky ? EscapeBytes({&c, 1}) : std::string(1, c);
+    text += is_risky ? "\\x" + ToHex({&c, 1}) : std::string(1, c);
   }
   return text;
 }
@@ -152,7 +152,8 @@ std::string FormatPairCsv(const PairLayout& layout, const PairWithTtl& entry) {
 Result<std::unique_ptr<PairReader>> OpenPairCsv(const std::string& path, const PairLayout& layout) {
   // Without a header, a semicolon or tab in the first key could be taken for the delimiter.
   // Quoting can double the length of a line.
-  RUTILE_ASSIGN_OR_RETURN(CsvReader csv, CsvReader::Open(path, layout.has_header ? ",;\t" : ",", 2 * MaxLineBytes(layout.format)));
+  RUTILE_ASSIGN_OR_RETURN(CsvReader csv, CsvReader::Open(path, layout.has_header ? ",;\t" : ",",
+                                                         2 * MaxLineBytes(layout.format)));
   return std::unique_ptr<PairReader>(std::make_unique<PairCsvReader>(std::move(csv), layout));
 }
 

@@ -5,9 +5,9 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <ctime>
 #include <memory>
-#include <algorithm>
 
 namespace rutile::transport {
 namespace {
@@ -84,7 +84,8 @@ Verification VerifyChain(const TlsFiles& files, const char* role) {
                                                                            ::X509_STORE_CTX_free);
   Verification result;
   X509* const own = sk_X509_value(chain.get(), 0);
-  if (own != nullptr && ::X509_STORE_CTX_init(context.get(), trusted.get(), own, chain.get()) == 1) {
+  if (own != nullptr &&
+      ::X509_STORE_CTX_init(context.get(), trusted.get(), own, chain.get()) == 1) {
     ::X509_STORE_CTX_set_default(context.get(), role);
     ::X509_STORE_CTX_set_verify_cb(context.get(), ToleratesOwnDates);
     const bool is_valid = ::X509_verify_cert(context.get()) == 1;
@@ -105,7 +106,9 @@ std::int64_t GetCertificateExpiry(const std::string& path) {
   return ExpiryOf(FirstCertificateOf(path).get());
 }
 
-std::int64_t GetChainExpiry(const TlsFiles& files) { return VerifyChain(files, "ssl_server").expiry; }
+std::int64_t GetChainExpiry(const TlsFiles& files) {
+  return VerifyChain(files, "ssl_server").expiry;
+}
 
 Status CheckPeersAccept(const TlsFiles& files) {
   int error = VerifyChain(files, "ssl_server").error;

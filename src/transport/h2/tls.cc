@@ -16,7 +16,6 @@
 #include <utility>
 
 #include "base/check.h"
-
 #include "env/posix/read_file.h"
 
 namespace rutile::transport {
