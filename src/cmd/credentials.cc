@@ -53,7 +53,7 @@ CLI::Option* AddCredentialsOption(CLI::App& command, const std::string& name,
     const std::string given = flags->endpoints;
     const Status status = LoadCredentials(path, flags);
     if (!status.ok()) throw CLI::ValidationError(name, std::string(status.message()));
-    if (endpoint->count() > 0) flags->endpoints = given;
+    if (endpoint != nullptr && endpoint->count() > 0) flags->endpoints = given;
   };
   return command.add_option_function<std::string>(name, load, help);
 }

@@ -17,8 +17,8 @@ struct ClientFlags;
 // are relative to the file. Fails with kInvalidArgument.
 Status LoadCredentials(const std::string& path, ClientFlags* flags);
 
-// Registers an option that loads such a file. `endpoint` overrides it, and so do the options that
-// are registered later.
+// Registers an option that loads such a file. `endpoint`, unless it is null, overrides it, and so
+// do the options that are registered later.
 CLI::Option* AddCredentialsOption(CLI::App& command, const std::string& name,
                                   const std::string& help, const CLI::Option* endpoint,
                                   ClientFlags* flags);

@@ -43,6 +43,9 @@ class Prepared(TlsTest):
 
         self.assert_error(run('cert', 'issue', self.directory, 'shop'), 2, '--prefix')
         shop = self.assert_ok(run('cert', 'issue', self.directory, 'shop', '--prefix', 'shop/')).stdout.strip()
+        widened = run('cert', 'issue', self.directory, 'shop', '--all-keys', *self.admin)
+        self.assert_error(widened, 1, 'other permissions')
+        self.assertNotEqual(run('cert', 'issue', self.directory, 'lost', '--keyspace', 'none').returncode, 0)
         self.assert_ok(run('put', 'shop/1', 'v', '--credentials', shop))
         self.assert_error(run('get', 'bank/1', '--credentials', shop), 1, "user 'shop' lacks")
 
@@ -148,9 +151,10 @@ class ClusterState(ClusterTest):
         old = self.serving('n1', '--cluster-version', '6', '--replicas', '1')
         new = self.serving('n2', '--join', old.address, name='n2')
         wait_until('the hold', lambda: 'held until' in run('upgrade', 'show', at=old.address).stdout)
-        self.assert_error(run('upgrade', 'finalize', at=old.address), 1, 'node n1')
+        self.assert_error(run('upgrade', 'finalize', at=old.address), 1, 'does not support')
         self.assert_ok(run('node', 'replace', 'n1', 'n2', at=new.address))
-        self.assertIn('would raise', self.assert_ok(run('upgrade', 'finalize', '--dry-run', at=new.address)).stdout)
+        wait_until('only the hold to remain',
+                   lambda: 'would raise' in run('upgrade', 'finalize', '--dry-run', at=new.address).stdout)
         self.assertEqual(new.status()['cluster_version'], 6)
         self.assertIn(f'version {NEWEST_VERSION}', self.assert_ok(run('upgrade', 'finalize', at=new.address)).stdout)
 

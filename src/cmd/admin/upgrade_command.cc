@@ -11,12 +11,12 @@
 #include <vector>
 
 #include "cmd/client_session.h"
+#include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "codec/reserved_keys.h"
 #include "job/retry.h"
 #include "placement/cluster/cluster_version.h"
-#include "proto/rutile/node.pb.h"
 
 namespace rutile::cmd {
 namespace {
@@ -36,17 +36,22 @@ struct UpgradeState {
 
 Result<UpgradeState> FetchUpgradeState(ClientSession& session) {
   UpgradeState state;
-  // This read is linearizable, so the leader's status below is not older.
   RUTILE_ASSIGN_OR_RETURN(state.holds, session.ListMetadata(codec::kUpgradeHoldPrefix));
-  StatusRequest request;
-  request.set_brief(true);
-  RUTILE_ASSIGN_OR_RETURN(const StatusResponse response,
-                          session.CallPlacement<StatusResponse>("/rutile.Node/Status", request));
-  const auto status = ParseJson<nlohmann::json>(response.json());
-  if (!status.is_object()) return Status(Code::kInternal, "the node's status cannot be decoded");
-  state.version = status.value("cluster_version", state.version);
-  state.held_by = status.value("cluster_version_held_by", "");
-  state.can_rise = status.value("cluster_version_is_on_hold", false) && state.held_by.empty();
+  // A node of an earlier release does not know that there is a newer version, so all are asked.
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<MemberResponse> members,
+                          FetchMemberStatuses(session, session.timeout(), {.is_brief = true}));
+  bool has_response = false;
+  bool is_on_hold = false;
+  for (const MemberResponse& member : members) {
+    if (!member.status.ok()) continue;
+    const auto status = ParseJson<nlohmann::json>(member.status.value());
+    has_response = true;
+    state.version = std::max(state.version, status.value("cluster_version", state.version));
+    if (state.held_by.empty()) state.held_by = status.value("cluster_version_held_by", "");
+    is_on_hold |= status.value("cluster_version_is_on_hold", false);
+  }
+  if (!has_response) return Status(Code::kUnavailable, "no node has reported its cluster version");
+  state.can_rise = is_on_hold && state.held_by.empty();
   return state;
 }
 

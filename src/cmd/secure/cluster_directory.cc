@@ -27,15 +27,6 @@ constexpr int kStatusPortOffset = 20;  // As between TiKV's default ports.
 
 std::string NewSecretLine() { return ToHex(crypto::SecureRandomBytes(32)) + "\n"; }
 
-// The name becomes that of a directory, and a certificate's common name.
-Status CheckHolderName(const std::string& name) {
-  if (RE2::FullMatch(name, "[A-Za-z0-9][A-Za-z0-9._@-]{0,63}")) return {};
-  return Status(Code::kInvalidArgument,
-                "'" + Printable(name) +
-                    "' is not a valid name; use up to 64 letters, digits and "
-                    "the characters . _ @ -, beginning with a letter or a digit");
-}
-
 // The process's umask keeps the files private.
 Status WriteDirectory(const std::string& path, const std::map<std::string, std::string>& contents) {
   std::error_code error;
@@ -50,6 +41,15 @@ Status WriteDirectory(const std::string& path, const std::map<std::string, std::
 
 }  // namespace
 
+// The name becomes that of a directory, and a certificate's common name.
+Status ClusterDirectory::CheckName(const std::string& name) {
+  if (RE2::FullMatch(name, "[A-Za-z0-9][A-Za-z0-9._@-]{0,63}")) return {};
+  return Status(Code::kInvalidArgument,
+                "'" + Printable(name) +
+                    "' is not a valid name; use up to 64 letters, digits and "
+                    "the characters . _ @ -, beginning with a letter or a digit");
+}
+
 Result<ClusterDirectory::Node> ClusterDirectory::ParseNode(const std::string& text) {
   Node node;
   std::string host;
@@ -59,7 +59,7 @@ Result<ClusterDirectory::Node> ClusterDirectory::ParseNode(const std::string& te
     return Status(Code::kInvalidArgument,
                   "'" + Printable(text) + "' is not a node; write NAME=HOST or NAME=HOST:PORT");
   }
-  RUTILE_RETURN_IF_ERROR(CheckHolderName(node.name));
+  RUTILE_RETURN_IF_ERROR(CheckName(node.name));
   RUTILE_ASSIGN_OR_RETURN(node.address, ParseHostPort(host + (port.empty() ? ":20160" : port)));
   const HostPort& address = node.address;
   if (address.host == "0.0.0.0" || address.host == "::" || address.port == 0 ||
@@ -124,7 +124,7 @@ Status ClusterDirectory::AddNode(const Node& node) const {
 }
 
 Status ClusterDirectory::AddUser(const std::string& name) const {
-  RUTILE_RETURN_IF_ERROR(CheckHolderName(name));
+  RUTILE_RETURN_IF_ERROR(CheckName(name));
   RUTILE_ASSIGN_OR_RETURN(const std::string endpoints, ReadEndpoints());
   return posix::IsRegularFile(CredentialsOf(name)) ? Status() : WriteUser(name, endpoints);
 }

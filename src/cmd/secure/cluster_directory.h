@@ -34,6 +34,8 @@ class ClusterDirectory {
   explicit ClusterDirectory(std::string path, Duration lifetime = kDefaultLifetime)
       : path_(std::move(path)), lifetime_(lifetime) {}
 
+  // Checks the name of a node or a user.
+  static Status CheckName(const std::string& name);
   // Parses NAME=HOST[:PORT].
   static Result<Node> ParseNode(const std::string& text);
 

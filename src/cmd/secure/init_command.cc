@@ -29,7 +29,7 @@ struct SetupFlags {
   std::string right = "write";
   std::string prefix = {};
   std::string format = "text";
-  std::string keyspace = {};
+  ClientFlags client = {};
   bool has_all_keys = false;
 };
 
@@ -70,7 +70,7 @@ Status AddSecuredNode(const SetupFlags& flags) {
 }
 
 Status IssueToUser(const SetupFlags& flags) {
-  if (flags.prefix.empty() && flags.keyspace.empty() && !flags.has_all_keys) {
+  if (flags.prefix.empty() && flags.client.keyspace.empty() && !flags.has_all_keys) {
     return Status(Code::kInvalidArgument,
                   "say which keys the user may use: --prefix, --keyspace or --all-keys");
   }
@@ -78,14 +78,17 @@ Status IssueToUser(const SetupFlags& flags) {
     return Status(Code::kInvalidArgument, "admin is the first administrator; choose another name");
   }
   const ClusterDirectory directory(flags.directory, Seconds(flags.valid_seconds));
-  ClientFlags admin{.keyspace = flags.keyspace};
-  RUTILE_RETURN_IF_ERROR(
-      LoadCredentials(directory.CredentialsOf(ClusterDirectory::kAdmin), &admin));
+  RUTILE_RETURN_IF_ERROR(ClusterDirectory::CheckName(flags.name));
+  ClientFlags admin = flags.client;
+  if (admin.tls.empty()) {
+    RUTILE_RETURN_IF_ERROR(
+        LoadCredentials(directory.CredentialsOf(ClusterDirectory::kAdmin), &admin));
+  }
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(admin));
-  RUTILE_RETURN_IF_ERROR(directory.AddUser(flags.name));
   RUTILE_RETURN_IF_ERROR(AddUserWithGrant(
       *session,
       {.user = flags.name, .right = flags.right, .prefix = flags.prefix, .format = flags.format}));
+  RUTILE_RETURN_IF_ERROR(directory.AddUser(flags.name));
   PrintLine(directory.CredentialsOf(flags.name));
   return {};
 }
@@ -150,13 +153,16 @@ void AddCert(CLI::App& app, int* exit_code) {
   CLI::Option* prefix =
       issue->add_option("--prefix", flags->prefix, "Key prefix that the user may use");
   CLI::Option* keyspace =
-      issue->add_option("--keyspace", flags->keyspace, "Keyspace that the user may use");
+      issue->add_option("--keyspace", flags->client.keyspace, "Keyspace that the user may use");
   issue->add_flag("--all-keys", flags->has_all_keys, "Let the user use all keys, as TiDB must")
       ->excludes(prefix)
       ->excludes(keyspace);
   issue->add_option("--right", flags->right, "Permission to grant")
       ->check(CLI::IsMember({"read", "write", "admin"}))
       ->capture_default_str();
+  AddCredentialsOption(*issue, "--credentials",
+                       "Credentials file of an administrator (default: that of admin in DIR)",
+                       /*endpoint=*/nullptr, &flags->client);
   AddFormat(*issue, &flags->format, "--prefix");
 }
 

@@ -313,16 +313,17 @@ void PrintConnectionInfo(const std::vector<Node>& nodes, const std::string& dir,
                 node.name.c_str(), node.address().c_str(), node.status_port,
                 static_cast<int>(node.pid), dir.c_str(), node.name.c_str());
   }
+  if (!credentials.empty()) {
+    std::printf(
+        "\nClients need the PEM files beside this one, and commands need\n  export "
+        "RUTILE_CREDENTIALS=%s\n",
+        credentials.c_str());
+  }
   std::printf("\nTiKV clients connect to placement at  %s\n", endpoints.c_str());
   std::printf(
       "from a shell:\n  export RUTILE_ENDPOINTS=%s\n  rutile put%s hello world && rutile get%s "
       "hello && rutile status\n",
       endpoints.c_str(), keyspace, keyspace);
-  if (!credentials.empty()) {
-    std::printf(
-        "after\n  export RUTILE_CREDENTIALS=%s\nOther clients use the PEM files beside that one.\n",
-        credentials.c_str());
-  }
   if (tidb.pid > 0) {
     std::printf("\nTiDB is up:  pid %d  log %s/tidb.log\n  mysql -h 127.0.0.1 -P %d -u root test\n",
                 static_cast<int>(tidb.pid), dir.c_str(), tidb.port);

@@ -1,5 +1,6 @@
 #include "server/security/security.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -43,7 +44,7 @@ void Security::Reload(const placement::Member& self, bool has_peers, ProblemRegi
   constexpr char kKind[] = "credentials_unusable";
   // Files are replaced one after another, so they may not fit together for a moment.
   constexpr int kToleratedFailures = 2;
-  Status status = ReloadSecrets();
+  Status status = ReloadSecrets(has_peers);
   if (has_tls()) {
     const Status reloaded = certificates_->ReloadIfChanged(self.address, has_peers);
     if (status.ok()) status = reloaded;
@@ -56,10 +57,20 @@ void Security::Reload(const placement::Member& self, bool has_peers, ProblemRegi
                        .action = "correct the file before you restart the node"});
 }
 
-Status Security::ReloadSecrets() {
+Status Security::ReloadSecrets(bool has_peers) {
   if (secret_file_.empty()) return {};
   RUTILE_ASSIGN_OR_RETURN(std::vector<std::string> secrets, ReadSecrets(secret_file_));
   if (secrets == secrets_) return {};
+  // A step of a rotation neither begins to send a new secret nor rejects the one that is in use.
+  const bool is_step = std::ranges::count(secrets_, secrets.front()) > 0 &&
+                       std::ranges::count(secrets, secrets_.front()) > 0;
+  if (has_peers && !is_step) {
+    return Status(Code::kFailedPrecondition,
+                  "the secret in " + secret_file_ +
+                      " was replaced in one step, so the other nodes may "
+                      "reject it; put the old one back as the first line, or restart all nodes "
+                      "with the new one");
+  }
   secrets_ = std::move(secrets);
   guard_->SetSecrets(secrets_);
   RUTILE_LOG(logger_, kInfo, "reloaded the secrets", {"file", secret_file_});

@@ -57,7 +57,7 @@ class Security {
  private:
   explicit Security(Logger& logger) : logger_(logger) {}
 
-  Status ReloadSecrets();
+  Status ReloadSecrets(bool has_peers);
 
   Logger& logger_;
   std::unique_ptr<CertificateWatch> certificates_;  // Null without TLS.

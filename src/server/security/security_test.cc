@@ -47,6 +47,17 @@ TEST_F(SecurityTest, AChangedSecretIsAdoptedAndABrokenOneIsAProblem) {
   EXPECT_EQ(problems.All().size(), 1u);
 }
 
+TEST_F(SecurityTest, ASecretThatPeersMayNotKnowIsRefused) {
+  const auto security = LoadWithSecrets("old-secret-0123456789\n");
+  posix::PosixFileSystem files(root_.path());
+  ASSERT_TRUE(WriteFileAtomically(files, ".", "secrets", "new-secret-0123456789\n").ok());
+  ProblemRegistry problems;
+  for (int i = 0; i < 3; ++i)
+    security.value()->Reload({.name = "n1"}, /*has_peers=*/true, problems);
+  EXPECT_EQ(security.value()->guard().own_secret(), "old-secret-0123456789");
+  EXPECT_EQ(problems.All().size(), 1u);
+}
+
 TEST_F(SecurityTest, ItEnforcesLikeItsPeersUntilItsSettingsChange) {
   const auto security = LoadWithSecrets("old-secret-0123456789\n");
   security.value()->FollowEnforcingPeers();

@@ -162,7 +162,7 @@ Result<ResolvedSettings> Resolve(const GivenSettings& given, const placement::Se
     return Status(Code::kInvalidArgument,
                   "access-control is on for the cluster, as far as this node knows, and nodes "
                   "authenticate each other with a secret; give each the same --secret-file, or "
-                  "start this node with --access-control off");
+                  "start this node with --access-control off, which opens it to anyone");
   }
   GivenSettings::Values stored;
   std::map<std::string, std::string> ignored;
