@@ -24,8 +24,8 @@ placement::Placement* Cluster::AnyPlacement() {
   return any;
 }
 
-void Cluster::ExecuteWithRetry(placement::Command command, std::function<void()> then) {
-  const auto is_done = std::make_shared<bool>(false);
+void Cluster::ExecuteWithRetry(placement::Command command, std::function<void()> then,
+                               std::shared_ptr<bool> is_done) {
   if (placement::Placement* const placement = AnyPlacement()) {
     placement->version_raiser().ReachVersion(
         placement::cluster_version::kMoves,
@@ -45,7 +45,7 @@ void Cluster::ExecuteWithRetry(placement::Command command, std::function<void()>
       std::ranges::count_if(processes_, [](const auto& process) { return !process.has_joined; });
   world_.After(kJoinRetryInterval * std::max<std::int64_t>(1, joining / kJoinsPerInterval),
                [this, command = std::move(command), then = std::move(then), is_done] {
-                 if (!*is_done) ExecuteWithRetry(command, then);
+                 if (!*is_done) ExecuteWithRetry(command, then, is_done);
                });
 }
 
