@@ -57,7 +57,9 @@ void FlagPublisher::Publish(const Flags& flags, placement::Placement& placement)
   const std::shared_ptr<const placement::State> state = placement.View();
   placement::PutValue hold{.key =
                                std::string(codec::kUpgradeHoldPrefix) + ToString(placement.self())};
-  if (flags.cluster_version < placement::cluster_version::kNewest) {
+  // Below kMoves, only a recovery removes a node, and it must be able to raise the version.
+  if (flags.cluster_version >= placement::cluster_version::kMoves &&
+      flags.cluster_version < placement::cluster_version::kNewest) {
     hold.value = std::to_string(flags.cluster_version);
   }
   if (state->etcd.Get(hold.key) != hold.value) return placement.Execute(hold, done);
