@@ -42,7 +42,6 @@ rutile_library(server
     security/security.cc
     server.cc
     server_threads.cc
-    settings/flag_publisher.cc
     settings/node_settings.cc
     settings/settings.cc
     settings/validation.cc

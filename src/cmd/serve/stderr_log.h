@@ -2,6 +2,7 @@
 
 #include <condition_variable>
 #include <cstdint>
+#include <cstdio>
 #include <initializer_list>
 #include <mutex>
 #include <string>
@@ -9,7 +10,6 @@
 #include <thread>
 
 #include "base/diagnostics/log.h"
-#include "cmd/serve/log_file.h"
 #include "env/env.h"
 
 namespace rutile::cmd {
@@ -21,9 +21,8 @@ namespace rutile::cmd {
 // Thread-safe.
 class StderrLog final : public LogSink {
  public:
-  // `clock` and `audit_file` must outlive the sink. It writes to stderr if the latter is null.
-  // Otherwise warnings, which are denials there, may fill only half of the queue.
-  explicit StderrLog(const Clock& clock, LogFile* audit_file = nullptr);
+  // `clock` and `out` must outlive the sink.
+  explicit StderrLog(const Clock& clock, std::FILE* out = stderr);
   // Writes the queued lines before it returns.
   ~StderrLog() override;
 
@@ -38,7 +37,7 @@ class StderrLog final : public LogSink {
   void Run();
 
   const Clock& clock_;
-  LogFile* const audit_file_;
+  std::FILE* const out_;
   std::mutex mutex_;
   std::condition_variable changed_;
   // `mutex_` guards the fields from here through `stopping_`.

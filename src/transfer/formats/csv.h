@@ -34,8 +34,7 @@ class CsvReader {
 
   // Opens `path`, or stdin if it is "-". The first of `delimiters` to appear outside quotes is the
   // delimiter of the whole file.
-  static Result<CsvReader> Open(const std::string& path, std::string delimiters,
-                                std::size_t max_line_bytes);
+  static Result<CsvReader> Open(const std::string& path, std::string delimiters);
 
   // Returns the next record, or nullopt at the end of the input.
   Result<std::optional<Record>> Next();
