@@ -54,6 +54,7 @@ nav:
           - operate/overload.md
           - operate/clocks.md
       - Secure:
+          - operate/secure.md
           - operate/certificates.md
           - operate/access.md
           - operate/encryption.md

@@ -190,11 +190,11 @@ groups:
           summary: "A change feed on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
           runbook: docs/operate/alerts.md#rutilefeedlags
       - alert: RutileCertificateExpires
-        expr: (rutile_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
+        expr: ((rutile_certificate_chain_expiry_timestamp_seconds or rutile_certificate_expiry_timestamp_seconds) > 0) - time() < 14 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} expires within two weeks"
+          summary: "The certificate or the CA of {{ $labels.instance }} expires within two weeks"
           runbook: docs/operate/alerts.md#rutilecertificateexpires
       - alert: RutileBackupMissing
         expr: absent(rutile_backup_last_success_timestamp_seconds) and on () count(rutile_placement_is_leader)

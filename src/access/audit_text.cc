@@ -61,4 +61,22 @@ std::string AuditText(const google::protobuf::Message& request) {
   return transport::MessageLine(copy == nullptr ? request : *copy);
 }
 
+std::string ErrorInResponse(const google::protobuf::Message& response) {
+  using google::protobuf::FieldDescriptor;
+  const google::protobuf::Reflection& values = *response.GetReflection();
+  for (const std::string name : {"error", "region_error", "header"}) {
+    const FieldDescriptor* const field = response.GetDescriptor()->FindFieldByName(name);
+    if (field == nullptr || field->is_repeated() || !values.HasField(response, field)) continue;
+    std::string error;
+    if (field->cpp_type() == FieldDescriptor::CPPTYPE_STRING) {
+      error = values.GetString(response, field);
+    } else if (field->cpp_type() == FieldDescriptor::CPPTYPE_MESSAGE) {
+      const google::protobuf::Message& part = values.GetMessage(response, field);
+      error = name == "header" ? ErrorInResponse(part) : transport::MessageLine(part);
+    }
+    if (!error.empty()) return error;
+  }
+  return {};
+}
+
 }  // namespace rutile::access

@@ -12,4 +12,7 @@ namespace rutile::access {
 // storage and without cipher keys.
 std::string AuditText(const google::protobuf::Message& request);
 
+// Returns the error that a response carries in its own fields or its header, or an empty string.
+std::string ErrorInResponse(const google::protobuf::Message& response);
+
 }  // namespace rutile::access

@@ -10,9 +10,11 @@
 #include <map>
 
 #include "access/log_task_rights.h"
+#include "codec/reserved_keys.h"
 #include "codec/tidb_keys.h"
 #include "proto/etcd.pb.h"
 #include "proto/kvrpcpb.pb.h"
+#include "proto/meta_storagepb.pb.h"
 #include "proto/rutile/node.pb.h"
 
 namespace rutile::access {
@@ -125,6 +127,15 @@ RequirementTable BuildRequirementTable() {
   return table;
 }
 
+// Returns the key that a request of the MetaStorage service changes, or null.
+const std::string* ChangedMetadataKey(const Message& request) {
+  if (request.GetDescriptor() == meta_storagepb::PutRequest::descriptor()) {
+    return &static_cast<const meta_storagepb::PutRequest&>(request).key();
+  }
+  if (request.GetDescriptor() != meta_storagepb::DeleteRequest::descriptor()) return nullptr;
+  return &static_cast<const meta_storagepb::DeleteRequest&>(request).key();
+}
+
 std::string Quoted(const std::string& key) {
   constexpr std::size_t kMaxShownBytes = 64;
   google::protobuf::BytesValue shown;
@@ -215,6 +226,13 @@ Requirement RequirementFor(std::string_view method, const Message* request) {
   }
   if (request != nullptr && !method.starts_with("/tikvpb.") && WritesLogTask(*request)) {
     return {.always_audited = false};
+  }
+  if (const std::string* key = request == nullptr || method.starts_with("/tikvpb.")
+                                   ? nullptr
+                                   : ChangedMetadataKey(*request);
+      key != nullptr && codec::IsAdministrativeRecord(*key)) {
+    // A log backup writes its checkpoint every few seconds.
+    return {.always_audited = key->starts_with(codec::kUpgradeHoldPrefix)};
   }
   // Such a batch bypasses transactions, and its keys are not those that rights refer to.
   if (request != nullptr && request->GetDescriptor() == kvrpcpb::RawBatchPutRequest::descriptor()) {

@@ -24,6 +24,7 @@ rutile_library(api
     etcd/etcd_lease.cc
     etcd/etcd_service.cc
     etcd/etcd_watch.cc
+    etcd/reserved_keys.cc
     etcd/secret_values.cc
     etcd/watch_sender.cc
     pd/global_config_calls.cc

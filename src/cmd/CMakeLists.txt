@@ -1,5 +1,7 @@
 find_package(CLI11 REQUIRED)
 find_library(LIBEDIT edit REQUIRED)
+find_package(OpenSSL 3 REQUIRED)
+find_library(RE2 re2 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 
 rutile_library(cmd SOURCES
@@ -8,6 +10,7 @@ rutile_library(cmd SOURCES
   admin/gc.cc
   admin/keyspace.cc
   admin/limit_command.cc
+  admin/upgrade_command.cc
   backup/backup_command.cc
   backup/backup_events.cc
   backup/backup_text.cc
@@ -35,6 +38,7 @@ rutile_library(cmd SOURCES
   cluster/rule_command.cc
   cluster/rule_warnings.cc
   cluster/status.cc
+  credentials.cc
   doctor/doctor.cc
   doctor/examine.cc
   doctor/rules.cc
@@ -59,8 +63,12 @@ rutile_library(cmd SOURCES
   options.cc
   output.cc
   pd_http.cc
+  secure/authority.cc
+  secure/cluster_directory.cc
+  secure/init_command.cc
   serve/config_file.cc
   serve/free_port.cc
+  serve/log_file.cc
   serve/playground.cc
   serve/serve.cc
   serve/serve_flags.cc
@@ -77,7 +85,7 @@ rutile_library(cmd SOURCES
   wal/wal_stats.cc
   wal/wal_transfer.cc
   DEPS client client_grpc cop node proto server sim transfer transfer_formats
-  LIBS rutile_load CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT})
+  LIBS rutile_load CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT} ${RE2} OpenSSL::Crypto)
 
 # The first copy of a template instantiation wins, so the modules on the data path precede the less optimized ones.
 add_executable(rutile)

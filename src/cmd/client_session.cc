@@ -11,6 +11,7 @@
 
 #include "base/trim.h"
 #include "cmd/commands.h"
+#include "cmd/credentials.h"
 #include "config/address_url.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/read_file.h"
@@ -132,11 +133,12 @@ Result<std::unique_ptr<client::Client>> OpenClient(const ClientFlags& flags,
 }
 
 void ClientFlags::AddTo(CLI::App& command) {
-  command
-      .add_option("--endpoint,--endpoints", endpoints,
-                  "Comma-separated addresses of any nodes of the cluster, as host:port or URLs")
-      ->envname("RUTILE_ENDPOINTS")
-      ->capture_default_str();
+  const CLI::Option* const endpoint =
+      command
+          .add_option("--endpoint,--endpoints", endpoints,
+                      "Comma-separated addresses of any nodes of the cluster, as host:port or URLs")
+          ->envname("RUTILE_ENDPOINTS")
+          ->capture_default_str();
   command
       .add_option("--timeout-ms", timeout_ms,
                   "Timeout for the command, or for each request of a long-running one")
@@ -144,6 +146,10 @@ void ClientFlags::AddTo(CLI::App& command) {
       ->each([this](const std::string& /*value*/) { is_timeout_given = true; })
       ->envname("RUTILE_TIMEOUT_MS")
       ->capture_default_str();
+  AddCredentialsOption(command, "--credentials",
+                       "File with the endpoints and the TLS files, as `rutile init` writes it",
+                       endpoint, this)
+      ->envname("RUTILE_CREDENTIALS");
   command
       .add_option("--tls-ca", tls.ca, "CA certificates (PEM) for verifying the nodes; enables TLS")
       ->envname("RUTILE_TLS_CA");
@@ -152,11 +158,8 @@ void ClientFlags::AddTo(CLI::App& command) {
   command.add_option("--tls-key", tls.key, "Private key (PEM) of the client certificate")
       ->envname("RUTILE_TLS_KEY");
   const auto read_token = [this](const std::string& path) {
-    const Result<std::vector<std::string>> tokens = server::ReadSecrets(path);
-    if (!tokens.ok())
-      throw CLI::ValidationError("--token-file", std::string(tokens.status().message()));
-    if (!tokens.value().empty()) token = tokens.value().front();
-    token_file = path;
+    const Status status = LoadToken(path, this);
+    if (!status.ok()) throw CLI::ValidationError("--token-file", std::string(status.message()));
   };
   command
       .add_option_function<std::string>(

@@ -27,6 +27,8 @@ inline constexpr int kExitDataFailed = 70;
 // Each of these functions registers its subcommands on `app`. The subcommand that runs sets
 // `*exit_code`.
 void AddServe(CLI::App& app, int* exit_code);
+void AddInit(CLI::App& app, int* exit_code);
+void AddCert(CLI::App& app, int* exit_code);
 void AddBackup(CLI::App& app, int* exit_code);
 void AddCopy(CLI::App& app, int* exit_code);
 void AddAccess(CLI::App& app, int* exit_code);
@@ -51,6 +53,7 @@ void AddRegion(CLI::App& app, int* exit_code);
 void AddRegionCheck(CLI::App& region, int* exit_code);
 void AddRegionListing(CLI::App& region, int* exit_code);
 void AddRule(CLI::App& app, int* exit_code);
+void AddUpgrade(CLI::App& app, int* exit_code);
 void AddWal(CLI::App& app, int* exit_code);
 void AddBench(CLI::App& app, int* exit_code);
 void AddSim(CLI::App& app, int* exit_code);
@@ -78,7 +81,10 @@ Status PrintDryRun(const std::string& effect, bool as_json = false);
 void ReserveStandardStreams();
 // Returns true if stdout is a terminal.
 bool IsOutputTerminal();
-// Prints a line to stdout. The line may contain any bytes.
+// Prints any bytes to stdout. A terminal gets control characters escaped, except for line feeds and
+// tabs. So it does from all functions here that print.
+void PrintText(std::string_view text);
+// The same, with a line ending.
 void PrintLine(std::string_view line);
 // The same, but it flushes the line.
 void PrintNow(std::string_view line);

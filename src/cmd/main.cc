@@ -29,6 +29,7 @@ struct CommandGroup {
 // them all takes a quarter of the start time.
 void AddCommands(CLI::App& app, std::string_view first_word, int* exit_code) {
   const CommandGroup groups[] = {
+      {AddInit, {"init"}},
       {AddServe, {"serve"}},
       {AddPlayground, {"playground"}},
       {AddKeyCommands, {"put", "get", "delete", "delete-range", "scan", "batch-put", "cas"}},
@@ -46,6 +47,8 @@ void AddCommands(CLI::App& app, std::string_view first_word, int* exit_code) {
       {AddCopy, {"copy"}},
       {AddMigrate, {"migrate"}},
       {AddAccess, {"access"}},
+      {AddCert, {"cert"}},
+      {AddUpgrade, {"upgrade"}},
       {AddConfig, {"config"}},
       {AddEvents, {"events"}},
       {AddDoctor, {"doctor"}},

@@ -3,6 +3,7 @@
 #include <stdio_ext.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdio>
@@ -11,9 +12,24 @@
 #include <string>
 
 #include "base/json.h"
+#include "base/printable.h"
 #include "cmd/commands.h"
 
 namespace rutile::cmd {
+namespace {
+
+// Escapes the control characters other than line feeds and tabs.
+std::string ForTerminal(std::string_view text) {
+  std::string shown;
+  while (!text.empty()) {
+    const std::string_view part = text.substr(0, text.find_first_of("\n\t"));
+    shown.append(Printable(part, std::string::npos)).append(text.substr(part.size(), 1));
+    text.remove_prefix(std::min(text.size(), part.size() + 1));
+  }
+  return shown;
+}
+
+}  // namespace
 
 void ReserveStandardStreams() {
   for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
@@ -24,10 +40,19 @@ void ReserveStandardStreams() {
   }
 }
 
-bool IsOutputTerminal() { return ::isatty(STDOUT_FILENO) != 0; }
+bool IsOutputTerminal() {
+  static const bool is_terminal = ::isatty(STDOUT_FILENO) != 0;
+  return is_terminal;
+}
+
+void PrintText(std::string_view text) {
+  const std::string shown = IsOutputTerminal() ? ForTerminal(text) : std::string();
+  if (!shown.empty()) text = shown;
+  std::fwrite(text.data(), 1, text.size(), stdout);
+}
 
 void PrintLine(std::string_view line) {
-  std::fwrite(line.data(), 1, line.size(), stdout);
+  PrintText(line);
   std::fputc('\n', stdout);
 }
 
@@ -37,6 +62,7 @@ void PrintNow(std::string_view line) {
 }
 
 void PrintNote(std::string line) {
+  if (::isatty(STDERR_FILENO) != 0) line = ForTerminal(line);
   line += '\n';
   std::fwrite(line.data(), 1, line.size(), stderr);
 }

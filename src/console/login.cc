@@ -99,6 +99,8 @@ class ConsoleLogin {
     }
     HttpResponse response = Describe(request, token, /*has_session=*/true);
     SetCookie(sessions_.Open(token, clock_.Now()), ConsoleSessions::kLifetime, &response);
+    guard_.Audit({.peer = request.peer, .token = token},
+                 {.call = std::string(kConsoleLoginCall), .outcome = "ok"});
     return response;
   }
 

@@ -7,12 +7,12 @@
 
 #include "base/printable.h"
 #include "codec/cluster_history.h"
+#include "codec/reserved_keys.h"
 #include "job/retry.h"
 
 namespace rutile::job {
 namespace {
 
-constexpr std::string_view kRecordPrefix = "/rutile/jobs/";
 constexpr Duration kRenewalInterval = Seconds(2);
 constexpr Duration kLease = Seconds(7);
 constexpr Duration kPresumedDeadAfter = 2 * kLease;
@@ -69,7 +69,7 @@ Ownership::Ownership(Cluster& cluster, JobRecord record, OnNote on_note)
     : cluster_(cluster),
       on_note_(std::move(on_note)),
       initial_(record),
-      key_(fmt::format("{}{:016x}", kRecordPrefix, cluster.process().NewSeed())),
+      key_(fmt::format("{}{:016x}", codec::kJobRecordPrefix, cluster.process().NewSeed())),
       record_(std::move(record)) {
   const ProcessId id = cluster.process().id();
   for (const auto& part : {id.host, id.machine, id.pid, id.start_time}) record_.add_process(part);
@@ -86,7 +86,7 @@ Result<std::vector<Ownership::Stored>> Ownership::List(Duration limit) {
 
 Result<std::vector<Ownership::Stored>> Ownership::ListAll(Duration limit) {
   std::vector<Stored> records;
-  const auto all = cluster_.ListMetadata(kRecordPrefix, limit);
+  const auto all = cluster_.ListMetadata(codec::kJobRecordPrefix, limit);
   if (LacksRecords(all.status())) return records;
   RUTILE_RETURN_IF_ERROR(all.status());
   for (const Cluster::Metadata& metadata : all.value()) {
@@ -149,7 +149,7 @@ Status Ownership::Claim(std::uint64_t source_cluster) {
     return {};
   }
   RUTILE_RETURN_IF_ERROR(written);
-  RUTILE_ASSIGN_OR_RETURN(const auto all, cluster_.ListMetadata(kRecordPrefix));
+  RUTILE_ASSIGN_OR_RETURN(const auto all, cluster_.ListMetadata(codec::kJobRecordPrefix));
   const auto own = std::ranges::find(all, key_, &Cluster::Metadata::key);
   created_ = own == all.end() ? -1 : own->create_revision();
   std::size_t count = all.size();

@@ -40,12 +40,18 @@ Status StateFile::Lock() {
 }
 
 Result<std::optional<std::string>> StateFile::Load() const {
-  const Result<std::string> read = files_->ReadAll(name_);
-  if (read.status().code() == Code::kNotFound) return std::optional<std::string>();
-  RUTILE_RETURN_IF_ERROR(read.status());
-  const std::string& all = read.value();
-  std::string text = all.substr(0, all.size() - std::min(all.size(), TrailerOf("").size()));
-  if (all.ends_with(TrailerOf(text))) return std::optional(std::move(text));
+  const Result<std::unique_ptr<File>> opened = files_->Open(name_);
+  if (opened.status().code() == Code::kNotFound) return std::optional<std::string>();
+  RUTILE_RETURN_IF_ERROR(opened.status());
+  File& file = *opened.value();
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t size, file.Size());
+  // The trailer comes first, so that a large file of another kind is not read.
+  const std::uint64_t text_bytes = size - std::min<std::uint64_t>(size, TrailerOf("").size());
+  RUTILE_ASSIGN_OR_RETURN(const std::string trailer, file.ReadAt(text_bytes, size - text_bytes));
+  if (trailer.starts_with("end ")) {
+    RUTILE_ASSIGN_OR_RETURN(std::string text, file.ReadAt(0, text_bytes));
+    if (trailer == TrailerOf(text)) return std::optional(std::move(text));
+  }
   return Status(Code::kFailedPrecondition,
                 path_ + " is damaged or is not a state file; move it away to start again");
 }

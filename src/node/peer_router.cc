@@ -275,9 +275,10 @@ std::vector<Problem> PeerRouter::Problems() const {
   for (const auto& [store, link] : links_) {
     if (link.inbound_proxy == StoreId()) continue;
     if (!members_.contains(store) || !members_.contains(link.inbound_proxy)) continue;
-    if (ticks_ - link.first_accepted_at < kReportDetourTicks) continue;
+    if (!is_starting_ && ticks_ - link.first_accepted_at < kReportDetourTicks) continue;
     problems.push_back(
         {.kind = problem_kind::kLinkDown,
+         .severity = is_starting_ ? Problem::Severity::kNotReady : Problem::Severity::kUnhealthy,
          .what =
              fmt::format("node {} receives nothing from {} directly, so {} forwards its messages",
                          NameOf(options_.self), NameOf(store), NameOf(link.inbound_proxy)),

@@ -57,6 +57,9 @@ class PeerRouter final : public Transport {
   std::optional<std::string> FindProxy(std::string_view address) const;
   // Reports the nodes that have reached this one only through a proxy for several seconds.
   std::vector<Problem> Problems() const;
+  // While the node is starting, any detour is a problem that keeps it from becoming ready.
+  // Otherwise the proxy could be the next node to be stopped.
+  void SetStarting(bool is_starting) { is_starting_ = is_starting; }
 
   // Like store::LaneOf(), but judges a forwarded message by its content.
   static Lane LaneOf(std::string_view message);
@@ -119,6 +122,7 @@ class PeerRouter final : public Transport {
   std::map<StoreId, Link> links_ GUARDED_BY(mutex_);
   std::map<StoreId, placement::Member> members_ GUARDED_BY(mutex_);  // Each has a link.
   std::uint64_t ticks_ GUARDED_BY(mutex_) = 0;
+  std::atomic<bool> is_starting_ = false;
 };
 
 }  // namespace rutile::node

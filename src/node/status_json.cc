@@ -183,8 +183,9 @@ std::string StatusJson(const StatusInput& input) {
   const bool is_newest = version >= placement::cluster_version::kNewest;
   json["health"] = ParseJson<Json>(input.health_json);
   json["cluster_version"] = version;
-  json["cluster_version_held_by"] =
-      is_newest ? "" : input.placement.store_tracker().AgreedVersion().held_by;
+  const placement::VersionAgreement agreed = input.placement.store_tracker().AgreedVersion();
+  json["cluster_version_held_by"] = is_newest ? "" : agreed.held_by;
+  if (agreed.is_on_hold) json["cluster_version_is_on_hold"] = true;
   json["members"] = Json::array();
   for (const placement::StoreStatus& store : input.placement.Stores()) {
     Json member = {{"store_id", store.info.id.value()},

@@ -42,6 +42,7 @@ rutile_library(server
     security/security.cc
     server.cc
     server_threads.cc
+    settings/flag_publisher.cc
     settings/node_settings.cc
     settings/settings.cc
     settings/validation.cc

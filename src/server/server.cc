@@ -22,6 +22,7 @@
 #include "env/posix/posix_clock.h"
 #include "feed/feeds.h"
 #include "monitoring/status/node_metrics.h"
+#include "node/health/health_monitor.h"
 #include "node/node.h"
 #include "recovery/service.h"
 #include "server/bootstrap/changed_list.h"
@@ -253,13 +254,20 @@ Status Server::Impl::LoadConfiguration(const Process& process) {
                           .logger = logger_,
                           .executor = threads_.operations(),
                           .apply = [this](const ServerOptions& next) { Reconfigure(next); }}));
-  return {};
+  return settings_->AssumeFirstAdmin(options_.first_admin).WithContext("--first-admin");
 }
 
 Status Server::Impl::FindCluster(const Process& process) {
   const ClusterFinder finder = NewFinder(process);
   RUTILE_ASSIGN_OR_RETURN(OwnCluster own, FindOwnCluster(finder, &options_));
   RUTILE_RETURN_IF_ERROR(CheckMayStart(finder, own, options_));
+  // A new or returning node learns the cluster's settings only after it has begun to serve.
+  if (!options_.secret_file.empty() && !security_->is_access_control_on() &&
+      AskWhetherPeersEnforceAccess(finder, own)) {
+    security_->FollowEnforcingPeers();
+  }
+  // The cluster that a node joins may have removed that user.
+  if (!own.cluster.is_initial) RUTILE_RETURN_IF_ERROR(settings_->AssumeFirstAdmin(""));
   // A node must start on a full disk, too. These files only help with a later move.
   static_cast<void>(SaveOwnAddress(directory_.files(), options_));
   static_cast<void>(SaveClusterToken(directory_.files(), options_));
@@ -384,7 +392,8 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
       options_.listen, max_connections, std::move(methods),
       [this] { return peers_->ReplicationTime(); }, [this] { return peers_->has_large_rows(); }));
   if (options_.status_listen.empty()) return {};
-  RUTILE_ASSIGN_OR_RETURN(status_port_, OpenStatusPort(options_.status_listen, deps));
+  RUTILE_ASSIGN_OR_RETURN(status_port_, OpenStatusPort(options_.status_listen,
+                                                       options_.is_status_port_restricted, deps));
   return {};
 }
 
@@ -408,6 +417,7 @@ void Server::Impl::AnnounceProcess(const Process& process) {
 // Starts the checks for unreachable addresses, encryption key problems, deleted files and peers
 // that have moved.
 void Server::Impl::StartChecks() {
+  peers_->router().SetStarting(true);
   node_->problems().AddSource([this] { return peers_->router().Problems(); });
   if (const std::optional<Problem> problem =
           FindLoopbackProblem(options_, membership_->initial_cluster().members)) {
@@ -476,7 +486,7 @@ client::Connect Server::Impl::ClientConnect() {
 void Server::Impl::Reconfigure(const ServerOptions& next) {
   logger_.SetLevel(next.log_level);
   telemetry_.slow_requests().SetThreshold(next.slow_request);
-  security_->guard().SetMode(next.access_control);
+  security_->SetAccessControl(next.access_control);
   idle_memory_.SetCacheBytes(next.block_cache_bytes);
   node_->Reconfigure(NodeOptionsOf(next, idle_memory_));
   gc_->Reschedule(GcScheduleOf(next));
@@ -489,10 +499,13 @@ void Server::Impl::Watch() {
     static_cast<void>(WriteFileAtomically(directory_.files(), ".", kLargeRowsFile, ""));
   }
   settings_->Update(*node_->placement().View()->settings);
+  settings_->PublishFlags(node_->placement(), options_.cluster_version);
   client_port_->CheckFeedAccess();
   idle_memory_.Settle();
   gc_->SweepLocks(node_->feeds().GetStatistics().locked_ranges);
-  security_->ReloadCertificates(options_.advertise);
+  security_->Reload({.name = name(), .address = options_.advertise},
+                    /*has_peers=*/membership_->Addresses().size() > 1, node_->problems());
+  if (node_->health().NotReadyReason().empty()) peers_->router().SetStarting(false);
   directory_.CheckEncryption(name(), node_->placement(), node_->problems());
   directory_.CheckDeletedFiles(clock_.Now(), node_->problems());
   if (const std::optional<std::string> exception = TakeLastCaughtException()) {
@@ -512,6 +525,14 @@ void Server::Impl::OnMembersChanged(const std::vector<placement::Member>& member
 
 node::ProcessStatus Server::Impl::DescribeProcess() {
   node::ProcessStatus status{.warnings = settings_->warnings()};
+  const std::uint64_t replicas = node_->placement().replicas();
+  // With --cluster, the flag is a part of the cluster's id and must stay.
+  if (options_.replicas != 0 && options_.replicas != replicas && options_.cluster.empty()) {
+    status.warnings.push_back(
+        fmt::format("--replicas {} is ignored, because the cluster has {}; "
+                    "change that with `rutile node replicas`, or remove the flag",
+                    options_.replicas, replicas));
+  }
   for (std::string& warning : peers_->Warnings()) status.warnings.push_back(std::move(warning));
   for (const auto& [protocol, name, count] : telemetry_.unsupported_calls().List()) {
     status.unsupported_calls.push_back({.protocol = protocol, .name = name, .count = count});

@@ -17,6 +17,10 @@ struct GivenSettings {
   // Other nodes have confirmed that the stored `access-control on` is outdated.
   bool is_stored_access_control_stale = false;
 
+  // Returns the value of the flag, or else of the file, or an empty string.
+  std::string Get(const std::string& name) const {
+    return flags.contains(name) ? flags.at(name) : file.contains(name) ? file.at(name) : "";
+  }
   bool Contains(const std::string& name) const {
     return flags.contains(name) || file.contains(name);
   }

@@ -50,7 +50,7 @@ class Telemetry {
     }
     calls_.Collect(out);
     coprocessor_.Collect(out);
-    CertificateWatch::Collect(security.certificate_expiry(), out);
+    CertificateWatch::Collect(security.certificates(), out);
   }
   // Returns the same metrics in Prometheus' text format.
   std::string Render(const Security& security) const {

@@ -1,9 +1,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+
+#include "base/status.h"
 
 namespace google::protobuf {
 class MessageLite;
@@ -25,6 +28,15 @@ class Caller {
   // BatchCommands, it is a single command.
   virtual std::optional<Denial> Admit(std::string_view method,
                                       const google::protobuf::MessageLite* request) const = 0;
+  // Writes the audit record of a call that has ended.
+  using Audit = std::function<void(const Status&, const google::protobuf::MessageLite& response)>;
+  // Works like Admit(), but does not record an allowed call. It sets `*audit` if the call needs a
+  // record, so that this can have the outcome.
+  virtual std::optional<Denial> AdmitUnary(std::string_view method,
+                                           const google::protobuf::MessageLite* request,
+                                           Audit* /*audit*/) const {
+    return Admit(method, request);
+  }
   // Returns whether the caller may read `key`. It is for calls whose keys are not in the request.
   virtual bool MayRead(std::string_view key) const = 0;
   // Returns a number that changes whenever the permissions may have changed. A long-lived stream

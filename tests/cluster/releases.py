@@ -14,6 +14,7 @@ COMPAT = pathlib.Path(__file__).resolve().parents[3] / 'shared/compat'
 FIRST = 'dc8d473'
 PREVIOUS = 'e98c618'  # Its highest cluster version is 5.
 LAST_UNGUARDED = '805910f'  # Its highest cluster version is 6, and it does not check that of its data.
+LAST = '813287d'  # Its highest cluster version is 7.
 LOADER_ERRORS = ('error while loading shared libraries', 'symbol lookup error', 'not found (required by')
 
 

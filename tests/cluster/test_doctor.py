@@ -85,6 +85,13 @@ class Doctor(TlsTest):
         self.assert_finding(findings['certificate', 'n1'], 'failure', 'expires in 24 hours')
         self.assert_finding(findings['certificate', ''], 'warning', 'user.pem expires in 10 days')
         self.assert_finding(findings['ca', 'n1'], 'warning', 'expires in')
+        self.assert_finding(findings['tls', 'n1'], 'ok', 'use TLS')
+
+    @without(*NAMES)
+    def test_missing_security_is_a_warning(self):
+        findings = self.examine(at=self.shared_address())
+        for check, measured in (('tls', 'not encrypted'), ('access_control', 'is off'), ('encryption', 'not')):
+            self.assert_finding(findings[check, 'n1'], 'warning', measured)
 
     @without(*NAMES)
     def test_a_node_of_the_previous_release_is_version_skew(self):

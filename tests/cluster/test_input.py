@@ -1,6 +1,9 @@
 """Keys, values, ranges and commands that are wrong: what is said, and that nothing is lost."""
+import os
+import subprocess
+
 from features import without
-from harness import ClusterTest, free_port, run
+from harness import ClusterTest, command, free_port, run
 
 
 class KeysAndValues(ClusterTest):
@@ -145,6 +148,23 @@ class Commands(ClusterTest):
         self.assert_error(run('batch-put', self.scratch, at=at), 2, self.scratch, 'cannot be read')
         self.assert_error(run('batch-put', at=at, stdin='a 1\nlonely\n'), 2, '-:2', 'expected a key')
         self.assert_ok(run('scan', at=at), '')
+
+    def test_a_huge_file_is_refused_in_bounded_memory(self):
+        at, huge, pairs = self.shared_address(), self.file('huge', ''), self.file('pairs', 'a 1\n')
+        os.truncate(huge, 3 << 30)
+        for words in (['batch-put', huge], ['batch-put', huge, '--csv'], ['batch-put', huge, '--json'], ['txn'],
+                      ['batch-put', pairs, '--state', huge], ['put', 'k', '--value-file', huge],
+                      ['get', 'k', '--token-file', huge], ['get', 'k', '--tls-ca', huge],
+                      ['config', 'check', '--config', huge], ['config', 'check', '--encryption-key-file', huge]):
+            with self.subTest(words=words), open(huge, 'rb') as stdin, open(self.path('error'), 'w+') as error:
+                process = subprocess.Popen(command(*words), stdin=stdin, stderr=error,
+                                           env={**os.environ, 'RUTILE_ENDPOINTS': at})
+                _, status, usage = os.wait4(process.pid, 0)
+                process.returncode = os.waitstatus_to_exitcode(status)
+                error.seek(0)
+                self.assertIn('-:1' if words == ['txn'] else huge, error.read())
+                self.assertIn(process.returncode, (1, 2))
+                self.assertLess(usage.ru_maxrss, 1 << 20)
 
     def test_nobody_at_the_endpoint(self):
         nobody = f'127.0.0.1:{free_port()}'

@@ -56,7 +56,7 @@ TROUBLE = {
     'RutileGarbageStays': {'rutile_gc_rounds_total{outcome="failed"}': '0+0.1x150'},
     'RutileFeedLags': {'tikv_cdc_min_resolved_ts_lag{instance="a"}': '61000x150',
                        'tikv_cdc_min_resolved_ts_lag{instance="b"}': '1000x150'},
-    'RutileCertificateExpires': {'rutile_certificate_expiry_timestamp_seconds': '100000x150'},
+    'RutileCertificateExpires': {'rutile_certificate_chain_expiry_timestamp_seconds': '100000x150'},
     # promtool's clock starts at zero, so the past is negative.
     'RutileBackupMissing': {'rutile_placement_is_leader': '1x150'},
     'RutileBackupOld': {'rutile_backup_last_success_timestamp_seconds': '-90000x150'},

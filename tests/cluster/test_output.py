@@ -2,6 +2,8 @@
 import csv
 import io
 import json
+import os
+import pty
 import re
 import subprocess
 
@@ -20,7 +22,7 @@ WITHOUT_JSON = {
     'it is a server': ('serve', 'playground'),
     'it is a shell': ('txn',),
     'its result is its exit code': ('config check', 'node accept-clock'),
-    'its result is a file': ('debug-bundle',),
+    'its result is a file': ('debug-bundle', 'init', 'cert add-node', 'cert issue', 'cert renew'),
     'it prints a text in another language': ('tidb-sql', 'completion', 'man', 'help'),
     'it prints a report that a person must judge': ('recover', 'sim'),
 }
@@ -81,11 +83,35 @@ class Pairs(OutputTest):
     def test_any_bytes_round_trip(self):
         self.store(AWKWARD)
         for flags in (['--csv'], ['--csv', '--no-header'], ['--csv', '--ttl'], ['--csv', '--format', 'escaped'],
+                      ['--csv', '--spreadsheet'],
                       ['--json'], ['--json', '--ttl', '--format', 'hex']):
             printed = self.binary('scan', *flags).stdout
             self.store({})
             result = self.binary('batch-put', *flags, stdin=printed)
             self.assertEqual((result.stderr, self.stored()), ('', AWKWARD), flags)
+
+    def test_a_spreadsheet_gets_no_formula(self):
+        self.store({b'=k': b'@SUM(1)', b'a': b'x;=1+1', b'b': b' -1', b'c': b'\t+1', b'd': 'Zürich=1'.encode()})
+        self.assertEqual(self.binary('scan', '--csv', '--spreadsheet').stdout.decode().splitlines()[1:],
+                         [r'\x3dk,\x40SUM(1)', r'a,x\x3b=1+1', r'b,\x20-1', r'c,\x09+1', 'd,Zürich=1'])
+
+    def test_a_terminal_gets_no_control_characters(self):
+        value = b'\x1b[31m\xc2\x9b\r\nforged'
+        self.store({b'key': value})
+        self.assertEqual(self.binary('get', 'key').stdout, value + b'\n')
+        script = b'put key \x1b[31m\nget key\nscan\n'
+        for words, stdin in ((['get', 'key'], b''), (['scan'], b''), (['scan', '--csv'], b''), (['txn'], script),
+                             (['cas', 'key', 'new', '--expect', 'other'], b'')):
+            ours, theirs = pty.openpty()
+            subprocess.run(harness.command(*words, '--endpoint', self.at), input=stdin, stdout=theirs, stderr=theirs,
+                           timeout=harness.PATIENCE_SECONDS)
+            shown = os.read(ours, 1 << 16)
+            os.close(ours)
+            os.close(theirs)
+            self.assertIn(rb'\x1b[31m', shown, words)
+            self.assertNotRegex(shown, rb'\x1b|\x9b|\r\r', words)
+            if words == ['scan']:
+                self.assertEqual(shown.count(b'\n'), 1)
 
     def test_other_parsers_read_the_same_pairs(self):
         self.store(AWKWARD)

@@ -83,6 +83,25 @@ class Upgrade(ClusterTest):
         written = ''.join(Writer.rows(batch) for batch in range(writer.batches))
         self.assert_ok(run('scan', 'row', 'rox', '--limit', str(len(written)), at=at), written)
 
+    def test_a_hold_keeps_an_upgrade_reversible_under_load_until_it_is_finalized(self):
+        self.start_release(releases.LAST)
+        at = endpoints(self.nodes)
+        for node in self.nodes:
+            wait_until('version 7', lambda: (node.status() or {}).get('cluster_version') == 7)
+        writer = Writer(at)
+        writer.start()
+        self.addCleanup(writer.end)
+        self.assertIn('version 7, held', self.assert_ok(run('upgrade', 'hold', at=at)).stdout)
+        for program in (None, self.released, None):
+            self.replace(program)
+            self.assertIn('version 7, held', self.assert_ok(run('upgrade', 'show', at=at)).stdout)
+        wait_until('all nodes to count', lambda: 'all nodes' in run('upgrade', 'show', at=at).stdout)
+        self.assertIn(f'version {NEWEST_VERSION}', self.assert_ok(run('upgrade', 'finalize', at=at)).stdout)
+        writer.end()
+        self.assertIsNone(writer.failed)
+        written = ''.join(Writer.rows(batch) for batch in range(writer.batches))
+        self.assert_ok(run('scan', 'row', 'rox', at=at), written)
+
     def test_a_cluster_of_version_5_keeps_its_id_and_then_survives_a_wiped_node(self):
         self.start_release(releases.PREVIOUS)
         at = endpoints(self.nodes)

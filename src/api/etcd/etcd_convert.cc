@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/etcd/reserved_keys.h"
 #include "placement/command_limits.h"
 
 namespace rutile::rpc {
@@ -60,8 +61,7 @@ Result<EtcdOp> ToOperation(const etcd::RequestOp& op, int max_operations) {
   switch (op.request_case()) {
     case etcd::RequestOp::kRequestRange: return ToOperation(ToRangeOp(op.request_range()));
     case etcd::RequestOp::kRequestPut: return ToOperation(ToPutOp(op.request_put()));
-    case etcd::RequestOp::kRequestDeleteRange:
-      return ToOperation(ToDeleteOp(op.request_delete_range()));
+    case etcd::RequestOp::kRequestDeleteRange: return ToDeleteOp(op.request_delete_range());
     case etcd::RequestOp::kRequestTxn: {
       RUTILE_ASSIGN_OR_RETURN(EtcdTxn txn, ToLimitedTxn(op.request_txn(), max_operations));
       std::vector<EtcdTxn> nested;
@@ -199,6 +199,7 @@ Result<placement::EtcdPutOp> ToPutOp(const etcd::PutRequest& request) {
     return Status(Code::kInvalidArgument, "etcdserver: lease is provided");
   }
   RUTILE_RETURN_IF_ERROR(CheckSize(request));
+  RUTILE_RETURN_IF_ERROR(CheckNotReserved(request.key()));
   return placement::EtcdPutOp{.key = request.key(),
                               .value = request.value(),
                               .lease = request.lease(),
@@ -207,11 +208,11 @@ Result<placement::EtcdPutOp> ToPutOp(const etcd::PutRequest& request) {
                               .prev_kv = request.prev_kv()};
 }
 
-Result<placement::EtcdDeleteOp> ToDeleteOp(const etcd::DeleteRangeRequest& request) {
+Result<EtcdOp> ToDeleteOp(const etcd::DeleteRangeRequest& request) {
   if (request.key().empty()) return EmptyKey();
   RUTILE_RETURN_IF_ERROR(CheckSize(request));
-  return placement::EtcdDeleteOp{.keys = {.key = request.key(), .end = request.range_end()},
-                                 .prev_kv = request.prev_kv()};
+  return WithoutReservedKeys(
+      {.keys = {.key = request.key(), .end = request.range_end()}, .prev_kv = request.prev_kv()});
 }
 
 Result<EtcdTxn> ToTxn(const etcd::TxnRequest& request) {
@@ -245,12 +246,6 @@ void FillPut(const placement::EtcdOpResult& result, etcd::PutResponse* response)
   for (const placement::EtcdKeyValuePtr& pair : result.kvs) {
     FillPair(*pair, response->mutable_prev_kv());
   }
-}
-
-void FillDelete(const placement::EtcdOpResult& result, etcd::DeleteRangeResponse* response) {
-  for (const placement::EtcdKeyValuePtr& pair : result.kvs)
-    FillPair(*pair, response->add_prev_kvs());
-  response->set_deleted(result.count);
 }
 
 void FillTxn(const placement::Placement& placement, placement::Revision revision,

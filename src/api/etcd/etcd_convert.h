@@ -28,7 +28,7 @@ Status CheckSize(const google::protobuf::Message& request);
 // These functions validate a request and convert it.
 Result<placement::EtcdRangeOp> ToRangeOp(const etcdserverpb::RangeRequest& request);
 Result<placement::EtcdPutOp> ToPutOp(const etcdserverpb::PutRequest& request);
-Result<placement::EtcdDeleteOp> ToDeleteOp(const etcdserverpb::DeleteRangeRequest& request);
+Result<placement::EtcdOp> ToDeleteOp(const etcdserverpb::DeleteRangeRequest& request);
 Result<placement::EtcdTxn> ToTxn(const etcdserverpb::TxnRequest& request);
 // Returns a transaction that consists of only this operation.
 placement::EtcdTxn SingleOpTxn(placement::EtcdOp operation);
@@ -47,7 +47,14 @@ void FillPair(const placement::EtcdKeyValue& pair, KeyValue* out) {
 void FillRange(const etcdserverpb::RangeRequest& request, const placement::EtcdOpResult& result,
                etcdserverpb::RangeResponse* response);
 void FillPut(const placement::EtcdOpResult& result, etcdserverpb::PutResponse* response);
-void FillDelete(const placement::EtcdOpResult& result, etcdserverpb::DeleteRangeResponse* response);
+// `response` is that of etcd's DeleteRange or of MetaStorage's Delete.
+template <class Response>
+void FillDelete(const placement::EtcdOpResult& result, Response* response) {
+  for (const placement::EtcdKeyValuePtr& pair : result.kvs)
+    FillPair(*pair, response->add_prev_kvs());
+  response->set_deleted(response->deleted() + result.count);
+  for (const placement::EtcdOpResult& part : result.results) FillDelete(part, response);
+}
 // `result` is the result of executing `request`.
 void FillTxn(const placement::Placement& placement, placement::Revision revision,
              const etcdserverpb::TxnRequest& request, const placement::EtcdOpResult& result,

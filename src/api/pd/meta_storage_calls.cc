@@ -6,9 +6,11 @@
 
 #include "api/etcd/etcd_convert.h"
 #include "api/etcd/protect_log_task.h"
+#include "api/etcd/reserved_keys.h"
 #include "api/etcd/watch_sender.h"
 #include "api/pd/placement_call.h"
 #include "api/pd/placement_service.h"
+#include "codec/reserved_keys.h"
 #include "placement/etcd/apply.h"
 #include "placement/etcd/watch_feed.h"
 #include "proto/meta_storagepb.pb.h"
@@ -124,13 +126,14 @@ class MetaWatch final : public WatchSender {
 
 void DeleteMetaKeys(placement::Placement& placement, const meta::DeleteRequest& request,
                     meta::DeleteResponse* response, Done done) {
-  Write(placement, request,
-        placement::EtcdDeleteOp{.keys = {.key = request.key(), .end = request.range_end()},
-                                .prev_kv = request.prev_kv()},
-        response, std::move(done), [response](const placement::EtcdOpResult& result) {
-          response->set_deleted(result.count);
-          for (const auto& pair : result.kvs) FillPair(*pair, response->add_prev_kvs());
-        });
+  const placement::EtcdDeleteOp deletion{.keys = {.key = request.key(), .end = request.range_end()},
+                                         .prev_kv = request.prev_kv()};
+  const bool is_record = request.range_end().empty() && codec::IsCommandRecord(request.key());
+  Result<placement::EtcdOp> operation =
+      is_record ? placement::EtcdOp(deletion) : WithoutReservedKeys(deletion);
+  if (!operation.ok()) return done(operation.status());
+  Write(placement, request, std::move(operation).value(), response, std::move(done),
+        [response](const placement::EtcdOpResult& result) { FillDelete(result, response); });
 }
 
 }  // namespace
@@ -140,6 +143,9 @@ void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
   pd.Handle<meta::GetRequest, meta::GetResponse>("Get", FromView(placement, Get));
   pd.Handle<meta::PutRequest, meta::PutResponse>(
       "Put", [&placement](const auto& request, auto* response, Done done) {
+        const bool is_record = request.lease() == 0 && codec::IsCommandRecord(request.key());
+        const Status allowed = is_record ? Status() : CheckNotReserved(request.key());
+        if (!allowed.ok()) return done(allowed);
         Write(placement, request,
               placement::EtcdPutOp{.key = request.key(),
                                    .value = request.value(),

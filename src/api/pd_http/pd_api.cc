@@ -35,20 +35,36 @@ std::optional<HttpResponse> RejectBrowser(const HttpRequest& request) {
   return HttpMessage(403, "web pages may not make changes: the request has an Origin header");
 }
 
+Credentials CredentialsOf(const HttpRequest& request) {
+  return {.peer = request.peer,
+          .token = std::string(transport::BearerToken(request.Header(transport::kAuthorization))),
+          .certificate = request.certificate};
+}
+
+std::string ErrorTextOf(const HttpResponse& response) {
+  const auto error = ParseJson<nlohmann::json>(response.body);
+  return error.is_string() ? error.get<std::string>() : response.body;
+}
+
 }  // namespace
 
 std::optional<HttpResponse> AuthorizeHttp(Guard& guard, const HttpRequest& request,
                                           std::string_view method) {
-  const auto caller = guard.CallerOf(
-      {.peer = request.peer,
-       .token = std::string(transport::BearerToken(request.Header(transport::kAuthorization))),
-       .certificate = request.certificate});
-  const std::optional<transport::Caller::Denial> denial = caller->Admit(method, nullptr);
+  transport::Caller::Audit unused;
+  const std::optional<transport::Caller::Denial> denial =
+      guard.CallerOf(CredentialsOf(request))->AdmitUnary(method, nullptr, &unused);
   if (!denial) return std::nullopt;
   if (!denial->is_unauthenticated) return HttpMessage(403, denial->why);
   HttpResponse response = HttpMessage(401, denial->why);
   response.headers.emplace_back("WWW-Authenticate", R"(Bearer realm="rutile")");
   return response;
+}
+
+void AuditHttp(Guard& guard, const HttpRequest& request, const HttpResponse& response) {
+  guard.Audit(CredentialsOf(request),
+              {.call = request.method + " " + request.target,
+               .request = request.body,
+               .outcome = response.status < 400 ? "ok" : "failed: " + ErrorTextOf(response)});
 }
 
 void ReportFailedChange(const PdApiOptions& options, const HttpRequest& request,
@@ -59,11 +75,10 @@ void ReportFailedChange(const PdApiOptions& options, const HttpRequest& request,
   const bool is_stranger =
       options.guard == nullptr && (options.is_encrypted || options.has_access_control());
   if (is_stranger || RejectBrowser(request)) return;
-  const auto error = ParseJson<nlohmann::json>(response.body);
   RUTILE_EVENT(logger, kWarn, kSetting, "PD request failed",
                response.status < 500 ? "refused" : "unavailable",
                {"request", Printable(request.method + " " + std::string(request.path()))},
-               {"error", Printable(error.is_string() ? error.get<std::string>() : response.body)});
+               {"error", Printable(ErrorTextOf(response))});
 }
 
 void PdApi::Get(std::string_view pattern, HttpHandler handler, RouteCost cost) {
@@ -98,11 +113,17 @@ void PdApi::Reject(std::string method, std::string_view pattern, std::string rea
 
 void PdApi::Add(std::string method, std::string_view pattern, RouteCost cost, HttpHandler handler) {
   if (method != "GET") {
-    handler = [options = options_, &logger = logger_,
+    handler = [options = options_, &logger = logger_, cost,
                serve = std::move(handler)](const HttpRequest& request) {
       Result<HttpResponse> result = serve(request);
-      ReportFailedChange(options, request,
-                         result.ok() ? result.value() : HttpError(result.status()), logger);
+      const HttpResponse response = result.ok() ? result.value() : HttpError(result.status());
+      ReportFailedChange(options, request, response, logger);
+      // A denial has its own record, and a route that always refuses changes nothing.
+      const bool was_allowed = response.status != 401 && response.status != 403;
+      const bool may_change = cost != RouteCost::kInstant && !request.Param("dry_run");
+      if (options.auditor != nullptr && was_allowed && may_change) {
+        AuditHttp(*options.auditor, request, response);
+      }
       return result;
     };
   }

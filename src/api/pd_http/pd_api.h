@@ -41,6 +41,8 @@ struct PdApiOptions {
   std::function<bool()> has_access_control = [] { return false; };
   // Identifies and authorizes callers. It is null on the status port, where they are anonymous.
   Guard* guard = nullptr;
+  // Records changes in the audit log, on both ports. It may be null.
+  Guard* auditor = nullptr;
   // Opens a channel to another node. It may be null in a cluster of one node.
   client::Connect connect = {};
   // Counts requests for unknown routes under /pd/. It may be null.
@@ -54,9 +56,11 @@ struct PdApiOptions {
 };
 
 // Checks whether the sender of `request` may call the gRPC method `method`. Returns the response
-// that rejects it if not.
+// that rejects it if not. Only a denial is audited.
 std::optional<HttpResponse> AuthorizeHttp(Guard& guard, const HttpRequest& request,
                                           std::string_view method);
+// Writes the audit record of a change that was allowed.
+void AuditHttp(Guard& guard, const HttpRequest& request, const HttpResponse& response);
 
 // Reports an event if `response` fails a change, because pd-ctl exits with 0 all the same.
 void ReportFailedChange(const PdApiOptions& options, const HttpRequest& request,

@@ -1,8 +1,11 @@
 // Implements `rutile access`, which manages users and roles. See docs/operate/access.md.
 
+#include "cmd/admin/access_command.h"
+
 #include <fmt/core.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <map>
 #include <memory>
@@ -181,7 +184,44 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
   return {};
 }
 
+// Returns whether the user or the role `name` has more than AddUserWithGrant() would give it.
+bool HasOtherRights(const AccessPolicy& policy, const std::string& name,
+                    const AccessGrant& wanted) {
+  const auto user = policy.users().find(name);
+  const auto role = policy.roles().find(name);
+  const auto is_other_grant = [&](const AccessGrant& grant) {
+    return grant.SerializeAsString() != wanted.SerializeAsString();
+  };
+  if (role != policy.roles().end() && std::ranges::any_of(role->second.grants(), is_other_grant))
+    return true;
+  return user != policy.users().end() &&
+         (!user->second.token_sha256().empty() ||
+          std::ranges::count(user->second.roles(), name) != user->second.roles_size());
+}
+
 }  // namespace
+
+Status AddUserWithGrant(ClientSession& session, const UserGrant& grant) {
+  const AccessFlags flags{.user = grant.user,
+                          .role = grant.user,
+                          .right = grant.right,
+                          .prefix = grant.prefix,
+                          .format = grant.format};
+  AccessGrant wanted;
+  RUTILE_RETURN_IF_ERROR(FillGrant(flags, session, &wanted));
+  RUTILE_ASSIGN_OR_RETURN(const AccessPolicy policy, FetchPolicy(session));
+  if (HasOtherRights(policy, grant.user, wanted)) {
+    return Status(Code::kAlreadyExists,
+                  "a user or role '" + grant.user +
+                      "' exists with other permissions, which the certificate "
+                      "would get too; choose another name, or change them with `rutile access`");
+  }
+  for (const ChangeAccessRequest::Kind kind :
+       {ChangeAccessRequest::GRANT, ChangeAccessRequest::ADD_USER, ChangeAccessRequest::ASSIGN}) {
+    RUTILE_RETURN_IF_ERROR(ChangeAccess(flags, session, kind));
+  }
+  return {};
+}
 
 void AddAccess(CLI::App& app, int* exit_code) {
   CLI::App* access = app.add_subcommand("access", "Manage users, roles and permissions");

@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <vector>
 
+#include "cmd/credentials.h"
 #include "config/address_url.h"
 #include "env/posix/allocator.h"
 #include "server/security/secrets.h"
@@ -26,17 +27,20 @@ Result<copy::SideOptions> SideOptionsOf(ClientFlags side, const std::string& fla
   return copy::SideOptions{.client = side.ToOptions(), .keyspace = side.keyspace, .flag = flag};
 }
 
-// Adds --from-keyspace, --from-tls-ca, --from-tls-cert, --from-tls-key and --from-token-file, or
-// --to-keyspace and so on. They have no environment variables, so that one cluster's token never
-// reaches the other.
+// Adds --from, --from-keyspace and the flags for the source's credentials, or --to and so on. They
+// have no environment variables, so that one cluster's token never reaches the other.
 void AddSideOptions(CLI::App& command, const std::string& flag, const std::string& name,
                     ClientFlags& side) {
-  command
-      .add_option(flag, side.endpoints,
-                  "Comma-separated addresses of the " + name + ": Rutile nodes, or TiKV's PD")
-      ->required();
+  const CLI::Option* const endpoint =
+      command
+          .add_option(flag, side.endpoints,
+                      "Comma-separated addresses of the " + name + ": Rutile nodes, or TiKV's PD")
+          ->required();
   command.add_option(flag + "-keyspace", side.keyspace,
                      "Keyspace of the " + name + " (API version v2 only)");
+  AddCredentialsOption(command, flag + "-credentials",
+                       "File with the TLS files for the " + name + ", as `rutile init` writes it",
+                       endpoint, &side);
   command.add_option(flag + "-tls-ca", side.tls.ca,
                      "CA certificates (PEM) for verifying the " + name + "; enables TLS");
   command.add_option(flag + "-tls-cert", side.tls.cert, "Client certificate (PEM) for the " + name);

@@ -452,8 +452,9 @@ void PrintOutage(const Json& outage) {
 // Such a node may still be stopped, because that is the first step in replacing its disk.
 void WarnIfUnableToRestart(const node::Health& health, const std::set<std::string>& stopped) {
   for (const auto& [problem, node] : health.problems) {
-    const bool is_final =
-        problem.kind == "files_deleted" || problem.kind == "encryption_key_missing";
+    const bool is_final = problem.kind == "files_deleted" ||
+                          problem.kind == "encryption_key_missing" ||
+                          problem.kind == "credentials_unusable";
     if (is_final && stopped.contains(node)) PrintWarning(problem.what + "; " + problem.action);
   }
 }

@@ -95,6 +95,11 @@ void PrintClusterVersion(const std::vector<NodeResponse>& nodes) {
   for (const NodeResponse& node : nodes) {
     // Nodes of earlier versions omit this field.
     const std::string held_by = node.status.value("cluster_version_held_by", "");
+    if (node.status.value("cluster_version_is_on_hold", false)) {
+      std::printf("cluster version %s, held until `rutile upgrade finalize`\n",
+                  node.status["cluster_version"].dump().c_str());
+      return;
+    }
     if (held_by.empty()) continue;
     std::printf("cluster version %s, held by node %s\n",
                 node.status["cluster_version"].dump().c_str(), held_by.c_str());

@@ -117,9 +117,12 @@ Findings ExamineMembers(ClientSession& session, const std::vector<MemberResponse
   const auto responses = session.CallNodes<DiagnoseResponse>(
       addresses, kDiagnoseMethod, DiagnoseRequestFor(DiagnoseRequest::FACTS),
       session.timeout() + kMeasuringTime);
+  const auto settings = session.CallNodes<GetSettingsResponse>(
+      addresses, "/rutile.Operator/GetSettings", GetSettingsRequest(), session.timeout());
   Findings findings = {CheckVersions(versions)};
   std::vector<ClockReading> clocks;
   for (std::size_t i = 0; i < members.size(); ++i) {
+    if (settings[i].ok()) Append(CheckSecurity(members[i].name, settings[i].value()), &findings);
     if (!responses[i].ok() || !responses[i].value().has_facts()) {
       const Status old(Code::kUnimplemented, "it runs an older version");
       findings.push_back(

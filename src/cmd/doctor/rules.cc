@@ -214,6 +214,33 @@ Finding CheckCa(const std::string& what, std::int64_t expiry, std::int64_t now) 
   return Grade(std::move(finding), warns);
 }
 
+Findings CheckSecurity(const std::string& name, const GetSettingsResponse& settings) {
+  std::map<std::string, std::string> values;
+  for (const NodeSetting& setting : settings.settings()) values[setting.name()] = setting.value();
+  const bool has_tls = !values["tls-cert"].empty();
+  const bool is_encrypted = !values["encryption-key-file"].empty();
+  return {Grade({.check = "tls",
+                 .node = name,
+                 .measured = has_tls ? "connections use TLS" : "connections are not encrypted",
+                 .threshold = "warns without TLS",
+                 .fix = "give every node --tls-cert, --tls-key and --tls-ca"},
+                !has_tls),
+          Grade({.check = "access_control",
+                 .node = name,
+                 .measured = "access-control is " + values["access-control"],
+                 .threshold = "warns unless it is on",
+                 .fix = "give every node a --secret-file, add users, and run `rutile config set "
+                        "access-control on`"},
+                values["access-control"] != "on"),
+          Grade({.check = "encryption",
+                 .node = name,
+                 .measured = is_encrypted ? "the data is encrypted at rest"
+                                          : "the data is not encrypted at rest",
+                 .threshold = "warns without encryption at rest",
+                 .fix = "replace the node with one that has an --encryption-key-file"},
+                !is_encrypted)};
+}
+
 Finding CheckTimeSync(bool is_synchronized) {
   return Grade({.check = "clock",
                 .measured = fmt::format("the kernel reports that the clock is {}synchronized",

@@ -39,6 +39,9 @@ Finding CheckCertificate(const std::string& what, std::int64_t expiry, std::int6
 // never more than a warning.
 Finding CheckCa(const std::string& what, std::int64_t expiry, std::int64_t now);
 
+// Checks whether a node has TLS, access control and encryption at rest.
+Findings CheckSecurity(const std::string& name, const GetSettingsResponse& settings);
+
 Finding CheckTimeSync(bool is_synchronized);
 
 // A node's wall clock minus a reference clock that is common to all nodes.

@@ -39,6 +39,9 @@ constexpr CatalogEntry kExamples[] = {
     {"bench", "--workload get --preload --distribution zipf"},
     {"cas", "lock:job worker-1"},
     {"cas", "counter 8 --expect 7"},
+    {"cert add-node", "cluster n4=10.0.0.4"},
+    {"cert issue", "cluster shop --prefix shop/"},
+    {"cert renew", "cluster"},
     {"completion", "bash > ~/.local/share/bash-completion/completions/rutile"},
     {"completion", "zsh > \"${fpath[1]}/_rutile\""},
     {"completion", "fish > ~/.config/fish/completions/rutile.fish"},
@@ -67,6 +70,7 @@ constexpr CatalogEntry kExamples[] = {
     {"gc", "--life 1h"},
     {"get", "user:1"},
     {"get", "--format hex 757365723a31"},
+    {"init", "cluster n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3"},
     {"keyspace create", "orders"},
     {"keyspace list", ""},
     {"keyspace set-state", "orders DISABLED"},
@@ -121,6 +125,9 @@ constexpr CatalogEntry kExamples[] = {
     {"tidb-sql", "--served"},
     {"txn", ""},
     {"txn", "< transfer.txt"},
+    {"upgrade finalize", ""},
+    {"upgrade hold", ""},
+    {"upgrade show", "--json"},
     {"version", "--json"},
     {"wal dump", "--data /var/lib/rutile --region 12 --from 100"},
     {"wal export", "--data /var/lib/rutile --region 12 --out region-12.log"},
@@ -134,10 +141,10 @@ constexpr CatalogEntry kExamples[] = {
 
 // In the tables below, each entry has a list of words as its text.
 constexpr CatalogEntry kCommandSections[] = {
-    {"Server commands", "serve playground"},
+    {"Server commands", "init serve playground"},
     {"Data commands", "put get delete delete-range scan batch-put cas watch txn keyspace"},
     {"Cluster commands",
-     "status node region rule config access limit backup copy migrate gc recover"},
+     "status node region rule config access cert limit backup copy migrate upgrade gc recover"},
     {"Diagnostic commands", "doctor events debug-bundle wal bench sim"},
 };
 
@@ -148,21 +155,24 @@ constexpr CatalogEntry kSimFlagSections[] = {
 };
 
 constexpr CatalogEntry kCopyFlagSections[] = {
-    {"Source flags", "from from-keyspace from-tls-ca from-tls-cert from-tls-key from-token-file"},
-    {"Destination flags", "to to-keyspace to-tls-ca to-tls-cert to-tls-key to-token-file"},
+    {"Source flags",
+     "from from-credentials from-keyspace from-tls-ca from-tls-cert from-tls-key from-token-file"},
+    {"Destination flags",
+     "to to-credentials to-keyspace to-tls-ca to-tls-cert to-tls-key to-token-file"},
 };
 
 constexpr CatalogEntry kClientFlagSections[] = {
     {"Workload flags", "workload read-ratio key-bytes value-bytes scan-limit distribution preload"},
     {"Bucket flags", "s3-endpoint s3-region s3-profile s3-role"},
-    {"Connection flags", "endpoint timeout-ms tls-ca tls-cert tls-key token-file"},
+    {"Connection flags", "credentials endpoint timeout-ms tls-ca tls-cert tls-key token-file"},
 };
 
 constexpr CatalogEntry kPlaceholders[] = {
     {"ADDRESS,...", "endpoint"},
     {"DIR", "data dir"},
     {"FILE",
-     "check-trace config history html in out scenario script state svg tidb tls-ca "
+     "ca-cert ca-key check-trace config credentials from-credentials to-credentials "
+     "history html in out scenario script state svg tidb tls-ca "
      "tls-cert tls-key trace"},
     {"KEY", "key prefix to-prefix start end"},
     {"LABEL", "isolate on leader-on learners-on spread"},

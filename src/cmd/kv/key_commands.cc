@@ -50,6 +50,7 @@ struct KeyFlags {
   bool as_json = false;
   bool as_csv = false;
   bool as_lines = false;
+  bool is_for_spreadsheet = false;
   bool has_no_header = false;
   bool is_dry_run = false;
 };
@@ -59,11 +60,12 @@ PairLayout LayoutOf(const KeyFlags& flags, TextFormat format) {
   return {.syntax = flags.as_json  ? Syntax::kJson
                     : flags.as_csv ? Syntax::kCsv
                                    : Syntax::kLines,
-          .format = format,
+          .format = flags.is_for_spreadsheet ? TextFormat::kEscaped : format,
           .has_values = !flags.scan.options.key_only,
           .has_ttl = flags.with_ttl,
           .has_header = !flags.has_no_header,
-          .is_literal = flags.as_lines};
+          .is_literal = flags.as_lines,
+          .is_for_spreadsheet = flags.is_for_spreadsheet};
 }
 
 // Returns the keys that --prefix selects, or else START and END in that order.
@@ -140,7 +142,13 @@ Status DoDeleteRange(const KeyFlags& flags, TextFormat format, ClientSession& se
 
 std::string FormatPair(const PairLayout& layout, const PairWithTtl& entry) {
   switch (layout.syntax) {
-    case PairLayout::Syntax::kLines: return FormatPairLine(layout, entry);
+    case PairLayout::Syntax::kLines:
+      if (layout.format != TextFormat::kText || !IsOutputTerminal())
+        return FormatPairLine(layout, entry);
+      // Line feeds and tabs in the data would look like further pairs.
+      return FormatPairLine(layout, {{Printable(entry.pair.first, std::string::npos),
+                                      Printable(entry.pair.second, std::string::npos)},
+                                     entry.ttl_seconds});
     case PairLayout::Syntax::kCsv: return FormatPairCsv(layout, entry);
     case PairLayout::Syntax::kJson: return FormatPairJson(layout, entry);
   }
@@ -295,6 +303,11 @@ void AddSyntax(CLI::App* command, KeyFlags& flags, const std::string& verb) {
       command->add_flag("--csv", flags.as_csv, verb + " CSV (RFC 4180) with the header key,value")
           ->excludes(json);
   command->add_flag("--no-header", flags.has_no_header, verb + " CSV without a header")->needs(csv);
+  command
+      ->add_flag("--spreadsheet", flags.is_for_spreadsheet,
+                 verb + " CSV in which formulas and control characters are escaped as \\xNN")
+      ->needs(csv)
+      ->excludes("--format");
 }
 
 void AddDeleteRangeOptions(CLI::App* command, KeyFlags& flags) {

@@ -17,7 +17,7 @@ void LockWaitReporter::OnWait(const client::BlockingLock& lock) {
   PrintNote(fmt::format(
       "waiting for key {}: transaction {}, started {:.1f} s ago, holds the lock until it ends, or "
       "for {:.1f} s if its client stops responding; this command gives up in {:.1f} s",
-      FormatBytes(format_, lock.key), ToString(lock.start), ToSeconds(lock.age),
+      FormatColumn(format_, lock.key), ToString(lock.start), ToSeconds(lock.age),
       ToSeconds(lock.left), ToSeconds(std::max(timeout_ - waited, Duration()))));
 }
 

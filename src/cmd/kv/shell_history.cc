@@ -10,6 +10,9 @@
 #include <fstream>
 #include <utility>
 
+#include "base/text.h"
+#include "env/posix/read_file.h"
+
 namespace rutile::cmd {
 namespace {
 
@@ -39,10 +42,14 @@ Status ShellHistory::IoError(const std::string& what) const {
 Result<std::vector<std::string>> ShellHistory::Load() {
   std::vector<std::string> lines;
   if (path_.empty() || ::access(path_.c_str(), F_OK) != 0) return lines;
-  std::ifstream in(path_);
-  if (!in) return IoError("read");
-  for (std::string line; std::getline(in, line);) lines.push_back(std::move(line));
-  if (!in.eof()) return IoError("read");
+  constexpr std::size_t kMaxFileBytes = std::size_t{128} << 20;
+  const Result<std::string> text = posix::ReadFile(path_, kMaxFileBytes);
+  if (!text.ok()) {
+    return Status(Code::kIoError,
+                  std::string(text.status().message()) + "; --history names another file");
+  }
+  for (std::string_view rest = text.value(); !rest.empty();)
+    lines.emplace_back(TakeField(&rest, '\n'));
   if (lines.size() > kMinKeptLines) {
     const bool needs_trim = lines.size() > 2 * kMinKeptLines;
     lines.erase(lines.begin(), lines.end() - static_cast<std::ptrdiff_t>(kMinKeptLines));

@@ -114,7 +114,7 @@ class Shell {
 
  private:
   static int Print(const std::string& text) {
-    std::fwrite(text.data(), 1, text.size(), stdout);
+    PrintText(text);
     const Status status = FlushOutput();
     return status.ok() ? kExitOk : Fail(status);
   }
@@ -278,7 +278,7 @@ Status CheckLines(posix::TextLines& lines) {
 // Runs the lines of stdin. After an error, input from a terminal continues, but a script stops.
 int RunLines(Shell& shell, TextFormat format) {
   const bool is_terminal = ::isatty(STDIN_FILENO) != 0;
-  const auto lines = posix::TextLines::Open("-", LoneCrOf(format));
+  const auto lines = posix::TextLines::Open("-", LoneCrOf(format), MaxLineBytes(format));
   const Status status = lines.ok() ? CheckLines(*lines.value()) : lines.status();
   if (!status.ok()) return Fail(status);
   while (true) {

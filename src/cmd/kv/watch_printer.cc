@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "base/json.h"
-#include "base/printable.h"
 #include "transfer/formats/pair_json.h"
 
 namespace rutile::cmd {
@@ -31,26 +30,17 @@ bool IsRangeChange(const client::Change& change) {
   return change.kind == ChangeKind::kDeleteRange || change.kind == ChangeKind::kGap;
 }
 
-// Returns `bytes` without control characters, so that they cannot forge a column or a line. Text
-// keeps its UTF-8, and can be parsed as TextFormat::kEscaped.
-std::string FormatWatchColumn(TextFormat format, std::string_view bytes) {
-  if (format != TextFormat::kText) return FormatBytes(format, bytes);
-  std::string doubled;
-  for (const char c : bytes) doubled.append(c == '\\' ? 2 : 1, c);
-  return Printable(doubled, std::string::npos);
-}
-
 std::string FormatChangeLine(const client::Change& change, TextFormat format, bool is_initial) {
   std::string line =
       is_initial && !IsRangeChange(change) ? "initial" : NameOfChangeKind(change.kind);
-  line += '\t' + FormatWatchColumn(format, change.key);
+  line += '\t' + FormatColumn(format, change.key);
   if (IsRangeChange(change)) {
-    line += '\t' + FormatWatchColumn(format, change.end_key);
+    line += '\t' + FormatColumn(format, change.end_key);
     if (change.last_ts != 0) line += fmt::format("\tlast={}", change.last_ts);
     return line;
   }
-  if (change.kind == ChangeKind::kPut) line += '\t' + FormatWatchColumn(format, change.value);
-  if (change.old_value) line += "\told=" + FormatWatchColumn(format, *change.old_value);
+  if (change.kind == ChangeKind::kPut) line += '\t' + FormatColumn(format, change.value);
+  if (change.old_value) line += "\told=" + FormatColumn(format, *change.old_value);
   if (change.expires_at != 0) line += fmt::format("\texpires={}", change.expires_at);
   return line;
 }

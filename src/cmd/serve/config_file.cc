@@ -4,6 +4,7 @@
 #include <toml++/toml.h>
 
 #include <CLI/CLI.hpp>
+#include <filesystem>
 #include <optional>
 #include <set>
 #include <sstream>
@@ -54,6 +55,13 @@ bool LacksQuotes(const std::string& contents, std::size_t number) {
   return value.find_first_not_of("0123456789") != std::string_view::npos &&
          value.find_first_of("\"'") == std::string_view::npos && value != "true" &&
          value != "false";
+}
+
+std::string ExpandHere(const std::string& value, const std::string& config_path) {
+  constexpr std::string_view kHere = "{here}/";
+  if (!value.starts_with(kHere)) return value;
+  std::error_code error;
+  return std::filesystem::absolute(config_path, error).parent_path() / value.substr(kHere.size());
 }
 
 }  // namespace
@@ -109,7 +117,7 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
     const bool has_default = name == "listen" || name == "advertise" || name == "status-listen";
     if (has_default && text->empty()) continue;
     try {
-      option->add_result(*text);
+      option->add_result(ExpandHere(*text, path));
       option->run_callback();
     } catch (const CLI::Error& error) {
       add_error(node.source(), MessageOf(error));

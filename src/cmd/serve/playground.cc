@@ -22,6 +22,8 @@
 
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
+#include "cmd/credentials.h"
+#include "cmd/secure/cluster_directory.h"
 #include "cmd/serve/free_port.h"
 #include "cmd/serve/tidb.h"
 #include "env/posix/posix_files.h"
@@ -40,6 +42,7 @@ struct PlaygroundFlags {
   std::string api_version = "v1";
   std::uint64_t region_bytes = schedule::RegionSplitter::Options().region_bytes;
   std::string tidb = {};
+  bool is_secure = false;
 };
 
 // A child process of the playground: a Rutile node or TiDB.
@@ -132,18 +135,46 @@ Result<std::vector<Node>> ChoosePorts(const PlaygroundFlags& flags, const std::s
   return nodes;
 }
 
+ClusterDirectory SecureFilesIn(const std::string& dir) { return ClusterDirectory(dir + "/secure"); }
+
+// Returns the administrator's credentials file, or an empty string if the cluster is open.
+Result<std::string> PrepareCredentials(const std::vector<Node>& nodes, const PlaygroundFlags& flags,
+                                       const std::string& dir) {
+  const ClusterDirectory files = SecureFilesIn(dir);
+  std::string credentials = files.CredentialsOf(ClusterDirectory::kAdmin);
+  const bool is_secured = std::filesystem::exists(credentials);
+  if (is_secured != flags.is_secure && std::filesystem::exists(dir + "/" + nodes.front().name)) {
+    return Status(Code::kInvalidArgument,
+                  fmt::format("the cluster in {} was created {} --secure; start it the same way",
+                              dir, is_secured ? "with" : "without"));
+  }
+  if (!flags.is_secure) return std::string();
+  if (is_secured) return credentials;
+  ClusterDirectory::NewCluster cluster{.api_version = flags.api_version};
+  for (const Node& node : nodes) {
+    cluster.nodes.push_back({node.name, {"127.0.0.1", static_cast<std::uint16_t>(node.port)}});
+  }
+  RUTILE_RETURN_IF_ERROR(files.Create(cluster));
+  return credentials;
+}
+
 std::vector<std::string> ServeArguments(const Node& node, const std::vector<Node>& nodes,
                                         const PlaygroundFlags& flags, const std::string& dir) {
   std::string cluster;
   for (const Node& member : nodes) {
     cluster += (cluster.empty() ? "" : ",") + member.name + "=" + member.address();
   }
-  return {"rutile", "serve", "--name", node.name, "--listen", node.address(), "--status-listen",
-          fmt::format("127.0.0.1:{}", node.status_port), "--data", dir + "/" + node.name,
-          "--cluster", cluster, "--api-version", flags.api_version, "--region-bytes",
-          std::to_string(flags.region_bytes),
-          // Keep the cache small, because the nodes share the machine.
-          "--block-cache-bytes", "67108864"};
+  std::vector<std::string> arguments = {
+      "rutile", "serve", "--name", node.name, "--listen", node.address(), "--status-listen",
+      fmt::format("127.0.0.1:{}", node.status_port), "--data", dir + "/" + node.name, "--cluster",
+      cluster, "--api-version", flags.api_version, "--region-bytes",
+      std::to_string(flags.region_bytes),
+      // Keep the cache small, because the nodes share the machine.
+      "--block-cache-bytes", "67108864"};
+  if (flags.is_secure) {
+    arguments.insert(arguments.end(), {"--config", SecureFilesIn(dir).ConfigOf(node.name)});
+  }
+  return arguments;
 }
 
 // Starts a child process with its output appended to `log_path`. The child gets SIGTERM when its
@@ -199,8 +230,10 @@ Status WaitListening(std::vector<Node>& nodes, const std::string& dir, const sig
 }
 
 // Waits until a write succeeds and every node knows the placement leader.
-Status WaitReady(const std::vector<Node>& nodes, bool has_keyspaces) {
+Status WaitReady(const std::vector<Node>& nodes, bool has_keyspaces,
+                 const std::string& credentials) {
   ClientFlags flags;
+  if (!credentials.empty()) RUTILE_RETURN_IF_ERROR(LoadCredentials(credentials, &flags));
   if (has_keyspaces) flags.keyspace = "DEFAULT";
   flags.endpoints = EndpointsOf(nodes);
   flags.timeout_ms = 30'000;
@@ -272,13 +305,19 @@ void ReportExited(std::vector<Node>& nodes, const std::string& dir) {
 }
 
 void PrintConnectionInfo(const std::vector<Node>& nodes, const std::string& dir, bool ephemeral,
-                         const char* keyspace, const Node& tidb) {
+                         const char* keyspace, const Node& tidb, const std::string& credentials) {
   const std::string endpoints = EndpointsOf(nodes);
   std::printf("\n%zu nodes are up:\n", nodes.size());
   for (const Node& node : nodes) {
     std::printf("  %-4s clients %s  status http://127.0.0.1:%d/  pid %d  log %s/%s.log\n",
                 node.name.c_str(), node.address().c_str(), node.status_port,
                 static_cast<int>(node.pid), dir.c_str(), node.name.c_str());
+  }
+  if (!credentials.empty()) {
+    std::printf(
+        "\nClients need the PEM files beside this one, and commands need\n  export "
+        "RUTILE_CREDENTIALS=%s\n",
+        credentials.c_str());
   }
   std::printf("\nTiKV clients connect to placement at  %s\n", endpoints.c_str());
   std::printf(
@@ -307,6 +346,7 @@ Result<bool> CheckFlags(const PlaygroundFlags& flags) {
   if (!api.ok()) return api.status().WithContext("--api-version");
   const bool has_keyspaces = api.value() == codec::ApiVersion::kV2;
   if (flags.tidb.empty()) return has_keyspaces;
+  if (flags.is_secure) return Status(Code::kInvalidArgument, "--tidb does not work with --secure");
   if (has_keyspaces) return Status(Code::kInvalidArgument, "--tidb needs --api-version v1");
   RUTILE_RETURN_IF_ERROR(LocalTidb::CheckBinary(flags.tidb));
   return false;
@@ -346,13 +386,14 @@ Result<int> RunPlayground(const PlaygroundFlags& flags) {
   if (!chosen.ok() && ephemeral) std::filesystem::remove_all(dir, error);
   if (!chosen.ok()) return chosen.status();
   std::vector<Node> nodes = std::move(chosen).value();
+  RUTILE_ASSIGN_OR_RETURN(const std::string credentials, PrepareCredentials(nodes, flags, dir));
 
   for (Node& node : nodes) {
     node.pid = Spawn("/proc/self/exe", ServeArguments(node, nodes, flags, dir),
                      dir + "/" + node.name + ".log");
   }
   Status ready = WaitListening(nodes, dir, signals);
-  if (ready.ok()) ready = WaitReady(nodes, has_keyspaces);
+  if (ready.ok()) ready = WaitReady(nodes, has_keyspaces, credentials);
   // TiDB is tracked separately, because it must stop before the cluster does.
   std::vector<Node> tidb_process(1);
   if (ready.ok() && !flags.tidb.empty()) {
@@ -360,7 +401,7 @@ Result<int> RunPlayground(const PlaygroundFlags& flags) {
   }
   if (ready.ok()) {
     PrintConnectionInfo(nodes, dir, ephemeral, has_keyspaces ? " --keyspace DEFAULT" : "",
-                        tidb_process[0]);
+                        tidb_process[0], credentials);
     // If a child exits, the playground reports it and keeps the others running.
     while (!PauseForSignal(signals)) {
       ReportExited(nodes, dir);
@@ -400,6 +441,8 @@ void AddPlayground(CLI::App& app, int* exit_code) {
       ->add_option("--region-bytes", flags->region_bytes,
                    "Target region size in bytes, as for `rutile serve`")
       ->capture_default_str();
+  command->add_flag("--secure", flags->is_secure,
+                    "Use TLS, access control and encryption at rest, as after `rutile init`");
   command->add_option("--tidb", flags->tidb,
                       "Path of a tidb-server binary to start on top of the cluster");
   OnRunWithCode(*command, exit_code, [flags] { return RunPlayground(*flags); });

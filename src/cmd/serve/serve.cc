@@ -26,6 +26,7 @@
 #include "env/posix/posix_files.h"
 #include "server/bootstrap/directory_check.h"
 #include "server/bootstrap/loopback_check.h"
+#include "server/bootstrap/own_cluster.h"
 #include "server/ports/console.h"
 #include "server/security/secrets.h"
 #include "server/server.h"
@@ -44,6 +45,8 @@ struct ServeCommand {
   bool restore_identity = false;
   bool accept_stale_copy = false;
   bool allow_unencrypted = false;
+  bool status_metrics_only = false;
+  std::string first_admin = {};
 };
 
 // Checks that clients and peers can trust this node's certificate at its advertised address. Unless
@@ -61,6 +64,19 @@ Status CheckOwnCertificate(const server::ServerOptions& server, bool is_strict) 
   return {};
 }
 
+// Only `config check` fails for this, because the peers may trust other CAs than this node does. A
+// single node's CA file may be meant for its clients alone.
+Status CheckCertificateForPeers(const server::ServerOptions& server, bool is_strict) {
+  const bool has_peers = server.cluster.find(',') != std::string::npos || !server.join.empty() ||
+                         server::HasKnownPeers(server.data);
+  if (server.tls.cert.empty() || (!has_peers && server.tls.ca.empty())) return {};
+  const Status status = transport::CheckPeersAccept(server.tls);
+  if (status.ok() || (!has_peers && status.code() != Code::kInvalidArgument)) return {};
+  if (is_strict) return Status(Code::kInvalidArgument, status.message()).WithContext("TLS");
+  PrintWarning("TLS: " + std::string(status.message()));
+  return {};
+}
+
 // Checks that the TLS, secret and encryption key files are usable.
 Status CheckFiles(const server::ServerOptions& server, bool is_strict) {
   if (!server.tls.empty()) {
@@ -72,7 +88,8 @@ Status CheckFiles(const server::ServerOptions& server, bool is_strict) {
   if (!server.encryption_key_file.empty()) {
     RUTILE_RETURN_IF_ERROR(server::ReadMasterKeys(server.encryption_key_file).status());
   }
-  return CheckOwnCertificate(server, is_strict);
+  RUTILE_RETURN_IF_ERROR(CheckOwnCertificate(server, is_strict));
+  return CheckCertificateForPeers(server, is_strict);
 }
 
 // Reports what a start would reject or warn about, without changing the data directory.
@@ -160,20 +177,17 @@ void PrintListening(const std::string& name, const std::string& address,
 }
 
 int RunNode(const server::ServerOptions& options, const server::GivenSettings& given) {
-  using OpenFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
   const bool has_audit_file = !options.audit_log.empty();
-  const OpenFile audit_file(has_audit_file ? std::fopen(options.audit_log.c_str(), "ae") : nullptr,
-                            std::fclose);
-  if (has_audit_file && audit_file == nullptr) {
-    return Fail(Status(Code::kInvalidArgument,
-                       "--audit-log " + options.audit_log + ": " + std::strerror(errno)));
+  LogFile audit_file(options.audit_log);
+  if (const Status opened = has_audit_file ? audit_file.Open() : Status(); !opened.ok()) {
+    return Fail(Status(opened.code(), "--audit-log " + std::string(opened.message())));
   }
   const sigset_t signals = BlockSignals();
   const posix::PosixClock clock;
   StderrLog log(clock);
   Logger logger(log, options.log_level);
   std::optional<StderrLog> audit_log;
-  if (has_audit_file) audit_log.emplace(clock, audit_file.get());
+  if (has_audit_file) audit_log.emplace(clock, &audit_file);
   // The audit log ignores --log-level.
   Logger audit(audit_log ? *audit_log : log, LogLevel::kInfo);
   server::Server::Process process = MakeProcessHooks(log);
@@ -252,6 +266,8 @@ Result<int> Serve(ServeCommand* serve, CLI::App& command) {
   RUTILE_ASSIGN_OR_RETURN(const server::ResolvedSettings resolved, server::Resolve(given, stored));
   server::ServerOptions options = resolved.server;
   options.allow_unencrypted = serve->allow_unencrypted;
+  options.is_status_port_restricted = serve->status_metrics_only;
+  options.first_admin = serve->first_admin;
   if (const Status names = server::CheckNodeNames(options); !names.ok()) {
     // A node that an earlier release created with such a name must still start.
     const bool is_new = node::LoadIdentity(files).status().code() == Code::kNotFound;
@@ -288,6 +304,16 @@ ServeCommand& AddServeCommand(CLI::App* command, int* exit_code) {
   command
       ->add_flag("--allow-unencrypted", serve->allow_unencrypted,
                  "Allow a new node without --encryption-key-file to join an encrypted cluster")
+      ->group(std::string(config::kSecuritySection));
+  command
+      ->add_flag("--status-metrics-only", serve->status_metrics_only,
+                 "Serve only /metrics, /livez and /readyz on the status port")
+      ->group(std::string(config::kSecuritySection));
+  command
+      ->add_option(
+          "--first-admin", serve->first_admin,
+          "Common name of a certificate that becomes an administrator, once for each cluster")
+      ->option_text("NAME")
       ->group(std::string(config::kSecuritySection));
   OnRunWithCode(*command, exit_code, [serve, command] { return Serve(serve.get(), *command); });
   return *serve;

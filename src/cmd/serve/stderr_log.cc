@@ -12,8 +12,8 @@ constexpr std::size_t kRecentBytes = std::size_t{256} << 10;
 
 }  // namespace
 
-StderrLog::StderrLog(const Clock& clock, std::FILE* out)
-    : clock_(clock), out_(out), thread_([this] { Run(); }) {}
+StderrLog::StderrLog(const Clock& clock, LogFile* audit_file)
+    : clock_(clock), audit_file_(audit_file), thread_([this] { Run(); }) {}
 
 StderrLog::~StderrLog() {
   {
@@ -33,7 +33,8 @@ void StderrLog::Write(LogLevel level, std::string_view file, int line, std::stri
     if (recent_.size() > 2 * kRecentBytes) {
       recent_.erase(0, recent_.rfind('\n', recent_.size() - kRecentBytes) + 1);
     }
-    if (queue_.size() + text.size() > kMaxQueueBytes) {
+    const bool is_denial = audit_file_ != nullptr && level == LogLevel::kWarn;
+    if (queue_.size() + text.size() > kMaxQueueBytes / (is_denial ? 2 : 1)) {
       ++dropped_;
       return;
     }
@@ -67,8 +68,11 @@ void StderrLog::Run() {
                             {{"lines", std::to_string(dropped)}}) +
               "\n";
     }
-    std::fwrite(text.data(), 1, text.size(), out_);
-    std::fflush(out_);
+    if (audit_file_ != nullptr) {
+      audit_file_->Append(text);
+    } else {
+      std::fwrite(text.data(), 1, text.size(), stderr);
+    }
     lock.lock();
     writing_ = false;
     changed_.notify_all();

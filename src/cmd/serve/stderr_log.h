@@ -2,7 +2,6 @@
 
 #include <condition_variable>
 #include <cstdint>
-#include <cstdio>
 #include <initializer_list>
 #include <mutex>
 #include <string>
@@ -10,6 +9,7 @@
 #include <thread>
 
 #include "base/diagnostics/log.h"
+#include "cmd/serve/log_file.h"
 #include "env/env.h"
 
 namespace rutile::cmd {
@@ -21,8 +21,9 @@ namespace rutile::cmd {
 // Thread-safe.
 class StderrLog final : public LogSink {
  public:
-  // `clock` and `out` must outlive the sink.
-  explicit StderrLog(const Clock& clock, std::FILE* out = stderr);
+  // `clock` and `audit_file` must outlive the sink. It writes to stderr if the latter is null.
+  // Otherwise warnings, which are denials there, may fill only half of the queue.
+  explicit StderrLog(const Clock& clock, LogFile* audit_file = nullptr);
   // Writes the queued lines before it returns.
   ~StderrLog() override;
 
@@ -37,7 +38,7 @@ class StderrLog final : public LogSink {
   void Run();
 
   const Clock& clock_;
-  std::FILE* const out_;
+  LogFile* const audit_file_;
   std::mutex mutex_;
   std::condition_variable changed_;
   // `mutex_` guards the fields from here through `stopping_`.

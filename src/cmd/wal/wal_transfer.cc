@@ -7,6 +7,7 @@
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "cmd/wal/wal_flags.h"
+#include "env/posix/memory_limit.h"
 #include "env/posix/read_file.h"
 #include "wal/log_streams.h"
 #include "wal/region_copy.h"
@@ -79,7 +80,9 @@ Result<int> WalImport(const WalFlags& flags) {
     return Status(Code::kInvalidArgument,
                   "nothing was changed; to proceed despite the warning, pass --i-accept-data-loss");
   }
-  RUTILE_ASSIGN_OR_RETURN(const std::string bytes, posix::ReadFile(flags.in));
+  // The import holds the file and its entries in memory.
+  RUTILE_ASSIGN_OR_RETURN(const std::string bytes,
+                          posix::ReadFile(flags.in, posix::MemoryLimit() / 4));
   const Result<wal::RegionCopy> read = wal::DecodeRegionCopy(bytes);
   if (!read.ok()) return Status(read.status()).WithContext("--in " + flags.in);
   const wal::RegionCopy& copy = read.value();

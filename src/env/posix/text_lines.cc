@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <utility>
@@ -12,8 +13,7 @@
 namespace rutile::posix {
 namespace {
 
-// This exceeds the length of any line with a key-value pair. Input with a longer line is not text.
-constexpr std::size_t kMaxLineBytes = std::size_t{1} << 30;
+constexpr std::size_t kMaxWholeInputBytes = std::size_t{1} << 30;
 constexpr std::string_view kUtf8Bom = "\xEF\xBB\xBF";
 constexpr std::string_view kUtf16LeBom = "\xFF\xFE";
 constexpr std::string_view kUtf16BeBom = "\xFE\xFF";
@@ -45,20 +45,25 @@ bool LooksLikeUtf16(std::string_view line) {
   return true;
 }
 
-TextLines::TextLines(std::string path, int fd, LoneCr lone_cr)
-    : path_(std::move(path)), fd_(fd), lone_cr_(lone_cr), start_offset_(::lseek(fd, 0, SEEK_CUR)) {}
+TextLines::TextLines(std::string path, int fd, LoneCr lone_cr, std::size_t max_line_bytes)
+    : path_(std::move(path)),
+      fd_(fd),
+      lone_cr_(lone_cr),
+      max_line_bytes_(max_line_bytes),
+      start_offset_(::lseek(fd, 0, SEEK_CUR)) {}
 
 TextLines::~TextLines() {
   if (fd_ != STDIN_FILENO) ::close(fd_);
 }
 
-Result<std::unique_ptr<TextLines>> TextLines::Open(const std::string& path, LoneCr lone_cr) {
+Result<std::unique_ptr<TextLines>> TextLines::Open(const std::string& path, LoneCr lone_cr,
+                                                   std::size_t max_line_bytes) {
   const int fd = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) {
     return Status(Code::kInvalidArgument,
                   path + ": the file cannot be read: " + std::strerror(errno));
   }
-  return std::unique_ptr<TextLines>(new TextLines(path, fd, lone_cr));
+  return std::unique_ptr<TextLines>(new TextLines(path, fd, lone_cr, max_line_bytes));
 }
 
 std::string TextLines::Where() const { return path_ + ":" + std::to_string(line_number_); }
@@ -80,10 +85,14 @@ bool TextLines::Rewind() {
 Result<bool> TextLines::Fill() {
   constexpr std::size_t kChunk = std::size_t{256} << 10;
   buffer_.erase(0, std::exchange(position_, 0));
-  if (buffer_.size() > kMaxLineBytes) {
-    return ErrorAtLine("more than " + std::to_string(kMaxLineBytes >> 20) +
-                       " MiB without a line ending; this is not a text file");
+  const std::size_t limit =
+      needs_whole_input_ ? std::min(8 * max_line_bytes_, kMaxWholeInputBytes) : max_line_bytes_;
+  if (buffer_.size() > limit) {
+    return ErrorAtLine("more than " + std::to_string(limit >> 20) +
+                       " MiB without a line ending; check that this is the right file");
   }
+  // Doubling the capacity up to the limit would need three times as much memory.
+  if (buffer_.size() > limit / 8) buffer_.reserve(limit + kChunk);
   const std::size_t before = buffer_.size();
   buffer_.resize(before + kChunk);
   ssize_t size = 0;
@@ -113,6 +122,10 @@ Result<std::size_t> TextLines::FindLineEnd() {
 
 Status TextLines::DetectEncoding() {
   line_number_ = 1;
+  if (buffer_.empty() && !is_at_end_) RUTILE_RETURN_IF_ERROR(Fill().status());
+  needs_whole_input_ =
+      buffer_.starts_with(kUtf16LeBom) || buffer_.starts_with(kUtf16BeBom) ||
+      (buffer_.find('\n') == std::string::npos && buffer_.find('\r') != std::string::npos);
   RUTILE_RETURN_IF_ERROR(FindLineEnd().status());
   const std::string_view text = buffer_;
   for (const auto& [bytes, message] : kOtherFileTypes) {

@@ -30,8 +30,11 @@ class TextLines {
   };
 
   // Opens `path`, or standard input if it is "-". This and all other methods return
-  // kInvalidArgument if the input cannot be read.
-  static Result<std::unique_ptr<TextLines>> Open(const std::string& path, LoneCr lone_cr);
+  // kInvalidArgument if the input cannot be read, or has a line above `max_line_bytes`. UTF-16 and
+  // CR line endings need the whole input in memory, which may then have eight times that size, up
+  // to 1 GiB.
+  static Result<std::unique_ptr<TextLines>> Open(const std::string& path, LoneCr lone_cr,
+                                                 std::size_t max_line_bytes);
   ~TextLines();
   TextLines(const TextLines&) = delete;
   TextLines& operator=(const TextLines&) = delete;
@@ -50,7 +53,7 @@ class TextLines {
  private:
   enum class LineEnding : std::uint8_t { kUnknown, kLf, kCrLf, kCr };
 
-  TextLines(std::string path, int fd, LoneCr lone_cr);
+  TextLines(std::string path, int fd, LoneCr lone_cr, std::size_t max_line_bytes);
   // Reads more input into the buffer. Returns false at the end of the input.
   Result<bool> Fill();
   // Returns the index in `buffer_` at which the current line ends, or the buffer's size at the end
@@ -66,10 +69,12 @@ class TextLines {
   const std::string path_;
   const int fd_;
   const LoneCr lone_cr_;
+  const std::size_t max_line_bytes_;
   // The file offset when the input was opened. It is negative if the input is not seekable.
   const std::int64_t start_offset_;
   std::string buffer_ = {};
   std::size_t position_ = 0;  // The index of the next unread byte in buffer_.
+  bool needs_whole_input_ = false;
   bool is_at_end_ = false;
   bool may_be_truncated_ = false;
   LineEnding line_ending_ = LineEnding::kUnknown;

@@ -31,7 +31,7 @@ class TextLinesTest : public ::testing::Test {
   }
   // Returns the lines of `text`, followed by the error message if reading failed.
   std::vector<std::string> Lines(std::string_view text, LoneCr lone_cr = LoneCr::kIsAnError) {
-    const auto lines = TextLines::Open(Save(text), lone_cr);
+    const auto lines = TextLines::Open(Save(text), lone_cr, 16 << 20);
     return ReadRemaining(*lines.value());
   }
   std::vector<std::string> ReadRemaining(TextLines& lines) {
@@ -105,15 +105,15 @@ TEST_F(TextLinesTest, ReadsAndRewindsLongFiles) {
     expected.push_back(std::to_string(i) + std::string(1000, 'x'));
     text += expected.back() + "\r\n";
   }
-  const auto lines = TextLines::Open(Save(text), LoneCr::kIsAnError);
+  const auto lines = TextLines::Open(Save(text), LoneCr::kIsAnError, 16 << 20);
   EXPECT_EQ(ReadRemaining(*lines.value()), expected);
   ASSERT_TRUE(lines.value()->Rewind());
   EXPECT_EQ(ReadRemaining(*lines.value()), expected);
 }
 
 TEST_F(TextLinesTest, FilesThatCannotBeRead) {
-  EXPECT_FALSE(TextLines::Open("/no/such/file", LoneCr::kEndsLine).ok());
-  const auto directory = TextLines::Open("/tmp", LoneCr::kEndsLine);
+  EXPECT_FALSE(TextLines::Open("/no/such/file", LoneCr::kEndsLine, 16 << 20).ok());
+  const auto directory = TextLines::Open("/tmp", LoneCr::kEndsLine, 16 << 20);
   EXPECT_THAT(ReadRemaining(*directory.value()),
               ElementsAre(HasSubstr("/tmp: the file cannot be read: Is a directory")));
 }

@@ -121,9 +121,10 @@ void ConsistencyChecker::CheckNow(const Request& request, CheckDone done) {
 void ConsistencyChecker::BeginRequested(const Request& request, CheckDone done) {
   const RegionId region = request.region;
   if (!options_.has_check_records()) {
-    return done(Status(Code::kFailedPrecondition,
-                       "a check on demand needs cluster version 8; finish the upgrade of all "
-                       "nodes, or wait a few seconds if the cluster is new"));
+    return done(
+        Status(Code::kFailedPrecondition,
+               "a check on demand needs cluster version 8; finish the upgrade, which `rutile "
+               "upgrade show` reports on, or wait a few seconds if the cluster is new"));
   }
   const std::optional<store::LeaseState> state = deps_.store.GetLeaseState(region);
   if (!state || !state->is_leader) {

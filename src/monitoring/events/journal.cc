@@ -4,6 +4,8 @@
 #include <functional>
 #include <utility>
 
+#include "base/diagnostics/event.h"
+
 namespace rutile::monitoring {
 namespace {
 
@@ -33,7 +35,11 @@ void EventJournal::Merge(const ClusterEvent& event) {
 
 void EventJournal::Add(ClusterEvent event) {
   if (!cursor_.Advance(event) || event.ByteSizeLong() > kMaxEventBytes) return;
-  std::deque<std::uint64_t>& of_kind = by_kind_[IsEventKind(event.kind()) ? event.kind() : ""];
+  // Anyone can cause a failed change, so warnings about settings must not evict the changes.
+  const bool is_own_queue =
+      event.kind() == ToString(EventKind::kSetting) && event.level() != "info";
+  const std::string kind = IsEventKind(event.kind()) ? event.kind() : "";
+  std::deque<std::uint64_t>& of_kind = by_kind_[is_own_queue ? kind + " warning" : kind];
   of_kind.push_back(++arrivals_);
   events_[arrivals_] = std::make_shared<const ClusterEvent>(std::move(event));
   if (of_kind.size() <= kMaxEventsPerKind) return;

@@ -20,8 +20,9 @@ using EventPtr = std::shared_ptr<const ClusterEvent>;
 // One node's copy of the cluster's event log, in memory.
 //
 // It keeps the last kMaxEventsPerKind events of each kind, so a flood of elections cannot evict a
-// change of a setting. Events are kept in order of arrival, which for each origin is the order of
-// their sequences. An event that has arrived before is ignored, even if it was evicted since.
+// change of a setting. Neither can failed changes, which count separately. Events are kept in order
+// of arrival, which for each origin is the order of their sequences. An event that has arrived
+// before is ignored, even if it was evicted since.
 //
 // Thread-safe. No method blocks or does I/O.
 class EventJournal {

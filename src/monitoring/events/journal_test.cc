@@ -43,6 +43,16 @@ TEST(EventJournal, AFloodEvictsOnlyItsOwnKind) {
   EXPECT_THAT(TimesOf(journal.Find({.kinds = {"setting"}}, 10)), ElementsAre(1));
 }
 
+TEST(EventJournal, FailedChangesEvictNoChange) {
+  EventJournal journal(1);
+  for (std::uint64_t i = 0; i < 3000; ++i) {
+    ClusterEvent event = EventAt(1 + i, "setting");
+    event.set_level(i == 0 ? "info" : "warn");
+    journal.Append(event);
+  }
+  EXPECT_EQ(journal.After(EventCursor()).front()->time_ms(), 1u);
+}
+
 TEST(EventJournal, ACursorFromOneNodeIsValidOnAnother) {
   EventJournal first(1), second(2);
   first.Append(EventAt(10));

@@ -46,6 +46,14 @@ HttpResponse HandleProfile(const HttpExtras::Profile& profile, const HttpRequest
   return {.content_type = "application/octet-stream", .body = std::move(collected).value()};
 }
 
+std::optional<HttpResponse> RejectAllButMetrics(const HttpRequest& request) {
+  const std::string_view path = request.path();
+  if (path == "/metrics" || path == "/livez" || path == "/readyz") return std::nullopt;
+  return PlainText(403,
+                   "this port serves only /metrics, /livez and /readyz (--status-metrics-only); "
+                   "use the clients' port\n");
+}
+
 void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()> serving,
                      std::function<std::string()> more_metrics, const HttpExtras& extras) {
   const auto get = [&router](std::string path, RouteCost cost, HttpHandler handler) {
@@ -81,6 +89,7 @@ Result<std::unique_ptr<HttpStatusServer>> HttpStatusServer::Start(
   HttpService service = NewPdService(node, extras.pd);
   AddStatusRoutes(service.router, node, std::move(serving), std::move(more_metrics), extras);
   if (extras.mount_console) extras.mount_console(service);
+  if (extras.is_restricted) service.authenticate = RejectAllButMetrics;
   std::unique_ptr<HttpStatusServer> status(new HttpStatusServer(std::move(service), extras.limits));
   HttpServer& http = status->server_;
   const auto adopt = [&http, tls = extras.tls](int fd, std::string peer) {

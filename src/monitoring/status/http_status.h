@@ -28,6 +28,7 @@ struct HttpExtras {
   HttpLimits limits = {};
   // Adds the web console to the port's service. It may be null.
   std::function<void(HttpService&)> mount_console = {};
+  bool is_restricted = false;  // The port serves only metrics and probes.
 };
 
 // The status port: it serves a node's state over HTTP, for operators and monitoring systems. See

@@ -5,6 +5,9 @@
 #include <memory>
 #include <utility>
 
+#include "base/text.h"
+#include "codec/reserved_keys.h"
+
 namespace rutile::placement {
 namespace {
 
@@ -30,6 +33,12 @@ std::string StoreStatus::RutileVersion() const {
 }
 
 std::string VersionAgreement::ExplainBelow(std::uint64_t needed) const {
+  if (is_on_hold) {
+    return fmt::format(
+        "the cluster is held at version {}, and this needs version {}: run `rutile "
+        "upgrade finalize`",
+        version, needed);
+  }
   return fmt::format("the cluster is held at version {} by node {}, and this needs version {}",
                      version, held_by, needed) +
          (is_known ? ": upgrade that node and run it without --cluster-version"
@@ -117,6 +126,16 @@ VersionAgreement StoreTracker::AgreedVersion() const {
               .held_by = node ? node->name : ToString(store),
               .is_known = has_heartbeat || has_reported};
   }
+  state->etcd.Visit(EtcdKeyRange::WithPrefix(codec::kUpgradeHoldPrefix), EtcdStore::kNewest,
+                    [&](const EtcdKeyValuePtr& hold) {
+                      const std::uint64_t version =
+                          ParseInteger<std::uint64_t>(hold->value).value_or(state->cluster_version);
+                      if (version < agreed.version) {
+                        agreed.version = version;
+                        agreed.is_known = agreed.is_on_hold = true;
+                      }
+                      return true;
+                    });
   return agreed;
 }
 

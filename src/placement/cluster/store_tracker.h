@@ -48,10 +48,12 @@ struct StoreStatus {
 // The highest cluster version that all stores support.
 struct VersionAgreement {
   std::uint64_t version = cluster_version::kFirst;
-  // The name of a node that supports no higher version. It is empty if `version` is the newest.
+  // The name of a node with the lowest version. It is empty if all nodes support the newest.
   std::string held_by = {};
   // False if that node has not reported yet, so that its version is only assumed.
   bool is_known = true;
+  // True if `version` is that of a stored upgrade hold, which outlasts the nodes.
+  bool is_on_hold = false;
 
   // Returns the error message for an operation that needs a higher version.
   std::string ExplainBelow(std::uint64_t needed) const;

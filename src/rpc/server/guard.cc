@@ -7,13 +7,14 @@
 
 #include "access/audit_text.h"
 #include "access/requirements.h"
+#include "base/printable.h"
 #include "crypto/digest.h"
 #include "proto/tikvpb.pb.h"
 
 namespace rutile::rpc {
 namespace {
 
-constexpr std::size_t kAuditedRequestBytes = 512;
+constexpr std::size_t kMaxAuditedBytes = 4096;
 
 // The method and request that are authorized. A command in BatchCommands counts as the equivalent
 // unary call.
@@ -35,6 +36,13 @@ RequestedCall Unwrap(std::string_view method, const google::protobuf::MessageLit
   return {std::string(method), request};
 }
 
+std::string OutcomeOf(const Status& status, const google::protobuf::MessageLite& response) {
+  if (!status.ok()) return "failed: " + status.ToString();
+  const std::string error =
+      access::ErrorInResponse(static_cast<const google::protobuf::Message&>(response));
+  return error.empty() ? "ok" : "failed: " + error;
+}
+
 }  // namespace
 
 // A caller whose credentials are checked against the guard's current policy on each request.
@@ -44,7 +52,7 @@ class Guard::GuardedCaller final : public transport::Caller {
       : guard_(guard),
         credentials_(std::move(credentials)),
         token_hash_(credentials_.token.empty() ? "" : crypto::Sha256(credentials_.token)),
-        has_secret_(guard.secret_hashes_.contains(token_hash_)) {}
+        has_secret_(!token_hash_.empty() && guard.IsSecret(token_hash_)) {}
 
   std::string name() const {
     const std::shared_ptr<const access::Policy> policy = guard_.policy();
@@ -64,22 +72,23 @@ class Guard::GuardedCaller final : public transport::Caller {
 
   std::optional<Denial> Admit(std::string_view method,
                               const google::protobuf::MessageLite* request) const override {
-    const AccessControl mode = guard_.mode();
-    if (mode == AccessControl::kOff) return std::nullopt;
-    const RequestedCall call = Unwrap(method, request);
-    const access::Requirement requirement = access::RequirementFor(call.method, call.request);
-    const std::shared_ptr<const access::Policy> policy = guard_.policy();
-    const access::User* const user = FindUser(*policy);
-    std::optional<Denial> denial = CheckAccess(user, requirement, call);
-    if (denial) {
-      AuditDenial(user, call, denial->why, mode);
-    } else if (requirement.always_audited) {
-      const std::string text = call.request == nullptr ? "" : access::AuditText(*call.request);
-      RUTILE_LOG(guard_.audit_, kInfo, "audit: administration", {"user", NameOf(user)},
-                 {"from", credentials_.peer}, {"call", call.method},
-                 {"request", text.substr(0, kAuditedRequestBytes)});
-    }
-    return mode == AccessControl::kOn ? denial : std::nullopt;
+    return Decide(method, request, [this](const std::string& user, Change change) {
+      change.outcome = "started";
+      guard_.WriteRecord(user, credentials_.peer, change);
+    });
+  }
+
+  std::optional<Denial> AdmitUnary(std::string_view method,
+                                   const google::protobuf::MessageLite* request,
+                                   Caller::Audit* audit) const override {
+    return Decide(method, request, [&](std::string user, Change change) {
+      *audit = [&guard = guard_, peer = credentials_.peer, user = std::move(user),
+                change = std::move(change)](const Status& status,
+                                            const google::protobuf::MessageLite& response) mutable {
+        change.outcome = OutcomeOf(status, response);
+        guard.WriteRecord(user, peer, change);
+      };
+    });
   }
 
   bool MayRead(std::string_view key) const override {
@@ -92,6 +101,29 @@ class Guard::GuardedCaller final : public transport::Caller {
   std::uint64_t policy_version() const override { return guard_.policy_version_; }
 
  private:
+  // Audits a denial, and passes the user and the change to `record` if the call needs a record.
+  template <class Record>
+  std::optional<Denial> Decide(std::string_view method,
+                               const google::protobuf::MessageLite* request,
+                               const Record& record) const {
+    const AccessControl mode = guard_.mode();
+    if (mode == AccessControl::kOff) return std::nullopt;
+    const RequestedCall call = Unwrap(method, request);
+    const access::Requirement requirement = access::RequirementFor(call.method, call.request);
+    const std::shared_ptr<const access::Policy> policy = guard_.policy();
+    const access::User* const user = FindUser(*policy);
+    if (std::optional<Denial> denial = CheckAccess(user, requirement, call)) {
+      AuditDenial(user, call, denial->why, mode);
+      if (mode == AccessControl::kOn) return denial;
+    }
+    if (requirement.always_audited) {
+      record(NameOf(user),
+             Change{.call = call.method,
+                    .request = call.request == nullptr ? "" : access::AuditText(*call.request)});
+    }
+    return std::nullopt;
+  }
+
   std::optional<Denial> CheckAccess(const access::User* user,
                                     const access::Requirement& requirement,
                                     const RequestedCall& call) const {
@@ -141,13 +173,43 @@ class Guard::GuardedCaller final : public transport::Caller {
 };
 
 Guard::Guard(const std::vector<std::string>& secrets, Logger& audit, const Clock& clock)
-    : own_secret_(secrets.empty() ? "" : secrets.front()),
-      audit_(audit),
+    : audit_(audit),
       clock_(clock),
       denials_(registry_.AddCounter(
           "rutile_access_denied_total",
           "Calls that access control denied, or would have denied in audit mode.")) {
-  for (const std::string& secret : secrets) secret_hashes_.insert(crypto::Sha256(secret));
+  SetSecrets(secrets);
+}
+
+void Guard::SetSecrets(const std::vector<std::string>& secrets) {
+  std::set<std::string> hashes;
+  for (const std::string& secret : secrets) hashes.insert(crypto::Sha256(secret));
+  MutexLock lock(mutex_);
+  own_secret_ = secrets.empty() ? "" : secrets.front();
+  secret_hashes_ = std::move(hashes);
+}
+
+std::string Guard::own_secret() const {
+  MutexLock lock(mutex_);
+  return own_secret_;
+}
+
+bool Guard::IsSecret(const std::string& token_hash) const {
+  MutexLock lock(mutex_);
+  return secret_hashes_.contains(token_hash);
+}
+
+void Guard::Audit(Credentials credentials, const Change& change) {
+  if (mode() == AccessControl::kOff) return;
+  const std::string peer = credentials.peer;
+  WriteRecord(NameOf(std::move(credentials)), peer, change);
+}
+
+void Guard::WriteRecord(const std::string& user, const std::string& peer, const Change& change) {
+  RUTILE_LOG(audit_, kInfo, "audit: administration", {"user", user}, {"from", peer},
+             {"call", Printable(change.call, kMaxAuditedBytes)},
+             {"request", Printable(change.request, kMaxAuditedBytes)},
+             {"outcome", Printable(change.outcome, kMaxAuditedBytes)});
 }
 
 void Guard::SetPolicy(access::Policy policy) {
@@ -172,7 +234,7 @@ std::string Guard::NameOf(Credentials credentials) {
 
 transport::Metadata Guard::ForwardingMetadata(Credentials credentials) {
   const GuardedCaller caller(*this, std::move(credentials));
-  transport::Metadata metadata = transport::MakeAuthMetadata(own_secret_);
+  transport::Metadata metadata = transport::MakeAuthMetadata(own_secret());
   if (caller.is_node()) return metadata;
   const std::shared_ptr<const access::Policy> known = policy();
   const access::User* const user = caller.FindUser(*known);

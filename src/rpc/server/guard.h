@@ -50,6 +50,19 @@ class Guard {
   }
   AccessControl mode() const { return mode_.load(std::memory_order_relaxed); }
   void SetPolicy(access::Policy policy);
+  // Replaces the secrets for later calls. Streams that are open keep their rights.
+  void SetSecrets(const std::vector<std::string>& secrets);
+  // Returns the secret that this node presents, or an empty string if it has none.
+  std::string own_secret() const;
+
+  // Describes a change for the audit log.
+  struct Change {
+    std::string call = {};
+    std::string request = {};
+    std::string outcome = {};  // It begins with "ok", "failed" or, for a stream, "started".
+  };
+  // Records a change that did not come as a gRPC call, unless access control is off.
+  void Audit(Credentials credentials, const Change& change);
 
   // Returns the caller that `credentials` identify. Each of its checks uses the mode and policy
   // that are current at that time.
@@ -70,9 +83,9 @@ class Guard {
   class GuardedCaller;
 
   std::shared_ptr<const access::Policy> policy() const;
+  bool IsSecret(const std::string& token_hash) const;
+  void WriteRecord(const std::string& user, const std::string& peer, const Change& change);
 
-  const std::string own_secret_;
-  std::set<std::string> secret_hashes_;  // Constant after construction.
   Logger& audit_;
   const Clock& clock_;
   std::atomic<AccessControl> mode_ = AccessControl::kOff;
@@ -81,6 +94,8 @@ class Guard {
   MetricRegistry registry_;
   Counter& denials_;
   mutable Mutex mutex_;
+  std::string own_secret_ GUARDED_BY(mutex_);
+  std::set<std::string> secret_hashes_ GUARDED_BY(mutex_);
   std::shared_ptr<const access::Policy> policy_ GUARDED_BY(mutex_) =
       std::make_shared<const access::Policy>();
 };

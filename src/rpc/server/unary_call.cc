@@ -109,7 +109,8 @@ void UnaryCall::Start(const std::string& path, Duration timeout) {
   if (!request_.charge.Resize(request_.bytes + arena_.SpaceAllocated())) {
     return Reject(TooManyRequestBytes());
   }
-  if (const auto denial = caller_ ? caller_->Admit(path, request_.message) : std::nullopt) {
+  if (const auto denial =
+          caller_ ? caller_->AdmitUnary(path, request_.message, &request_.audit) : std::nullopt) {
     return DenyCall(*stream_, *denial, method_.recorder);
   }
   if (timeout > Duration() && method_.apply_timeout != nullptr)
@@ -146,6 +147,7 @@ void UnaryCall::OnSlowReplication() {
 void UnaryCall::Complete(Status status) {
   const std::shared_ptr<UnaryCall> keep_alive = std::move(self_);
   observer_.End(status, *response_);
+  if (request_.audit) request_.audit(status, *response_);
   if (status.ok()) {
     const Status caught = CatchExceptions("encoding the response of a call that was executed",
                                           [&] { status = Encode(); });

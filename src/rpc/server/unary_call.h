@@ -99,6 +99,7 @@ class UnaryCall final : public Done::Call,
     std::size_t bytes = 0;
     // It is set for a request that the pool has decoded, once the handler has returned.
     std::atomic<bool> is_freed_early = false;
+    transport::Caller::Audit audit = {};  // It is empty unless the call is audited.
   };
 
   void Reject(const Status& status);

@@ -14,6 +14,7 @@
 #include "client/routing/placement_client.h"
 #include "config/address_url.h"
 #include "node/bootstrap/known_nodes.h"
+#include "proto/rutile/operator.pb.h"
 #include "server/bootstrap/loopback_check.h"
 #include "server/bootstrap/own_address.h"
 #include "transport/h2/listen_address.h"
@@ -119,6 +120,17 @@ std::optional<JoinResponse> AskAnyMember(const client::Connect& connect,
   if (!addresses.empty()) round->is_over.wait(false);
   MutexLock lock(round->mutex);
   return round->reply;
+}
+
+Result<std::string> CallAndWait(const ClusterFinder& finder, const std::string& address,
+                                const char* method, const std::string& request, Duration timeout) {
+  const std::unique_ptr<client::Channel> channel = finder.connect(address);
+  return client::Await<Result<std::string>>([&](const auto& done) {
+    channel->Call(method, request, timeout, [done](Status status, std::string response) {
+      if (!status.ok()) return done(std::move(status));
+      done(std::move(response));
+    });
+  });
 }
 
 // Returns the addresses in --join except for the node's own, so that all nodes can share one list.
@@ -266,14 +278,8 @@ Result<JoinResponse> Joiner::Call(const std::string& address, JoinRequest reques
                                   Duration timeout) const {
   const Instant begin = finder_.clock.Now();
   request.set_wall_ms(finder_.clock.WallMillis());
-  const std::unique_ptr<client::Channel> channel = finder_.connect(address);
-  const auto bytes = client::Await<Result<std::string>>([&](const auto& done) {
-    channel->Call(kJoinMethod, request.SerializeAsString(), timeout,
-                  [done](Status status, std::string response) {
-                    if (!status.ok()) return done(std::move(status));
-                    done(std::move(response));
-                  });
-  });
+  const Result<std::string> bytes =
+      CallAndWait(finder_, address, kJoinMethod, request.SerializeAsString(), timeout);
   if (!bytes.ok()) return bytes.status();
   JoinResponse response;
   if (!response.ParseFromString(bytes.value())) {
@@ -314,6 +320,23 @@ Status CheckMayStart(const ClusterFinder& finder, const OwnCluster& own,
   if (reply->error().empty() || (options.join.empty() && !needs_unencrypted)) return {};
   return Status(Code::kFailedPrecondition, reply->error())
       .WithContext(options.join.empty() ? "this node cannot join" : "--join " + options.join);
+}
+
+bool AskWhetherPeersEnforceAccess(const ClusterFinder& finder, const OwnCluster& own) {
+  constexpr int kMaxAskedPeers = 3;
+  int asked = 0;
+  for (const placement::Member& member : own.cluster.members) {
+    if (member.store == own.identity.store || ++asked > kMaxAskedPeers) continue;
+    const Result<std::string> bytes =
+        CallAndWait(finder, member.address, "/rutile.Operator/GetSettings", "", Seconds(1));
+    GetSettingsResponse response;
+    if (!bytes.ok() || !response.ParseFromString(bytes.value())) continue;
+    const bool enforces = std::ranges::any_of(response.settings(), [](const NodeSetting& setting) {
+      return setting.name() == "access-control" && setting.value() == "on";
+    });
+    if (enforces) return true;
+  }
+  return false;
 }
 
 Status RemovedNodeError(const node::Identity& identity) {

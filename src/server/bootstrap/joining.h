@@ -59,6 +59,9 @@ JoinRequest NewMemberQuery(const node::Identity& identity, const ServerOptions& 
 Status CheckMayStart(const ClusterFinder& finder, const OwnCluster& own,
                      const ServerOptions& options);
 
+// Returns whether one of the other nodes says that it enforces access control.
+bool AskWhetherPeersEnforceAccess(const ClusterFinder& finder, const OwnCluster& own);
+
 // Returns the error for starting the directory of a node that was removed.
 Status RemovedNodeError(const node::Identity& identity);
 

@@ -97,6 +97,7 @@ Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* op
     return FromKnownNodes(identity.value(), std::move(known).value(), options);
   } else {
     own.cluster = node::ClusterSpec::Single(options->name, options->advertise, "", options->api);
+    own.cluster.replicas = options->replicas;  // Earlier releases left it out of the cluster id.
   }
   if (identity.status().code() == Code::kNotFound) {
     RUTILE_ASSIGN_OR_RETURN(options->join, FoundCluster(finder, *options, &own.cluster));

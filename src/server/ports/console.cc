@@ -21,7 +21,8 @@ void MountConsole(const PortDeps& deps, std::string_view port_name, rpc::HttpSer
 
 std::string ConsoleUrl(const ServerOptions& options) {
   std::string address = options.advertise;
-  if (const Result<HostPort> status = ParseHostPort(options.status_listen); status.ok()) {
+  if (const Result<HostPort> status = ParseHostPort(options.status_listen);
+      status.ok() && !options.is_status_port_restricted) {
     address = ReachableAddress(options.status_listen, status.value().port, options.advertise);
   }
   return fmt::format("{}://{}/console/", options.tls.empty() ? "http" : "https", address);

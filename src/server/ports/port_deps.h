@@ -37,6 +37,7 @@ inline rpc::PdApiOptions PdOptionsOf(const PortDeps& deps) {
   const Security& security = deps.security;
   return {.is_encrypted = security.has_tls(),
           .has_access_control = [&security] { return security.is_access_control_on(); },
+          .auditor = &deps.security.guard(),
           .connect = deps.connect,
           .unsupported = &deps.telemetry.unsupported_calls(),
           .settings = deps.settings,

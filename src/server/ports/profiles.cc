@@ -55,7 +55,7 @@ void Profile::Stop() {
 
 Result<std::string> Profile::Finish() {
   Stop();
-  return posix::ReadFile(Path());
+  return posix::ReadFile(Path(), /*max_bytes=*/std::string::npos);
 }
 
 Result<std::string> TakeProfile(Profile::Kind kind, const std::function<bool()>& should_continue,

@@ -11,6 +11,7 @@
 namespace rutile::server {
 
 Result<std::unique_ptr<rpc::HttpStatusServer>> OpenStatusPort(const std::string& listen,
+                                                              bool is_restricted,
                                                               const PortDeps& deps) {
   node::Node& node = deps.node;
   const Security& security = deps.security;
@@ -23,9 +24,9 @@ Result<std::unique_ptr<rpc::HttpStatusServer>> OpenStatusPort(const std::string&
                    {"heap", std::bind_front(TakeProfile, Profile::Kind::kHeap, is_serving)}},
       .tls = security.server_tls(),
       .limits = deps.http_limits,
-      .mount_console = [&deps](rpc::HttpService& service) {
-        MountConsole(deps, "status", service);
-      }};
+      .mount_console =
+          [&deps](rpc::HttpService& service) { MountConsole(deps, "status", service); },
+      .is_restricted = is_restricted};
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<rpc::HttpStatusServer> http,
                           rpc::HttpStatusServer::Start(listen, node, is_serving, metrics, extras));
   const std::string& node_address = node.cluster().Find(node.identity().store)->address;

@@ -13,6 +13,7 @@ namespace rutile::server {
 // Serves the status pages, metrics and profiles over HTTP at `listen`, and publishes the port's
 // address through placement. Destroying the result closes the port.
 Result<std::unique_ptr<rpc::HttpStatusServer>> OpenStatusPort(const std::string& listen,
+                                                              bool is_restricted,
                                                               const PortDeps& deps);
 
 // Returns the address at which others reach a listener that was bound to `listen` and got `port`.

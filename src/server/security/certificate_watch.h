@@ -25,13 +25,16 @@ class CertificateWatch {
   std::shared_ptr<const transport::TlsContext> client() const { return client_; }
   // Returns when the current certificate expires, in seconds since the Unix epoch.
   std::int64_t expiry() const { return expiry_; }
-  // Adds the metric for a certificate that expires at `expiry`, which is 0 without TLS.
-  static void Collect(std::int64_t expiry, MetricSnapshot* out);
+  // Returns the earliest expiry among that certificate and its issuers.
+  std::int64_t chain_expiry() const { return chain_expiry_; }
+  // Adds the metrics of `watch`, which is null without TLS.
+  static void Collect(const CertificateWatch* watch, MetricSnapshot* out);
 
   // Switches to the files if they have changed, match each other, and are valid for the advertised
-  // `address`. Otherwise it keeps the old certificates and logs each new error once. Only one
-  // thread at a time may call it.
-  void ReloadIfChanged(const std::string& address);
+  // `address` and for any peers. Otherwise it keeps the old certificates and logs each new error
+  // once. Returns why the node could not rejoin with the files as they are. Only one thread at a
+  // time may call it.
+  Status ReloadIfChanged(const std::string& address, bool has_peers);
 
  private:
   CertificateWatch(client::TlsFiles files, Logger& logger)
@@ -39,13 +42,16 @@ class CertificateWatch {
 
   // Returns the concatenated hashes of the CA, certificate and key files as they are on disk now.
   std::string Fingerprint() const;
-  Status Reload(const std::string& address, const std::string& fingerprint);
+  Status Check(const std::string& address, bool has_peers) const;
+  Status Reload(const std::string& address, bool has_peers, const std::string& fingerprint);
+  void ReadExpiries();
 
   const client::TlsFiles files_;
   Logger& logger_;
   std::shared_ptr<transport::TlsContext> server_;
   std::shared_ptr<transport::TlsContext> client_;
   std::atomic<std::int64_t> expiry_ = 0;
+  std::atomic<std::int64_t> chain_expiry_ = 0;
   std::string in_use_;  // The Fingerprint() of the files in use.
   std::string last_error_;
 };

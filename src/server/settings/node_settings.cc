@@ -83,10 +83,24 @@ Result<std::unique_ptr<NodeSettings>> NodeSettings::Open(Deps deps) {
   return settings;
 }
 
+Status NodeSettings::AssumeFirstAdmin(std::string name) {
+  first_admin_ = std::move(name);
+  return SetUsers();
+}
+
+void NodeSettings::PublishFlags(placement::Placement& placement, std::uint64_t cluster_version) {
+  publisher_.Publish({.enforces_access = deps_.given.Get("access-control") == "on",
+                      .cluster_version = cluster_version,
+                      .first_admin = first_admin_},
+                     placement);
+}
+
 Status NodeSettings::SetUsers() {
-  RUTILE_ASSIGN_OR_RETURN(
-      access::Policy policy,
-      access::Policy::Decode(stored_.Find(access::kPolicySetting).value_or("")));
+  std::string encoded = stored_.Find(access::kPolicySetting).value_or("");
+  if (!first_admin_.empty() && !stored_.Find(kFirstAdminSetting)) {
+    RUTILE_ASSIGN_OR_RETURN(encoded, WithAdministrator(encoded, first_admin_));
+  }
+  RUTILE_ASSIGN_OR_RETURN(access::Policy policy, access::Policy::Decode(encoded));
   deps_.guard.SetPolicy(std::move(policy));
   return {};
 }
@@ -163,6 +177,11 @@ void NodeSettings::Adopt(const placement::Settings& settings) {
 Status NodeSettings::Check(const SetSettingRequest& request, const placement::Settings& settings,
                            bool has_secret) const {
   const std::string& name = request.name();
+  if (name == "access-control" && request.value() != "on" && deps_.given.Get(name) == "on") {
+    return Status(Code::kFailedPrecondition,
+                  "a node runs with --access-control on, and would turn it on again; first restart "
+                  "the nodes without that flag");
+  }
   if (!request.has_value()) return CheckUnset(settings, name);
   RUTILE_RETURN_IF_ERROR(CheckSet(deps_.given, settings, name, request.value()));
   if (name == "disk-reserve-bytes") return CheckDiskReserve(deps_.files, request.value());

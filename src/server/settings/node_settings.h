@@ -11,6 +11,7 @@
 #include "placement/placement.h"
 #include "rpc/dispatch/methods.h"
 #include "rpc/server/guard.h"
+#include "server/settings/flag_publisher.h"
 #include "server/settings/settings.h"
 
 namespace rutile {
@@ -44,6 +45,11 @@ class NodeSettings {
   // Adopts `settings` if their revision is newer than the known one. Right after a start,
   // placement's settings may be older. It also retries a failed save.
   void Update(const placement::Settings& settings);
+  // Accepts the user `name` as an administrator until the cluster has stored its first one. It is
+  // called before the executor uses the object.
+  Status AssumeFirstAdmin(std::string name);
+  // Stores what the flags demand of the whole cluster; see FlagPublisher.
+  void PublishFlags(placement::Placement& placement, std::uint64_t cluster_version);
   // Registers the calls of `rutile config`. Thread-safe. `placement` outlives the server.
   void Register(placement::Placement& placement, rpc::Methods* methods);
   // Returns a line for each setting that is ignored or outside its range. Any thread.
@@ -66,7 +72,9 @@ class NodeSettings {
 
   const Deps deps_;
   placement::Settings stored_;  // The cluster's settings as last received.
-  bool is_saved_ = true;        // SETTINGS is up to date with `stored_`.
+  std::string first_admin_;
+  FlagPublisher publisher_;
+  bool is_saved_ = true;  // SETTINGS is up to date with `stored_`.
   // The values after the next start, in the same order as `effective_`.
   std::vector<Setting> wanted_;
   mutable Mutex mutex_;

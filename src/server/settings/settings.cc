@@ -14,6 +14,7 @@ namespace rutile::server {
 namespace {
 
 constexpr std::string_view kClusterSettingPrefix = "config/";
+constexpr char kAccessControl[] = "access-control";
 
 Setting DefaultOf(const config::Setting& declared) {
   return {.name = std::string(declared.name),
@@ -115,6 +116,14 @@ Status NotAClusterSetting(const std::string& name) {
       Printable(name) + " is set for each node, by a flag or in its file, and not for the cluster");
 }
 
+// A node without the secret cannot follow the cluster's mode, and its peers do not talk to it.
+bool HasWeakerAccessControl(const GivenSettings& given, const placement::Settings& cluster) {
+  const std::string own = given.Get(kAccessControl);
+  const std::string stored = cluster.Find(NameInCluster(kAccessControl)).value_or("");
+  return given.Contains("secret-file") && own != stored &&
+         ((own == "off" && stored == "audit") || (!own.empty() && stored == "on"));
+}
+
 // The block cache and the log must fit into memory together.
 Status CheckMemoryTotal(const ServerOptions& server) {
   const std::uint64_t memory = posix::MemoryLimit();
@@ -139,11 +148,21 @@ bool LacksSecretForStoredAccessControl(const GivenSettings& given,
 }
 
 Result<ResolvedSettings> Resolve(const GivenSettings& given, const placement::Settings& cluster) {
+  if (HasWeakerAccessControl(given, cluster)) {
+    GivenSettings following = given;
+    following.flags.erase(kAccessControl);
+    following.file.erase(kAccessControl);
+    RUTILE_ASSIGN_OR_RETURN(ResolvedSettings resolved, Resolve(following, cluster));
+    resolved.warnings.push_back(
+        "this node's access-control " + given.Get(kAccessControl) +
+        " is ignored, because the cluster's mode is stricter; remove the flag");
+    return resolved;
+  }
   if (LacksSecretForStoredAccessControl(given, cluster) && !given.is_stored_access_control_stale) {
     return Status(Code::kInvalidArgument,
                   "access-control is on for the cluster, as far as this node knows, and nodes "
                   "authenticate each other with a secret; give each the same --secret-file, or "
-                  "start this node with --access-control off");
+                  "start this node with --access-control off, which opens it to anyone");
   }
   GivenSettings::Values stored;
   std::map<std::string, std::string> ignored;

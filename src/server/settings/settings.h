@@ -11,7 +11,8 @@
 #include "server/server_options.h"
 
 // Resolves the settings of a node. In order of precedence, a value comes from a flag, the node's
-// configuration file, the cluster, or the default. See docs/operate/configuration.md.
+// configuration file, the cluster, or the default. Only for access-control does the stricter of the
+// node's and the cluster's values apply. See docs/operate/configuration.md.
 namespace rutile::server {
 
 // Returns the key under which placement stores the setting `name`.

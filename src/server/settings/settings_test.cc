@@ -95,6 +95,17 @@ TEST(DefaultLimits, AreNotBelowThoseOfTikv) {
   EXPECT_GE(store::StoreOptions().queries.max_reads, 2000u);
 }
 
+TEST(Settings, TheStricterAccessModeApplies) {
+  const auto mode = [](const char* own, const char* stored) {
+    const GivenSettings given{.flags = {{"access-control", own}, {"secret-file", "secret"}}};
+    return Resolve(given, Stored({{"access-control", stored}})).value().server.access_control;
+  };
+  EXPECT_EQ(mode("off", "on"), rpc::AccessControl::kOn);
+  EXPECT_EQ(mode("audit", "on"), rpc::AccessControl::kOn);
+  EXPECT_EQ(mode("off", "audit"), rpc::AccessControl::kAudit);
+  EXPECT_EQ(mode("on", "off"), rpc::AccessControl::kOn);
+}
+
 }  // namespace
 
 }  // namespace rutile::server

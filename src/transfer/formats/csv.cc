@@ -28,9 +28,11 @@ std::string QuoteCsv(std::string_view bytes) {
   return quoted;
 }
 
-Result<CsvReader> CsvReader::Open(const std::string& path, std::string delimiters) {
-  RUTILE_ASSIGN_OR_RETURN(auto input,
-                          posix::TextLines::Open(path, posix::TextLines::LoneCr::kEndsLine));
+Result<CsvReader> CsvReader::Open(const std::string& path, std::string delimiters,
+                                  std::size_t max_line_bytes) {
+  RUTILE_ASSIGN_OR_RETURN(
+      auto input,
+      posix::TextLines::Open(path, posix::TextLines::LoneCr::kEndsLine, max_line_bytes));
   return CsvReader(path, std::move(input), std::move(delimiters));
 }
 

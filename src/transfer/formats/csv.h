@@ -34,7 +34,8 @@ class CsvReader {
 
   // Opens `path`, or stdin if it is "-". The first of `delimiters` to appear outside quotes is the
   // delimiter of the whole file.
-  static Result<CsvReader> Open(const std::string& path, std::string delimiters);
+  static Result<CsvReader> Open(const std::string& path, std::string delimiters,
+                                std::size_t max_line_bytes);
 
   // Returns the next record, or nullopt at the end of the input.
   Result<std::optional<Record>> Next();

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/hex.h"
 #include "base/printable.h"
 #include "base/utf8.h"
 #include "transfer/formats/csv.h"
@@ -16,6 +17,18 @@ namespace rutile::cmd {
 namespace {
 
 constexpr std::size_t kMaxShownFieldBytes = 60;
+
+// Escapes what could begin a formula. In some locales, a semicolon begins a new cell.
+std::string WithoutFormulas(std::string_view bytes) {
+  constexpr std::string_view kFormulaStarts = "=+-@ ";
+  std::string text;
+  for (const char c : FormatColumn(TextFormat::kText, bytes)) {
+    const bool is_risky =
+        c == ';' || (text.empty() && kFormulaStarts.find(c) != std::string_view::npos);
+    text += is_risky ? "\\x" + ToHex({&c, 1}) : std::string(1, c);
+  }
+  return text;
+}
 
 // Maps the fields of each CSV record to a pair by the names of their columns. Not thread-safe.
 class PairCsvReader final : public PairReader {
@@ -126,15 +139,21 @@ std::string FormatCsvHeader(const PairLayout& layout) {
 }
 
 std::string FormatPairCsv(const PairLayout& layout, const PairWithTtl& entry) {
-  std::string record = QuoteCsv(FormatBytes(layout.format, entry.pair.first));
-  if (layout.has_values) record += "," + QuoteCsv(FormatBytes(layout.format, entry.pair.second));
+  const auto field = [&](std::string_view bytes) {
+    return QuoteCsv(layout.is_for_spreadsheet ? WithoutFormulas(bytes)
+                                              : FormatBytes(layout.format, bytes));
+  };
+  std::string record = field(entry.pair.first);
+  if (layout.has_values) record += "," + field(entry.pair.second);
   if (layout.has_ttl) record += fmt::format(",{}", entry.ttl_seconds);
   return record;
 }
 
 Result<std::unique_ptr<PairReader>> OpenPairCsv(const std::string& path, const PairLayout& layout) {
   // Without a header, a semicolon or tab in the first key could be taken for the delimiter.
-  RUTILE_ASSIGN_OR_RETURN(CsvReader csv, CsvReader::Open(path, layout.has_header ? ",;\t" : ","));
+  // Quoting can double the length of a line.
+  RUTILE_ASSIGN_OR_RETURN(CsvReader csv, CsvReader::Open(path, layout.has_header ? ",;\t" : ",",
+                                                         2 * MaxLineBytes(layout.format)));
   return std::unique_ptr<PairReader>(std::make_unique<PairCsvReader>(std::move(csv), layout));
 }
 

@@ -89,8 +89,11 @@ std::string FormatSwapJson(TextFormat format, bool swapped,
 
 Result<std::unique_ptr<PairReader>> OpenPairJson(const std::string& path,
                                                  const PairLayout& layout) {
-  RUTILE_ASSIGN_OR_RETURN(auto lines,
-                          posix::TextLines::Open(path, posix::TextLines::LoneCr::kEndsLine));
+  // JSON needs up to six characters for a byte.
+  const std::size_t max_line_bytes = 6 * MaxLineBytes(TextFormat::kText);
+  RUTILE_ASSIGN_OR_RETURN(
+      auto lines,
+      posix::TextLines::Open(path, posix::TextLines::LoneCr::kEndsLine, max_line_bytes));
   return std::unique_ptr<PairReader>(std::make_unique<PairJsonReader>(std::move(lines), layout));
 }
 

@@ -19,7 +19,8 @@ Result<std::unique_ptr<PairLines>> PairLines::Open(const std::string& path,
   if (layout.has_ttl && layout.format == TextFormat::kText) {
     return Status(Code::kInvalidArgument, "--ttl requires --format escaped or hex");
   }
-  RUTILE_ASSIGN_OR_RETURN(auto lines, posix::TextLines::Open(path, LoneCrOf(layout.format)));
+  RUTILE_ASSIGN_OR_RETURN(auto lines, posix::TextLines::Open(path, LoneCrOf(layout.format),
+                                                             MaxLineBytes(layout.format)));
   return std::unique_ptr<PairLines>(new PairLines(path, std::move(lines), layout));
 }
 

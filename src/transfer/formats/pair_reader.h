@@ -27,6 +27,8 @@ struct PairLayout {
   bool has_ttl = false;
   bool has_header = true;   // Only CSV has a header.
   bool is_literal = false;  // Input is read as lines even if it looks like another format.
+  // CSV has no cell that a spreadsheet would evaluate. The format must be kEscaped.
+  bool is_for_spreadsheet = false;
 };
 
 // A source of pairs for `batch-put`. There is one implementation for each PairLayout::Syntax.

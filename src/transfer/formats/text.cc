@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "base/hex.h"
+#include "base/printable.h"
 
 namespace rutile::cmd {
 namespace {
@@ -83,6 +84,23 @@ std::string FormatBytes(TextFormat format, std::string_view bytes) {
     }
   }
   return out;
+}
+
+std::string FormatColumn(TextFormat format, std::string_view bytes) {
+  if (format != TextFormat::kText) return FormatBytes(format, bytes);
+  std::string doubled;
+  for (const char c : bytes) doubled.append(c == '\\' ? 2 : 1, c);
+  return Printable(doubled, std::string::npos);
+}
+
+std::size_t MaxLineBytes(TextFormat format) {
+  constexpr std::size_t kMaxPairBytes = std::size_t{129} << 20;
+  switch (format) {
+    case TextFormat::kText: return kMaxPairBytes;
+    case TextFormat::kHex: return 2 * kMaxPairBytes;
+    case TextFormat::kEscaped: return 4 * kMaxPairBytes;
+  }
+  RUTILE_UNREACHABLE();
 }
 
 }  // namespace rutile::cmd

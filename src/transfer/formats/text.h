@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 
@@ -19,5 +20,11 @@ Result<TextFormat> ParseTextFormat(std::string_view name);
 // Decodes `text`. On malformed input, returns kInvalidArgument with the position of the error.
 Result<std::string> ParseBytes(TextFormat format, std::string_view text);
 std::string FormatBytes(TextFormat format, std::string_view bytes);
+// The same without control characters, so that they cannot forge a column or a line. Text keeps its
+// UTF-8, and can be parsed as TextFormat::kEscaped.
+std::string FormatColumn(TextFormat format, std::string_view bytes);
+
+// Returns the length of a line that holds the largest key and value.
+std::size_t MaxLineBytes(TextFormat format);
 
 }  // namespace rutile::cmd

@@ -5,6 +5,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <ctime>
 #include <memory>
 
@@ -46,16 +47,81 @@ Certificate FirstCertificateOf(const std::string& path) {
   return certificate;
 }
 
+std::int64_t ExpiryOf(const X509* certificate) {
+  std::tm end = {};
+  const bool is_known =
+      certificate != nullptr && ::ASN1_TIME_to_tm(::X509_get0_notAfter(certificate), &end) == 1;
+  return is_known ? ::timegm(&end) : 0;
+}
+
+struct Verification {
+  int error = X509_V_ERR_UNSPECIFIED;
+  std::int64_t expiry = 0;  // The earliest in as much of the chain as was found.
+};
+
+int ToleratesOwnDates(int is_ok, X509_STORE_CTX* context) {
+  const int error = ::X509_STORE_CTX_get_error(context);
+  const bool is_own_date =
+      ::X509_STORE_CTX_get_error_depth(context) == 0 &&
+      (error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID);
+  return is_own_date ? 1 : is_ok;
+}
+
+// `role` is OpenSSL's name for the rules of one side: "ssl_server" or "ssl_client".
+Verification VerifyChain(const TlsFiles& files, const char* role) {
+  const auto free_all = [](STACK_OF(X509) * all) { sk_X509_pop_free(all, ::X509_free); };
+  const std::unique_ptr<STACK_OF(X509), decltype(free_all)> chain(sk_X509_new_null(), free_all);
+  if (const Bio file(::BIO_new_file(files.cert.c_str(), "r"), ::BIO_free); file != nullptr) {
+    while (X509* next = ::PEM_read_bio_X509_AUX(file.get(), nullptr, nullptr, nullptr)) {
+      sk_X509_push(chain.get(), next);
+    }
+  }
+  const std::unique_ptr<X509_STORE, void (*)(X509_STORE*)> trusted(::X509_STORE_new(),
+                                                                   ::X509_STORE_free);
+  files.ca.empty() ? ::X509_STORE_set_default_paths(trusted.get())
+                   : ::X509_STORE_load_file(trusted.get(), files.ca.c_str());
+  const std::unique_ptr<X509_STORE_CTX, void (*)(X509_STORE_CTX*)> context(::X509_STORE_CTX_new(),
+                                                                           ::X509_STORE_CTX_free);
+  Verification result;
+  X509* const own = sk_X509_value(chain.get(), 0);
+  if (own != nullptr &&
+      ::X509_STORE_CTX_init(context.get(), trusted.get(), own, chain.get()) == 1) {
+    ::X509_STORE_CTX_set_default(context.get(), role);
+    ::X509_STORE_CTX_set_verify_cb(context.get(), ToleratesOwnDates);
+    const bool is_valid = ::X509_verify_cert(context.get()) == 1;
+    result = {.error = is_valid ? X509_V_OK : ::X509_STORE_CTX_get_error(context.get()),
+              .expiry = ExpiryOf(own)};
+    STACK_OF(X509)* const found = ::X509_STORE_CTX_get0_chain(context.get());
+    for (int i = 0; i < sk_X509_num(found); ++i) {
+      result.expiry = std::min(result.expiry, ExpiryOf(sk_X509_value(found, i)));
+    }
+  }
+  ::ERR_clear_error();
+  return result;
+}
+
 }  // namespace
 
 std::int64_t GetCertificateExpiry(const std::string& path) {
-  const Certificate certificate = FirstCertificateOf(path);
-  std::tm end = {};
-  if (certificate == nullptr ||
-      ::ASN1_TIME_to_tm(::X509_get0_notAfter(certificate.get()), &end) != 1) {
-    return 0;
+  return ExpiryOf(FirstCertificateOf(path).get());
+}
+
+std::int64_t GetChainExpiry(const TlsFiles& files) {
+  return VerifyChain(files, "ssl_server").expiry;
+}
+
+Status CheckPeersAccept(const TlsFiles& files) {
+  int error = VerifyChain(files, "ssl_server").error;
+  if (error == X509_V_OK && !files.ca.empty()) error = VerifyChain(files, "ssl_client").error;
+  if (error == X509_V_OK) return {};
+  const std::string what = "other nodes would reject the certificate " + files.cert + ": " +
+                           ::X509_verify_cert_error_string(error);
+  if (error == X509_V_ERR_INVALID_PURPOSE) {
+    return Status(Code::kInvalidArgument,
+                  what + "; get one whose extended key usage has both serverAuth and clientAuth");
   }
-  return ::timegm(&end);
+  return Status(Code::kFailedPrecondition,
+                what + "; put any intermediate CAs after it, and a valid root into --tls-ca");
 }
 
 Status CheckCertificate(const std::string& path, const std::string& host,

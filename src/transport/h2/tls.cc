@@ -10,11 +10,13 @@
 #include <climits>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <span>
 #include <utility>
 
 #include "base/check.h"
+#include "env/posix/read_file.h"
 
 namespace rutile::transport {
 namespace {
@@ -41,6 +43,10 @@ Status BadFile(const char* what, const std::string& path, const std::string& why
 }
 
 Status CheckReadable(const char* what, const std::string& path) {
+  std::error_code error;
+  if (std::filesystem::file_size(path, error) > posix::kMaxSmallFileBytes && !error) {
+    return BadFile(what, path, "the file is too large", "name a file in PEM format");
+  }
   errno = 0;
   std::ifstream in(path);
   if (in && in.peek() != std::ifstream::traits_type::eof()) {
