@@ -35,24 +35,6 @@ using testing::TemporaryDirectory;
 
 constexpr std::uint64_t kPlenty = std::uint64_t{1} << 40;
 
-// Collects log lines in the form "WARN message".
-class CapturingSink final : public LogSink {
- public:
-  void Write(LogLevel level, std::string_view /*file*/, int /*line*/, std::string_view message,
-             std::initializer_list<LogField> /*fields*/) override {
-    MutexLock lock(mutex_);
-    lines_.push_back(std::string(ToString(level)) + " " + std::string(message));
-  }
-  std::vector<std::string> lines() const {
-    MutexLock lock(mutex_);
-    return lines_;
-  }
-
- private:
-  mutable Mutex mutex_;
-  std::vector<std::string> lines_ GUARDED_BY(mutex_);
-};
-
 // A file system whose free space and descriptors the test controls.
 class LimitedSpace final : public rocksdb::FileSystemWrapper {
  public:
@@ -136,7 +118,7 @@ class FullDisk : public ::testing::Test {
   const std::shared_ptr<LimitedSpace> space_ = std::make_shared<LimitedSpace>();
   const std::unique_ptr<rocksdb::Env> env_ = rocksdb::NewCompositeEnv(space_);
   std::atomic<bool> fail_on_no_space_ = false;
-  CapturingSink lines_;
+  testing::CapturingSink lines_;
   Logger logger_{lines_, LogLevel::kInfo};
   std::unique_ptr<KvEngine> engine_;
 };
@@ -393,7 +375,7 @@ TEST(RocksOrphans, OnlyUnreferencedSstsAreDeleted) {
 }
 
 TEST(RocksLog, ForwardsWarningsAndErrorsWithoutRepeats) {
-  CapturingSink lines;
+  testing::CapturingSink lines;
   Logger logger(lines, LogLevel::kInfo);
   const auto log = NewRocksLog(&logger);
   for (int i = 0; i < 2; ++i) {

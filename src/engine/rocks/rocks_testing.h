@@ -2,7 +2,12 @@
 
 #include <chrono>
 #include <functional>
+#include <string>
 #include <thread>
+#include <vector>
+
+#include "base/diagnostics/log.h"
+#include "base/mutex.h"
 
 namespace rutile::engine::testing {
 
@@ -15,5 +20,23 @@ namespace rutile::engine::testing {
   }
   return true;
 }
+
+// Collects log lines in the form "WARN message".
+class CapturingSink final : public LogSink {
+ public:
+  void Write(LogLevel level, std::string_view /*file*/, int /*line*/, std::string_view message,
+             std::initializer_list<LogField> /*fields*/) override {
+    MutexLock lock(mutex_);
+    lines_.push_back(std::string(ToString(level)) + " " + std::string(message));
+  }
+  std::vector<std::string> lines() const {
+    MutexLock lock(mutex_);
+    return lines_;
+  }
+
+ private:
+  mutable Mutex mutex_;
+  std::vector<std::string> lines_ GUARDED_BY(mutex_);
+};
 
 }  // namespace rutile::engine::testing

@@ -1,5 +1,6 @@
 #include "engine/rocks/blob/rocks_blobs.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <rocksdb/env.h>
 #include <rocksdb/table_properties.h>
@@ -43,6 +44,7 @@ class Blobs : public ::testing::TestWithParam<bool> {
     engine_ = OpenRocksEngine({.directory = directory_.path(),
                                .sst_bytes = 4 * kMinBlobBytes,
                                .blob_gc_interval = std::chrono::milliseconds(2),
+                               .logger = &logger_,
                                .env = env_.get()})
                   .value();
   }
@@ -99,6 +101,8 @@ class Blobs : public ::testing::TestWithParam<bool> {
 
   testing::TemporaryDirectory directory_;
   std::string noise_;
+  testing::CapturingSink log_;
+  Logger logger_{log_, LogLevel::kWarn};
   std::unique_ptr<crypto::Keyring> keyring_;
   std::shared_ptr<rocksdb::Env> env_;
   std::unique_ptr<KvEngine> engine_;
@@ -289,6 +293,8 @@ TEST_P(Blobs, ValuesStayReadableDespiteADamagedHeaderAndFooter) {
     Flip(*Files().begin(), at);
   Reopen();
   EXPECT_TRUE(engine_->FindDamage().empty());
+  EXPECT_THAT(log_.lines(),
+              ::testing::Contains(::testing::HasSubstr("damaged outside its current values")));
   EXPECT_EQ(Scan(), "ab");
 }
 
