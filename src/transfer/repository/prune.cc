@@ -95,7 +95,9 @@ class Pruner {
       const Result<BackupManifest> manifest = repository_.LoadBackup(id);
       return manifest.ok() && manifest.value().diverged_regions().empty();
     };
-    if (std::ranges::none_of(kept, is_trusted) && std::ranges::any_of(dropped, is_trusted)) {
+    // A backup from before a divergence can only be replaced by one that has none either.
+    const bool needs_trusted = std::ranges::any_of(dropped, is_trusted);
+    if (needs_trusted && std::ranges::none_of(kept, is_trusted)) {
       return Status(Code::kFailedPrecondition,
                     "every backup that would be kept was made while replicas differed, so nothing "
                     "was removed; run `rutile region check` and back up again, or raise --keep");
@@ -103,6 +105,7 @@ class Pruner {
     Status damage;
     for (auto id = kept.rbegin(); id != kept.rend(); ++id) {
       RUTILE_ASSIGN_OR_RETURN(const BackupManifest manifest, repository_.LoadBackup(*id));
+      if (needs_trusted && !manifest.diverged_regions().empty()) continue;
       if (!HasPairs(manifest.spans()) && !options_.allows_empty && AnyHasPairs(dropped)) continue;
       damage = RequireFiles(repository_, ListOf(manifest.spans()), options_.check, options_.work);
       if (damage.ok()) return CheckSameCluster(manifest.cluster_id(), dropped);
@@ -110,14 +113,20 @@ class Pruner {
       options_.work.on_note(
           fmt::format("warning: backup {} is damaged: {}", *id, damage.message()));
     }
+    const std::string every =
+        needs_trusted && !std::ranges::all_of(kept, is_trusted)
+            ? "every backup that would be kept was made while replicas differed, or is "
+            : "every backup that would be kept is ";
     if (damage.ok()) {
-      return Status(Code::kFailedPrecondition,
-                    "every backup that would be kept is empty, while older ones have keys, so "
-                    "nothing was removed; raise --keep, or give --allow-empty to lose those keys");
+      return Status(
+          Code::kFailedPrecondition,
+          every +
+              "empty, while older ones have keys, so "
+              "nothing was removed; raise --keep, or give --allow-empty to lose those keys");
     }
-    return Status(Code::kCorruption,
-                  "every backup that would be kept is damaged, so nothing was removed; run `rutile "
-                  "backup create` first, or raise --keep");
+    return Status(Code::kCorruption, every +
+                                         "damaged, so nothing was removed; run `rutile "
+                                         "backup create` first, or raise --keep");
   }
 
   bool AnyHasPairs(std::span<const std::uint64_t> ids) {

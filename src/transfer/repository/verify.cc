@@ -1,6 +1,7 @@
 #include "transfer/repository/verify.h"
 
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
@@ -70,6 +71,14 @@ Status CheckLogCoverage(Repository& repository, const Catalog& catalog,
 
 }  // namespace
 
+void WarnIfDiverged(const BackupManifest& backup, const job::WorkOptions& options) {
+  if (backup.diverged_regions().empty()) return;
+  options.on_note(
+      fmt::format("warning: backup {} may hold wrong data, because it was made while the replicas "
+                  "of region {} differed",
+                  backup.timestamp(), fmt::join(backup.diverged_regions(), ", ")));
+}
+
 Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t> only,
                             const job::WorkOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
@@ -88,7 +97,9 @@ Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t>
   SpansToRead all;
   std::set<std::uint64_t> clusters;
   for (const std::uint64_t id : ids) {
-    RUTILE_RETURN_IF_ERROR(CollectSpans(repository.LoadBackup(id), &all, &clusters, &report));
+    const Result<BackupManifest> manifest = repository.LoadBackup(id);
+    if (manifest.ok()) WarnIfDiverged(manifest.value(), options);
+    RUTILE_RETURN_IF_ERROR(CollectSpans(manifest, &all, &clusters, &report));
   }
   for (const Segment& segment : segments) {
     RUTILE_RETURN_IF_ERROR(

@@ -12,6 +12,9 @@
 namespace rutile::backup {
 
 // The amount of data that Verify() checked, and the damage that it found.
+// Prints a warning if replicas were known to differ when `backup` was made.
+void WarnIfDiverged(const BackupManifest& backup, const job::WorkOptions& options);
+
 struct VerifyReport {
   std::size_t backups = 0;
   std::size_t segments = 0;
