@@ -135,7 +135,7 @@ TEST_P(BulkJobs, AResumedLoadSkipsThePairsBeforeItsCheckpoint) {
   Run(
       [&](bulk::BulkJob& job) {
         const Status status = Load(job).status();
-        return status.message().starts_with(job::kInterrupted) ? Status() : status;
+        return status.reason() == Reason::kInterrupted ? Status() : status;
       },
       /*disturbances=*/0);
   interrupt_at_ = UINT64_MAX;

@@ -33,6 +33,32 @@ enum class Code : std::uint8_t {
 
 std::string_view ToString(Code code);
 
+// The cause of a failure, for callers that must tell it from other failures with the same code. No
+// code may search a message instead: messages are for people, and can be reworded. A reason
+// survives added context and RPC.
+enum class Reason : std::uint8_t {
+  kNone,
+  kAccessDenied,       // The caller is unknown or lacks a right.
+  kOtherCluster,       // The node belongs to another cluster than the request names.
+  kNotLeader,          // The member of placement does not lead, and has not executed the call.
+  kInterrupted,        // A signal has asked the job to end.
+  kNeedsRutile,        // The endpoint is TiKV's PD, which lacks the call.
+  kUnreachable,        // Nothing listens at the address, or its host does not respond.
+  kHungUp,             // The other side has closed or reset the connection, or TLS has failed.
+  kDiskFull,           // The store's disk has no room for an import.
+  kStorageForbidden,   // The node's policy forbids the access to external storage.
+  kBelowSafePoint,     // GC may have removed the versions that the request needs.
+  kUnsupportedByTikv,  // TiKV, in its version or configuration, cannot serve the request.
+  kOldClusterVersion,  // The feature needs a later cluster version.
+  kValueTooLarge,      // A value exceeds the setting max-value-bytes.
+  kEntryTooLarge,      // A write exceeds the setting max-entry-bytes.
+};
+
+// Returns the name under which a reason is sent, such as "access_denied". Names never change.
+std::string_view ToString(Reason reason);
+// Returns kNone for an unknown name, which a later release may send.
+Reason ParseReason(std::string_view name);
+
 // The outcome of an operation that returns no value. It is one pointer wide, and OK never
 // allocates.
 //
@@ -41,6 +67,7 @@ class [[nodiscard]] Status {
  public:
   Status() noexcept = default;
   Status(Code code, std::string_view message);
+  Status(Code code, Reason reason, std::string_view message);
 
   Status(const Status& other) : rep_(other.rep_ ? Copy(*other.rep_) : nullptr) {}
   Status& operator=(const Status& other) { return *this = Status(other); }
@@ -50,6 +77,7 @@ class [[nodiscard]] Status {
 
   bool ok() const noexcept { return rep_ == nullptr; }
   Code code() const noexcept { return rep_ ? rep_->code : Code::kOk; }
+  Reason reason() const noexcept { return rep_ ? rep_->reason : Reason::kNone; }
   std::string_view message() const noexcept { return rep_ ? rep_->message : std::string_view(); }
 
   // Returns "OK", or a string such as "IoError: pread 000042.log: Input/output error".
@@ -57,10 +85,13 @@ class [[nodiscard]] Status {
 
   // Returns the same failure with `context` prepended to the message. OK is returned unchanged.
   Status WithContext(std::string_view context) &&;
+  // Returns a failure with the same code and reason, and another message. REQUIRES: !ok().
+  Status WithMessage(std::string_view message) const;
 
  private:
   struct Rep {
     Code code;
+    Reason reason;
     std::string message;
   };
   // Errors are rare, so copying and deleting one is not inlined into each user of a Status.

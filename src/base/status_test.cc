@@ -22,6 +22,21 @@ TEST(Status, CarriesCodeAndMessage) {
   EXPECT_EQ(status.ToString(), "IoError: disk");
 }
 
+TEST(Status, AReasonSurvivesContextAndAnotherMessage) {
+  const Status status(Code::kUnavailable, Reason::kNotLeader, "follower");
+  EXPECT_EQ(Status(status).WithContext("call").reason(), Reason::kNotLeader);
+  EXPECT_EQ(status.WithMessage("other").reason(), Reason::kNotLeader);
+  EXPECT_EQ(status.WithMessage("other").ToString(), "Unavailable: other");
+  EXPECT_EQ(Status().reason(), Reason::kNone);
+}
+
+TEST(Status, EachReasonHasItsOwnName) {
+  for (int number = 0; number <= static_cast<int>(Reason::kEntryTooLarge); ++number) {
+    EXPECT_EQ(ParseReason(ToString(static_cast<Reason>(number))), static_cast<Reason>(number));
+  }
+  EXPECT_EQ(ParseReason("of_a_later_release"), Reason::kNone);
+}
+
 TEST(Status, MovedFromIsOk) {
   Status status(Code::kIoError, "disk");
   const Status moved = std::move(status);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
+#include <charconv>
 #include <limits>
 
 #include "base/printable.h"
@@ -172,6 +173,20 @@ std::string FormatSize(std::uint64_t bytes) {
     }
   }
   return "0B";
+}
+
+std::string FormatRoundedSize(std::uint64_t bytes) {
+  constexpr std::array kNames = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
+  auto amount = static_cast<double>(bytes);
+  std::size_t unit = 0;
+  while (amount >= 1024 && unit + 1 < kNames.size()) {
+    amount /= 1024;
+    ++unit;
+  }
+  std::array<char, 32> text = {};
+  const auto end = std::to_chars(text.begin(), text.end(), amount, std::chars_format::fixed,
+                                 amount < 10 && unit > 0 ? 1 : 0);
+  return std::string(text.data(), end.ptr) + " " + kNames[unit];
 }
 
 std::string FormatDuration(Duration duration) {

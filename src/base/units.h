@@ -24,6 +24,8 @@ Result<Duration> ParseDuration(std::string_view text);
 
 // Formats a size in the largest unit that divides it, such as "256MiB". ParseSize() reverses this.
 std::string FormatSize(std::uint64_t bytes);
+// Formats a size with a binary unit and two or more digits, for example "3.4 GiB".
+std::string FormatRoundedSize(std::uint64_t bytes);
 
 // Formats a duration exactly, such as "1h30m" or "0s". ParseDuration() reverses this unless the
 // duration is negative.

@@ -178,9 +178,9 @@ class RangeDeletion : public std::enable_shared_from_this<RangeDeletion> {
   }
   void Fail(const Status& why) {
     if (!has_deleted_some_) return done_(why);
-    done_(Status(why.code(), std::string(why.message()) + "; the keys below " +
-                                 DisplayKey(core_->key_codec().DecodeKey(cursor_.start())) +
-                                 " are deleted"));
+    done_(why.WithMessage(std::string(why.message()) + "; the keys below " +
+                          DisplayKey(core_->key_codec().DecodeKey(cursor_.start())) +
+                          " are deleted"));
   }
 
   const std::shared_ptr<RawCore> core_;

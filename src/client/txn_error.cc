@@ -6,6 +6,7 @@
 #include "client/routing/tikv_errors.h"
 #include "proto/kvrpcpb.pb.h"
 #include "transport/message_text.h"
+#include "transport/received_error.h"
 
 namespace rutile::client {
 
@@ -98,7 +99,8 @@ TxnError ErrorOf(const kvrpcpb::KeyError& error) {
     return {.code = TxnCode::kRolledBack, .message = error.abort()};
   }
   if (!error.abort().empty())
-    return {.code = TxnCode::kRefused, .message = WithTikvAdvice(error.abort())};
+    return ErrorOf(
+        transport::ReceivedError(Code::kFailedPrecondition, WithTikvAdvice(error.abort())));
   return {.code = TxnCode::kInternal, .message = transport::MessageLine(error)};
 }
 
@@ -121,7 +123,7 @@ TxnError HeldForTooLong(std::string key) {
 }
 
 TxnError ErrorOf(const Status& status) {
-  TxnError error{.message = std::string(status.message())};
+  TxnError error{.message = std::string(status.message()), .reason = status.reason()};
   switch (status.code()) {
     case Code::kUnavailable:
     case Code::kDeadlineExceeded:

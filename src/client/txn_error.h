@@ -59,6 +59,7 @@ struct TxnError {
   // The commit_ts of the other transaction, for kWriteConflict. It is zero if that transaction had
   // not committed yet.
   Timestamp conflict_commit = {};
+  Reason reason = Reason::kNone;  // It tells some causes of kRefused and kUnavailable apart.
 };
 // Formats the error as in "write-conflict: ..., key k".
 std::string ToString(const TxnError& error);

@@ -10,6 +10,7 @@ rutile_library(cmd SOURCES
   admin/gc.cc
   admin/keyspace.cc
   admin/limit_command.cc
+  admin/node_settings.cc
   admin/upgrade_command.cc
   backup/backup_command.cc
   backup/backup_events.cc
@@ -20,17 +21,14 @@ rutile_library(cmd SOURCES
   backup/migrate_command.cc
   backup/migration_plan.cc
   client_session.cc
-  cluster/cluster_health.cc
   cluster/comparison_report.cc
   cluster/debug_bundle.cc
   cluster/event_reader.cc
   cluster/events_command.cc
+  cluster/health_text.cc
   cluster/node_command.cc
-  cluster/node_status.cc
-  cluster/node_versions.cc
   cluster/recover.cc
   cluster/region.cc
-  cluster/region_admin.cc
   cluster/region_check.cc
   cluster/region_key.cc
   cluster/region_list.cc
@@ -84,7 +82,7 @@ rutile_library(cmd SOURCES
   wal/wal_dump.cc
   wal/wal_stats.cc
   wal/wal_transfer.cc
-  DEPS client client_grpc cop node proto server sim transfer transfer_formats
+  DEPS admin client client_grpc cop node proto server sim transfer transfer_formats
   LIBS rutile_load CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT} ${RE2} OpenSSL::Crypto)
 
 # The first copy of a template instantiation wins, so the modules on the data path precede the less optimized ones.

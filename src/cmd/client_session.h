@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "admin/members.h"
 #include "base/status.h"
 #include "client/client.h"
 #include "job/cluster.h"
@@ -62,6 +63,7 @@ class ClientSession final : public job::Cluster {
   static Result<std::unique_ptr<ClientSession>> Open(const ClientFlags& flags);
 
   const ClientFlags& flags() const { return flags_; }
+  admin::Members members() { return {*this, flags_.EndpointList(), flags_.allows_mixed_clusters}; }
   // Returns the id of the keyspace given by --keyspace, or nullopt if the flag is not set.
   Result<std::optional<std::uint32_t>> FindGivenKeyspace();
   // Returns the id of each endpoint's cluster, or zero if it does not respond within `limit`.

@@ -90,8 +90,8 @@ void PrintLine(std::string_view line);
 void PrintNow(std::string_view line);
 // Prints a line to stderr.
 void PrintNote(std::string line);
-// Formats a size with a binary unit, for example "3.4 GiB".
-std::string FormatRoundedSize(std::uint64_t bytes);
+// Returns a function that prints a line at once. Beside JSON, it prints to stderr.
+std::function<void(const std::string&)> ProgressPrinter(bool as_json);
 // Returns an error if a write to stdout has failed, for example on a full disk or a closed pipe.
 // Each failure is reported once, and the buffered output is discarded.
 Status CheckOutput();

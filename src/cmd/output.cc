@@ -61,6 +61,10 @@ void PrintNow(std::string_view line) {
   std::fflush(stdout);
 }
 
+std::function<void(const std::string&)> ProgressPrinter(bool as_json) {
+  return [as_json](const std::string& line) { as_json ? PrintNote(line) : PrintNow(line); };
+}
+
 void PrintNote(std::string line) {
   if (::isatty(STDERR_FILENO) != 0) line = ForTerminal(line);
   line += '\n';
@@ -87,17 +91,6 @@ Status PrintDryRun(const std::string& effect, bool as_json) {
   PrintLine(as_json ? DumpJson(nlohmann::json{{"dry_run", true}, {"effect", effect}})
                     : "dry run: would " + effect);
   return FlushOutput();
-}
-
-std::string FormatRoundedSize(std::uint64_t bytes) {
-  constexpr std::array kUnits = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
-  auto amount = static_cast<double>(bytes);
-  std::size_t unit = 0;
-  while (amount >= 1024 && unit + 1 < kUnits.size()) {
-    amount /= 1024;
-    ++unit;
-  }
-  return fmt::format("{:.{}f} {}", amount, amount < 10 && unit > 0 ? 1 : 0, kUnits[unit]);
 }
 
 Status CheckOutput() {

@@ -7,6 +7,7 @@
 
 #include "base/json.h"
 #include "external_storage/cloud/http.h"
+#include "node/status/status_codec.h"
 #include "proto/pdpb.pb.h"
 #include "proto/rutile/node.pb.h"
 
@@ -21,8 +22,8 @@ Status SelectUpgradedNode(ClientSession& session) {
     if (!bytes.ok()) return client::IsDenial(bytes.status()) ? Status() : bytes.status();
     StatusResponse response;
     if (response.ParseFromString(bytes.value())) {
-      const auto status = ParseJson<nlohmann::json>(response.json());
-      if (status.contains("health") && status["health"].contains("survival")) return {};
+      const std::optional<node::NodeStatus> status = node::ParseNodeStatus(response.json());
+      if (status && status->health && status->health->survival) return {};
     }
     session.SkipLastAddress();
   }

@@ -72,8 +72,8 @@ struct ServerOptions {
   std::string encryption_key_file = {};
   // An empty node without a key may join a cluster that has encrypted nodes.
   bool allow_unencrypted = false;
-  std::string first_admin = {};            // A new cluster gets this user, with all rights.
   bool is_status_port_restricted = false;  // It serves only metrics and probes.
+  std::string first_admin = {};            // A new cluster gets this user, with all rights.
   // The directories and S3 endpoints that BR's requests may name; see br::StoragePolicy.
   std::string external_storage = {};
   std::string external_storage_role = {};

@@ -16,19 +16,17 @@
 namespace rutile::job {
 namespace {
 
-constexpr char kNeedsRutile[] =
-    " is TiKV's PD, but this command needs Rutile; give the address of a Rutile node, or use "
-    "pd-ctl, "
-    "tikv-ctl or BR for that cluster";
-
 Status RecognizePd(Status status, const std::string& endpoint) {
-  if (client::IsFromPd(status)) return Status(Code::kFailedPrecondition, endpoint + kNeedsRutile);
-  return status;
+  if (!client::IsFromPd(status)) return status;
+  return {Code::kFailedPrecondition, Reason::kNeedsRutile,
+          endpoint +
+              " is TiKV's PD, but this command needs Rutile; give the address of a Rutile node, or "
+              "use pd-ctl, tikv-ctl or BR for that cluster"};
 }
 
 }  // namespace
 
-bool NeedsRutile(const Status& status) { return status.message().ends_with(kNeedsRutile); }
+bool NeedsRutile(const Status& status) { return status.reason() == Reason::kNeedsRutile; }
 
 Cluster::Cluster(Process& process, std::shared_ptr<client::WatchEnvironment> environment,
                  client::RawClientOptions raw)
@@ -112,7 +110,8 @@ std::vector<Result<std::string>> Cluster::CallAll(const std::vector<std::string>
     for (std::size_t i = 0; i < addresses.size(); ++i) {
       const auto on_response = [&, i, done](Status status, std::string bytes) {
         // An unreachable node must not be mistaken for a failure of a disk.
-        if (status.code() == Code::kIoError) status = Status(Code::kUnavailable, status.message());
+        if (status.code() == Code::kIoError)
+          status = Status(Code::kUnavailable, status.reason(), status.message());
         responses[i] =
             status.ok() ? Result(std::move(bytes)) : RecognizePd(std::move(status), addresses[i]);
         if (--pending == 0) done(true);

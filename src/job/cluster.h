@@ -16,6 +16,7 @@
 #include "job/process.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/meta_storagepb.pb.h"
+#include "transport/received_error.h"
 
 namespace rutile::job {
 
@@ -161,7 +162,8 @@ class Cluster : public Clock {
     }
     if constexpr (requires { response.header(); }) {
       if (response.header().has_error()) {
-        return Status(Code::kFailedPrecondition, response.header().error().message());
+        return transport::ReceivedError(Code::kFailedPrecondition,
+                                        response.header().error().message());
       }
     }
     return response;

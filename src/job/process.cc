@@ -6,7 +6,7 @@ namespace rutile::job {
 
 Status Process::CheckStop() const {
   if (stop() != Stop::kInterrupt) return {};
-  return Status(Code::kFailedPrecondition, kInterrupted);
+  return Status(Code::kFailedPrecondition, Reason::kInterrupted, "interrupted by a signal");
 }
 
 Status Process::Sleep(Duration time) {

@@ -31,8 +31,6 @@ enum class Stop : std::uint8_t {
   kInterrupt,  // The job saves its checkpoint, releases its locks and ends.
 };
 
-inline constexpr char kInterrupted[] = "interrupted by a signal";
-
 // The only way in which a job reaches clocks, threads, files and clusters, so that the simulator
 // can run it. Unlike a node's code, a job blocks. It must not hold a mutex while it waits, because
 // the simulator runs one thread at a time.

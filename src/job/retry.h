@@ -18,7 +18,7 @@ inline bool IsTransient(const Status& status) {
 
 // Returns whether an error concerns the job or its connection, and so says nothing about the data.
 inline bool EndsJob(const Status& status) {
-  return status.message() == kInterrupted || client::IsDenial(status) ||
+  return status.reason() == Reason::kInterrupted || client::IsDenial(status) ||
          client::IsOtherCluster(status);
 }
 

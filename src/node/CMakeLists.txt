@@ -13,18 +13,19 @@ rutile_library(node
     bootstrap/known_nodes.cc
     bootstrap/run_history.cc
     bootstrap/run_registry.cc
-    cluster_json.cc
     feeds_json.cc
     health/brief_status.cc
     health/health.cc
-    health/health_json.cc
     health/health_monitor.cc
     health/health_report.cc
     health/region_survey.cc
     health/survival.cc
     node.cc
     peer_router.cc
-    status_json.cc
+    status/cluster_builder.cc
+    status/node_builder.cc
+    status/health_status.cc
+    status/status_codec.cc
   DEPS base codec codec_crc env raft wal engine admission store kv feed placement schedule
   LIBS nlohmann_json::nlohmann_json)
 
@@ -43,4 +44,5 @@ rutile_test(node
     health/health_test.cc
     health/region_survey_test.cc
     peer_router_test.cc
+    status/status_codec_test.cc
   DEPS base codec env engine_testing feed kv node placement store)

@@ -7,11 +7,11 @@
 #include "node/admission_control.h"
 #include "node/bootstrap/engine_reset.h"
 #include "node/change_capture.h"
-#include "node/cluster_json.h"
 #include "node/feeds_json.h"
-#include "node/health/health_json.h"
 #include "node/health/health_monitor.h"
-#include "node/status_json.h"
+#include "node/status/cluster_builder.h"
+#include "node/status/node_builder.h"
+#include "node/status/status_codec.h"
 #include "placement/gc_pause.h"
 #include "placement/keyspace/keyspace_gc.h"
 #include "placement/tso/time_leap.h"
@@ -507,9 +507,18 @@ schedule::ClusterInfo Node::GetClusterInfo() const {
   return scheduler_->GetClusterInfo(clock_.Now() - started_);
 }
 
+bool Node::IsDiverged(RegionId region) const {
+  // A leader knows before its report has reached the scheduler.
+  const auto is_region = [region](const store::LeaseState& led) {
+    return led.region->id == region;
+  };
+  return scheduler_->IsDiverged(region) ||
+         std::ranges::any_of(consistency_checker_->ListDiverged(), is_region);
+}
+
 std::string Node::DescribeCluster() const {
-  return ClusterJson(*placement_, GetClusterInfo(), scheduler_->max_down_time(),
-                     health_->Evaluate(), scheduler_->load().History());
+  return ToJson(BuildClusterStatus(*placement_, GetClusterInfo(), scheduler_->max_down_time(),
+                                   health_->Evaluate(), scheduler_->load().History()));
 }
 
 void Node::TransferLeadership(RegionId region, PeerId to) {
@@ -530,23 +539,24 @@ Status Node::Compact(engine::ColumnFamily family, const engine::Bounds& bounds) 
 }
 
 void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScope scope) {
-  auto respond = [this, scope, health = HealthJson(health_->Evaluate()), done = std::move(done)](
-                     std::vector<store::ReplicaStatus> replicas, ReplicaTotals idle) mutable {
-    done(StatusJson({.identity = options_.identity,
-                     .placement = *placement_,
-                     .disk = store_->disk(),
-                     .damage = store_->damage(),
-                     .replicas = std::move(replicas),
-                     .idle = idle,
-                     .uptime = clock_.Now() - started_,
-                     .engine = engine_->Statistics(),
-                     .gc = collectors_.gc->totals(),
-                     .filtered = collectors_.gc_filter->dropped(),
-                     .hot = scheduler_->load().HotRegions(),
-                     .scope = scope,
-                     .process = process_status_(),
-                     .health_json = std::move(health),
-                     .feeds_json = FeedsJson(feeds().GetStatistics())}));
+  auto respond = [this, scope, health = ToHealthStatus(health_->Evaluate()),
+                  done = std::move(done)](std::vector<store::ReplicaStatus> replicas,
+                                          ReplicaTotals idle) mutable {
+    done(ToJson(BuildNodeStatus({.identity = options_.identity,
+                                 .placement = *placement_,
+                                 .disk = store_->disk(),
+                                 .damage = store_->damage(),
+                                 .replicas = std::move(replicas),
+                                 .idle = idle,
+                                 .uptime = clock_.Now() - started_,
+                                 .engine = engine_->Statistics(),
+                                 .gc = collectors_.gc->totals(),
+                                 .filtered = collectors_.gc_filter->dropped(),
+                                 .hot = scheduler_->load().HotRegions(),
+                                 .scope = scope,
+                                 .process = process_status_(),
+                                 .health = std::move(health),
+                                 .feeds_json = FeedsJson(feeds().GetStatistics())})));
   };
   if (!scope.ListsAll(store_->CountReplicas())) {
     return health_->brief_status().Collect(*store_, scope.region, std::move(respond));

@@ -22,7 +22,7 @@
 #include "kv/txn/txn_kv.h"
 #include "node/bootstrap/cluster_spec.h"
 #include "node/bootstrap/identity.h"
-#include "node/status_json.h"
+#include "node/status/node_builder.h"
 #include "placement/placement.h"
 #include "placement/tso/cluster_clock.h"
 #include "schedule/scheduler.h"
@@ -167,10 +167,10 @@ class Node {
   void CollectStatus(UniqueFunction<void(std::string json)> done, StatusScope scope = {});
   // Returns this node's current view of the whole cluster.
   schedule::ClusterInfo GetClusterInfo() const;
-  bool IsDiverged(RegionId region) const { return scheduler_->IsDiverged(region); }
+  bool IsDiverged(RegionId region) const;
   Duration max_down_time() const { return scheduler_->max_down_time(); }
   schedule::RegionMerger& merger() { return scheduler_->merger(); }
-  // Returns that view as JSON; see ClusterJson().
+  // Returns that view as JSON; see ClusterStatus.
   std::string DescribeCluster() const;
   const schedule::TrafficHistory& traffic() const { return scheduler_->load().traffic(); }
   schedule::KeyCounter& key_counter() { return scheduler_->key_counter(); }

@@ -282,7 +282,8 @@ std::vector<Problem> PeerRouter::Problems() const {
          .what =
              fmt::format("node {} receives nothing from {} directly, so {} forwards its messages",
                          NameOf(options_.self), NameOf(store), NameOf(link.inbound_proxy)),
-         .action = "check firewalls, DNS and certificates between them; their logs say why"});
+         .action = "check firewalls, DNS and certificates between them; their logs say why",
+         .store = store});
   }
   return problems;
 }

@@ -30,6 +30,7 @@ rutile_library(server
     peers/membership.cc
     peers/peer_finder.cc
     peers/peer_network.cc
+    peers/reconnect_check.cc
     ports/client_port.cc
     ports/console.cc
     ports/console_backend.cc
@@ -65,6 +66,7 @@ rutile_test(server
     events/node_watcher_test.cc
     gc_runner_test.cc
     peers/membership_test.cc
+    peers/reconnect_check_test.cc
     ports/cpu_usage_test.cc
     ports/status_port_test.cc
     security/security_test.cc

@@ -1,5 +1,7 @@
 #include "server/gc_runner.h"
 
+#include <algorithm>
+
 #include "client/watch/lock_sweeper.h"
 
 namespace rutile::server {
@@ -8,7 +10,7 @@ void GcRunner::Start() {
   coordinator_.reset();
   if (schedule_.interval == Duration()) return;
   client::GcOptions options;
-  options.life_time = schedule_.life_time;
+  options.life_time = std::max(schedule_.life_time, min_life_time_);
   options.client.api = deps_.api;
   options.client.endpoints = deps_.endpoints();
   coordinator_ =
@@ -21,6 +23,11 @@ void GcRunner::Reschedule(Schedule schedule) {
   if (schedule == schedule_) return;
   schedule_ = schedule;
   Start();
+}
+
+void GcRunner::SetMinLifeTime(Duration life_time) {
+  const Duration before = std::max(schedule_.life_time, std::exchange(min_life_time_, life_time));
+  if (std::max(schedule_.life_time, life_time) != before) Start();
 }
 
 void GcRunner::Stop() {

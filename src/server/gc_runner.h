@@ -33,6 +33,8 @@ class GcRunner {
     Duration interval = {};  // Zero turns GC off on this node.
     Duration life_time = {};
 
+    // Returns zero if GC is off.
+    Duration ActiveLifeTime() const { return interval == Duration() ? Duration() : life_time; }
     friend bool operator==(const Schedule&, const Schedule&) = default;
   };
   // The references outlive the runner, and the executor stops before it is destroyed.
@@ -51,6 +53,10 @@ class GcRunner {
   void Start();
   // Calls Start() with the new schedule, unless that equals the current one.
   void Reschedule(Schedule schedule);
+  // Keeps versions for at least this long, whatever the schedule says. The placement leader runs
+  // GC for all nodes, so its own flag must not remove what another node's keeps.
+  void SetMinLifeTime(Duration life_time);
+  const Schedule& schedule() const { return schedule_; }
   // No further round begins, and a running one fails at its next step.
   void Stop();
   // Resolves the abandoned locks in `ranges` ahead of the next round, even if GC is off. A call is
@@ -60,6 +66,7 @@ class GcRunner {
  private:
   const Deps deps_;
   Schedule schedule_;
+  Duration min_life_time_ = {};
   SeededRandom random_;  // Only the executor uses it. A round may outlive its coordinator.
   std::unique_ptr<client::GcCoordinator> coordinator_;  // Null before Start() and while GC is off.
   std::shared_ptr<client::LockSweeper> sweeper_;        // Only the executor uses it.

@@ -88,6 +88,19 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options, IdleMemory& idle
       .admission_bytes = std::min(node::Node::Options().admission_bytes, memory.queued_requests)};
 }
 
+// A node that is only restarting still counts, but one that is gone must not keep an old value
+// alive.
+Duration LongestGcLifeOfOthers(const placement::Placement& placement) {
+  Duration longest = {};
+  for (const placement::StoreStatus& store : placement.Stores()) {
+    if (store.info.id == placement.self() || store.heartbeat_age > Seconds(600)) continue;
+    const std::uint64_t life_ms =
+        std::min<std::uint64_t>(store.heartbeat.settings.gc_life_ms, kMaxGcMillis);
+    longest = std::max<Duration>(longest, Milliseconds(static_cast<std::int64_t>(life_ms)));
+  }
+  return longest;
+}
+
 GcRunner::Schedule GcScheduleOf(const ServerOptions& options) {
   return {.interval = options.gc_interval, .life_time = options.gc_life_time};
 }
@@ -193,6 +206,7 @@ Status Server::Impl::Start(const Process& process) {
   RUTILE_RETURN_IF_ERROR(SaveElectionTimeout(directory_.files(), election_timeout));
   storage_.SetRunning(true);
   identity_guard_->Start(*node_);
+  node_->placement().heartbeats().SetGcLife(GcScheduleOf(options_).ActiveLifeTime());
   node_->Start();
   posix::TrimAllocatorNear(posix::MemoryLimit(), threads_.operations());
   telemetry_.events().Start(*node_, directory_.data_files(), ClientConnect(), process.commit);
@@ -502,10 +516,13 @@ void Server::Impl::Watch() {
   settings_->PublishFlags(node_->placement(), options_.cluster_version);
   client_port_->CheckFeedAccess();
   idle_memory_.Settle();
+  node_->placement().heartbeats().SetGcLife(gc_->schedule().ActiveLifeTime());
+  gc_->SetMinLifeTime(LongestGcLifeOfOthers(node_->placement()));
   gc_->SweepLocks(node_->feeds().GetStatistics().locked_ranges);
   security_->Reload({.name = name(), .address = options_.advertise},
                     /*has_peers=*/membership_->Addresses().size() > 1, node_->problems());
   if (node_->health().NotReadyReason().empty()) peers_->router().SetStarting(false);
+  peers_->CheckReconnects(node_->placement(), node_->problems());
   directory_.CheckEncryption(name(), node_->placement(), node_->problems());
   directory_.CheckDeletedFiles(clock_.Now(), node_->problems());
   if (const std::optional<std::string> exception = TakeLastCaughtException()) {

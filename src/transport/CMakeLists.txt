@@ -4,7 +4,7 @@ find_package(ZLIB REQUIRED)
 
 # The interfaces of calls and streams, which simulated nodes implement too.
 rutile_library(transport
-  SOURCES byte_chain.cc message_text.cc stream.cc
+  SOURCES byte_chain.cc message_text.cc received_error.cc stream.cc
   DEPS base
   LIBS protobuf::libprotobuf)
 rutile_install(transport IN client CLIENT tls_files.h unary_channel.h)

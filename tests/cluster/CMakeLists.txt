@@ -42,6 +42,11 @@ set(extended_cases
     test_replace.Replace.test_a_dead_node_is_replaced_by_one_with_another_name_and_address
     test_request_limits.Amplification.test_many_compressed_requests_that_never_end
     test_request_limits.Amplification.test_many_small_calls_with_large_responses_that_nobody_reads
+    test_secure.ClusterState.test_gc_keeps_versions_for_the_longest_life_of_any_node
+    test_secure.ClusterState.test_the_hold_of_a_flag_outlasts_its_node
+    test_secure.ClusterState.test_the_last_release_keeps_the_records_of_its_jobs
+    test_secure.Prepared.test_a_node_that_its_peers_would_no_longer_accept_makes_other_stops_unsafe
+    test_secure.Prepared.test_juicefs_runs_on_a_secured_playground_with_rights_to_its_prefix
     test_settings.Ranges.test_settings_at_their_lower_bounds_work_and_can_be_unset
     test_sizes.Sizes.test_values_of_any_size_are_scanned
     test_upgrade

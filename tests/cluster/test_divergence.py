@@ -90,7 +90,11 @@ class Divergence(ClusterTest):
         self.assertEqual(json.loads(backup.stdout)['diverged_regions'], [int(region)])
         self.assert_error(self.cli('backup', 'prune', self.path('backups'), '--keep', '1'), 1, 'replicas differed')
         self.assertEqual(self.cli('backup', 'list', self.path('backups')).stdout.count('wrong data'), 1)
-        for command in (['remove-peer', region, '1'], ['rebuild-peer', region, '1'], ['move-peer', region, '1', '2']):
+        self.assertIn('may hold wrong data', self.assert_ok(self.cli('backup', 'verify', self.path('backups'))).stderr)
+        shown = json.loads(self.cli('status', '--region', region, '--json').stdout)
+        peer = str(shown['nodes'][0]['status']['replicas'][0]['peer'])
+        for command in (['remove-peer', region, peer], ['rebuild-peer', region, peer],
+                        ['move-peer', region, peer, '2']):
             self.assert_error(self.cli('region', *command), 1, 'last right one')
         segment = self.assert_ok(self.cli('backup', 'archive', self.path('backups'), '--once', '--json'))
         self.assertEqual(json.loads(segment.stdout)['diverged_regions'], [int(region)])

@@ -6,6 +6,7 @@ import subprocess
 
 import harness
 import juicefs
+import releases
 import wire
 from certificates import TlsTest
 from features import NAMES, without
@@ -68,12 +69,26 @@ class Prepared(TlsTest):
         wait_until('the certificate to be refused', lambda: 'clientAuth' in self.problems())
         self.assert_error(run('config', 'check', '--config', self.path('n1/rutile.toml')), 2, 'clientAuth')
 
+    def test_a_node_that_its_peers_would_no_longer_accept_makes_other_stops_unsafe(self):
+        self.assert_ok(self.init(['n1', 'n2', 'n3']))
+        for name in self.ports:
+            self.serve(name)
+        self.assert_ok(run('node', 'can-stop', 'n3', '--wait', '1m', *self.admin))
+        secret = pathlib.Path(self.path('n1/secret'))
+        right = secret.read_text()
+        secret.write_text('a-secret-that-no-other-node-has\n')
+        wait_until('the problem', lambda: 'n2 cannot open a new connection to n1' in self.problems())
+        self.assert_error(run('node', 'can-stop', 'n3', *self.admin), 4)
+        secret.write_text(right)
+        self.assert_ok(run('status', '--wait', '1m', *self.admin))
+
     def test_an_outside_ca_signs_and_bad_input_leaves_nothing(self):
         ca = ('--ca-cert', self.authority('ours'), '--ca-key', self.path('ours.key'))
         self.authority('other')
         self.assert_error(self.init(['n1'], *ca[:3], self.path('other.key')), 2, "CA's key")
         for node in ('n1', '../n1=host', 'n1=0.0.0.0', 'n1=a"b', 'n1=host:99999'):
             self.assert_error(run('init', self.directory, node), 2)
+        self.assert_error(run('init', self.directory, 'n1=host:20160', 'n2=host:20180'), 2, 'status port')
         self.assert_ok(self.init(['n1'], *ca))
         self.serve('n1')
         self.assert_ok(run('status', '--wait', '1m', *self.admin))
@@ -157,6 +172,45 @@ class ClusterState(ClusterTest):
                    lambda: 'would raise' in run('upgrade', 'finalize', '--dry-run', at=new.address).stdout)
         self.assertEqual(new.status()['cluster_version'], 6)
         self.assertIn(f'version {NEWEST_VERSION}', self.assert_ok(run('upgrade', 'finalize', at=new.address)).stdout)
+
+    def test_gc_keeps_versions_for_the_longest_life_of_any_node(self):
+        def safe_point():
+            return first.status()['garbage']['safe_point']
+        first = self.serving('n1', '--replicas', '1', '--gc-life', '1s', '--gc-interval', '100ms')
+        wait_until('GC to run', safe_point)
+        second = self.serving('n2', '--join', first.address, '--gc-life', '1h', name='n2')
+        self.assertIn('differ in gc-life', run('doctor', at=first.address).stdout)
+
+        def is_standing():
+            before, until = safe_point(), first.status()['uptime_seconds'] + 4
+            wait_until('many rounds', lambda: first.status()['uptime_seconds'] > until)
+            return safe_point() == before
+        wait_until('the safe point to stand', is_standing)
+        held = safe_point()
+        second.stop()
+        second.flags = ('--join', first.address, '--gc-life', '1s')
+        second.start()
+        wait_until('GC to go on', lambda: safe_point() > held)
+
+    def test_the_last_release_keeps_the_records_of_its_jobs(self):
+        old = releases.binary(releases.LAST)
+        source, target = self.serving('source', '--raw-history', 'true').address, self.serving('target').address
+
+        def run_old(*words):
+            return self.assert_ok(subprocess.run([old, *words], capture_output=True, text=True,
+                                                 timeout=harness.PATIENCE_SECONDS))
+        self.assert_ok(run('txn', at=source, stdin='put k 1\n'))
+        run_old('backup', 'create', self.path('backups'), '--endpoint', source)
+        for value in ('2', '3'):
+            self.assert_ok(run('txn', at=source, stdin=f'put k {value}\n'))
+            run_old('backup', 'archive', self.path('backups'), '--once', '--endpoint', source)
+        own = wire.call(source, '/etcdserverpb.KV/Range', wire.message((1, b'/rutile/'), (2, b'/rutile0')))
+        self.assertIn(b'archive', own)
+        run_old('backup', 'archive', self.path('backups'), '--end', '--endpoint', source)
+        run_old('copy', '--from', source, '--to', target, '--keys', 'txn', '--state', self.path('state'))
+        self.assertIn('3', self.assert_ok(run('txn', at=target, stdin='get k\n')).stdout)
+        self.assert_ok(run('backup', 'restore', self.path('backups'), '--at', 'latest', '--overwrite', at=target))
+        self.assertIn('3', self.assert_ok(run('txn', at=target, stdin='get k\n')).stdout)
 
     def test_the_replicas_flag_applies_to_a_first_node_and_is_reported_on_others(self):
         first = self.serving('n1', '--replicas', '5')

@@ -159,7 +159,9 @@ void SimProcess::Kill() {
 Status SimProcess::Step() {
   if (steps_left_-- == 0 && !result_) Kill();
   // Clients do not retry a denial.
-  return is_killed_ ? Status(Code::kFailedPrecondition, "access denied: killed") : Status();
+  return is_killed_
+             ? Status(Code::kFailedPrecondition, Reason::kAccessDenied, "access denied: killed")
+             : Status();
 }
 
 std::unique_ptr<external::Storage> SimProcess::OpenBucket() {

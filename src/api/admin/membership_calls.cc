@@ -103,8 +103,8 @@ std::string ClockSkewWarning(const std::vector<placement::StoreStatus>& stores, 
 
 // Returns why an unencrypted node may not join, or an empty string if no store is encrypted.
 std::string CheckClusterIsUnencrypted(const std::vector<placement::StoreStatus>& stores) {
-  const auto encrypted =
-      std::ranges::find_if(stores, [](const auto& store) { return store.heartbeat.is_encrypted; });
+  const auto encrypted = std::ranges::find_if(
+      stores, [](const auto& store) { return store.heartbeat.settings.is_encrypted; });
   if (encrypted == stores.end()) return {};
   return "the cluster is encrypted at rest (node " + encrypted->info.name +
          " is), and this node would store its data unencrypted; give it an --encryption-key-file, "

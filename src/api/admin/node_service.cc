@@ -11,7 +11,7 @@
 #include "base/diagnostics/event.h"
 #include "codec/api_version.h"
 #include "codec/boundaries.h"
-#include "node/status_json.h"
+#include "node/status/node_builder.h"
 #include "proto/rutile/node.pb.h"
 #include "store/admin/member_change.h"
 #include "store/store.h"
@@ -116,6 +116,16 @@ void HandleChangeMembers(node::Node& node, const ChangeMembersRequest& request,
   }
   if (request.steps_size() > kMaxMemberSteps) {
     response->set_error(fmt::format("a membership change has at most {} steps", kMaxMemberSteps));
+    return done();
+  }
+  const bool discards_replica =
+      request.is_part_of_move() ||
+      std::ranges::count(request.steps(), MemberStep::REMOVE, &MemberStep::kind) > 0;
+  if (discards_replica && !request.force() && node.IsDiverged(RegionId(request.region_id()))) {
+    response->set_error(
+        fmt::format("the replicas of region {0} differ, and this one may be the last right one; "
+                    "choose with `rutile region check {0}`, or pass --force",
+                    request.region_id()));
     return done();
   }
   std::vector<store::MemberStep> steps;

@@ -79,10 +79,10 @@ Status ReplacementGuard::Check(const std::vector<placement::StoreStatus>& replac
     steps += ", or start" + down;
     lost_names += down;
   }
-  return Status(status.code(),
-                "this empty node would replace " + described + ", whose data is still needed: " +
-                    std::string(status.message()) + ". Nothing was changed; " + steps +
-                    ". If the data is permanently lost, run `rutile recover" + lost_names + "`");
+  return status.WithMessage(
+      "this empty node would replace " + described +
+      ", whose data is still needed: " + std::string(status.message()) + ". Nothing was changed; " +
+      steps + ". If the data is permanently lost, run `rutile recover" + lost_names + "`");
 }
 
 }  // namespace rutile::rpc

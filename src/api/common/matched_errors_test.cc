@@ -144,8 +144,8 @@ TEST_F(MatchedErrorsOfCalls, ToPlacement) {
 
 TEST_F(MatchedErrorsOfCalls, ToImport) {
   const std::string service = "import_sstpb.ImportSST.";
-  const auto ended = [](std::string_view why) {
-    return ToWriteStreamStatus(Status(Code::kResourceExhausted, why)).ToString();
+  const auto ended = [](std::string_view why, Reason reason = Reason::kNone) {
+    return ToWriteStreamStatus(Status(Code::kResourceExhausted, reason, why)).ToString();
   };
   ExpectMatched({
       {"TiDB finds the call supported", Sent(service + "MultiIngest", ""), "answered"},
@@ -153,7 +153,8 @@ TEST_F(MatchedErrorsOfCalls, ToImport) {
       {"BR continues", Sent(service + "RemoveForcePartitionRange", ""), "answered"},
       {"BR gives up", Sent(service + "AddForcePartitionRange", ""), "InvalidArgument"},
       {"TiDB writes again", ended("ServerIsBusy"), "ResourceExhausted"},
-      {"TiDB gives up", ended(kv::kImportDiskFull), "FailedPrecondition: DiskSpaceNotEnough"},
+      {"TiDB gives up", ended("DiskSpaceNotEnough", Reason::kDiskFull),
+       "FailedPrecondition: DiskSpaceNotEnough"},
   });
 }
 

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include "transport/received_error.h"
+
 namespace rutile::rpc {
 namespace {
 
@@ -14,9 +16,8 @@ std::string ApiVersionError(kvrpcpb::APIVersion requested, const char* why) {
 
 Status CheckCluster(const kvrpcpb::Context& context, ClusterId cluster) {
   if (context.cluster_id() == 0 || context.cluster_id() == cluster.value()) return {};
-  // client::IsOtherCluster() matches the first words.
   return Status(
-      Code::kInvalidArgument,
+      Code::kInvalidArgument, Reason::kOtherCluster,
       fmt::format("mismatch cluster id: the request is for cluster {}, this is cluster {}",
                   context.cluster_id(), ToString(cluster)));
 }
@@ -41,8 +42,8 @@ std::optional<std::string> ValidateRequest(const kvrpcpb::Context& context,
       return ApiVersionError(requested, " for transactions, only for raw keys; use V1");
     default:
       return ApiVersionError(requested,
-                             " by this cluster, which uses API V1; use V1, or a cluster that was "
-                             "started with --api-version v2");
+                             " by this cluster, which uses API V1; use V1, or a cluster that was " +
+                                 std::string(transport::kNeedsApiV2));
   }
 }
 

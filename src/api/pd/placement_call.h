@@ -18,8 +18,9 @@ namespace rutile::rpc {
 // know the id yet.
 inline Status CheckCluster(std::uint64_t requested, ClusterId actual) {
   if (requested == 0 || requested == actual.value()) return {};
-  return Status(Code::kFailedPrecondition, "mismatch cluster id, need " + ToString(actual) +
-                                               " but got " + std::to_string(requested));
+  return Status(
+      Code::kFailedPrecondition, Reason::kOtherCluster,
+      "mismatch cluster id, need " + ToString(actual) + " but got " + std::to_string(requested));
 }
 
 // PD reports a rejected request in the response header, not as a gRPC error.

@@ -26,8 +26,8 @@
 #include "api/pd_http/store_progress.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "node/health/health_json.h"
 #include "node/health/health_monitor.h"
+#include "node/status/status_codec.h"
 #include "proto/metapb.pb.h"
 
 namespace rutile::rpc {
@@ -246,7 +246,8 @@ Result<HttpResponse> GetOutage(node::Node& node, const HttpRequest& request) {
       return HttpMessage(400, fmt::format("store {} not found", value));
     (name == "stop" ? stopped : doubted).insert(id);
   }
-  return HttpResponse{.body = OutageJson(node.health().PredictOutage(stopped, doubted))};
+  return HttpResponse{.body =
+                          ToJson(ToOutageStatus(node.health().PredictOutage(stopped, doubted)))};
 }
 
 // This route is Rutile's own, and serves `rutile node remove --dry-run`.

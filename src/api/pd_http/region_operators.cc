@@ -283,7 +283,9 @@ Status RunOperator(StoreCaller& stores, const OperatorRequest& request,
     case Kind::kAddPeer:
       return BeginReplicaMove(stores.node(), route.region, request.from, request.to);
     case Kind::kAddLearner: return AddLearnerPeer(stores, route, request.to);
-    case Kind::kRemovePeer: return RemovePeerOn(stores, route, request.from);
+    case Kind::kRemovePeer:
+      RUTILE_RETURN_IF_ERROR(CheckNotDiverged(stores.node(), request.region));
+      return RemovePeerOn(stores, route, request.from);
     case Kind::kSplit: return SplitOneRegion(stores, route, request.split_key);
     case Kind::kMerge: return MergeTwoRegions(stores, route, request.merge_into, region_bytes);
     case Kind::kScatter: {

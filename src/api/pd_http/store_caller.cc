@@ -53,12 +53,11 @@ Result<std::string> StoreCaller::CallEncoded(StoreId store, const std::string& m
   const auto promise = std::make_shared<std::promise<Result<std::string>>>();
   std::future<Result<std::string>> reply = promise->get_future();
   ChannelTo(member->address)
-      .Call(
-          method, std::move(request), kTimeout,
-          [promise, name](const Status& status, std::string bytes) {
-            if (status.ok()) return promise->set_value(std::move(bytes));
-            promise->set_value(Status(status.code(), name + ": " + std::string(status.message())));
-          });
+      .Call(method, std::move(request), kTimeout,
+            [promise, name](const Status& status, std::string bytes) {
+              if (status.ok()) return promise->set_value(std::move(bytes));
+              promise->set_value(Status(status).WithContext(name));
+            });
   if (reply.wait_for(kTimeout) == std::future_status::ready) return reply.get();
   return Status(Code::kDeadlineExceeded, name + " did not answer in time; the outcome is unknown");
 }

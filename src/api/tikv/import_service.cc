@@ -211,8 +211,8 @@ kv::Imports::Variant RawVariantOf(kvrpcpb::APIVersion api_version) {
 }
 
 Status ToWriteStreamStatus(Status status) {
-  if (!status.message().starts_with(kv::kImportDiskFull)) return status;
-  return Status(Code::kFailedPrecondition, status.message());
+  if (status.reason() != Reason::kDiskFull) return status;
+  return Status(Code::kFailedPrecondition, status.reason(), status.message());
 }
 
 void RegisterImportService(store::RegionAccess& store, kv::Imports& imports,

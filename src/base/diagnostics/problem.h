@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/ids.h"
 #include "base/mutex.h"
 
 namespace rutile {
@@ -24,6 +25,7 @@ struct Problem {
   Severity severity = Severity::kUnhealthy;
   std::string what = {};    // What is wrong, and where: it names the node, region or file.
   std::string action = {};  // What the operator should do about it.
+  StoreId store = {};       // The other store that it concerns, such as the far end of a link.
 
   friend bool operator==(const Problem&, const Problem&) = default;
 };

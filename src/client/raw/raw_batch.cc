@@ -111,7 +111,7 @@ class BatchWrite : public std::enable_shared_from_this<BatchWrite<Request, Respo
               DisplayKeyAt(written_ + unknown - 1);
     }
     if (written_ + unknown < pairs_.size()) text += "; not for the others";
-    return Status(why.code(), text);
+    return why.WithMessage(text);
   }
   std::string DisplayKeyAt(std::size_t pair) const {
     return DisplayKey(core_->key_codec().DecodeKey(pairs_[pair].first));

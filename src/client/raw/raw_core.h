@@ -10,6 +10,7 @@
 #include "client/routing/key_codec.h"
 #include "client/routing/region_request_sender.h"
 #include "client/routing/tikv_errors.h"
+#include "transport/received_error.h"
 
 namespace rutile::client {
 
@@ -39,7 +40,7 @@ inline Status StoreError(const std::string& error) {
     const std::string begin = std::string(ToString(code)) + ": ";
     if (error.starts_with(begin)) return Status(code, error.substr(begin.size()));
   }
-  return Status(Code::kInvalidArgument, WithTikvAdvice(error));
+  return transport::ReceivedError(Code::kInvalidArgument, WithTikvAdvice(error));
 }
 
 }  // namespace rutile::client

@@ -3,6 +3,7 @@
 #include <cstddef>
 
 #include "codec/memcomparable.h"
+#include "transport/received_error.h"
 
 namespace rutile::client {
 
@@ -12,8 +13,9 @@ std::optional<RawFormat> RawFormatFromRejection(std::string_view error) {
   };
   if (says("storage: V1,")) return RawFormat{.has_ttls = false, .may_have_transactions = true};
   if (says("storage: V1ttl,")) return RawFormat{.has_ttls = true, .may_have_transactions = false};
-  // These two come from Rutile, which always stores TTLs.
-  if (says("started with --api-version v2") || says("access denied")) {
+  // These two come from Rutile, which always stores TTLs. The field has no place for a reason.
+  const Reason reason = transport::ReceivedError(Code::kFailedPrecondition, error).reason();
+  if (reason == Reason::kAccessDenied || says(transport::kNeedsApiV2)) {
     return RawFormat{.has_ttls = true, .may_have_transactions = true};
   }
   return std::nullopt;

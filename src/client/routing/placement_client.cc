@@ -4,6 +4,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "proto/pdpb.pb.h"
+#include "transport/received_error.h"
 
 namespace rutile::client {
 namespace {
@@ -30,21 +31,7 @@ bool IsFinal(const Status& status) {
   }
 }
 
-// A follower rejects a request with this message, without executing it.
-bool IsNotLeader(const Status& status) {
-  return status.message().find("not leader") != std::string_view::npos;
-}
-
 }  // namespace
-
-bool IsDenial(const Status& status) {
-  return status.code() == Code::kFailedPrecondition &&
-         status.message().find("access denied") != std::string_view::npos;
-}
-
-bool IsOtherCluster(const Status& status) {
-  return status.message().find("mismatch cluster id") != std::string_view::npos;
-}
 
 Status PlacementClient::StatusOf(const pdpb::Error& error) {
   switch (error.type()) {
@@ -58,7 +45,7 @@ Status PlacementClient::StatusOf(const pdpb::Error& error) {
       break;
     default: break;
   }
-  return Status(Code::kUnavailable, error.message());
+  return transport::ReceivedError(Code::kUnavailable, error.message());
 }
 
 void PlacementClient::Submit(PlacementRequest request) {
@@ -127,7 +114,7 @@ void PlacementClient::Advance(const std::shared_ptr<PendingRequest>& pending) {
     }
     std::string text = "placement did not return " + pending->request.what + " in time";
     if (!pending->last_error.ok()) text += ": " + std::string(pending->last_error.message());
-    return Finish(*pending, Status(Code::kUnavailable, text));
+    return Finish(*pending, Status(Code::kUnavailable, pending->last_error.reason(), text));
   }
   if (!leader_.empty() && !pending->tried.contains(leader_)) return SendToMember(pending, leader_);
   if (!std::exchange(pending->has_looked_up_leader, true)) {
@@ -185,10 +172,13 @@ void PlacementClient::OnResponse(PendingRequest& pending, const std::string& add
       GetMembers(address, [](const std::string&) {});
     return Finish(pending, {});
   }
+  // An application's own UnaryChannel knows no reasons.
+  if (status.reason() == Reason::kNone)
+    status = transport::ReceivedError(status.code(), status.message());
   const bool is_foreign = IsOtherCluster(status) && cluster_id() != 0;
   if (is_foreign) {
     status = pending.other_cluster =
-        Status(Code::kFailedPrecondition,
+        Status(Code::kFailedPrecondition, Reason::kOtherCluster,
                address + " now belongs to another cluster (" + std::string(status.message()) +
                    "); a rebuilt cluster has none of the earlier data, so start over with it");
   }
@@ -200,7 +190,7 @@ void PlacementClient::OnResponse(PendingRequest& pending, const std::string& add
   if (IsFinal(status) && !lacks_cluster_id && !is_foreign)
     return Finish(pending, std::move(status));
   const bool was_not_executed =
-      status.code() == Code::kIoError || IsNotLeader(status) || is_foreign;
+      status.code() == Code::kIoError || status.reason() == Reason::kNotLeader || is_foreign;
   if (pending.request.is_once && !was_not_executed) {
     return Finish(pending, Status(Code::kDeadlineExceeded,
                                   "the outcome is unknown: " + std::string(status.message())));

@@ -24,9 +24,11 @@ class Error;
 namespace rutile::client {
 
 // Returns whether access control has rejected a call. Retrying does not help.
-bool IsDenial(const Status& status);
+inline bool IsDenial(const Status& status) { return status.reason() == Reason::kAccessDenied; }
 // Returns whether a node has rejected a call because it belongs to another cluster.
-bool IsOtherCluster(const Status& status);
+inline bool IsOtherCluster(const Status& status) {
+  return status.reason() == Reason::kOtherCluster;
+}
 
 // The initial endpoints and the timeouts of a PlacementClient.
 struct PlacementOptions {

@@ -8,6 +8,7 @@
 #include "proto/errorpb.pb.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/pdpb.pb.h"
+#include "transport/received_error.h"
 
 namespace rutile::client {
 namespace {
@@ -142,7 +143,7 @@ void RegionRequestSender::Send(const std::shared_ptr<RequestState>& state, const
           return state->fail(std::move(*final), route);
         }
         state->last_region_error = error.message();
-        self->Retry(state, Status(Code::kUnavailable, error.message()));
+        self->Retry(state, transport::ReceivedError(Code::kUnavailable, error.message()));
       });
 }
 
@@ -182,8 +183,9 @@ void RegionRequestSender::MarkOutcomeUnknown(RequestState& state) {
 
 void RegionRequestSender::FailPermanently(RequestState& state, Status status, const Route& route) {
   if (state.may_have_executed && state.spec.effect != RequestSpec::Effect::kNone) {
-    status = Status(Code::kDeadlineExceeded,
-                    status.ToString() + "; an earlier attempt may have been executed");
+    status =
+        Status(Code::kDeadlineExceeded, IsOtherCluster(status) ? status.reason() : Reason::kNone,
+               status.ToString() + "; an earlier attempt may have been executed");
   }
   state.fail(std::move(status), route);
 }
@@ -195,7 +197,8 @@ std::optional<Status> RegionRequestSender::OnRegionError(RequestState& state, co
   if (error.has_raft_entry_too_large()) {
     // For a read it is the response that is too large, and readers then ask for fewer pairs.
     const bool can_shrink = state.spec.can_split || state.spec.effect == RequestSpec::Effect::kNone;
-    return Status(can_shrink ? Code::kResourceExhausted : Code::kInvalidArgument, error.message());
+    return Status(can_shrink ? Code::kResourceExhausted : Code::kInvalidArgument,
+                  Reason::kEntryTooLarge, error.message());
   }
   if (error.has_undetermined_result()) {
     MarkOutcomeUnknown(state);
@@ -260,9 +263,9 @@ void RegionRequestSender::Retry(const std::shared_ptr<RequestState>& state, Stat
       text += "; last region error: " + state->last_region_error;
     }
     if (may_have_executed) text += "; an earlier attempt may have been executed";
-    return state->fail(
-        Status(may_have_executed ? Code::kDeadlineExceeded : Code::kUnavailable, std::move(text)),
-        Route());
+    return state->fail(Status(may_have_executed ? Code::kDeadlineExceeded : Code::kUnavailable,
+                              state->last_error.reason(), text),
+                       Route());
   }
   executor().PostAfter(pause, [self = Self(), state] { self->Start(state); });
 }

@@ -47,8 +47,9 @@ class StrictPlacement {
     pdpb::GetMembersRequest any;
     EXPECT_TRUE(any.ParseFromString(bytes)) << method;
     if (any.header().cluster_id() == kCluster) return false;
-    done(Status(Code::kFailedPrecondition, "mismatch cluster id, need 7001 but got " +
-                                               std::to_string(any.header().cluster_id())),
+    done(Status(
+             Code::kFailedPrecondition, Reason::kOtherCluster,
+             "mismatch cluster id, need 7001 but got " + std::to_string(any.header().cluster_id())),
          {});
     return true;
   }

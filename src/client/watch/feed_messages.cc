@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "transport/received_error.h"
+
 namespace rutile::client {
 
 Change ToChange(cdcpb::Event::Row row, bool wants_old_value) {
@@ -43,21 +45,21 @@ std::optional<Change> ToChange(const FeedBulkChange& bulk, const KeyRange& range
 Status ToStatus(const cdcpb::Error& error) {
   if (error.has_compatibility()) {
     if (!error.has_extension()) {
-      return Status(Code::kFailedPrecondition,
+      return Status(Code::kFailedPrecondition, Reason::kUnsupportedByTikv,
                     "this TiKV cannot serve the watch: raw keys need storage.api-version = 2 and a "
                     "keyspace, and the version must be at least " +
                         error.compatibility().required_version());
     }
     Code code = Code::kFailedPrecondition;
-    if (error.extension().reason() == FeedError::BELOW_SAFE_POINT) code = Code::kOutOfRange;
+    if (error.extension().reason() == FeedError::BELOW_SAFE_POINT)
+      return {Code::kOutOfRange, Reason::kBelowSafePoint, error.extension().message()};
     if (error.extension().reason() == FeedError::LATE_COMMIT) code = Code::kCorruption;
     return Status(code, error.extension().message());
   }
   if (error.has_server_is_busy()) {
     const std::string& reason = error.server_is_busy().reason();
-    if (reason.find("cluster version") != std::string::npos) {
-      return Status(Code::kUnimplemented, reason);
-    }
+    Status unsupported = transport::ReceivedError(Code::kUnimplemented, reason);
+    if (unsupported.reason() == Reason::kOldClusterVersion) return unsupported;
     return Status(Code::kUnavailable, "the store is busy: " + reason);
   }
   const char* text = "the store has ended the registration";

@@ -93,7 +93,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
   void OnHazard(const Result<FeedHazard>& hazard) {
     if (!hazard.ok()) return Stop(hazard.status());
     if (const FeedHazard& why = hazard.value())
-      return Stop(Status(Code::kFailedPrecondition, *why));
+      return Stop(Status(Code::kFailedPrecondition, Reason::kUnsupportedByTikv, *why));
     barrier_ = std::make_shared<GcBarrier>(core_, "watch-" + std::to_string(random_.Next()),
                                            options_.gc_ttl);
     HoldBarrier(core_->NewDeadline());
@@ -114,7 +114,7 @@ class Watcher : public std::enable_shared_from_this<Watcher> {
     const std::uint64_t needed =
         feed_ == nullptr || reader_ != nullptr ? since_ : feed_->frontier();
     if (safe_point.value() > needed) {
-      return Stop(Status(Code::kOutOfRange,
+      return Stop(Status(Code::kOutOfRange, Reason::kBelowSafePoint,
                          "cannot watch from timestamp " + std::to_string(needed) +
                              ", because GC has advanced to " + std::to_string(safe_point.value()) +
                              "; start again with the initial state"));

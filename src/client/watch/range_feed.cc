@@ -313,7 +313,8 @@ void RangeFeed::OnHello(Stream& stream, const FeedHello& hello) {
 void RangeFeed::OnStreamEnd(const std::string& address, const Status& status) {
   const Stream& stream = streams_.at(address);
   const bool is_unimplemented = status.code() == Code::kUnimplemented;
-  Status why(Code::kUnavailable, "the stream to " + address + " has ended: " + status.ToString());
+  Status why(Code::kUnavailable, status.reason(),
+             "the stream to " + address + " has ended: " + status.ToString());
   if (IsDenial(status)) why = status;
   if (is_unimplemented) {
     why =

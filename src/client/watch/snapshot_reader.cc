@@ -14,7 +14,8 @@ Status InitialStateError(const TxnError& error) {
   if (error.code == TxnCode::kRolledBack) code = Code::kOutOfRange;
   if (error.code == TxnCode::kRefused) code = Code::kFailedPrecondition;
   if (error.code == TxnCode::kInternal) code = Code::kInternal;
-  return Status(code, "cannot read the initial state: " + error.message);
+  return Status(code, code == Code::kOutOfRange ? Reason::kBelowSafePoint : error.reason,
+                "cannot read the initial state: " + error.message);
 }
 
 }  // namespace

@@ -465,7 +465,7 @@ TEST_F(WatchTest, DoesNotStartIfGcHasRefusedItsBarrier) {
 
 TEST_F(WatchTest, RunsWithoutThePermissionForAGcBarrier) {
   stores_.replies["UpdateServiceGCSafePoint"] = {
-      Status(Code::kFailedPrecondition, "access denied")};
+      Status(Code::kFailedPrecondition, Reason::kAccessDenied, "access denied")};
   Establish();
   world_.RunFor(Seconds(30));
   EXPECT_EQ(Next(), "resolved 100");

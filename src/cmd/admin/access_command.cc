@@ -15,7 +15,6 @@
 #include "access/policy.h"
 #include "base/hex.h"
 #include "cmd/client_session.h"
-#include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "crypto/digest.h"
@@ -180,7 +179,7 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
   // GetSettings makes each node catch up with placement, so the change is in effect everywhere when
   // the command exits and not a second later. The change is already committed, so errors are
   // ignored.
-  static_cast<void>(CallMembers(session, "/rutile.Operator/GetSettings", "", Seconds(2)));
+  static_cast<void>(session.members().CallAll("/rutile.Operator/GetSettings", "", Seconds(2)));
   return {};
 }
 

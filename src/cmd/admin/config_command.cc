@@ -10,7 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/printable.h"
-#include "cmd/cluster/node_status.h"
+#include "cmd/admin/node_settings.h"
 #include "cmd/commands.h"
 #include "cmd/flag_units.h"
 #include "cmd/json_output.h"
@@ -192,17 +192,17 @@ Status SetForCluster(const ConfigFlags& flags) {
   request.set_name(std::string(setting.name));
   request.set_value(value);
   RUTILE_ASSIGN_OR_RETURN(
-      const std::vector<MemberResponse> checks,
-      CallMembers(*session, "/rutile.Operator/CheckSetting", request.SerializeAsString(),
-                  Milliseconds(flags.client.timeout_ms)));
+      const std::vector<admin::MemberResponse> checks,
+      session->members().CallAll("/rutile.Operator/CheckSetting", request.SerializeAsString(),
+                                 Milliseconds(flags.client.timeout_ms)));
   // An unreachable node picks up the setting later. Enabling access control needs all nodes,
   // because one that lacks the cluster secret would be locked out.
   const bool needs_all = setting.name == "access-control" && flags.value == "on";
-  for (const MemberResponse& node : checks) {
-    const Code code = node.status.status().code();
+  for (const admin::MemberResponse& node : checks) {
+    const Code code = node.bytes.status().code();
     const bool is_unreachable = code == Code::kUnavailable || code == Code::kDeadlineExceeded;
     if (code == Code::kOk || (is_unreachable && !needs_all)) continue;
-    return node.status.status().WithContext("nothing has changed: node " + node.name);
+    return node.bytes.status().WithContext("nothing has changed: node " + node.name);
   }
   return ChangeAndPrint(*session, flags, request);
 }

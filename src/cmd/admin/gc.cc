@@ -12,8 +12,8 @@
 #include "api/txn/txn_safe_point.h"
 #include "base/units.h"
 #include "client/gc/gc_rounds.h"
+#include "cmd/admin/node_settings.h"
 #include "cmd/client_session.h"
-#include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "config/gc_life.h"
@@ -97,7 +97,7 @@ void Print(const client::GcRoundResult& round, bool as_json) {
 Result<codec::ApiVersion> DetectApiVersion(ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const bool is_tikv, session.IsTikv());
   if (is_tikv) return codec::ApiVersion::kV1;
-  RUTILE_ASSIGN_OR_RETURN(const std::string reported, FetchApiVersion(session));
+  RUTILE_ASSIGN_OR_RETURN(const std::string reported, session.members().FetchApiVersion());
   return reported == "v2" ? codec::ApiVersion::kV2 : codec::ApiVersion::kV1;
 }
 

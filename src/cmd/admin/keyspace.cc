@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "cmd/client_session.h"
-#include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "proto/keyspacepb.pb.h"
@@ -54,7 +53,7 @@ Status List(const KeyspaceFlags& flags, ClientSession& session) {
 // Placement creates keyspaces under any API version, as PD does, but only V2 can store keys in
 // them.
 Status CheckClusterHasKeyspaces(ClientSession& session) {
-  RUTILE_ASSIGN_OR_RETURN(const std::string api_version, FetchApiVersion(session));
+  RUTILE_ASSIGN_OR_RETURN(const std::string api_version, session.members().FetchApiVersion());
   if (api_version != "v1") return {};
   return Status(Code::kFailedPrecondition,
                 "the cluster uses API version v1, which has no keyspaces; a cluster gets them when "

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "cmd/client_session.h"
-#include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "codec/reserved_keys.h"
@@ -38,17 +37,17 @@ Result<UpgradeState> FetchUpgradeState(ClientSession& session) {
   UpgradeState state;
   RUTILE_ASSIGN_OR_RETURN(state.holds, session.ListMetadata(codec::kUpgradeHoldPrefix));
   // A node of an earlier release does not know that there is a newer version, so all are asked.
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<MemberResponse> members,
-                          FetchMemberStatuses(session, session.timeout(), {.is_brief = true}));
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<admin::Member> members,
+                          session.members().FetchAll(session.timeout(), {.is_brief = true}));
   bool has_response = false;
   bool is_on_hold = false;
-  for (const MemberResponse& member : members) {
+  for (const admin::Member& member : members) {
     if (!member.status.ok()) continue;
-    const auto status = ParseJson<nlohmann::json>(member.status.value());
+    const node::NodeStatus& status = member.status.value();
     has_response = true;
-    state.version = std::max(state.version, status.value("cluster_version", state.version));
-    if (state.held_by.empty()) state.held_by = status.value("cluster_version_held_by", "");
-    is_on_hold |= status.value("cluster_version_is_on_hold", false);
+    state.version = std::max(state.version, status.cluster_version);
+    if (state.held_by.empty()) state.held_by = status.cluster_version_held_by;
+    is_on_hold |= status.is_cluster_version_on_hold;
   }
   if (!has_response) return Status(Code::kUnavailable, "no node has reported its cluster version");
   state.can_rise = is_on_hold && state.held_by.empty();

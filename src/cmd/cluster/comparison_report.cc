@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 
+#include "base/units.h"
 #include "cmd/commands.h"
 #include "store/region/region.h"
 

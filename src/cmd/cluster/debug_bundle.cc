@@ -11,7 +11,6 @@
 #include <memory>
 
 #include "cmd/cluster/event_reader.h"
-#include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "env/posix/posix_files.h"
 #include "monitoring/events/query.h"
@@ -43,16 +42,16 @@ template <class Response, class OnResponse>
 Status Collect(ClientSession& session, const BundleFlags& flags, const std::string& method,
                const std::string& request, BundleFiles* files, const OnResponse& on_response) {
   const Duration timeout = Milliseconds(flags.client.timeout_ms) + Seconds(flags.profile_seconds);
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<MemberResponse> nodes,
-                          CallMembers(session, method, request, timeout));
-  for (const MemberResponse& node : nodes) {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<admin::MemberResponse> nodes,
+                          session.members().CallAll(method, request, timeout));
+  for (const admin::MemberResponse& node : nodes) {
     Response response;
-    if (node.status.ok() && response.ParseFromString(node.status.value())) {
+    if (node.bytes.ok() && response.ParseFromString(node.bytes.value())) {
       on_response(response, [&](const std::string& name, const std::string& bytes) {
         (*files)[SanitizeFileName(node.name) + "/" + SanitizeFileName(name)] = bytes;
       });
     } else {
-      (*files)["missing.txt"] += node.name + ": " + node.status.status().ToString() + "\n";
+      (*files)["missing.txt"] += node.name + ": " + node.bytes.status().ToString() + "\n";
     }
   }
   return {};

@@ -25,7 +25,7 @@ Result<std::vector<ClusterEvent>> ReadNewEvents(ClientSession& session,
     RUTILE_ASSIGN_OR_RETURN(auto page, ClientSession::Parse<ListEventsResponse>(bytes));
     // Nodes of earlier releases do not check the id in a request.
     if (!session.Accept(page.cluster_id())) {
-      return Status(Code::kFailedPrecondition,
+      return Status(Code::kFailedPrecondition, Reason::kOtherCluster,
                     "a node belongs to another cluster now (mismatch cluster id)");
     }
     for (const std::string& address : page.addresses()) session.AddNodeAddress(address);

@@ -2,7 +2,6 @@
 
 #include <CLI/CLI.hpp>
 #include <cstdint>
-#include <cstdio>
 #include <functional>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -10,15 +9,16 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/cluster/region_admin.h"
+#include "admin/region_admin.h"
+#include "cmd/client_session.h"
 #include "cmd/cluster/region_key.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
-#include "transfer/backup/cluster_calls.h"
 
 namespace rutile::cmd {
 namespace {
 
+using admin::RegionAdmin;
 using OrderedJson = nlohmann::ordered_json;
 
 struct RegionFlags {
@@ -31,58 +31,50 @@ struct RegionFlags {
   RegionKey at = {};
   bool as_json = false;
   bool is_dry_run = false;
-  bool discards_replica = false;
   bool is_forced = false;
 };
 
 // An action may add fields to the result that --json prints.
-using RegionAction = std::function<Status(const RegionFlags&, RegionAdmin&, OrderedJson& result)>;
+using RegionAction =
+    std::function<Status(const RegionFlags&, ClientSession&, RegionAdmin&, OrderedJson& result)>;
 
 // The change is complete, so the members are left out if the region has no leader at this moment.
 void AddCurrentMembers(RegionAdmin& admin, OrderedJson& result) {
   const Result<RegionAdmin::View> view = admin.FetchView();
   if (!view.ok()) return;
   result["leader_peer"] = view.value().leader.value();
-  for (const RegionAdmin::Member& member : view.value().members) {
+  for (const node::ListedPeer& member : view.value().members) {
     result["members"].push_back(
         {{"peer", member.peer.value()}, {"store", member.store.value()}, {"role", member.role}});
   }
 }
 
-Status CheckReplicasAgree(ClientSession& session, std::uint64_t region) {
-  const auto diverged = backup::ListDivergedRegions(session, {BackupRange()});
-  if (!diverged.ok() || !diverged.value().contains(region)) return {};
-  return Status(Code::kFailedPrecondition,
-                fmt::format("the replicas of region {0} differ, and this one may be the last right "
-                            "one; choose with `rutile region check {0}`, or pass --force",
-                            region));
-}
-
 Status Run(const RegionFlags& flags, const RegionAction& action) {
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
-  if (flags.discards_replica && !flags.is_forced) {
-    RUTILE_RETURN_IF_ERROR(CheckReplicasAgree(*session, flags.region));
-  }
-  RegionAdmin admin(*session, RegionId(flags.region), Seconds(flags.wait_seconds),
-                    flags.as_json ? stderr : stdout);
+  RegionAdmin admin(session->members(), RegionId(flags.region),
+                    {.limit = Seconds(flags.wait_seconds),
+                     .is_forced = flags.is_forced,
+                     .on_progress = ProgressPrinter(flags.as_json)});
   if (flags.is_dry_run) {
     const PeerId peer(flags.peer);
     RUTILE_ASSIGN_OR_RETURN(const RegionAdmin::View view, admin.FetchViewWith(peer));
-    return PrintDryRun(fmt::format("discard the {} on store {}, one of the {} replicas of region "
-                                   "{}, if the others have a quorum",
-                                   view.Find(peer)->role, view.Find(peer)->store.value(),
-                                   view.members.size(), flags.region),
-                       flags.as_json);
+    return PrintDryRun(
+        fmt::format("discard the {} on store {}, one of the {} replicas of region "
+                    "{}, if the others have a quorum{}",
+                    view.Find(peer)->role, view.Find(peer)->store.value(), view.members.size(),
+                    flags.region, flags.is_forced ? "" : " and no replica is known to differ"),
+        flags.as_json);
   }
   OrderedJson result = {{"region", flags.region}};
-  RUTILE_RETURN_IF_ERROR(action(flags, admin, result));
+  RUTILE_RETURN_IF_ERROR(action(flags, *session, admin, result));
   if (flags.as_json) AddCurrentMembers(admin, result);
   flags.as_json ? PrintJson(result) : PrintLine("done");
   return {};
 }
 
-Status SplitAtKey(const RegionFlags& flags, RegionAdmin& admin, OrderedJson& result) {
-  RUTILE_ASSIGN_OR_RETURN(const auto split_key, flags.at.EncodeAsBoundary(admin.session()));
+Status SplitAtKey(const RegionFlags& flags, ClientSession& session, RegionAdmin& admin,
+                  OrderedJson& result) {
+  RUTILE_ASSIGN_OR_RETURN(const auto split_key, flags.at.EncodeAsBoundary(session));
   std::vector<std::uint64_t> regions;
   RUTILE_RETURN_IF_ERROR(admin.Split(split_key, &regions));
   result["regions"] = regions;
@@ -134,34 +126,34 @@ void AddRegion(CLI::App& app, int* exit_code) {
         ->check(ExpectId("store", "`rutile node list` shows the store of each node"));
   };
 
-  CLI::App* add = AddAction(*region, "add-peer", "Add a replica on a store", flags, exit_code,
-                            [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
-                              PeerId added;
-                              return admin.AddPeer(StoreId(given.store), given.learner, &added);
-                            });
+  CLI::App* add =
+      AddAction(*region, "add-peer", "Add a replica on a store", flags, exit_code,
+                [](const RegionFlags& given, ClientSession&, RegionAdmin& admin, OrderedJson&) {
+                  PeerId added;
+                  return admin.AddPeer(StoreId(given.store), given.learner, &added);
+                });
   store(add);
   add->add_flag("--learner", flags->learner, "Add the replica as a non-voting learner");
   peer(AddAction(*region, "remove-peer", "Remove a replica", flags, exit_code,
-                 [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
+                 [](const RegionFlags& given, ClientSession&, RegionAdmin& admin, OrderedJson&) {
                    return admin.RemovePeer(PeerId(given.peer));
                  }));
   CLI::App* move =
       AddAction(*region, "move-peer", "Move a replica to another store", flags, exit_code,
-                [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
+                [](const RegionFlags& given, ClientSession&, RegionAdmin& admin, OrderedJson&) {
                   return admin.MovePeer(PeerId(given.peer), StoreId(given.store));
                 });
   peer(move);
   store(move);
   peer(AddAction(*region, "rebuild-peer",
                  "Discard a replica and rebuild it on the same store from its peers", flags,
-                 exit_code, [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
+                 exit_code,
+                 [](const RegionFlags& given, ClientSession&, RegionAdmin& admin, OrderedJson&) {
                    return admin.RebuildPeer(PeerId(given.peer));
                  }));
   for (const char* name : {"remove-peer", "move-peer", "rebuild-peer"}) {
-    region->get_subcommand(name)
-        ->parse_complete_callback([flags] { flags->discards_replica = true; })
-        ->add_flag("--force", flags->is_forced,
-                   "Discard the replica even if it differs from the others");
+    region->get_subcommand(name)->add_flag(
+        "--force", flags->is_forced, "Discard the replica even if it differs from the others");
   }
   for (const char* name : {"remove-peer", "rebuild-peer"}) {
     AddDryRun(*region->get_subcommand(name), &flags->is_dry_run);
@@ -173,7 +165,8 @@ void AddRegion(CLI::App& app, int* exit_code) {
       "Split key: the first key of the right-hand region (default: split in half by size)");
   flags->client.AddKeyspaceTo(*split);
   peer(AddAction(*region, "transfer-leader", "Transfer leadership to another voter", flags,
-                 exit_code, [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
+                 exit_code,
+                 [](const RegionFlags& given, ClientSession&, RegionAdmin& admin, OrderedJson&) {
                    return admin.TransferLeader(PeerId(given.peer));
                  }));
 }

@@ -12,9 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "admin/region_admin.h"
 #include "cmd/cluster/comparison_report.h"
-#include "cmd/cluster/node_status.h"
-#include "cmd/cluster/region_admin.h"
 #include "cmd/cluster/region_key.h"
 #include "cmd/cluster/replica_comparison.h"
 #include "cmd/commands.h"
@@ -52,7 +51,7 @@ Result<std::vector<KeyRange>> SelectCheckedRanges(const RegionCheckFlags& flags,
   std::vector<KeyRange> ranges = {boundaries.Encode(keys)};
   if (flags.client.keyspace.empty()) {
     if (keys == KeyRange()) return std::vector<KeyRange>();
-    RUTILE_ASSIGN_OR_RETURN(const std::string api, FetchApiVersion(session));
+    RUTILE_ASSIGN_OR_RETURN(const std::string api, session.members().FetchApiVersion());
     if (api == "v2")
       return Status(Code::kInvalidArgument, "name the keys' keyspace with --keyspace");
   } else if (keys == KeyRange() && !flags.prefix.is_transactional) {
@@ -126,14 +125,16 @@ Result<PeerId> FindKeptPeer(const RegionCheckFlags& flags,
 
 Status RebuildOthers(const RegionCheckFlags& flags, ClientSession& session, PeerId kept) {
   const auto new_admin = [&] {
-    return RegionAdmin(session, RegionId(flags.region), Seconds(flags.wait_seconds),
-                       flags.as_json ? stderr : stdout);
+    return admin::RegionAdmin(session.members(), RegionId(flags.region),
+                              {.limit = Seconds(flags.wait_seconds),
+                               .is_forced = true,
+                               .on_progress = ProgressPrinter(flags.as_json)});
   };
   RUTILE_RETURN_IF_ERROR(new_admin().TransferLeader(kept));
-  RUTILE_ASSIGN_OR_RETURN(const RegionAdmin::View view, new_admin().FetchViewWith(kept));
-  for (const RegionAdmin::Member& member : view.members) {
+  RUTILE_ASSIGN_OR_RETURN(const admin::RegionAdmin::View view, new_admin().FetchViewWith(kept));
+  for (const node::ListedPeer& member : view.members) {
     if (member.peer == kept) continue;
-    RegionAdmin admin = new_admin();
+    admin::RegionAdmin admin = new_admin();
     RUTILE_RETURN_IF_ERROR(admin.TransferLeader(kept));
     RUTILE_RETURN_IF_ERROR(admin.RebuildPeer(member.peer));
   }

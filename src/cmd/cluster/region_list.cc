@@ -18,6 +18,7 @@
 #include "base/key_range.h"
 #include "base/range_gaps.h"
 #include "base/time.h"
+#include "base/units.h"
 #include "cmd/client_session.h"
 #include "cmd/cluster/region_key.h"
 #include "cmd/commands.h"

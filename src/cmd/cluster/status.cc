@@ -11,21 +11,19 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
+#include "admin/cluster_health.h"
+#include "admin/node_versions.h"
 #include "base/json.h"
-#include "client/routing/placement_client.h"
 #include "cmd/client_session.h"
-#include "cmd/cluster/cluster_health.h"
-#include "cmd/cluster/node_status.h"
-#include "cmd/cluster/node_versions.h"
+#include "cmd/cluster/health_text.h"
 #include "cmd/cluster/region_key.h"
 #include "cmd/commands.h"
 #include "codec/boundaries.h"
 #include "mvcc/types.h"
-#include "node/health/health_json.h"
+#include "node/status/status_codec.h"
 #include "proto/pdpb.pb.h"
 
 namespace rutile::cmd {
@@ -33,40 +31,26 @@ namespace {
 
 using Json = nlohmann::json;
 
-// A member's response to the status call.
-struct NodeResponse {
-  std::string name = {};
-  std::string address = {};
-  std::string version = {};  // See NodeVersions.
-  Json status = {};          // The parsed status, or null if the node did not respond.
-  std::string error = {};    // The reason why the node did not respond.
-};
+// The members that have responded, each with its status.
+using Statuses = std::vector<std::pair<std::string, const node::NodeStatus*>>;
 
-std::vector<NodeResponse> ParseResponses(const std::vector<MemberResponse>& members) {
-  const NodeVersions versions = FindNodeVersions(members);
-  std::vector<NodeResponse> nodes;
-  for (const MemberResponse& member : members) {
-    Json status = member.status.ok() ? ParseJson<Json>(member.status.value()) : Json();
-    nodes.push_back({member.name, member.address, versions.at(member.store), std::move(status),
-                     std::string(member.status.status().message())});
+Statuses StatusesOf(const std::vector<admin::Member>& members) {
+  Statuses statuses;
+  for (const admin::Member& member : members) {
+    if (member.status.ok()) statuses.emplace_back(member.name, &member.status.value());
   }
-  return nodes;
+  return statuses;
 }
 
-// Returns what deserves attention but does not make the cluster unhealthy. Nodes of earlier
-// versions report none of it.
-std::vector<std::string> StatusWarnings(const std::vector<NodeResponse>& nodes,
-                                        const node::Health& health) {
+// Returns what deserves attention but does not make the cluster unhealthy.
+std::vector<std::string> StatusWarnings(const Statuses& statuses, const node::Health& health) {
   std::vector<std::string> warnings = DescribeWarnings(health);
   std::map<std::string, std::uint64_t> unsupported;
-  for (const NodeResponse& node : nodes) {
-    if (node.status.is_null()) continue;
-    for (const Json& warning : node.status.value("warnings", Json::array())) {
-      warnings.push_back("node " + node.name + ": " + warning.get<std::string>());
-    }
-    for (const Json& call : node.status.value("unsupported_calls", Json::array())) {
-      unsupported[call["call"].get<std::string>()] += call["count"].get<std::uint64_t>();
-    }
+  for (const auto& [name, status] : statuses) {
+    for (const std::string& warning : status->warnings)
+      warnings.push_back(fmt::format("node {}: {}", name, warning));
+    for (const node::UnsupportedCall& call : status->unsupported_calls)
+      unsupported[call.name] += call.count;
   }
   for (const auto& [call, count] : unsupported) {
     warnings.push_back("unsupported call " + call + " was refused " +
@@ -75,48 +59,39 @@ std::vector<std::string> StatusWarnings(const std::vector<NodeResponse>& nodes,
   return warnings;
 }
 
-void PrintNodes(const std::vector<NodeResponse>& nodes) {
-  for (const NodeResponse& node : nodes) {
-    if (node.status.is_null()) {
-      std::printf("%-8s %-21s down  version %s\n", node.name.c_str(), node.address.c_str(),
-                  node.version.c_str());
-      continue;
+void PrintMembers(const std::vector<admin::Member>& members) {
+  const admin::NodeVersions versions = FindNodeVersions(members);
+  for (const admin::Member& member : members) {
+    std::string state = "down";
+    if (member.status.ok()) {
+      const node::NodeStatus& status = member.status.value();
+      state = fmt::format("up {:.0f} s, store {}, cluster {}", status.uptime_seconds,
+                          status.store.value(), status.cluster.value());
     }
-    std::printf("%-8s %-21s up %.0f s, store %s, cluster %s  version %s\n", node.name.c_str(),
-                node.address.c_str(), node.status["uptime_seconds"].get<double>(),
-                node.status["store_id"].dump().c_str(), node.status["cluster_id"].dump().c_str(),
-                node.version.c_str());
+    PrintLine(fmt::format("{:8} {:21} {}  version {}", member.name, member.address, state,
+                          versions.at(member.store)));
   }
 }
 
-// Prints the cluster version if a node holds it back, which normally happens only during an
-// upgrade.
-void PrintClusterVersion(const std::vector<NodeResponse>& nodes) {
-  for (const NodeResponse& node : nodes) {
-    // Nodes of earlier versions omit this field.
-    const std::string held_by = node.status.value("cluster_version_held_by", "");
-    if (node.status.value("cluster_version_is_on_hold", false)) {
-      std::printf("cluster version %s, held until `rutile upgrade finalize`\n",
-                  node.status["cluster_version"].dump().c_str());
-      return;
-    }
-    if (held_by.empty()) continue;
-    std::printf("cluster version %s, held by node %s\n",
-                node.status["cluster_version"].dump().c_str(), held_by.c_str());
-    return;
+// Prints the cluster version if it is held back, which normally happens only during an upgrade.
+void PrintClusterVersion(const Statuses& statuses) {
+  for (const auto& [name, status] : statuses) {
+    if (!status->is_cluster_version_on_hold && status->cluster_version_held_by.empty()) continue;
+    return PrintLine(fmt::format("cluster version {}, held {}", status->cluster_version,
+                                 status->is_cluster_version_on_hold
+                                     ? "until `rutile upgrade finalize`"
+                                     : "by node " + status->cluster_version_held_by));
   }
 }
 
 // Prints the GC safe point and the GC progress summed over all nodes.
-void PrintGcProgress(const std::vector<NodeResponse>& nodes) {
+void PrintGcProgress(const Statuses& statuses) {
   mvcc::Timestamp safe_point;
   std::uint64_t removed = 0, waiting = 0;
-  for (const NodeResponse& node : nodes) {
-    // Nodes of earlier versions omit this field.
-    const Json gc = node.status.value("garbage", Json::object());
-    safe_point = std::max(safe_point, mvcc::Timestamp(gc.value("safe_point", 0UL)));
-    removed += gc.value("records_removed", 0UL);
-    waiting += gc.value("waiting_regions", 0UL);
+  for (const auto& [name, status] : statuses) {
+    safe_point = std::max(safe_point, mvcc::Timestamp(status->gc.safe_point));
+    removed += status->gc.records_removed;
+    waiting += status->gc.waiting_regions;
   }
   if (safe_point.IsZero()) return PrintLine("\ngarbage of transactions: none is removed yet");
   const auto seconds = static_cast<std::time_t>(mvcc::PhysicalMillis(safe_point) / 1000);
@@ -154,79 +129,79 @@ Status FindRegion(StatusFlags* flags) {
 }
 
 // Drops all replicas except those of `region`. Fails if that leaves none.
-Status SelectRegion(std::uint64_t region, std::vector<NodeResponse>* nodes) {
+Status SelectRegion(RegionId region, std::vector<admin::Member>* members) {
   bool is_found = false, have_all_responded = true;
-  for (NodeResponse& node : *nodes) {
-    if (node.status.is_null()) {
-      have_all_responded = false;
-      continue;
-    }
-    auto& replicas = node.status["replicas"].get_ref<Json::array_t&>();
-    std::erase_if(replicas, [region](const Json& replica) { return replica["region"] != region; });
-    node.status.erase("unlisted");
-    is_found = is_found || !replicas.empty();
+  for (admin::Member& member : *members) {
+    have_all_responded = have_all_responded && member.status.ok();
+    if (!member.status.ok()) continue;
+    node::NodeStatus& status = member.status.value();
+    std::erase_if(status.replicas,
+                  [region](const auto& replica) { return replica.region != region; });
+    status.unlisted.reset();
+    is_found = is_found || !status.replicas.empty();
   }
   if (is_found) return {};
   if (have_all_responded) {
-    return Status(Code::kNotFound,
-                  fmt::format("region {} does not exist; see `rutile region list`", region));
+    return Status(Code::kNotFound, fmt::format("region {} does not exist; see `rutile region list`",
+                                               region.value()));
   }
   return Status(Code::kUnavailable,
-                fmt::format("region {}: no reachable node has a replica of it", region));
+                fmt::format("region {}: no reachable node has a replica of it", region.value()));
+}
+
+// Returns the totals of a node's listed and unlisted replicas.
+node::ReplicaTotals SumReplicas(const node::NodeStatus& status) {
+  node::ReplicaTotals totals = status.unlisted.value_or(node::ReplicaTotals());
+  for (const node::ListedReplica& replica : status.replicas) {
+    totals.Add({.replicas = 1,
+                .leaders = IsLeader(replica) ? 1U : 0U,
+                .hibernated = replica.is_hibernated ? 1U : 0U,
+                .log_bytes = replica.log_bytes_in_memory});
+  }
+  return totals;
 }
 
 // Returns the number of regions, including placement's. It is an estimate if a node has omitted
 // replicas from its status while regions have no leader.
-std::size_t CountRegions(const std::vector<NodeResponse>& nodes) {
-  std::set<std::uint64_t> regions;
-  std::size_t leaders = 0, max_replicas = 0;
+std::size_t CountRegions(const Statuses& statuses) {
+  std::set<RegionId> regions;
+  std::uint64_t leaders = 0, max_replicas = 0;
   bool has_all = true;
-  for (const NodeResponse& node : nodes) {
-    if (node.status.is_null()) continue;
-    const Json& replicas = node.status["replicas"];
-    const Json unlisted = node.status.value("unlisted", Json::object());
-    has_all = has_all && unlisted.empty();
-    leaders += unlisted.value("leads", 0UL);
-    max_replicas = std::max(max_replicas, replicas.size() + unlisted.value("replicas", 0UL));
-    for (const Json& replica : replicas) {
-      regions.insert(replica["region"].get<std::uint64_t>());
-      if (replica["role"] == "leader") ++leaders;
-    }
+  for (const auto& [name, status] : statuses) {
+    const node::ReplicaTotals totals = SumReplicas(*status);
+    has_all = has_all && !status->unlisted;
+    leaders += totals.leaders;
+    max_replicas = std::max(max_replicas, totals.replicas);
+    for (const node::ListedReplica& replica : status->replicas) regions.insert(replica.region);
   }
   return has_all ? regions.size() : std::max(leaders, max_replicas);
 }
 
-// Returns the hot ranges of all nodes in descending order of CPU usage.
-Json CollectHotRanges(const std::vector<NodeResponse>& nodes) {
-  std::vector<Json> ranges;
-  for (const NodeResponse& node : nodes) {
-    if (node.status.is_null()) continue;
-    // Nodes of earlier versions omit this field.
-    for (const Json& range : node.status.value("hot", Json::array())) {
-      ranges.emplace_back(range)["node"] = node.name;
-    }
+// Returns the hot ranges of all nodes in descending order of CPU usage, each with its node's name.
+node::NamedValues<node::ListedHotRange> CollectHotRanges(const Statuses& statuses) {
+  node::NamedValues<node::ListedHotRange> ranges;
+  for (const auto& [name, status] : statuses) {
+    for (const node::ListedHotRange& range : status->hot) ranges.emplace_back(name, range);
   }
-  std::ranges::sort(ranges, std::greater(),
-                    [](const Json& range) { return range.value("processors", 0.0); });
+  std::ranges::sort(ranges, std::greater(), [](const auto& one) { return one.second.cpus; });
   return ranges;
 }
 
-void PrintHotRanges(const Json& ranges) {
+void PrintHotRanges(const node::NamedValues<node::ListedHotRange>& ranges) {
   if (ranges.empty()) {
     std::printf("\nno range was busy in the last ten seconds\n");
     return;
   }
   std::printf("\n%-7s %-8s %9s %9s %9s %6s  %s\n", "region", "node", "reads/s", "writes/s", "KiB/s",
               "cores", "keys");
-  for (const Json& range : ranges) {
+  for (const auto& [name, range] : ranges) {
     std::printf("%-7s %-8s %9.0f %9.0f %9.0f %6.2f  [\"%s\", \"%s\")\n",
-                range["region"].dump().c_str(), range.value("node", "").c_str(),
-                range.value("reads_per_second", 0.0), range.value("writes_per_second", 0.0),
-                range.value("bytes_per_second", 0.0) / 1024, range.value("processors", 0.0),
-                range.value("start_key", "").c_str(), range.value("end_key", "").c_str());
-    if (!range.contains("key")) continue;
+                ToString(range.region).c_str(), name.c_str(), range.reads_per_second,
+                range.writes_per_second, range.bytes_per_second / 1024, range.cpus,
+                range.start_key.c_str(), range.end_key.c_str());
+    if (!range.key) continue;
     std::printf("        hot key \"%s\": %.0f requests/s; no split can spread those\n",
-                range.value("key", "").c_str(), range.value("key_requests_per_second", 0.0));
+                range.key->c_str(), range.key_requests_per_second.value_or(0));
   }
 }
 
@@ -236,20 +211,16 @@ constexpr std::size_t kMaxAbnormalRows = 20;
 // A replica that is more entries behind than this counts as lagging.
 constexpr std::uint64_t kFarBehind = 1000;
 
-std::uint64_t Number(const Json& json, const char* name) { return json[name].get<std::uint64_t>(); }
-
-std::uint64_t LagOf(const Json& replica) {
-  return Number(replica, "last") - Number(replica, "applied");
+std::uint64_t LagOf(const node::ListedReplica& replica) {
+  return replica.last.value() - replica.applied.value();
 }
 
-bool IsAbnormal(const Json& replica) {
-  if (replica.contains("poisoned") || replica.contains("impaired_until")) return true;
-  if (replica.contains("frozen_for")) return true;
-  if (Number(replica, "leader") == 0 || LagOf(replica) > kFarBehind) return true;
-  for (const Json& peer : replica["peers"]) {
-    if (!peer["active"].get<bool>() || Number(peer, "lag") > kFarBehind) return true;
-  }
-  return false;
+bool IsAbnormal(const node::ListedReplica& replica) {
+  if (replica.poisoned || replica.impaired_until || replica.frozen_for) return true;
+  if (replica.leader.IsZero() || LagOf(replica) > kFarBehind) return true;
+  return std::ranges::any_of(replica.followers, [](const node::ListedFollower& follower) {
+    return !follower.is_active || follower.lag > kFarBehind;
+  });
 }
 
 constexpr char kReplicaRow[] =
@@ -260,50 +231,38 @@ void PrintHeader() {
                                "durable", "committed", "last", "lag", "KiB", "segments"));
 }
 
-void PrintReplica(const std::string& node, const Json& replica) {
-  const auto field = [&](const char* name) { return replica.value(name, 0UL); };
-  PrintLine(fmt::format(
-      kReplicaRow, replica["region"].dump(), replica.value("kind", ""), node,
-      replica.value("role", "") + (replica.value("quiet", false) ? ", quiet" : ""), field("term"),
-      field("applied"), field("durable"), field("committed"), field("last"), LagOf(replica),
-      (field("log_bytes_in_memory") + 1023) / 1024, field("log_segments")));
-  if (replica.contains("frozen_for")) {
-    PrintLine("        frozen, to be merged into region " + replica["frozen_for"].dump());
+void PrintReplica(const std::string& node, const node::ListedReplica& replica) {
+  PrintLine(fmt::format(kReplicaRow, ToString(replica.region), replica.kind, node,
+                        replica.role + (replica.is_hibernated ? ", quiet" : ""),
+                        replica.term.value(), replica.applied.value(), replica.durable.value(),
+                        replica.committed.value(), replica.last.value(), LagOf(replica),
+                        (replica.log_bytes_in_memory + 1023) / 1024, replica.log_segments));
+  if (replica.frozen_for) {
+    PrintLine("        frozen, to be merged into region " + ToString(*replica.frozen_for));
   }
-  for (const Json& peer : replica["peers"]) {
-    if (Number(peer, "lag") == 0 && peer["active"].get<bool>()) continue;
+  for (const node::ListedFollower& follower : replica.followers) {
+    if (follower.lag == 0 && follower.is_active) continue;
     PrintLine(fmt::format("        follower on store {}: {}, {} entries behind{}",
-                          peer["store"].dump(), peer.value("state", ""), peer["lag"].dump(),
-                          peer["active"].get<bool>() ? "" : ", silent"));
+                          follower.store.value(), follower.state, follower.lag,
+                          follower.is_active ? "" : ", silent"));
   }
-}
-
-void PrintTotals(const NodeResponse& node) {
-  // These are the totals of the replicas that the node did not list.
-  const Json unlisted = node.status.value("unlisted", Json::object());
-  std::size_t leaders = unlisted.value("leads", 0UL);
-  std::size_t hibernated = unlisted.value("quiet", 0UL);
-  std::uint64_t bytes = unlisted.value("log_bytes_in_memory", 0UL);
-  for (const Json& replica : node.status["replicas"]) {
-    if (replica["role"] == "leader") ++leaders;
-    if (replica.value("quiet", false)) ++hibernated;
-    bytes += Number(replica, "log_bytes_in_memory");
-  }
-  std::printf("%-8s %9zu %9zu %9zu %9llu\n", node.name.c_str(),
-              node.status["replicas"].size() + unlisted.value("replicas", 0UL), leaders, hibernated,
-              static_cast<unsigned long long>((bytes + 1023) / 1024));
 }
 
 // Prints per-node totals and the abnormal replicas, for a cluster with too many regions to list.
-void PrintSummary(const std::vector<NodeResponse>& nodes, std::size_t regions) {
-  std::printf("\n%-8s %9s %9s %9s %9s\n", "node", "replicas", "leads", "quiet", "log KiB");
-  for (const NodeResponse& node : nodes) PrintTotals(node);
+void PrintSummary(const Statuses& statuses, std::size_t regions) {
+  static constexpr char kTotalsRow[] = "{:8} {:>9} {:>9} {:>9} {:>9}";
+  PrintLine("\n" + fmt::format(kTotalsRow, "node", "replicas", "leads", "quiet", "log KiB"));
+  for (const auto& [name, status] : statuses) {
+    const node::ReplicaTotals totals = SumReplicas(*status);
+    PrintLine(fmt::format(kTotalsRow, name, totals.replicas, totals.leaders, totals.hibernated,
+                          (totals.log_bytes + 1023) / 1024));
+  }
   std::size_t abnormal = 0;
-  for (const NodeResponse& node : nodes) {
-    for (const Json& replica : node.status["replicas"]) {
+  for (const auto& [name, status] : statuses) {
+    for (const node::ListedReplica& replica : status->replicas) {
       if (!IsAbnormal(replica) || ++abnormal > kMaxAbnormalRows) continue;
       if (abnormal == 1) PrintHeader();
-      PrintReplica(node.name, replica);
+      PrintReplica(name, replica);
     }
   }
   if (abnormal > kMaxAbnormalRows) {
@@ -313,88 +272,87 @@ void PrintSummary(const std::vector<NodeResponse>& nodes, std::size_t regions) {
 }
 
 // Every line starts with a label, so that no script takes it for the row of a node or a replica.
-void PrintOverview(const std::vector<NodeResponse>& nodes, std::size_t regions,
-                   const node::Health& health, std::size_t warnings, const Json& survival) {
+void PrintOverview(const admin::ClusterHealth& cluster, std::size_t regions, std::size_t warnings) {
+  const auto& [nodes, health, primary] = cluster;
   const auto count_of = [](std::size_t count, const char* noun) {
     return count == 0 ? "" : fmt::format(", {} {}{}", count, noun, count == 1 ? "" : "s");
   };
   std::map<std::string, std::size_t> nodes_by_version;
-  for (const NodeResponse& node : nodes) ++nodes_by_version[node.version];
+  const admin::NodeVersions by_store = FindNodeVersions(nodes);
+  for (const admin::Member& node : nodes) ++nodes_by_version[by_store.at(node.store)];
   std::string versions;
   for (const auto& [version, count] : nodes_by_version) {
     versions += (versions.empty() ? "" : ", ") + version;
     if (count < nodes.size()) versions += fmt::format(" on {}", count);
   }
-  const auto responding =
-      std::ranges::count_if(nodes, [](const NodeResponse& node) { return !node.status.is_null(); });
   PrintLine(fmt::format("health:   {}{}{}", health.healthy() ? "healthy" : "not healthy",
                         count_of(DescribeProblems(health).size(), "problem"),
                         count_of(warnings, "warning")));
-  PrintLine(fmt::format("nodes:    {} of {} responding", responding, nodes.size()));
+  PrintLine(fmt::format("nodes:    {} of {} responding", StatusesOf(nodes).size(), nodes.size()));
   PrintLine(fmt::format("regions:  {}, including placement's", regions));
   PrintLine("version:  " + versions);
-  for (const Json& level : survival["levels"]) PrintLine("survival: " + level.value("summary", ""));
+  for (const node::SurvivalLevel& level : SurvivalOf(cluster).levels)
+    PrintLine("survival: " + level.summary);
   PrintLine("");
 }
 
-void PrintStatusText(const StatusFlags& flags, std::vector<NodeResponse> nodes,
-                     const node::Health& health, const Json& survival) {
-  const std::vector<std::string> warnings = StatusWarnings(nodes, health);
-  const std::size_t regions = CountRegions(nodes);
-  if (!flags.region) PrintOverview(nodes, regions, health, warnings.size(), survival);
-  PrintNodes(nodes);
-  std::erase_if(nodes, [](const NodeResponse& node) { return node.status.is_null(); });
-  PrintClusterVersion(nodes);
+void PrintStatusText(const StatusFlags& flags, const admin::ClusterHealth& cluster) {
+  const Statuses statuses = StatusesOf(cluster.members);
+  const std::vector<std::string> warnings = StatusWarnings(statuses, cluster.health);
+  const std::size_t regions = CountRegions(statuses);
+  if (!flags.region) PrintOverview(cluster, regions, warnings.size());
+  PrintMembers(cluster.members);
+  PrintClusterVersion(statuses);
   if (flags.hot) {
-    PrintHotRanges(CollectHotRanges(nodes));
+    PrintHotRanges(CollectHotRanges(statuses));
   } else if (!flags.all && regions > kMaxListedRegions) {
-    PrintSummary(nodes, regions);
+    PrintSummary(statuses, regions);
   } else {
     PrintHeader();
-    for (const NodeResponse& node : nodes) {
-      for (const Json& replica : node.status["replicas"]) PrintReplica(node.name, replica);
+    for (const auto& [name, status] : statuses) {
+      for (const node::ListedReplica& replica : status->replicas) PrintReplica(name, replica);
     }
   }
-  PrintGcProgress(nodes);
-  PrintHealth(health, warnings);
+  PrintGcProgress(statuses);
+  PrintHealth(cluster.health, warnings);
 }
 
-void PrintStatusJson(const StatusFlags& flags, const std::vector<NodeResponse>& nodes,
-                     const node::Health& health, const Json& survival) {
-  Json out = {{"healthy", health.healthy()},
-              {"complaints", DescribeProblems(health)},
-              {"problems", ParseJson<Json>(node::HealthJson(health))["problems"]},
-              {"warnings", StatusWarnings(nodes, health)},
-              {"survival", survival}};
+// Returns the status as the node has sent it, so that it has exactly the fields of that release.
+Json SentStatus(const admin::Member& member, std::optional<std::uint64_t> region) {
+  if (!member.status.ok()) return {};
+  Json status = ParseJson<Json>(member.json);
+  if (auto* replicas = region ? status["replicas"].get_ptr<Json::array_t*>() : nullptr) {
+    std::erase_if(*replicas,
+                  [&](const Json& replica) { return replica.value("region", Json()) != *region; });
+    status.erase("unlisted");
+  }
+  return status;
+}
+
+void PrintStatusJson(const StatusFlags& flags, const admin::ClusterHealth& cluster) {
+  const Statuses statuses = StatusesOf(cluster.members);
+  Json out = {{"healthy", cluster.health.healthy()},
+              {"complaints", DescribeProblems(cluster.health)},
+              {"problems", ParseJson<Json>(ToJson(ToHealthStatus(cluster.health)))["problems"]},
+              {"warnings", StatusWarnings(statuses, cluster.health)},
+              {"survival", ParseJson<Json>(ToJson(SurvivalOf(cluster)))}};
   if (flags.region) out["region"] = *flags.region;
-  if (flags.hot) out["hot"] = CollectHotRanges(nodes);
+  if (flags.hot) {
+    out["hot"] = Json::array();
+    for (const auto& [name, range] : CollectHotRanges(statuses)) {
+      out["hot"].emplace_back(ParseJson<Json>(ToJson(range)))["node"] = name;
+    }
+  }
   out["nodes"] = Json::array();
-  for (const NodeResponse& node : nodes) {
-    Json entry = {{"name", node.name},
-                  {"address", node.address},
-                  {"build", node.version},
-                  {"status", node.status}};
-    if (!node.error.empty()) entry["error"] = node.error;
+  const admin::NodeVersions versions = FindNodeVersions(cluster.members);
+  for (const admin::Member& member : cluster.members) {
+    Json entry = {
+        {"name", member.name}, {"address", member.address}, {"build", versions.at(member.store)}};
+    entry["status"] = SentStatus(member, flags.region);
+    if (!member.status.ok()) entry["error"] = std::string(member.status.status().message());
     out["nodes"].push_back(std::move(entry));
   }
   PrintLine(DumpJson(out, 2));
-}
-
-// Repeats FetchHealth() until the cluster is healthy, access is denied or `wait` has passed.
-Result<ClusterHealth> AwaitHealth(ClientSession& session, node::StatusScope scope, Duration wait) {
-  constexpr Duration kHealthPollInterval = Milliseconds(500);
-  const Instant deadline = session.Now() + wait;
-  const auto is_final = [](const Result<ClusterHealth>& cluster) {
-    return cluster.ok() ? cluster.value().health.healthy() : client::IsDenial(cluster.status());
-  };
-  for (;; std::this_thread::sleep_for(kHealthPollInterval)) {
-    // Listing all replicas is too expensive to repeat.
-    if (!scope.is_brief && session.Now() < deadline &&
-        !is_final(FetchHealth(session, {.is_brief = true})))
-      continue;
-    Result<ClusterHealth> cluster = FetchHealth(session, scope);
-    if (is_final(cluster) || session.Now() >= deadline) return cluster;
-  }
 }
 
 Result<int> RunStatus(StatusFlags flags) {
@@ -404,15 +362,13 @@ Result<int> RunStatus(StatusFlags flags) {
   const bool lists_all = !flags.region && !flags.hot && (flags.as_json || flags.all);
   const node::StatusScope scope{.is_brief = !lists_all,
                                 .region = RegionId(flags.region.value_or(0))};
-  Result<ClusterHealth> cluster = AwaitHealth(*session, scope, Seconds(flags.wait_seconds));
-  if (!cluster.ok()) return FailWithoutVerdict(cluster.status());
-  const node::Health health = cluster.value().health;
-  std::vector<NodeResponse> nodes = ParseResponses(cluster.value().members);
-  if (flags.region) RUTILE_RETURN_IF_ERROR(SelectRegion(*flags.region, &nodes));
-  const Json survival = SurvivalOf(cluster.value());
-  flags.as_json ? PrintStatusJson(flags, nodes, health, survival)
-                : PrintStatusText(flags, std::move(nodes), health, survival);
-  return ExitCodeOf(health);
+  Result<admin::ClusterHealth> found =
+      AwaitHealth(session->members(), scope, Seconds(flags.wait_seconds));
+  if (!found.ok()) return FailWithoutVerdict(found.status());
+  admin::ClusterHealth& cluster = found.value();
+  if (flags.region) RUTILE_RETURN_IF_ERROR(SelectRegion(scope.region, &cluster.members));
+  flags.as_json ? PrintStatusJson(flags, cluster) : PrintStatusText(flags, cluster);
+  return ExitCodeOf(cluster.health);
 }
 
 }  // namespace

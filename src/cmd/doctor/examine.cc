@@ -5,17 +5,16 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <system_error>
 #include <utility>
 
-#include "base/json.h"
+#include "admin/cluster_health.h"
 #include "client/routing/placement_client.h"
-#include "cmd/cluster/cluster_health.h"
 #include "env/posix/file_limit.h"
 #include "env/posix/posix_clock.h"
 #include "placement/cluster/store_tracker.h"
+#include "proto/rutile/operator.pb.h"
 #include "server/diagnostics/host_facts.h"
 #include "store/options.h"
 #include "transport/h2/certificate.h"
@@ -61,13 +60,11 @@ Findings HealthFindings(const node::Health& health) {
 }
 
 // Returns the version and commit that a node reports for itself. REQUIRES: it has responded.
-std::string OwnVersion(const MemberResponse& member) {
-  const auto status = ParseJson<nlohmann::json>(member.status.value());
-  for (const nlohmann::json& entry : status.value("members", nlohmann::json::array())) {
-    if (entry.value("store_id", std::uint64_t{0}) != member.store) continue;
-    const std::string version = entry.value("rutile_version", placement::kOlderRutileVersion);
-    const std::string commit = entry.value("commit", "");
-    return commit.empty() ? version : fmt::format("{} ({})", version, commit);
+std::string OwnVersion(const admin::Member& member) {
+  for (const node::ListedMember& entry : member.status.value().members) {
+    if (entry.store != member.store) continue;
+    const std::string version = entry.rutile_version.value_or(placement::kOlderRutileVersion);
+    return entry.commit.empty() ? version : fmt::format("{} ({})", version, entry.commit);
   }
   return placement::kOlderRutileVersion;
 }
@@ -87,7 +84,7 @@ Finding NotExamined(const std::string& name, const Status& why) {
 
 // Reads a node's clock a few times, and keeps the reading with the shortest round trip. The
 // reference is this process's monotonic clock, which cannot jump between two nodes.
-std::optional<ClockReading> ReadClock(ClientSession& session, const MemberResponse& member) {
+std::optional<ClockReading> ReadClock(ClientSession& session, const admin::Member& member) {
   constexpr int kReadings = 3;
   std::optional<ClockReading> best;
   for (int i = 0; i < kReadings; ++i) {
@@ -107,10 +104,10 @@ std::optional<ClockReading> ReadClock(ClientSession& session, const MemberRespon
 }
 
 // REQUIRES: all of `members` have responded with their status.
-Findings ExamineMembers(ClientSession& session, const std::vector<MemberResponse>& members) {
+Findings ExamineMembers(ClientSession& session, const std::vector<admin::Member>& members) {
   std::vector<std::string> addresses;
   std::map<std::string, std::string> versions;
-  for (const MemberResponse& member : members) {
+  for (const admin::Member& member : members) {
     addresses.push_back(member.address);
     versions[member.name] = OwnVersion(member);
   }
@@ -121,8 +118,12 @@ Findings ExamineMembers(ClientSession& session, const std::vector<MemberResponse
       addresses, "/rutile.Operator/GetSettings", GetSettingsRequest(), session.timeout());
   Findings findings = {CheckVersions(versions)};
   std::vector<ClockReading> clocks;
+  std::map<std::string, GetSettingsResponse> settings_by_node;
   for (std::size_t i = 0; i < members.size(); ++i) {
-    if (settings[i].ok()) Append(CheckSecurity(members[i].name, settings[i].value()), &findings);
+    if (settings[i].ok()) {
+      Append(CheckSecurity(members[i].name, settings[i].value()), &findings);
+      settings_by_node[members[i].name] = settings[i].value();
+    }
     if (!responses[i].ok() || !responses[i].value().has_facts()) {
       const Status old(Code::kUnimplemented, "it runs an older version");
       findings.push_back(
@@ -137,6 +138,7 @@ Findings ExamineMembers(ClientSession& session, const std::vector<MemberResponse
     }
     if (auto reading = ReadClock(session, members[i])) clocks.push_back(*std::move(reading));
   }
+  findings.push_back(CheckSharedSettings(settings_by_node));
   Append(CheckClocks(std::move(clocks)), &findings);
   return findings;
 }
@@ -169,7 +171,7 @@ Result<Findings> ExamineMachine(const std::string& data) {
 Result<Findings> ExamineCluster(ClientFlags flags) {
   flags.allows_mixed_clusters = true;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
-  Result<ClusterHealth> cluster = FetchHealth(*session, {.is_brief = true});
+  Result<admin::ClusterHealth> cluster = admin::FetchHealth(session->members(), {.is_brief = true});
   if (!cluster.ok()) {
     const Status& error = cluster.status();
     if (client::IsDenial(error) || job::NeedsRutile(error) ||
@@ -185,8 +187,8 @@ Result<Findings> ExamineCluster(ClientFlags flags) {
   }
   Findings findings = HealthFindings(cluster.value().health);
   // Health has a finding for each node that did not respond.
-  std::vector<MemberResponse>& members = cluster.value().members;
-  std::erase_if(members, [](const MemberResponse& member) { return !member.status.ok(); });
+  std::vector<admin::Member>& members = cluster.value().members;
+  std::erase_if(members, [](const admin::Member& member) { return !member.status.ok(); });
   if (!members.empty()) Append(ExamineMembers(*session, members), &findings);
   return findings;
 }

@@ -3,7 +3,9 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
+#include <set>
 #include <utility>
 
 #include "base/check.h"
@@ -212,6 +214,33 @@ Finding CheckCa(const std::string& what, std::int64_t expiry, std::int64_t now) 
       "add a new CA to --tls-ca everywhere, replace the certificates, then remove the old CA";
   const bool warns = finding.level != Level::kOk;
   return Grade(std::move(finding), warns);
+}
+
+Finding CheckSharedSettings(const std::map<std::string, GetSettingsResponse>& nodes) {
+  // With each of these, the result depends on the node that leads a region or placement.
+  static constexpr auto kShared = std::to_array<std::string_view>(
+      {"allow-empty-values", "election-timeout-ms", "external-storage", "gc-life-ms",
+       "max-entry-bytes", "max-key-bytes", "max-scan-limit", "max-value-bytes",
+       "merge-after-seconds", "raw-history", "region-bytes", "replace-after-seconds",
+       "split-keyspaces"});
+  std::map<std::string, std::set<std::string>> values;
+  for (const auto& [node, settings] : nodes) {
+    for (const NodeSetting& setting : settings.settings()) {
+      if (std::ranges::count(kShared, setting.name()) > 0)
+        values[setting.name()].insert(setting.value());
+    }
+  }
+  std::string different;
+  for (const auto& [name, found] : values) {
+    if (found.size() > 1) different += (different.empty() ? "" : ", ") + name;
+  }
+  return Grade(
+      {.check = "shared_settings",
+       .measured = different.empty() ? "the nodes agree" : "the nodes differ in " + different,
+       .threshold = "warns if they differ in a setting that affects the whole cluster",
+       .fix =
+           "compare them with `rutile config show`; remove the flags, and use `rutile config set`"},
+      !different.empty());
 }
 
 Findings CheckSecurity(const std::string& name, const GetSettingsResponse& settings) {

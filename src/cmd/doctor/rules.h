@@ -41,6 +41,8 @@ Finding CheckCa(const std::string& what, std::int64_t expiry, std::int64_t now);
 
 // Checks whether a node has TLS, access control and encryption at rest.
 Findings CheckSecurity(const std::string& name, const GetSettingsResponse& settings);
+// Compares the settings of the nodes, which are given by name.
+Finding CheckSharedSettings(const std::map<std::string, GetSettingsResponse>& nodes);
 
 Finding CheckTimeSync(bool is_synchronized);
 

@@ -91,7 +91,8 @@ Status BoundWatch(WatchFlags& flags, client::Client& client) {
   const Begun begun = client::Await<Begun>([&](const auto& done) { client.txn().Begin(done); });
   if (const auto* error = std::get_if<client::TxnError>(&begun)) {
     const bool is_outage = error->code == client::TxnCode::kUnavailable;
-    return Status(is_outage ? Code::kUnavailable : Code::kFailedPrecondition, ToString(*error));
+    return Status(is_outage ? Code::kUnavailable : Code::kFailedPrecondition, error->reason,
+                  ToString(*error));
   }
   const std::uint64_t now = std::get<0>(begun)->start().value();
   if (flags.until == "now") flags.output.until = now;
@@ -122,10 +123,10 @@ Status CheckWatchTime(const ClientFlags& flags, const std::string& text, std::ui
 // Adds the remedy in terms of this command to an error of the watch.
 Status ExplainWatchError(const Status& error, const WatchFlags& flags) {
   const auto with = [&error](const char* remedy) {
-    return Status(error.code(), std::string(error.message()) + "\n" + remedy);
+    return error.WithMessage(std::string(error.message()) + "\n" + remedy);
   };
   if (error.code() == Code::kOutOfRange) {
-    if (error.message().find("GC") == std::string::npos) {
+    if (error.reason() != Reason::kBelowSafePoint) {
       return with("Start over with --initial and without --since.");
     }
     return with(
@@ -136,7 +137,7 @@ Status ExplainWatchError(const Status& error, const WatchFlags& flags) {
     return with("Resume with --since and a larger --buffer-bytes.");
   }
   if (error.code() == Code::kFailedPrecondition && !flags.is_txn && !client::IsDenial(error) &&
-      error.message().find("this TiKV") == std::string::npos) {
+      error.reason() != Reason::kUnsupportedByTikv) {
     return with(
         "Raw keys have timestamps only from the time of `rutile config set raw-history true`. "
         "Start over without --since and --until, with --initial to get the current keys, or pass "

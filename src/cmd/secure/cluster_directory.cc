@@ -95,8 +95,16 @@ Status ClusterDirectory::Create(NewCluster cluster) const {
 Status ClusterDirectory::WriteAll(const NewCluster& cluster) const {
   std::string members;
   std::string endpoints;
+  std::set<std::pair<std::string, int>> ports;
   for (const Node& node : cluster.nodes) {
     const std::string address = JoinHostPort(node.address.host, node.address.port);
+    for (const int offset : {0, kStatusPortOffset}) {
+      if (ports.emplace(node.address.host, node.address.port + offset).second) continue;
+      return Status(Code::kInvalidArgument,
+                    fmt::format("{}={}: another node on that host uses this port or its status "
+                                "port, which is {} higher; choose another",
+                                node.name, address, kStatusPortOffset));
+    }
     members += (members.empty() ? "" : ",") + node.name + "=" + address;
     endpoints += (endpoints.empty() ? "" : ",") + address;
   }

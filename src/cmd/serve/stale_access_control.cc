@@ -16,8 +16,11 @@ namespace {
 bool ReportsAccessControlDisabled(const Result<std::string>& reply) {
   GetSettingsResponse response;
   if (!reply.ok() || !response.ParseFromString(reply.value())) return false;
-  // A node with an error may know of a setting that it could not apply.
-  if (response.error().find("access-control") != std::string::npos) return false;
+  // The node may know of a setting that it could not apply. An earlier release only has an error
+  // then.
+  if (response.has_cluster_access_control() ? response.cluster_access_control() == "on"
+                                            : !response.error().empty())
+    return false;
   for (const NodeSetting& setting : response.settings()) {
     if (setting.name() != "access-control") continue;
     // A node's own flag or file says nothing about the cluster.

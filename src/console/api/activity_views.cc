@@ -87,7 +87,7 @@ class OperationList {
     }
   }
 
-  // `move` and `node` below are elements of node::ClusterJson().
+  // `move` and `node` below are the JSON of a node::ListedMove and a node::ListedNode.
   void AddMove(const Json& move) {
     const auto region = move.at("region").get<std::uint64_t>();
     const Json &from = move.at("from"), &to = move.at("to");

@@ -6,8 +6,8 @@
 #include "base/json.h"
 #include "console/api/findings.h"
 #include "console/api/views.h"
-#include "node/health/health_json.h"
 #include "node/health/health_monitor.h"
+#include "node/status/status_codec.h"
 
 namespace rutile::rpc::console {
 namespace {
@@ -35,7 +35,7 @@ Result<Json> OverviewView(Gatherer& cluster, const HttpRequest&) {
   node::Node& node = cluster.node();
   const Gathered recent = cluster.Gather(GatherRequest::RECENT);
   const node::Health health = node.health().Evaluate();
-  const Json problems = ParseJson<Json>(node::HealthJson(health));
+  const Json problems = ParseJson<Json>(node::ToJson(node::ToHealthStatus(health)));
   const Json state = cluster.DescribeCluster();
   std::uint64_t up = 0, bytes = 0, requests = 0;
   for (const Json& one : state.at("nodes")) {

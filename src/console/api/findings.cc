@@ -6,6 +6,7 @@
 #include <functional>
 
 #include "console/api/keys.h"
+#include "monitoring/events/names.h"
 
 namespace rutile::rpc::console {
 namespace {
@@ -38,8 +39,9 @@ void FindFlapping(const std::vector<monitoring::EventPtr>& events, std::vector<F
   std::map<std::string, Counts> by_node;
   for (const monitoring::EventPtr& event : events) {
     const std::uint64_t count = std::max<std::uint64_t>(event->count(), 1);
-    if (event->message() == "node is disconnected") by_node[event->node()].disconnects += count;
-    if (event->message() == "node started") by_node[event->node()].starts += count;
+    if (event->message() == monitoring::kNodeDisconnected)
+      by_node[event->node()].disconnects += count;
+    if (event->message() == monitoring::kNodeStarted) by_node[event->node()].starts += count;
   }
   for (const auto& [node, counts] : by_node) {
     const std::uint64_t flaps = counts.disconnects;

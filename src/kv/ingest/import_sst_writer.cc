@@ -49,8 +49,9 @@ Status ImportSstWriter::Reserve(std::size_t bytes) {
                               ssts_.quota->limit_bytes()));
   }
   if (deps_.store.AdmitBulkWrite(bytes)) return {};
-  return Status(Code::kResourceExhausted,
-                fmt::format("{}: the disk of store {} is too full for an import", kImportDiskFull,
+  // The message begins with TiKV's name for this error.
+  return Status(Code::kResourceExhausted, Reason::kDiskFull,
+                fmt::format("DiskSpaceNotEnough: the disk of store {} is too full for an import",
                             ToString(deps_.store.id())));
 }
 

@@ -17,9 +17,6 @@
 
 namespace rutile::kv {
 
-// The error of an import that finds the disk full begins with TiKV's name for it.
-inline constexpr std::string_view kImportDiskFull = "DiskSpaceNotEnough";
-
 // The finished SSTs of one import on this store.
 struct StagedSsts {
   std::string stem = {};

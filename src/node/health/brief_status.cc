@@ -47,7 +47,7 @@ void BriefStatus::OnVisited(std::uint64_t cursor, const std::vector<RegionId>& a
     const auto replica = std::ranges::lower_bound(visited, id, {}, id_of);
     if (replica != visited.end() && replica->region.id == id) {
       if (!replica->hibernated || NeedsAttention(*replica)) continue;
-      const ReplicaTotals share = ReplicaTotals::Of(*replica);
+      const ReplicaTotals share = TotalsOf(*replica);
       idle_[id] = share;
       totals_.Add(share);
     }

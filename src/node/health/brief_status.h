@@ -7,7 +7,7 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 #include "base/task.h"
-#include "node/status_json.h"
+#include "node/status/node_builder.h"
 #include "store/replica/replica_status.h"
 
 namespace rutile::store {

@@ -21,11 +21,10 @@ class BriefStatusTest : public store::testing::SimulatedStores {
                      visits = visited.size();
                      totals = idle;
                      for (const store::ReplicaStatus& replica : visited)
-                       totals.Add(ReplicaTotals::Of(replica));
+                       totals.Add(TotalsOf(replica));
                    });
     world_.RunFor(Milliseconds(100));
-    for (const store::ReplicaStatus& replica : Replicas(0))
-      expected.Add(ReplicaTotals::Of(replica));
+    for (const store::ReplicaStatus& replica : Replicas(0)) expected.Add(TotalsOf(replica));
     EXPECT_EQ(totals.replicas, expected.replicas);
     EXPECT_EQ(totals.leaders, expected.leaders);
     EXPECT_EQ(totals.hibernated, expected.hibernated);

@@ -31,6 +31,7 @@ inline constexpr char kNodeDown[] = "node_down";
 inline constexpr char kNodeStarting[] = "node_starting";
 inline constexpr char kNodeNotReady[] = "node_not_ready";
 inline constexpr char kLinkDown[] = "link_down";
+inline constexpr char kCannotReconnect[] = "cannot_reconnect";
 inline constexpr char kHealthUnknown[] = "health_unknown";
 inline constexpr char kPlacementUnavailable[] = "placement_unavailable";
 inline constexpr char kRegionUnavailable[] = "region_unavailable";

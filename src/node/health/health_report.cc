@@ -75,6 +75,7 @@ std::string Encode(const HealthReport& report) {
   for (const Problem& problem : problems) {
     writer(problem.kind, codec::Fixed(problem.severity), problem.what, problem.action);
   }
+  for (const Problem& problem : problems) writer(problem.store);
   return out;
 }
 
@@ -100,10 +101,12 @@ std::optional<HealthReport> DecodeHealthReport(std::string_view bytes) {
                     .severity = ReadEnum(reader, Problem::Severity::kNotReady),
                     .what = ReadPrintable(reader),
                     .action = ReadPrintable(reader)};
-    if (report.problems.size() < HealthReport::kMaxProblems) {
+    if (report.problems.size() < HealthReport::kMaxProblems)
       report.problems.push_back(std::move(problem));
-    }
   });
+  if (!reader.Done()) {  // The report of an earlier release ends here.
+    for (Problem& problem : report.problems) problem.store = StoreId(reader.Varint());
+  }
   // Later versions may append fields.
   if (!reader.ok() || report.sent.process == 0) return std::nullopt;
   return report;

@@ -16,17 +16,20 @@ HealthReport SampleReport() {
           .findings = {{.kind = Finding::Kind::kBehind,
                         .store = StoreId(2),
                         .overdue = {.count = 30, .ids = {RegionId(5), RegionId(6)}}}},
-          .problems = {{.kind = "k", .what = "w", .action = "x"}}};
+          .problems = {{.kind = "k", .what = "w", .action = "x", .store = StoreId(3)}}};
 }
 
 TEST(HealthReport, HasTheDocumentedEncoding) {
   const std::string bytes =
       "\x01\x07\x64\x09\x32\x09\x03\x02\x01r\x01\x04\x01\x05\x02\x1e\x02\x05\x06"
-      "\x01\x01k\x01\x01w\x01x";
+      "\x01\x01k\x01\x01w\x01x\x03";
   EXPECT_EQ(Encode(SampleReport()), bytes);
   EXPECT_EQ(DecodeHealthReport(bytes), SampleReport());
   EXPECT_EQ(DecodeHealthReport(bytes + "fields of a later version"), SampleReport());
-  for (std::size_t size = 0; size < bytes.size(); ++size) {
+  HealthReport earlier = SampleReport();
+  earlier.problems[0].store = {};
+  EXPECT_EQ(DecodeHealthReport(bytes.substr(0, bytes.size() - 1)), earlier);
+  for (std::size_t size = 0; size < bytes.size() - 1; ++size) {
     EXPECT_FALSE(DecodeHealthReport(bytes.substr(0, size))) << size;
   }
 }

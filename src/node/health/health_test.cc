@@ -5,7 +5,7 @@
 
 #include <functional>
 
-#include "node/health/health_json.h"
+#include "node/status/status_codec.h"
 
 namespace rutile::node {
 namespace {
@@ -66,7 +66,7 @@ class HealthTest : public ::testing::Test {
     for (const auto& [problem, name] : Evaluate().problems) kinds.push_back(problem.kind);
     return kinds;
   }
-  std::string Text() { return HealthJson(Evaluate()); }
+  std::string Text() { return ToJson(ToHealthStatus(Evaluate())); }
 
   HealthInput input_;
   SurveyResult survey_;
@@ -239,11 +239,7 @@ TEST_F(HealthTest, JsonRoundTrip) {
   View(3).status.clock_skew = Milliseconds(-2500);
   EXPECT_THAT(Text(), HasSubstr("the clock of node n3 is 2.5 s behind"));
   EXPECT_THAT(ClockProblem("n3", Seconds(3600)).what, HasSubstr("is 1h ahead"));
-  Health sent = Evaluate();
-  sent.wanted_replicas = 0;  // Only the evaluating node uses it, so the JSON leaves it out.
-  EXPECT_EQ(ParseHealthJson(Text()), sent);
-  EXPECT_FALSE(ParseHealthJson("{}"));
-  EXPECT_FALSE(ParseHealthJson("not JSON"));
+  EXPECT_EQ(ProblemsOf(ParseClusterStatus(Text()).value().health), Evaluate().problems);
 }
 
 TEST_F(HealthTest, ARegionNeedsTheVotersOfItsRules) {
@@ -333,7 +329,8 @@ TEST_F(SurvivalTest, EitherEndOfABrokenLinkCanStop) {
   View(2).report->problems = {
       {.kind = "link_down",
        .what = "node n2 receives nothing from n1 directly, so n3 forwards its messages",
-       .action = "repair it"}};
+       .action = "repair it",
+       .store = StoreId(1)}};
   EXPECT_EQ(Stop(1), "stops nothing");
   EXPECT_EQ(Stop(2), "stops nothing");
   EXPECT_EQ(Stop(3), "may stop 1 region and placement");

@@ -10,7 +10,7 @@
 
 #include "base/text.h"
 #include "node/health/health.h"
-#include "node/health/health_json.h"
+#include "node/status/status_codec.h"
 
 namespace rutile::node {
 namespace {
@@ -26,16 +26,6 @@ const HealthReport* CurrentReportOf(const NodeHealthView& node) {
   const bool is_current = node.report && node.report_age && *node.report_age <= kMaxReportAge &&
                           node.status.heartbeat_age <= kMaxReliableHeartbeatAge;
   return is_current && !IsRemovedNode(node) ? &*node.report : nullptr;
-}
-
-// Returns the store that a problem of PeerRouter names as unheard, or zero if it is unknown.
-StoreId FindUnheardStore(const HealthInput& input, const Problem& problem) {
-  for (const NodeHealthView& node : input.nodes) {
-    const std::string words = fmt::format(" from {} directly", node.status.info.name);
-    if (!IsRemovedNode(node) && problem.what.find(words) != std::string::npos)
-      return node.status.info.id;
-  }
-  return {};
 }
 
 // Counts the Raft groups that lose their quorum with a set of nodes. Each query reads only the
@@ -57,7 +47,7 @@ class QuorumCounter {
     }
     for (const NodeHealthView& node : input.nodes) {
       if (const HealthReport* report = CurrentReportOf(node))
-        ReadReport(input, node.status.info.id, *report);
+        ReadReport(node.status.info.id, *report);
     }
     AddGroups(input.placement, {.placement = true});
     if (input.survey == nullptr) return;
@@ -119,7 +109,7 @@ class QuorumCounter {
     sum->placement |= extent.placement;
   }
 
-  void ReadReport(const HealthInput& input, StoreId sender, const HealthReport& report) {
+  void ReadReport(StoreId sender, const HealthReport& report) {
     // A finding names only some of its regions, so it puts all replicas of the store in doubt.
     for (const Finding& finding : report.findings) {
       Condition& condition = conditions_[finding.store];
@@ -129,8 +119,9 @@ class QuorumCounter {
       if (ConditionOf(store).reports) unheard_[sender].insert(store);
     }
     for (const Problem& problem : report.problems) {
-      if (problem.kind == problem_kind::kLinkDown)
-        unheard_[sender].insert(FindUnheardStore(input, problem));
+      // An earlier release names store zero, so no stop makes up for its broken link.
+      if (problem.kind == problem_kind::kLinkDown || problem.kind == problem_kind::kCannotReconnect)
+        unheard_[sender].insert(problem.store);
     }
   }
 

@@ -87,6 +87,11 @@ void Heartbeats::ReportTransactionalKeys() {
   has_transactional_keys_ = true;
 }
 
+void Heartbeats::SetGcLife(Duration life_time) {
+  MutexLock lock(mutex_);
+  gc_life_ = life_time;
+}
+
 void Heartbeats::SetProcessInfo(ProcessInfo process) {
   {
     MutexLock lock(mutex_);
@@ -116,7 +121,7 @@ StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
                            .reports_health = true,
                            .labels = options_.labels,
                            .replicas = deps_.store.CountReplicas(),
-                           .is_encrypted = options_.is_encrypted,
+                           .settings = {.is_encrypted = options_.is_encrypted},
                            .accepts_fenced_steps = true,
                            .timing = {.monotonic_ms = MonotonicMillis(deps_.clock.Now())}};
   deps_.store.DescribeDisk(&heartbeat);
@@ -125,6 +130,7 @@ StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
     heartbeat.status_address = status_address_;
     heartbeat.process_info = process_info_;
     heartbeat.load = load_;
+    heartbeat.settings.gc_life_ms = static_cast<std::uint64_t>(ToMilliseconds(gc_life_));
     heartbeat.is_stopping = is_stopping_;
     heartbeat.has_transactional_keys = has_transactional_keys_;
   }

@@ -86,6 +86,7 @@ class Heartbeats {
   void SetStatusAddress(std::string address);
   void SetLoad(const NodeLoad& load);
   void ReportTransactionalKeys();
+  void SetGcLife(Duration life_time);
   // Announces the process immediately, and in all later store heartbeats.
   void SetProcessInfo(ProcessInfo process);
   ProcessInfo process_info() const;
@@ -141,6 +142,7 @@ class Heartbeats {
   std::string status_address_ GUARDED_BY(mutex_);
   ProcessInfo process_info_ GUARDED_BY(mutex_);
   NodeLoad load_ GUARDED_BY(mutex_);
+  Duration gc_life_ GUARDED_BY(mutex_) = {};
   bool is_stopping_ GUARDED_BY(mutex_) = false;
   bool has_transactional_keys_ GUARDED_BY(mutex_) = false;
   // The stores for which a registration is in flight.

@@ -41,6 +41,7 @@ enum HeartbeatField : std::uint64_t {
   kMonotonicMs = 41,
   kEcho = 42,
   kHasTransactionalKeys = 43,
+  kGcLifeMs = 44,
 };
 
 // A condition that only a later release knows counts as the worst.
@@ -78,7 +79,7 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
     key == kZoneLabel ? PutField(kZone, value, &out)
                       : PutField(kLabel, codec::EncodeFields(key) + value, &out);
   }
-  if (heartbeat.is_encrypted) PutField(kIsEncrypted, codec::EncodeFields(1), &out);
+  if (heartbeat.settings.is_encrypted) PutField(kIsEncrypted, codec::EncodeFields(1), &out);
   if (heartbeat.is_stopping) PutField(kIsStopping, codec::EncodeFields(1), &out);
   if (heartbeat.is_slow) PutField(kIsSlow, codec::EncodeFields(1), &out);
   if (heartbeat.was_slow) PutField(kWasSlow, codec::EncodeFields(1), &out);
@@ -101,6 +102,8 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
     PutField(kEcho, codec::EncodeFields(echo->process, echo->monotonic_ms), &out);
   if (heartbeat.has_transactional_keys)
     PutField(kHasTransactionalKeys, codec::EncodeFields(1), &out);
+  if (heartbeat.settings.gc_life_ms != 0)
+    PutField(kGcLifeMs, codec::EncodeFields(heartbeat.settings.gc_life_ms), &out);
   if (heartbeat.leader_time) {
     PutField(kLeaderTerm, codec::EncodeFields(heartbeat.leader_time->term), &out);
     PutField(kLeaderMs, codec::EncodeFields(heartbeat.leader_time->ms), &out);
@@ -134,6 +137,7 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kMonotonicMs: heartbeat.timing.monotonic_ms = number.Varint(); break;
       case kEcho: heartbeat.timing.echo = {number.Varint(), number.Varint()}; break;
       case kHasTransactionalKeys: heartbeat.has_transactional_keys = number.Varint() != 0; break;
+      case kGcLifeMs: heartbeat.settings.gc_life_ms = number.Varint(); break;
       case kLeaderTerm: leader.term = Term(number.Varint()); break;
       case kLeaderMs: leader.ms = number.Varint(); break;
       case kClusterVersionField: heartbeat.cluster_version = number.Varint(); break;
@@ -149,7 +153,7 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kRequests: heartbeat.load.requests_per_second = number.Varint(); break;
       case kWriteP99: heartbeat.load.write_p99_us = number.Varint(); break;
       case kReadP99: heartbeat.load.read_p99_us = number.Varint(); break;
-      case kIsEncrypted: heartbeat.is_encrypted = number.Varint() != 0; break;
+      case kIsEncrypted: heartbeat.settings.is_encrypted = number.Varint() != 0; break;
       case kIsSlow: heartbeat.is_slow = number.Varint() != 0; break;
       case kWasSlow: heartbeat.was_slow = number.Varint() != 0; break;
       case kIsStopping: heartbeat.is_stopping = number.Varint() != 0; break;

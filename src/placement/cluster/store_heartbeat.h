@@ -59,6 +59,14 @@ struct HeartbeatTiming {
   friend bool operator==(const HeartbeatTiming&, const HeartbeatTiming&) = default;
 };
 
+// The settings of a node that affect what other nodes do.
+struct ReportedSettings {
+  bool is_encrypted = false;     // Its data directory is encrypted.
+  std::uint64_t gc_life_ms = 0;  // It is zero if the node runs no GC.
+
+  friend bool operator==(const ReportedSettings&, const ReportedSettings&) = default;
+};
+
 // The status that a node sends to all nodes once a second, along with its region report. It is not
 // persisted. The encoded fields are tagged, so a receiver skips those that it does not know.
 struct StoreHeartbeat {
@@ -91,7 +99,7 @@ struct StoreHeartbeat {
   // The number of its voters and learners in user regions. It is absent if the sender does not
   // report it.
   std::optional<std::uint64_t> replicas = {};
-  bool is_encrypted = false;  // Its data directory is encrypted.
+  ReportedSettings settings = {};
   store::DiskCondition disk = store::DiskCondition::kHealthy;
   std::uint64_t disk_blocked_seconds = 0;  // How long IsBlocked(disk) has been true.
   // True if the node can decode an operator step that carries the placement leader's term. Earlier

@@ -40,13 +40,16 @@ void Leadership::Confirm(UniqueFunction<void(Result<Confirmation>)> done) const 
 Status Leadership::NotLeader() const {
   const std::optional<Member> leader = Leader();
   if (!leader) {
-    return Status(Code::kUnavailable, "not leader of placement; no leader is elected");
+    return Status(Code::kUnavailable, Reason::kNotLeader,
+                  "not leader of placement; no leader is elected");
   }
   if (leader->store == membership_.self().id) {
-    return Status(Code::kUnavailable, "not leader of placement yet: just elected; try again");
+    return Status(Code::kUnavailable, Reason::kNotLeader,
+                  "not leader of placement yet: just elected; try again");
   }
-  return Status(Code::kUnavailable, "not leader of placement; the leader is " + leader->name +
-                                        " at " + leader->address);
+  return Status(
+      Code::kUnavailable, Reason::kNotLeader,
+      "not leader of placement; the leader is " + leader->name + " at " + leader->address);
 }
 
 Status Leadership::ToStatus(const store::RegionError& error) const {

@@ -101,6 +101,16 @@ void Proposer::Serve(std::string command, LeaderRelay::Done done) {
   if (group_.View()->cluster_version >= needed) {
     return Replicate(std::move(command), std::move(done));
   }
+  // A new leader may not have applied the hold of an upgrade yet.
+  leadership_.Confirm([this, needed, command = std::move(command), done = std::move(done)](
+                          const Result<Leadership::Confirmation>& leads) mutable {
+    if (leads.ok()) return RaiseAndReplicate(needed, std::move(command), std::move(done));
+    done({.outcome = Outcome::kRetryable, .body = std::string(leads.status().message())});
+  });
+}
+
+void Proposer::RaiseAndReplicate(std::uint64_t needed, std::string command,
+                                 LeaderRelay::Done done) {
   const bool removes_store = ExcludeRemovedStore(command);
   if (const VersionAgreement agreed = stores_.AgreedVersion(); agreed.version < needed) {
     // A removal is rejected instead of retried. The caller may be removing several stores, and the

@@ -52,6 +52,8 @@ class Proposer {
   void Serve(std::string command, LeaderRelay::Done done);
 
  private:
+  // Raises the cluster version to `needed` if all nodes support it, and then proposes `command`.
+  void RaiseAndReplicate(std::uint64_t needed, std::string command, LeaderRelay::Done done);
   // If `command` makes a store a tombstone, or decommissions one that has never reported to this
   // node, excludes that store from the version agreement and returns true. Otherwise a lost store
   // could block the very command that removes it.

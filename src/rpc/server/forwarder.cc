@@ -5,6 +5,7 @@
 
 #include "transport/h2/connector.h"
 #include "transport/h2/listen_address.h"
+#include "transport/received_error.h"
 
 namespace rutile::rpc {
 
@@ -74,6 +75,8 @@ void ForwardedCall::OnHeader(std::string_view name, std::string_view value) {
     code_ = value;
   } else if (name == "grpc-message") {
     message_ = value;
+  } else if (name == transport::kReasonTrailer) {
+    reason_ = ParseReason(value);
   }
 }
 
@@ -89,8 +92,8 @@ void ForwardedCall::OnDrained() {
 void ForwardedCall::OnClosed(const Status& lost) {
   const std::shared_ptr<transport::H2Stream> client = client_.lock();
   if (client == nullptr) return;
-  if (!code_.empty()) return client->EndWithCode(code_, message_);
-  FailCall(Status(Code::kUnavailable,
+  if (!code_.empty()) return client->EndWithCode(code_, message_, reason_);
+  FailCall(Status(Code::kUnavailable, lost.reason(),
                   lost.ok() ? "the target node ended the forwarded call without a status"
                             : std::string(lost.message())));
 }

@@ -62,6 +62,7 @@ class ForwardedCall final : public transport::H2Stream {
   bool is_request_finished_ = false;
   std::string code_;     // The target's grpc-status. It is empty until the call has ended.
   std::string message_;  // The target's grpc-message.
+  Reason reason_ = Reason::kNone;
 };
 
 // Forwards calls to other nodes, over one connection to each.

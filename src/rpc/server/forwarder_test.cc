@@ -41,7 +41,8 @@ Methods MethodsOf(const std::string& name) {
   Methods methods;
   methods.Handle<RawGetRequest, RawGetResponse>(
       kRawGet, [name](const RawGetRequest& request, RawGetResponse* response, Done done) {
-        if (request.key() == "error") return done(Status(Code::kFailedPrecondition, name + " 50%"));
+        if (request.key() == "error")
+          return done(Status(Code::kFailedPrecondition, Reason::kDiskFull, name + " 50%"));
         response->set_value(name + std::string(request.key().size(), '.'));
         done();
       });
@@ -85,6 +86,7 @@ TEST_F(ForwarderTest, ErrorsAreRelayedUnchanged) {
   auto reply = Get("tikv-forwarded-host", LocalAddress(*other_), "error");
   EXPECT_EQ(reply["grpc-status"], "9");
   EXPECT_EQ(reply["grpc-message"], "other 50%25");
+  EXPECT_EQ(reply["rutile-reason"], "disk_full");
 }
 
 TEST_F(ForwarderTest, StreamsAreForwardedToo) {

@@ -134,7 +134,8 @@ class ServerStream final : public transport::H2Stream {
     } else if (name == transport::kClusterId) {
       const std::string& own = shared_.options.cluster_id;
       if (own.empty() || own == value) return;
-      header_error_ = Status(Code::kFailedPrecondition, "mismatch cluster id, need " + own);
+      header_error_ = Status(Code::kFailedPrecondition, Reason::kOtherCluster,
+                             "mismatch cluster id, need " + own);
     } else if (name == "features") {
       features_ = value;
     } else {
@@ -161,7 +162,8 @@ class ServerStream final : public transport::H2Stream {
     }
     const auto& why = shared_.options.why_unavailable;
     if (shared_.stopping.load(std::memory_order_relaxed)) {
-      return Reject(why ? Status(Code::kUnavailable, why()) : ServerIsStopping());
+      return Reject(why ? Status(Code::kUnavailable, Reason::kNotLeader, why())
+                        : ServerIsStopping());
     }
     if (connection_.options().carries_heartbeats && path_ != kPeerStream) {
       return Reject(Status(Code::kFailedPrecondition, "this connection is only for heartbeats"));
@@ -179,7 +181,7 @@ class ServerStream final : public transport::H2Stream {
     }
     method_ = shared_.methods.Find(path_);
     if (method_ == nullptr) {
-      if (why) return Reject(Status(Code::kUnavailable, why()));
+      if (why) return Reject(Status(Code::kUnavailable, Reason::kNotLeader, why()));
       if (UnsupportedCalls* const unsupported = shared_.options.unsupported) {
         unsupported->Record(UnsupportedCalls::Protocol::kGrpc, path_);
       }

@@ -35,7 +35,8 @@ void DenyCall(transport::H2Stream& stream, const transport::Caller::Denial& deni
   const int code =
       denial.is_unauthenticated ? grpc_code::kUnauthenticated : grpc_code::kPermissionDenied;
   if (recorder != nullptr) recorder->RecordRejection(code);
-  stream.EndWithCode(std::to_string(code), transport::PercentEncode(denial.why));
+  stream.EndWithCode(std::to_string(code), transport::PercentEncode(denial.why),
+                     Reason::kAccessDenied);
 }
 
 Status DecodeRequest(std::string_view bytes, std::size_t max_elements,

@@ -132,6 +132,21 @@ TEST(Wire, MessagesSurviveArbitraryFragmentation) {
   }
 }
 
+TEST(Wire, AReasonTravelsWhateverTheMessageSays) {
+  Methods methods;
+  methods.Handle<RawGetRequest, RawGetResponse>(
+      kRawGet, [](const RawGetRequest& request, RawGetResponse*, Done done) {
+        done(Status(Code::kFailedPrecondition, ParseReason(request.key()), "mismatch cluster id"));
+      });
+  const auto server = StartLocal(std::move(methods));
+  const auto channel = NewChannel(LocalAddress(*server));
+  RawGetResponse response;
+  EXPECT_EQ(Get(*channel, "disk_full", &response).reason(), Reason::kDiskFull);
+  // PD and earlier releases send only the words.
+  EXPECT_EQ(Get(*channel, "", &response).reason(), Reason::kOtherCluster);
+  EXPECT_EQ(Get(*NewChannel("127.0.0.1:1"), "", &response).reason(), Reason::kUnreachable);
+}
+
 TEST(Wire, ABrokenConnectionFailsItsCallsAndANewOneWorks) {
   Inbox<Done> held;
   Methods methods = Echo();

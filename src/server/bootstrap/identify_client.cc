@@ -1,10 +1,9 @@
 #include "server/bootstrap/identify_client.h"
 
 #include <future>
-#include <nlohmann/json.hpp>
 
-#include "base/json.h"
 #include "codec/crc64.h"
+#include "node/status/status_codec.h"
 #include "store/admin/split.h"
 #include "store/region/region.h"
 
@@ -20,31 +19,28 @@ Result<IdentifyResponse> DecodeIdentifyResponse(const std::string& bytes) {
 }
 
 Result<IdentifyResponse> IdentifyByStatus(const std::string& bytes, std::uint64_t asker) {
-  using Json = nlohmann::json;
   StatusResponse response;
-  const Json status = response.ParseFromString(bytes) ? ParseJson<Json>(response.json()) : Json();
-  if (!status.is_object() || !status.contains("cluster_id")) {
+  const std::optional<node::NodeStatus> status =
+      node::ParseNodeStatus(response.ParseFromString(bytes) ? response.json() : "");
+  if (!status || status->cluster.IsZero()) {
     return Status(Code::kInternal, "the response is not a node's status");
   }
   IdentifyResponse out;
-  out.set_cluster_id(status.value("cluster_id", std::uint64_t{0}));
-  out.set_store_id(status.value("store_id", std::uint64_t{0}));
-  out.set_name(status.value("name", ""));
-  out.set_has_leader(status.value("placement_leader", Json()).is_string());
-  for (const Json& member : status.value("members", Json::array())) {
+  out.set_cluster_id(status->cluster.value());
+  out.set_store_id(status->store.value());
+  out.set_name(status->name);
+  out.set_has_leader(status->placement_leader.has_value());
+  for (const node::ListedMember& member : status->members) {
     KnownNode* node = out.add_nodes();
-    node->set_store_id(member.value("store_id", std::uint64_t{0}));
-    node->set_name(member.value("name", ""));
-    node->set_address(member.value("address", ""));
-    const Json silent = member.value("silent_seconds", Json());
-    if (node->store_id() != asker || !silent.is_number()) continue;
-    out.set_silent_ms(static_cast<std::uint64_t>(silent.get<double>() * 1000));
+    node->set_store_id(member.store.value());
+    node->set_name(member.name);
+    node->set_address(member.address);
+    if (node->store_id() != asker || !member.silent_seconds) continue;
+    out.set_silent_ms(static_cast<std::uint64_t>(*member.silent_seconds * 1000));
   }
-  for (const Json& replica : status.value("replicas", Json::array())) {
-    if (replica.value("region", std::uint64_t{0}) != store::kPlacementRegion.value()) continue;
-    out.set_is_unused(replica.value("term", std::uint64_t{0}) ==
-                          store::kInitialLogId.term.value() &&
-                      !replica.value("members", Json::array()).empty());
+  for (const node::ListedReplica& replica : status->replicas) {
+    if (replica.region != store::kPlacementRegion) continue;
+    out.set_is_unused(replica.term == store::kInitialLogId.term && !replica.members.empty());
   }
   return out;
 }

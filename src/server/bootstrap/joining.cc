@@ -34,13 +34,6 @@ constexpr Duration kMaxRoundTripToCompareClocks = Milliseconds(900);
 // too, but it is gone by the next attempt.
 constexpr int kMaxHangUps = 5;
 
-// Returns whether a server accepted the connection but closed it without a response.
-bool SuggestsTlsMismatch(const Status& why) {
-  constexpr std::array kSigns = {"TLS", "closed the connection", "reset by peer"};
-  return std::ranges::any_of(
-      kSigns, [&](const char* sign) { return why.message().find(sign) != std::string_view::npos; });
-}
-
 Status TlsMismatchError(const Status& why, bool has_tls) {
   return Status(
       Code::kFailedPrecondition,
@@ -225,7 +218,7 @@ Result<JoinResponse> Joiner::RetryUntilDecided(const node::Identity& identity) {
     ++failed_attempts_;
     if (reply.ok()) hang_ups.clear();  // A response proves that the TLS settings match.
     int& closed = hang_ups[address];
-    closed = !reply.ok() && SuggestsTlsMismatch(why) ? closed + 1 : 0;
+    closed = why.reason() == Reason::kHungUp ? closed + 1 : 0;
     if (closed == kMaxHangUps) return TlsMismatchError(why, !options_.tls.empty());
     const bool is_new_reason = std::exchange(last_reasons[address], reason) != reason;
     if (is_new_reason || waited % kJoinReminderInterval == Duration(0)) {

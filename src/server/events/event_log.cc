@@ -8,6 +8,7 @@
 
 #include "base/version.h"
 #include "env/posix/posix_clock.h"
+#include "monitoring/events/names.h"
 #include "node/node.h"
 #include "rpc/server/guard.h"
 #include "server/events/event_replicator.h"
@@ -20,14 +21,12 @@ namespace {
 constexpr Duration kEventTickInterval = Milliseconds(200);
 constexpr Duration kJournalRetryInterval = Seconds(10);
 constexpr Duration kStopAnnouncementTimeout = Milliseconds(600);
-constexpr char kNodeStarted[] = "node started";
-constexpr char kNodeStopping[] = "node is stopping";
 
 const char* ExplainStart(const monitoring::EventJournal& journal, const std::string& name) {
   for (const monitoring::EventPtr& event :
        journal.Find({.kinds = {"node"}, .node = name}, SIZE_MAX)) {
-    if (event->message() == kNodeStopping) return "restart after a clean stop";
-    if (event->message() == kNodeStarted) return "restart after a crash or a kill";
+    if (event->message() == monitoring::kNodeStopping) return "restart after a clean stop";
+    if (event->message() == monitoring::kNodeStarted) return "restart after a crash or a kill";
   }
   return "no earlier run is on record";
 }
@@ -74,8 +73,8 @@ void EventLog::Start(node::Node& node, FileSystem& files, client::Connect connec
                                                               .executor = executor_,
                                                               .clock = clock_});
   watcher_ = std::make_unique<NodeWatcher>(identity.store, logger_);
-  RUTILE_EVENT(logger_, kInfo, kNode, kNodeStarted, ExplainStart(journal_, identity.name),
-               {"version", kVersion}, {"commit", commit});
+  RUTILE_EVENT(logger_, kInfo, kNode, monitoring::kNodeStarted,
+               ExplainStart(journal_, identity.name), {"version", kVersion}, {"commit", commit});
   executor_.Post([this] { Tick(); });
   file_executor_.Post([this] { SavePeriodically(/*has_failed=*/false); });
 }
@@ -153,7 +152,8 @@ void EventLog::SavePeriodically(bool has_failed) {
 }
 
 void EventLog::AnnounceStop(bool is_removed) {
-  RUTILE_EVENT(logger_, kInfo, kNode, kNodeStopping, is_removed ? "removed" : "requested");
+  RUTILE_EVENT(logger_, kInfo, kNode, monitoring::kNodeStopping,
+               is_removed ? "removed" : "requested");
   const Instant deadline = clock_.Now() + kStopAnnouncementTimeout;
   while (clock_.Now() < deadline) {
     const auto is_delivered = std::make_shared<std::promise<bool>>();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/diagnostics/event.h"
+#include "monitoring/events/names.h"
 #include "node/health/health.h"
 
 namespace rutile::server {
@@ -70,7 +71,8 @@ void NodeWatcher::ObserveNode(Instant now, const Observation& node, bool reports
   } else if (absence.stage == Absence::Stage::kNew) {
     absence.stage = Absence::Stage::kDisconnected;
     if (reports) {
-      RUTILE_EVENT(logger_, kWarn, kNode, "node is disconnected", "no heartbeats", store, silence);
+      RUTILE_EVENT(logger_, kWarn, kNode, monitoring::kNodeDisconnected, "no heartbeats", store,
+                   silence);
     }
   } else if (absence.stage == Absence::Stage::kDisconnected &&
              now - absence.since > node::kNodeDownAfter) {

@@ -42,7 +42,11 @@ node::PeerRouter::Options RouterOptionsOf(const rpc::PeerTransportOptions& peer,
 
 }  // namespace
 
-PeerNetwork::PeerNetwork(const Options& options, const Deps& deps) {
+PeerNetwork::PeerNetwork(const Options& options, const Deps& deps)
+    : reconnects_(options.identity.name, [&loop = deps.snapshot_loop,
+                                          channel = options.channel](const std::string& address) {
+        return transport::NewH2Channel(address, loop, channel);
+      }) {
   posix::EventLoop& first_loop = *deps.region_loops.front();
   rpc::PeerTransportOptions peer;
   peer.cluster = options.identity.cluster;
@@ -80,6 +84,18 @@ void PeerNetwork::SetAddresses(const std::vector<placement::Member>& members) {
   for (const placement::Member& member : members) {
     transport_->SetAddress(member.store, member.address);
   }
+}
+
+void PeerNetwork::CheckReconnects(const placement::Placement& placement,
+                                  ProblemRegistry& problems) {
+  std::vector<placement::StoreStatus> peers = placement.Stores();
+  // The others are reported as down, or as having a broken link.
+  std::erase_if(peers, [&](const placement::StoreStatus& peer) {
+    const bool is_running =
+        peer.heartbeat_age && *peer.heartbeat_age < Seconds(2) && !peer.heartbeat.is_stopping;
+    return peer.info.id == placement.self() || !is_running || router_->FindProxy(peer.info.address);
+  });
+  reconnects_.Tick(peers, problems);
 }
 
 client::Connect PeerNetwork::RoutedChannels(posix::EventLoop& loop,

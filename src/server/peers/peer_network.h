@@ -16,6 +16,7 @@
 #include "rpc/dispatch/methods.h"
 #include "rpc/peer/peer_transport.h"
 #include "server/peers/identity_guard.h"
+#include "server/peers/reconnect_check.h"
 #include "store/liveness/lease_guard.h"
 #include "transport/channel.h"
 
@@ -65,10 +66,14 @@ class PeerNetwork {
   bool has_large_rows() const { return transport_->has_large_rows(); }
   // Returns a line for each peer whose election timeout suspends lease reads.
   std::vector<std::string> Warnings() const { return lease_guard_->Warnings(); }
+  // Reports the running nodes to which no new connection can be opened. Call it once a second, on
+  // one thread.
+  void CheckReconnects(const placement::Placement& placement, ProblemRegistry& problems);
 
  private:
   // These two outlive the transport, which calls them.
   std::unique_ptr<store::LeaseGuard> lease_guard_;
+  ReconnectCheck reconnects_;
   std::unique_ptr<node::PeerRouter> router_;
   std::unique_ptr<rpc::PeerTransport> transport_;
 };

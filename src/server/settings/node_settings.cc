@@ -194,6 +194,7 @@ Status NodeSettings::Check(const SetSettingRequest& request, const placement::Se
 
 void NodeSettings::Describe(GetSettingsResponse* response) const {
   response->set_error(fmt::format("{}", fmt::join(warnings(), "; ")));
+  response->set_cluster_access_control(stored_.Find(NameInCluster("access-control")).value_or(""));
   const std::vector<Setting> current = effective();
   for (std::size_t i = 0; i < current.size(); ++i) {
     NodeSetting& out = *response->add_settings();

@@ -62,6 +62,19 @@ void FitEntryLimit(bool may_lower_default, store::ReplicaOptions* replica,
                                ", a quarter of this node's log-memory-bytes; raise that");
 }
 
+// Warns about the settings that do nothing without another.
+void WarnAboutIneffective(ResolvedSettings* resolved) {
+  const ServerOptions& server = resolved->server;
+  if (!server.audit_log.empty() && server.access_control == rpc::AccessControl::kOff) {
+    resolved->warnings.emplace_back(
+        "audit-log stays empty, because access-control is off; set that to audit or on");
+  }
+  if (!server.external_storage_role.empty() && server.external_storage.empty()) {
+    resolved->warnings.emplace_back(
+        "external-storage-role is ignored, because external-storage allows no location");
+  }
+}
+
 // Turns settings into options, and fails if any chosen value is unusable. `ever_had_settings` says
 // whether the cluster has ever had stored settings.
 Result<ResolvedSettings> ParseSettings(const GivenSettings& given,
@@ -91,6 +104,7 @@ Result<ResolvedSettings> ParseSettings(const GivenSettings& given,
                   &resolved);
   }
   RUTILE_RETURN_IF_ERROR(CompleteServerOptions(chosen, resolved.server));
+  WarnAboutIneffective(&resolved);
   std::ranges::sort(resolved.all, {}, &Setting::name);
   return resolved;
 }

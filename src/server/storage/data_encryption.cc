@@ -52,7 +52,7 @@ std::optional<Problem> FindKeyFileExposure(const std::string& node, const std::s
 void ReportMissingEncryption(const placement::Placement& placement, ProblemRegistry& registry) {
   constexpr const char* kKind = "unencrypted_node";
   const bool has_encrypted_peer = std::ranges::any_of(
-      placement.Stores(), [](const auto& store) { return store.heartbeat.is_encrypted; });
+      placement.Stores(), [](const auto& store) { return store.heartbeat.settings.is_encrypted; });
   const std::optional<placement::Member> self = placement.FindNode(placement.self());
   if (!has_encrypted_peer || !self) return registry.Clear(kKind);
   registry.Set(kKind, {.kind = kKind,

@@ -447,9 +447,10 @@ Result<BackupManifest> Create(job::Cluster& cluster, Repository& repository,
     const bool is_retryable = code == Code::kUnavailable || code == Code::kNotFound ||
                               code == Code::kDeadlineExceeded || code == Code::kOutOfRange;
     if (!is_retryable || attempt == kMaxSnapshotAttempts) {
-      return Status(code, std::string(status.message()) +
-                              ". Run the same command again to resume, or `rutile backup prune` to "
-                              "remove the unfinished backup");
+      return status.WithMessage(
+          std::string(status.message()) +
+          ". Run the same command again to resume, or `rutile backup prune` to "
+          "remove the unfinished backup");
     }
     options.work.on_note(std::string(status.message()));
   }

@@ -66,8 +66,8 @@ class Run {
         !client::IsOtherCluster(status)) {
       if (!options_.overwrites && session_.RecordDestination(options_, &state_))
         static_cast<void>(Save());
-      return Status(status.code(), std::string(status.message()) +
-                                       "; run the same command again to resume the copy");
+      return status.WithMessage(std::string(status.message()) +
+                                "; run the same command again to resume the copy");
     }
     if (safe_point_ && !(options_.is_dry_run && report_.is_resumed)) safe_point_->Release();
     RUTILE_RETURN_IF_ERROR(status);
@@ -268,10 +268,10 @@ class Run {
     }
     Status status = TransferAndSave(passes);
     if (status.code() != Code::kAlreadyExists || options_.is_raw || !is_continued_) return status;
-    return Status(status.code(),
-                  std::string(status.message()) +
-                      ". The key may also be the copy's own, if the last run ended before it could "
-                      "record it, and the source has deleted its range since");
+    return status.WithMessage(
+        std::string(status.message()) +
+        ". The key may also be the copy's own, if the last run ended before it could "
+        "record it, and the source has deleted its range since");
   }
 
   Status SaveProgress(const Passes& passes) {

@@ -26,7 +26,8 @@ Result<T> ToResult(client::TxnResult<T> result) {
   if (error == nullptr) return std::get<0>(std::move(result));
   const bool is_final =
       error->code == client::TxnCode::kRefused || error->code == client::TxnCode::kInternal;
-  return Status(is_final ? Code::kFailedPrecondition : Code::kUnavailable, ToString(*error));
+  return Status(is_final ? Code::kFailedPrecondition : Code::kUnavailable, error->reason,
+                ToString(*error));
 }
 
 }  // namespace

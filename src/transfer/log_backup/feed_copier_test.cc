@@ -254,8 +254,10 @@ TEST_F(LogFromFeed, ATimeoutLeadsToAScanOnlyWithinABacklog) {
 TEST(RawFeedErrors, OnlyMissingHistoryIsAGap) {
   EXPECT_TRUE(MeansNoRawHistory(Status(Code::kFailedPrecondition, "raw-history is off")));
   EXPECT_TRUE(MeansNoRawHistory(Status(Code::kOutOfRange, "GC has advanced")));
-  EXPECT_FALSE(MeansNoRawHistory(Status(Code::kFailedPrecondition, "access denied: no such user")));
-  EXPECT_FALSE(MeansNoRawHistory(Status(Code::kFailedPrecondition, job::kInterrupted)));
+  EXPECT_FALSE(MeansNoRawHistory(
+      Status(Code::kFailedPrecondition, Reason::kAccessDenied, "access denied: no such user")));
+  EXPECT_FALSE(
+      MeansNoRawHistory(Status(Code::kFailedPrecondition, Reason::kInterrupted, "interrupted")));
   EXPECT_FALSE(MeansNoRawHistory(Status(Code::kUnimplemented, "the cluster version is unknown")));
 }
 

@@ -198,8 +198,8 @@ Result<std::string> Repository::Decrypt(const std::string& name, std::string_vie
                                         std::string_view bytes) const {
   Result<std::string> plaintext = cipher_->Decrypt(context, bytes);
   if (plaintext.ok()) return plaintext;
-  return Status(plaintext.status().code(), storage_->location() + "/" + name + " " +
-                                               std::string(plaintext.status().message()));
+  return plaintext.status().WithMessage(storage_->location() + "/" + name + " " +
+                                        std::string(plaintext.status().message()));
 }
 
 Result<BackupManifest> Repository::Parse(const std::string& name, const std::string& json) const {

@@ -12,6 +12,7 @@
 #include "crypto/digest.h"
 #include "job/ownership.h"
 #include "job/retry.h"
+#include "transfer/repository/verify.h"
 #include "transfer/restore/target.h"
 
 namespace rutile::backup {
@@ -24,11 +25,10 @@ std::string AdviceAfter(const Status& failure) {
            "cluster with --at";
   }
   std::string advice = "run the same command again to resume";
-  for (const char* setting : {"max-value-bytes", "max-entry-bytes"}) {
-    if (failure.message().find(setting) == std::string_view::npos) continue;
-    return fmt::format("raise {} to what the old cluster had, and {}", setting, advice);
-  }
-  return advice;
+  const bool is_value = failure.reason() == Reason::kValueTooLarge;
+  if (!is_value && failure.reason() != Reason::kEntryTooLarge) return advice;
+  return fmt::format("raise {} to what the old cluster had, and {}",
+                     is_value ? "max-value-bytes" : "max-entry-bytes", advice);
 }
 
 Status NoMatchingKey(Repository& repository, const RestorePlan& plan) {
@@ -80,8 +80,8 @@ class Restorer {
     if (status.code() == Code::kAlreadyExists || client::IsOtherCluster(status)) return status;
     RUTILE_RETURN_IF_ERROR(ownership_.lost());
     if (!status.ok()) {
-      return Status(status.code(), fmt::format("{}; some keys may be restored: {}",
-                                               status.message(), AdviceAfter(status)));
+      return status.WithMessage(
+          fmt::format("{}; some keys may be restored: {}", status.message(), AdviceAfter(status)));
     }
     ownership_.Finish();
     if (mismatch_) {
@@ -331,6 +331,7 @@ class Restorer {
 Result<RestoreResult> Restore(const std::shared_ptr<job::Cluster>& cluster, Repository& repository,
                               const RestoreOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(const RestorePlan plan, PlanRestore(repository, cluster->api(), options));
+  WarnIfDiverged(plan.backup, options.work);
   // A kind of key without rows must neither be claimed nor make the restore create keyspaces.
   const RowSource probe(repository, plan, plan.selected);
   RestoreSelection selection = options.selection;

@@ -99,7 +99,7 @@ Result<std::size_t> RestoreTarget::WriteSome(const RowSource::Part& part,
   if (written.ok()) return rows.size();
   // A row that the cluster rejects is no mistake in the command line.
   return written.code() == Code::kInvalidArgument
-             ? Status(Code::kFailedPrecondition, written.message())
+             ? Status(Code::kFailedPrecondition, written.reason(), written.message())
              : written;
 }
 

@@ -12,11 +12,11 @@
 #include <cstring>
 #include <utility>
 
+#include "transport/h2/connector.h"
+
 namespace rutile::transport {
 
 namespace {
-
-Status SocketError(int error) { return Status(Code::kUnavailable, std::strerror(error)); }
 
 ssize_t SendChain(int fd, ByteChain& chain) {
   if (chain.is_flat()) return ::send(fd, chain.Flatten().data(), chain.size(), MSG_NOSIGNAL);
@@ -73,7 +73,8 @@ bool BufferedSocket::OnEvents(std::uint32_t events) {
 
 Result<BufferedSocket::Received> BufferedSocket::Read(std::span<char> buffer) {
   const ssize_t result = ::recv(fd_, buffer.data(), buffer.size(), 0);
-  if (result == 0) return Status(Code::kUnavailable, "the other side closed the connection");
+  if (result == 0)
+    return Status(Code::kUnavailable, Reason::kHungUp, "the other side closed the connection");
   if (result < 0) {
     if (errno != EINTR && errno != EAGAIN) return SocketError(errno);
     return Received{.has_more = errno == EINTR};

@@ -54,7 +54,7 @@ void Resolve(const std::string& address, posix::EventLoop& loop,
 
 Result<int> BeginConnect(const SocketAddress& address) {
   const int fd = ::socket(address.family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return Status(Code::kUnavailable, std::strerror(errno));
+  if (fd < 0) return SocketError(errno);
   const int on = 1;
   ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   if (::connect(fd, reinterpret_cast<const sockaddr*>(address.bytes.data()),
@@ -64,7 +64,14 @@ Result<int> BeginConnect(const SocketAddress& address) {
   }
   const int error = errno;
   ::close(fd);
-  return Status(Code::kUnavailable, std::strerror(error));
+  return SocketError(error);
+}
+
+Status SocketError(int error) {
+  Reason reason = error == ECONNRESET ? Reason::kHungUp : Reason::kNone;
+  if (error == ECONNREFUSED || error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT)
+    reason = Reason::kUnreachable;
+  return {Code::kUnavailable, reason, std::strerror(error)};
 }
 
 }  // namespace rutile::transport

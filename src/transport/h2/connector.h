@@ -26,4 +26,7 @@ void Resolve(const std::string& address, posix::EventLoop& loop,
 // fails immediately.
 Result<int> BeginConnect(const SocketAddress& address);
 
+// Converts the errno of a call on a socket.
+Status SocketError(int error);
+
 }  // namespace rutile::transport

@@ -9,6 +9,7 @@
 #include <system_error>
 
 #include "base/hex.h"
+#include "transport/received_error.h"
 
 namespace rutile::transport {
 
@@ -64,9 +65,12 @@ int ToGrpcCode(Code code) {
   return 2;
 }
 
-Status FromGrpcCode(int code, std::string_view message, std::string_view context) {
+Status FromGrpcCode(int code, std::string_view message, std::string_view context,
+                    std::string_view reason) {
   const auto make = [&](Code ours) {
-    return Status(ours, std::string(message)).WithContext(context);
+    return (reason.empty() ? ReceivedError(ours, message)
+                           : Status(ours, ParseReason(reason), message))
+        .WithContext(context);
   };
   switch (code) {
     case 0: return Status();

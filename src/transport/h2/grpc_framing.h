@@ -31,8 +31,9 @@ void AppendFramed(std::string_view message, std::string* out);
 
 int ToGrpcCode(Code code);
 // Converts a gRPC status. Unless it is OK, its message is prefixed with `context`, which names the
-// call.
-Status FromGrpcCode(int code, std::string_view message, std::string_view context);
+// call. `reason` is the value of kReasonTrailer, or empty if the server has sent none.
+Status FromGrpcCode(int code, std::string_view message, std::string_view context,
+                    std::string_view reason = {});
 
 // Encodes the grpc-message header.
 std::string PercentEncode(std::string_view text);

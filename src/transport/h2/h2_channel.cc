@@ -21,6 +21,7 @@
 #include "transport/h2/h2_connection.h"
 #include "transport/h2/h2_sender.h"
 #include "transport/h2/listen_address.h"
+#include "transport/received_error.h"
 
 namespace rutile::transport {
 
@@ -74,7 +75,7 @@ class ClientCall : public H2Stream {
   bool has_status() const { return grpc_status_.has_value(); }
   // Returns the server's status, or the reason why there is none.
   Status FinalStatus(const Status& lost) const {
-    if (grpc_status_) return FromGrpcCode(*grpc_status_, grpc_message_, what_);
+    if (grpc_status_) return FromGrpcCode(*grpc_status_, grpc_message_, what_, reason_);
     if (!lost.ok()) return Status(lost).WithContext(what_);
     return Status(Code::kUnavailable,
                   "the response has no gRPC status; HTTP status " + std::to_string(http_status_))
@@ -97,6 +98,8 @@ class ClientCall : public H2Stream {
       grpc_status_ = number();
     } else if (name == "grpc-message") {
       grpc_message_ = PercentDecode(value);
+    } else if (name == kReasonTrailer) {
+      reason_ = value;
     }
   }
   void OnHeaders() override {}
@@ -112,6 +115,7 @@ class ClientCall : public H2Stream {
   int http_status_ = 0;
   std::optional<int> grpc_status_;
   std::string grpc_message_;
+  std::string reason_;
 };
 
 // A unary call in progress.
@@ -163,7 +167,8 @@ class ClientUnary final : public ClientCall {
                    .WithContext(what());
     }
     // The request was never sent completely, so the server cannot have executed it.
-    if (!has_status() && !has_sent_all()) status = Status(Code::kIoError, status.message());
+    if (!has_status() && !has_sent_all())
+      status = Status(Code::kIoError, status.reason(), status.message());
     Complete(std::move(status), response_ ? *response_ : std::string_view());
     Detach();
   }

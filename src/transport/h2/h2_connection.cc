@@ -371,13 +371,13 @@ void H2Connection::OnEvents(std::uint32_t events) {
   if (must_read && !scheduled_.read) ReadSocket();
 }
 
-Status H2Connection::DisconnectError(std::string how) const {
+Status H2Connection::DisconnectError(const Status& why) const {
   // A server without TLS closes the connection before it sends anything that TLS could report as
   // invalid.
   const bool is_handshaking = tls_ != nullptr && !tls_->is_ready() && !is_server_;
-  if (is_handshaking)
-    how += " during the TLS handshake: it does not seem to use TLS, or has stopped";
-  return Unavailable(how);
+  if (!is_handshaking) return why;
+  return why.WithMessage(std::string(why.message()) +
+                         " during the TLS handshake: it does not seem to use TLS, or has stopped");
 }
 
 void H2Connection::ReadSocket() {
@@ -393,7 +393,7 @@ void H2Connection::ReadSocket() {
       });
     }
     const Result<BufferedSocket::Received> received = socket_.Read(buffer);
-    if (!received.ok()) return Break(DisconnectError(std::string(received.status().message())));
+    if (!received.ok()) return Break(DisconnectError(received.status()));
     if (std::string_view bytes = received.value().bytes; !bytes.empty()) {
       keepalive_.OnReceived(posix::PosixClock().Now());
       std::string decrypted;

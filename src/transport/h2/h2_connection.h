@@ -56,7 +56,7 @@ class H2Stream : public MessageReader::Sink, public std::enable_shared_from_this
   void EndWithStatus(const Status& status);
   // Like EndWithStatus(), with the raw values of grpc-status and grpc-message, such as those that
   // another server has returned.
-  void EndWithCode(std::string code, std::string encoded_message);
+  void EndWithCode(std::string code, std::string encoded_message, Reason reason);
   // On a server, responds with only an HTTP status. It is for requests that are not gRPC calls.
   void RejectWithHttpStatus(int status);
   // On a server, sends a plain HTTP response. Header names may be in any case.
@@ -130,6 +130,7 @@ class H2Stream : public MessageReader::Sink, public std::enable_shared_from_this
   bool has_trailers_ = false;  // The two values below are sent as trailers after out_.
   std::string trailer_code_;
   std::string trailer_message_;
+  Reason trailer_reason_ = Reason::kNone;
   bool deferred_ = false;      // nghttp2 does not request data until it is resumed.
   bool drain_queued_ = false;  // The stream was added to drained_ since the last Write().
   MessageReader reader_;
@@ -274,7 +275,7 @@ class H2Connection : public posix::EventLoop::Watcher,
   void Release(void (H2Connection::*take)(AcceptedSocket), std::string received);
   // Returns the error for a peer that has disconnected, with a hint if that happened during the TLS
   // handshake.
-  Status DisconnectError(std::string how) const;
+  Status DisconnectError(const Status& why) const;
   // Returns the plaintext of `received`. It is empty if no TLS record is complete yet or if TLS
   // fails.
   std::string Decrypt(std::string_view received);

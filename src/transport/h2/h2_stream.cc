@@ -7,6 +7,7 @@
 #include "transport/h2/grpc_framing.h"
 #include "transport/h2/h2_connection.h"
 #include "transport/h2/h2_output.h"
+#include "transport/received_error.h"
 
 namespace rutile::transport {
 namespace {
@@ -76,10 +77,13 @@ int H2Body::Send(nghttp2_session* /*session*/, nghttp2_frame* /*frame*/, const s
 }
 
 void H2Body::SubmitTrailers(nghttp2_session* session, std::int32_t id, const H2Stream& stream) {
-  const std::array<nghttp2_nv, 2> trailers = {
+  const std::array<nghttp2_nv, 3> trailers = {
       Header("grpc-status", stream.trailer_code_),
-      Header("grpc-message", stream.trailer_message_, NGHTTP2_NV_FLAG_NO_INDEX)};
-  nghttp2_submit_trailer(session, id, trailers.data(), stream.trailer_message_.empty() ? 1 : 2);
+      Header("grpc-message", stream.trailer_message_, NGHTTP2_NV_FLAG_NO_INDEX),
+      Header(kReasonTrailer, ToString(stream.trailer_reason_))};
+  std::size_t count = stream.trailer_message_.empty() ? 1 : 2;
+  if (stream.trailer_reason_ != Reason::kNone) count = 3;
+  nghttp2_submit_trailer(session, id, trailers.data(), count);
 }
 
 void H2Stream::Receive(std::string_view data) {
@@ -150,26 +154,28 @@ void H2Stream::StartResponse() {
 
 void H2Stream::EndWithStatus(const Status& status) {
   EndWithCode(std::to_string(ToGrpcCode(status.code())),
-              PercentEncode(status.message().substr(0, kMaxStatusMessageBytes)));
+              PercentEncode(status.message().substr(0, kMaxStatusMessageBytes)), status.reason());
 }
 
-void H2Stream::EndWithCode(std::string code, std::string encoded_message) {
+void H2Stream::EndWithCode(std::string code, std::string encoded_message, Reason reason) {
   if (!is_open() || finishing_) return;
   finishing_ = true;
   trailer_code_ = std::move(code);
   trailer_message_ = std::move(encoded_message);
+  trailer_reason_ = reason;
   if (responded_) {
     has_trailers_ = true;
     return Resume();
   }
   responded_ = true;
-  std::array<nghttp2_nv, 5> headers = {Header(":status", "200"),
+  std::array<nghttp2_nv, 6> headers = {Header(":status", "200"),
                                        Header("content-type", "application/grpc"),
                                        Header("grpc-status", trailer_code_)};
   std::size_t count = 3;
   if (!trailer_message_.empty()) {
     headers[count++] = Header("grpc-message", trailer_message_, NGHTTP2_NV_FLAG_NO_INDEX);
   }
+  if (reason != Reason::kNone) headers[count++] = Header(kReasonTrailer, ToString(reason));
   // This tells a client that used an unsupported compression which ones are accepted.
   if (trailer_code_ == kUnimplemented) {
     headers[count++] = Header("grpc-accept-encoding", kAcceptedEncodings);

@@ -228,7 +228,7 @@ Status TlsSession::Fail(int result, const std::string& what) {
   if (why == "wrong version number" || why == "http request") {
     why += "; the other side does not seem to use TLS";
   }
-  return Status(Code::kUnavailable, "TLS: " + what + ": " + why);
+  return Status(Code::kUnavailable, Reason::kHungUp, "TLS: " + what + ": " + why);
 }
 
 Status TlsSession::Handshake() {
@@ -243,7 +243,7 @@ Status TlsSession::Handshake() {
   if (context_->side() == TlsContext::Side::kClient &&
       std::string_view(reinterpret_cast<const char*>(protocol), size) != "h2") {
     has_failed_ = true;
-    return Status(Code::kUnavailable, "TLS: the other side does not offer HTTP/2");
+    return Status(Code::kUnavailable, Reason::kHungUp, "TLS: the other side does not offer HTTP/2");
   }
   peer_common_name_ = CommonNameOf(::SSL_get0_peer_certificate(ssl_));
   is_ready_ = true;

@@ -201,9 +201,7 @@ void Download::Fail(const Status& status) {
   if (status.code() == Code::kNotFound) {
     message += "; the backup must have all its files, and every node must see them";
   }
-  if (status.message().find("PermissionDenied") != std::string_view::npos) {
-    return done_(Status(status.code(), message));
-  }
+  if (status.reason() == Reason::kStorageForbidden) return done_(status.WithMessage(message));
   switch (status.code()) {
     case Code::kNotFound:
     case Code::kCorruption:

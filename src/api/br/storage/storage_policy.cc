@@ -282,7 +282,8 @@ OpenedStorage StoragePolicy::Open(const ::backup::StorageBackend& backend) const
   if (storage.ok()) return storage;
   // BR classifies errors by their text. This word makes it stop at once and show the message.
   const Status refusal = storage.status();
-  return Status(refusal.code(), std::string(refusal.message()) + " (PermissionDenied)");
+  return Status(refusal.code(), Reason::kStorageForbidden,
+                std::string(refusal.message()) + " (PermissionDenied)");
 }
 
 }  // namespace rutile::br

@@ -1,21 +1,21 @@
 #pragma once
 
 #include <cstdint>
-#include <cstdio>
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "admin/members.h"
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
-#include "cmd/client_session.h"
 #include "proto/rutile/node.pb.h"
 
-namespace rutile::cmd {
+namespace rutile::admin {
 
-// Carries out the `rutile region` commands on one region. It finds the leader from the nodes'
+// Changes the members, the leader or the range of one region. It finds the leader from the nodes'
 // statuses, sends it the request, and polls until the change is visible.
 //
 // It keeps no persistent state. An interrupted change is visible in the region's membership, and
@@ -24,26 +24,27 @@ namespace rutile::cmd {
 // Not thread-safe. All methods block.
 class RegionAdmin {
  public:
-  struct Member {
-    PeerId peer = {};
-    StoreId store = {};
-    std::string role = {};  // "voter" or "learner", or another role during a joint change.
+  struct Options {
+    // The total time, counted from the construction, to wait for a leader or for a peer to catch
+    // up.
+    Duration limit = {};
+    // Whether a replica is discarded even if the region's replicas differ.
+    bool is_forced = false;
+    std::function<void(const std::string&)> on_progress = [](const std::string& /*line*/) {};
   };
   // A region as its leader sees it.
   struct View {
     std::string leader_address = {};
     PeerId leader = {};
     Term term = {};
-    std::vector<Member> members = {};
-    const Member* Find(PeerId peer) const;
+    std::vector<node::ListedPeer> members = {};
+    const node::ListedPeer* Find(PeerId peer) const;
   };
 
-  // `limit` is the total time, counted from now, to wait for a leader or for a peer to catch up.
-  // Progress is printed to `progress`.
-  RegionAdmin(ClientSession& session, RegionId region, Duration limit, std::FILE* progress)
-      : session_(session), region_(region), deadline_(session.Now() + limit), progress_(progress) {}
+  RegionAdmin(Members members, RegionId region, Options options)
+      : members_(std::move(members)), region_(region), options_(std::move(options)) {}
 
-  // Each of these methods prints its progress and returns once the leader has applied the change.
+  // Each of these methods reports its progress and returns once the leader has applied the change.
   Status AddPeer(StoreId store, bool learner, PeerId* added);
   Status RemovePeer(PeerId peer);
   Status MovePeer(PeerId peer, StoreId to);
@@ -58,7 +59,6 @@ class RegionAdmin {
   Result<View> FetchView();
   // Like FetchView(), but fails unless the region has `peer`.
   Result<View> FetchViewWith(PeerId peer);
-  ClientSession& session() { return session_; }
 
  private:
   using Steps = std::vector<MemberStep>;
@@ -82,12 +82,14 @@ class RegionAdmin {
   // Sleeps before a retry. Returns `why` instead if the deadline has passed or a retry cannot help.
   Status BackOff(const Status& why) const;
 
-  ClientSession& session_;
+  const Members members_;
+  job::Cluster& cluster_ = members_.cluster();
   const RegionId region_;
-  const Instant deadline_;
-  std::FILE* const progress_;
+  const Options options_;
+  const Instant deadline_ = cluster_.Now() + options_.limit;
+  bool is_moving_ = false;  // MovePeer() is adding its learner.
   // Set by FetchView() when all nodes respond and none has the region, so retrying is useless.
   bool is_region_missing_ = false;
 };
 
-}  // namespace rutile::cmd
+}  // namespace rutile::admin

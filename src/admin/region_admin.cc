@@ -1,27 +1,20 @@
-#include "cmd/cluster/region_admin.h"
+#include "admin/region_admin.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <iterator>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <set>
-#include <thread>
 #include <utility>
 
-#include "base/json.h"
-#include "cmd/cluster/node_status.h"
 #include "job/retry.h"
 #include "proto/pdpb.pb.h"
 #include "store/region/region.h"
 
-namespace rutile::cmd {
+namespace rutile::admin {
 namespace {
-
-using Json = nlohmann::json;
 
 constexpr Duration kCallTimeout = Seconds(5);
 constexpr Duration kRetryInterval = Milliseconds(200);
@@ -35,36 +28,30 @@ MemberStep Step(MemberStep::Kind kind, PeerId peer, StoreId store = {}) {
 }
 
 // Updates `*found` if the node's status shows it as the region's leader in a higher term.
-void UpdateLeaderView(RegionId region, const std::string& address, const Json& status,
+void UpdateLeaderView(RegionId region, const Member& node,
                       std::optional<RegionAdmin::View>* found) {
-  for (const Json& replica : status["replicas"]) {
-    const Term term(replica["term"].get<std::uint64_t>());
-    if (replica["region"].get<std::uint64_t>() != region.value() || replica["role"] != "leader" ||
-        (*found && (*found)->term >= term)) {
+  for (const node::ListedReplica& replica : node.status.value().replicas) {
+    if (replica.region != region || !IsLeader(replica) ||
+        (*found && (*found)->term >= replica.term))
       continue;
-    }
-    RegionAdmin::View view{.leader_address = address, .term = term};
-    view.leader = PeerId(replica["peer"].get<std::uint64_t>());
-    for (const Json& member : replica["members"]) {
-      view.members.push_back({.peer = PeerId(member["peer"].get<std::uint64_t>()),
-                              .store = StoreId(member["store"].get<std::uint64_t>()),
-                              .role = member["role"].get<std::string>()});
-    }
-    *found = std::move(view);
+    *found = {.leader_address = node.address,
+              .leader = replica.peer,
+              .term = replica.term,
+              .members = replica.members};
   }
 }
 
 }  // namespace
 
-const RegionAdmin::Member* RegionAdmin::View::Find(PeerId peer) const {
-  const auto found = std::ranges::find(members, peer, &Member::peer);
+const node::ListedPeer* RegionAdmin::View::Find(PeerId peer) const {
+  const auto found = std::ranges::find(members, peer, &node::ListedPeer::peer);
   return found == members.end() ? nullptr : &*found;
 }
 
 template <class Response>
 Result<Response> RegionAdmin::CallLeader(const View& view, const char* method,
                                          const transport::Message& request) {
-  return session_.CallNodes<Response>({view.leader_address}, method, request, kCallTimeout).front();
+  return cluster_.CallNodes<Response>({view.leader_address}, method, request, kCallTimeout).front();
 }
 
 Result<RegionAdmin::View> RegionAdmin::AwaitView() {
@@ -81,47 +68,44 @@ Result<RegionAdmin::View> RegionAdmin::FetchView() {
   bool is_known = false;
   bool all_responded = true, has_any_responded = false;
   std::set<std::string> queried;
-  std::vector<std::string> to_query = session_.flags().EndpointList();
+  std::vector<std::string> to_query = members_.endpoints();
   while (!to_query.empty()) {
     queried.insert(to_query.begin(), to_query.end());
-    const std::vector<Result<std::string>> statuses =
-        FetchNodeStatuses(session_, to_query, kCallTimeout, {.is_brief = true, .region = region_});
     std::set<std::string> named;
-    for (std::size_t i = 0; i < statuses.size(); ++i) {
-      if (!statuses[i].ok()) {
+    for (const Member& node :
+         members_.Fetch(to_query, kCallTimeout, {.is_brief = true, .region = region_})) {
+      if (const Status error = node.status.status(); !error.ok()) {
         // Another cluster ends the command, but only if no node of this one is left.
-        const bool is_stray = has_any_responded && client::IsOtherCluster(statuses[i].status());
-        const bool hides_denial = client::IsDenial(last) && IsUnreachable(statuses[i].status());
-        if (!is_stray && !hides_denial && !client::IsOtherCluster(last))
-          last = statuses[i].status();
+        const bool is_stray = has_any_responded && node.is_foreign;
+        const bool hides_denial = client::IsDenial(last) && IsUnreachable(error);
+        if (!is_stray && !hides_denial && !client::IsOtherCluster(last)) last = error;
         all_responded = false;
         continue;
       }
       last = Status(Code::kUnavailable, "region " + ToString(region_) + " has no leader");
-      const Json status = ParseJson<Json>(statuses[i].value());
-      has_any_responded |= session_.Accept(status["cluster_id"]);
-      for (const Json& member : status["members"]) named.insert(member.value("address", ""));
-      UpdateLeaderView(region_, to_query[i], status, &found);
-      is_known = is_known || std::ranges::any_of(status["replicas"], [&](const Json& replica) {
-                   return replica["region"].get<std::uint64_t>() == region_.value();
-                 });
+      const node::NodeStatus& status = node.status.value();
+      has_any_responded |= cluster_.Accept(status.cluster.value());
+      for (const node::ListedMember& member : status.members) named.insert(member.address);
+      UpdateLeaderView(region_, node, &found);
+      is_known = is_known ||
+                 std::ranges::count(status.replicas, region_, &node::ListedReplica::region) > 0;
     }
     // One of these forwards the calls if this machine cannot reach the leader.
     if (!named.empty())
-      session_.environment().cluster.known->SetMembers({named.begin(), named.end()});
+      cluster_.environment().cluster.known->SetMembers({named.begin(), named.end()});
     to_query.clear();
     std::ranges::set_difference(named, queried, std::back_inserter(to_query));
   }
   if (found) return *std::move(found);
   is_region_missing_ = all_responded && !is_known;
   if (!is_region_missing_) return last;
-  return Status(last.code(), std::string(last.message()) + ": no node has a replica of it");
+  return last.WithMessage(std::string(last.message()) + ": no node has a replica of it");
 }
 
 Result<PeerId> RegionAdmin::AllocatePeerId() {
   while (true) {
-    const auto response =
-        session_.CallPlacement<pdpb::AllocIDResponse>("/pdpb.PD/AllocID", pdpb::AllocIDRequest());
+    const auto response = cluster_.CallPlacementLeader<pdpb::AllocIDResponse>(
+        "/pdpb.PD/AllocID", pdpb::AllocIDRequest());
     if (response.ok() && response.value().id() != 0) return PeerId(response.value().id());
     RUTILE_RETURN_IF_ERROR(
         BackOff(response.ok() ? Status(Code::kUnavailable, "placement did not allocate an id")
@@ -130,11 +114,10 @@ Result<PeerId> RegionAdmin::AllocatePeerId() {
 }
 
 Status RegionAdmin::BackOff(const Status& why) const {
-  if (session_.Now() > deadline_ || is_region_missing_ || job::EndsJob(why) ||
+  if (cluster_.Now() > deadline_ || is_region_missing_ || job::EndsJob(why) ||
       job::NeedsRutile(why))
     return why;
-  std::this_thread::sleep_for(kRetryInterval);
-  return {};
+  return cluster_.process().Sleep(kRetryInterval);
 }
 
 // Each iteration checks the goal first, so a change whose response was lost is not proposed again.
@@ -144,6 +127,8 @@ Status RegionAdmin::ChangeMembers(const Steps& steps, const Goal& reached) {
   rutile::ChangeMembersRequest request;
   request.set_region_id(region_.value());
   request.mutable_steps()->Add(steps.begin(), steps.end());
+  request.set_force(options_.is_forced);
+  request.set_is_part_of_move(is_moving_);
   Status rejection;
   while (true) {
     const Result<View> view = AwaitView();
@@ -174,8 +159,8 @@ Status RegionAdmin::AddPeer(StoreId store, bool learner, PeerId* added) {
   RUTILE_RETURN_IF_ERROR(CheckMembersMayChange());
   RUTILE_RETURN_IF_ERROR(FetchView().status());
   RUTILE_ASSIGN_OR_RETURN(*added, AllocatePeerId());
-  std::fprintf(progress_, "adding peer %s on store %s\n", ToString(*added).c_str(),
-               ToString(store).c_str());
+  options_.on_progress(
+      fmt::format("adding peer {} on store {}", ToString(*added), ToString(store)));
   const auto is_member = [&](const View& view) { return view.Find(*added) != nullptr; };
   RUTILE_RETURN_IF_ERROR(ChangeMembers({Step(MemberStep::ADD_LEARNER, *added, store)}, is_member));
   if (learner) return {};
@@ -183,10 +168,10 @@ Status RegionAdmin::AddPeer(StoreId store, bool learner, PeerId* added) {
 }
 
 Status RegionAdmin::Promote(const Steps& steps, PeerId learner) {
-  std::fprintf(progress_, "waiting for peer %s to catch up\n", ToString(learner).c_str());
+  options_.on_progress(fmt::format("waiting for peer {} to catch up", ToString(learner)));
   return ChangeMembers(steps, [learner](const View& view) {
-    const Member* member = view.Find(learner);
-    return member != nullptr && member->role == "voter";
+    const node::ListedPeer* member = view.Find(learner);
+    return member != nullptr && member->is_voter();
   });
 }
 
@@ -204,30 +189,33 @@ Result<RegionAdmin::View> RegionAdmin::FetchViewWith(PeerId peer) {
 
 Status RegionAdmin::Remove(PeerId peer) {
   RUTILE_RETURN_IF_ERROR(FetchViewWith(peer).status());
-  std::fprintf(progress_, "removing peer %s\n", ToString(peer).c_str());
+  options_.on_progress(fmt::format("removing peer {}", ToString(peer)));
   return ChangeMembers({Step(MemberStep::REMOVE, peer)},
                        [peer](const View& now) { return now.Find(peer) == nullptr; });
 }
 
 Status RegionAdmin::MovePeer(PeerId peer, StoreId to) {
   RUTILE_ASSIGN_OR_RETURN(const View view, FetchViewWith(peer));
-  const Member* member = view.Find(peer);
-  const bool learner = member->role == "learner";
+  const node::ListedPeer* member = view.Find(peer);
+  const bool learner = member->is_learner();
   PeerId added;
-  RUTILE_RETURN_IF_ERROR(AddPeer(to, /*learner=*/true, &added));
+  is_moving_ = true;
+  const Status addition = AddPeer(to, /*learner=*/true, &added);
+  is_moving_ = false;
+  RUTILE_RETURN_IF_ERROR(addition);
   if (learner) return RemovePeer(peer);
   // Promote and remove in one joint change, so that fault tolerance never drops in between.
   RUTILE_RETURN_IF_ERROR(
       Promote({Step(MemberStep::PROMOTE, added), Step(MemberStep::REMOVE, peer)}, added));
-  std::fprintf(progress_, "peer %s is removed\n", ToString(peer).c_str());
+  options_.on_progress(fmt::format("peer {} is removed", ToString(peer)));
   return {};
 }
 
 Status RegionAdmin::RebuildPeer(PeerId peer) {
   RUTILE_ASSIGN_OR_RETURN(const View view, FetchViewWith(peer));
-  const Member* member = view.Find(peer);
+  const node::ListedPeer* member = view.Find(peer);
   const StoreId store = member->store;
-  const bool learner = member->role == "learner";
+  const bool learner = member->is_learner();
   RUTILE_RETURN_IF_ERROR(Remove(peer));
   if (region_ == store::kPlacementRegion) return AwaitPlacementPeer(view, peer);
   PeerId added;
@@ -235,7 +223,7 @@ Status RegionAdmin::RebuildPeer(PeerId peer) {
     // The balancer may have repaired the region first. Its peer is just as new.
     const Result<View> now = FetchView();
     if (!now.ok()) return status;
-    const auto repaired = std::ranges::find(now.value().members, store, &Member::store);
+    const auto repaired = std::ranges::find(now.value().members, store, &node::ListedPeer::store);
     if (repaired == now.value().members.end() || repaired->peer == peer) return status;
     added = repaired->peer;
   }
@@ -246,16 +234,16 @@ Status RegionAdmin::RebuildPeer(PeerId peer) {
 Status RegionAdmin::AwaitPlacementPeer(const View& before, PeerId peer) {
   const StoreId store = before.Find(peer)->store;
   const auto voters_of = [](const View& view) {
-    return std::ranges::count(view.members, "voter", &Member::role);
+    return std::ranges::count_if(view.members, &node::ListedPeer::is_voter);
   };
   // Placement may promote another node's learner instead, and it avoids an even number of voters.
   const auto wanted =
       std::min<std::ptrdiff_t>(voters_of(before), before.members.size() < 3 ? 1 : 3);
   const std::string what = "placement to add a new peer on store " + ToString(store);
-  std::fprintf(progress_, "waiting for %s\n", what.c_str());
+  options_.on_progress(fmt::format("waiting for {}", what));
   while (true) {
     RUTILE_ASSIGN_OR_RETURN(const View view, AwaitView());
-    const bool is_added = std::ranges::count(view.members, store, &Member::store) > 0;
+    const bool is_added = std::ranges::count(view.members, store, &node::ListedPeer::store) > 0;
     if (is_added && voters_of(view) >= wanted) return {};
     RUTILE_RETURN_IF_ERROR(BackOff(
         {Code::kDeadlineExceeded, "still waiting for " + what + "; check that its node is up"}));
@@ -278,7 +266,7 @@ Status RegionAdmin::Split(const std::optional<std::string>& split_key,
     RUTILE_RETURN_IF_ERROR(response.try_again() ? BackOff(error) : error);
   }
   const std::string id_list = fmt::to_string(fmt::join(*regions, ", "));
-  std::fprintf(progress_, "the regions are now, in the order of keys: %s\n", id_list.c_str());
+  options_.on_progress(fmt::format("the regions are now, in the order of keys: {}", id_list));
   return {};
 }
 
@@ -289,8 +277,8 @@ Status RegionAdmin::TransferLeader(PeerId peer) {
   while (true) {
     RUTILE_ASSIGN_OR_RETURN(const View view, AwaitView());
     if (view.leader == peer) return {};
-    const Member* member = view.Find(peer);
-    if (member == nullptr || member->role == "learner") {
+    const node::ListedPeer* member = view.Find(peer);
+    if (member == nullptr || member->is_learner()) {
       return Status(Code::kFailedPrecondition,
                     "peer " + ToString(peer) + " is not a voter of region " + ToString(region_));
     }
@@ -301,4 +289,4 @@ Status RegionAdmin::TransferLeader(PeerId peer) {
   }
 }
 
-}  // namespace rutile::cmd
+}  // namespace rutile::admin

@@ -10,6 +10,7 @@
 #include "base/time.h"
 #include "kv/gc/gc_worker.h"
 #include "node/bootstrap/identity.h"
+#include "node/status/node_status.h"
 #include "placement/placement.h"
 #include "schedule/load/hot_ranges.h"
 #include "store/disk/disk_guard.h"
@@ -30,31 +31,16 @@ struct StatusScope {
 // Returns whether a brief status has a reason to list the replica.
 bool NeedsAttention(const store::ReplicaStatus& replica);
 
-// What a brief status reports of the replicas that it does not list.
-struct ReplicaTotals {
-  std::size_t replicas = 0;
-  std::size_t leaders = 0;
-  std::size_t hibernated = 0;
-  std::size_t log_bytes = 0;
-
-  static ReplicaTotals Of(const store::ReplicaStatus& replica);
-  void Add(const ReplicaTotals& other);
-  void Subtract(const ReplicaTotals& other);
-};
+ReplicaTotals TotalsOf(const store::ReplicaStatus& replica);
 
 // The part of the status that comes from the process around the node. None of it makes the node
 // unhealthy.
 struct ProcessStatus {
-  struct UnsupportedCall {
-    std::string protocol = {};
-    std::string name = {};
-    std::uint64_t count = 0;
-  };
   std::vector<UnsupportedCall> unsupported_calls = {};
   std::vector<std::string> warnings = {};  // Each says what is wrong and what to do.
 };
 
-// The data from which StatusJson() builds the status of a node.
+// The data from which BuildNodeStatus() builds the status of a node.
 struct StatusInput {
   const Identity& identity;
   const placement::Placement& placement;
@@ -70,15 +56,13 @@ struct StatusInput {
   std::vector<schedule::HotRange> hot = {};
   StatusScope scope = {};
   ProcessStatus process = {};
-  std::string health_json = "{}";  // See HealthJson().
-  std::string feeds_json = "{}";   // See FeedsJson().
+  HealthStatus health = {};
+  std::string feeds_json = "{}";  // See FeedsJson().
 };
 
 // Returns the name of a peer's role in the status.
 std::string_view PeerRoleName(store::PeerRole role);
 
-// Returns the status as one JSON object, with keys in escaped form. docs/reference/status.md lists
-// the fields.
-std::string StatusJson(const StatusInput& input);
+NodeStatus BuildNodeStatus(const StatusInput& input);
 
 }  // namespace rutile::node
