@@ -190,6 +190,8 @@ class Lifecycle(PodTest):
             self.assertEqual([pod.exit_codes[-1] for pod in old], [0] * 4)
             self.assertTrue(any('["leader transferred"] [reason=shutdown]' in pod.log() for pod in old))
             self.assertEqual(self.stores(), stores)
+            self.assertIn('held until', self.rutile('upgrade', 'show'))
+            self.assertIn('not held', self.rutile('upgrade', 'finalize'))
 
             self.upgrade('replicas=3')
             self.assertIn('this node was removed', self.pod(3).log())

@@ -19,6 +19,8 @@ storage:
   className: ""
 # The pause between two restarts, in which leaders return to the restarted node.
 minReadySeconds: 20
+# Runs `rutile upgrade hold` before the image changes. A rollback then works until you run `rutile upgrade finalize`.
+holdUpgrades: true
 
 zones:
   # Keeps a pod pending rather than spreading the pods unevenly. All machines then need a zone.
