@@ -13,6 +13,7 @@ endforeach()
 rutile_client_test(clients_txn "" txn --except TestMoneyIsNeitherMadeNorLostWhileLeadersDie)
 rutile_client_test(clients_txn_extended extended txn --only TestMoneyIsNeitherMadeNorLostWhileLeadersDie)
 rutile_client_test(clients_settings extended settings)
+rutile_client_test(clients_playground extended playground)
 rutile_client_test(clients_failover "" kill --only TestLeaderIsKilledUnderLoad)
 rutile_client_test(clients_kill extended kill --except TestLeaderIsKilledUnderLoad)
 # This client needs other versions of most Go packages, which take minutes to compile.

@@ -14,6 +14,7 @@ from streams import Connection, framed
 READS = r'/(Get|List|Load|Scan|BatchScan|Query|Is|Check|Watch|Survey|Status|Cluster|Identify|Gather|Tso)\w*$'
 CHANGES_DATA = r'Backup/(Export|Stage|Ingest)|StoreGlobalConfig|AcquireTokenBuckets|Node/Peer'
 UNIMPLEMENTED = 12
+SOURCES = pathlib.Path(__file__).resolve().parents[2] / 'src'
 CONTROL_SERVICES = ('/rutile.', '/pdpb.', '/keyspacepb.', '/resource_manager.')
 
 
@@ -34,8 +35,9 @@ class Audit(ClusterTest):
         wait_until(f'a record with {text}', lambda: self.log.exists() and text in self.log.read_text())
         return [line for line in self.log.read_text().splitlines() if text in line]
 
-    def post(self, path, body):
-        request = urllib.request.Request(f'http://{self.at}{path}', body, {'authorization': f'Bearer {self.token}'})
+    def post(self, path, body, method='POST'):
+        request = urllib.request.Request(f'http://{self.at}{path}', body, {'authorization': f'Bearer {self.token}'},
+                                         method=method)
         try:
             urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request).close()
         except urllib.error.HTTPError as error:
@@ -70,3 +72,17 @@ class Audit(ClusterTest):
         self.assert_ok(run('access', 'add-user', 'last', at=self.at))
         self.records('last')
         self.assertEqual([method for method in served if f'[call={method}]' not in self.log.read_text()], [])
+
+    def test_every_http_route_that_may_change_the_cluster_has_a_record(self):
+        source = ''.join(path.read_text() for path in SOURCES.glob('**/*.cc') if not path.stem.endswith('_test'))
+        routes = set(re.findall(r'(?:Change\(|add\(\w+,)\s*"(POST|PUT|PATCH|DELETE)",\s*"([^"]+)",', source))
+        self.assertGreater(len(routes), 30)
+        calls = [(method, ('' if path[0] == '/' else '/pd/api/v1/') + re.sub(r'\{\.*\}', '77', path))
+                 for method, path in sorted(routes)]
+        for method, path in calls:
+            self.post(path, b'{}', method)
+        self.assertEqual([call for call in calls if len(self.records('[call="{} {}"]'.format(*call))) != 1], [])
+        # PdApi audits its routes. Only the console's login, which changes nothing, is added elsewhere.
+        others = [path.name for path in SOURCES.glob('**/*.cc') if not path.stem.endswith('_test')
+                  and re.search(r'[Rr]outer\w*(\.|->)Add\(\s*\{\.method = (?!"GET")', path.read_text())]
+        self.assertCountEqual(others, ['login.cc', 'pd_api.cc'])
