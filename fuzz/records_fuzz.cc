@@ -56,7 +56,8 @@ void Check(std::string_view bytes) {
   static_cast<void>(monitoring::ParseEventId(bytes));
   static_cast<void>(mvcc::DecodeLock(bytes));
   static_cast<void>(node::DecodeHealthReport(bytes));
-  static_cast<void>(node::ParseHealthJson(bytes));
+  static_cast<void>(node::ParseClusterStatus(bytes));
+  static_cast<void>(node::ParseNodeStatus(bytes));
   static_cast<void>(pairs::DecodeFingerprints(bytes));
   static_cast<void>(pairs::DecodeList(bytes));
   static_cast<void>(placement::DecodeEtcdCommand(bytes));

@@ -10,8 +10,11 @@
 #include "admin/node_admin.h"
 #include "admin/region_admin.h"
 #include "api/admin/services.h"
+#include "codec/memcomparable.h"
 #include "job/retry.h"
+#include "proto/pdpb.pb.h"
 #include "sim/jobs/testing/job_world.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {
@@ -25,9 +28,21 @@ class Administration : public ::testing::TestWithParam<std::uint64_t> {
   Administration() {
     surroundings_.clusters.emplace("cluster", SimProcess::Link{calls_, streams_});
     for (std::size_t i = 0; i < kFounders; ++i) cluster_.Start(i);
-    splits_.Start();
-    world_.RunFor(Seconds(10));
-    splits_.Stop();
+    world_.RunFor(Seconds(5));
+    registers_.Start();
+    for (const char* key : {"x", "m", "a"}) {
+      const Status split = RunOnce([key](const admin::Members& members) {
+        std::vector<std::uint64_t> regions;
+        RUTILE_ASSIGN_OR_RETURN(const auto first,
+                                members.cluster().CallPlacementLeader<pdpb::GetRegionResponse>(
+                                    "/pdpb.PD/GetRegion", pdpb::GetRegionRequest()));
+        return admin::RegionAdmin(members, RegionId(first.region().id()), {.limit = Seconds(5)})
+            .Split(codec::EncodeMemcomparable(key), &regions);
+      });
+      EXPECT_TRUE(split.ok()) << split.ToString();
+      world_.RunFor(Seconds(2));
+    }
+    world_.RunFor(kFaultsBegin - world_.Now());
     nemesis_.Start();
     world_.After(kFaultsEnd, [this] { nemesis_.Stop({}); });
   }
@@ -40,7 +55,9 @@ class Administration : public ::testing::TestWithParam<std::uint64_t> {
   static FaultScript DrawCrashes(Random& random) {
     FaultScriptOptions options{.mean_interval = Seconds(4)};
     for (const Fault fault : {Fault::kKill, Fault::kIsolate}) options.faults.push_back({fault});
-    return DrawFaults(random, options, kFounders, kFaultsEnd);
+    FaultScript script = DrawFaults(random, options, kFounders, kFaultsEnd);
+    for (TimedFault& fault : script) fault.at += kFaultsBegin;
+    return script;
   }
 
   // Runs `command` once, and kills it at a random step if `may_kill` is set.
@@ -77,6 +94,9 @@ class Administration : public ::testing::TestWithParam<std::uint64_t> {
       return Status();
     });
     EXPECT_TRUE(status.ok()) << status.ToString();
+    registers_.Stop();
+    EXPECT_TRUE(world_.RunUntil([this] { return registers_.is_idle(); }, Seconds(120)));
+    EXPECT_EQ(registers_.Check(), std::vector<std::string>());
     EXPECT_EQ(cluster_.violations(), std::vector<std::string>());
   }
 
@@ -92,7 +112,8 @@ class Administration : public ::testing::TestWithParam<std::uint64_t> {
     return leaders;
   }
 
-  static constexpr Duration kFaultsEnd = Seconds(40);
+  static constexpr Duration kFaultsBegin = Seconds(20);
+  static constexpr Duration kFaultsEnd = Seconds(40);  // It counts from kFaultsBegin.
 
   World world_{GetParam()};
   SimFileSystem disk_{world_};
@@ -105,8 +126,10 @@ class Administration : public ::testing::TestWithParam<std::uint64_t> {
                     .balance = {.plan_interval = Seconds(1), .merge_after = {}},
                     .register_calls = RegisterCalls}};
   Nemesis nemesis_{world_, cluster_, {}, DrawCrashes(world_.random())};
-  Splits splits_{
-      world_, cluster_, {.interval = Seconds(1), .max_regions = 5}, world_.random().Next()};
+  RegisterWorkload registers_{
+      world_,
+      cluster_,
+      {.clients = 2, .keys = 20, .max_think = Milliseconds(400), .read_percent = 30}};
   ClientNetwork calls_{world_, cluster_, Milliseconds(2)};
   ClientStreams streams_{world_, cluster_, Milliseconds(2)};
 };
@@ -116,16 +139,19 @@ TEST_P(Administration, ADrainedNodeLeadsNothingAndIsResumed) {
     return admin::NodeAdmin(members, {}).Drain("1");
   };
   Run(drain);
-  world_.RunFor(kFaultsEnd);  // A region without another healthy voter may have elected the node.
+  // Until the last fault has healed, a region may have to elect the node again.
+  world_.RunFor(kFaultsEnd + Seconds(10));
   Run(drain);
   ExpectHealthyWith(kFounders);
   ASSERT_GT(Leaders().size(), 1U);
   for (const auto& [node, region] : Leaders()) EXPECT_NE(node, 0U) << region.id.value();
   Run([](const admin::Members& members) { return admin::NodeAdmin(members, {}).Resume("1"); });
-  const auto leads = [this] {
-    return std::ranges::any_of(Leaders(), [](const auto& one) { return one.first == 0; });
-  };
-  EXPECT_TRUE(world_.RunUntil(leads, Seconds(300)));
+  world_.RunFor(Seconds(2));
+  Run([](const admin::Members& members) {
+    RUTILE_ASSIGN_OR_RETURN(const node::ClusterStatus cluster, members.FetchCluster());
+    EXPECT_EQ(cluster.Find("1")->state, "serving");
+    return Status();
+  });
 }
 
 TEST_P(Administration, AReplacementWaitsForTheNewNodeAndLeavesEveryRegionWhole) {

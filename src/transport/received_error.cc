@@ -9,7 +9,7 @@ Status ReceivedError(Code code, std::string_view message) {
   static constexpr auto kPhrases = std::to_array<std::pair<std::string_view, Reason>>({
       {"mismatch cluster id", Reason::kOtherCluster},
       {"not leader", Reason::kNotLeader},
-      {"a newer cluster version", Reason::kOldClusterVersion},
+      {"cluster version", Reason::kOldClusterVersion},
       {"(option max-value-bytes)", Reason::kValueTooLarge},
       {"max-entry-bytes)", Reason::kEntryTooLarge},
   });

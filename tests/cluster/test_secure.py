@@ -73,13 +73,20 @@ class Prepared(TlsTest):
         self.assert_ok(self.init(['n1', 'n2', 'n3']))
         for name in self.ports:
             self.serve(name)
+        self.assert_ok(run('status', '--wait', '1m', *self.admin))
         self.assert_ok(run('node', 'can-stop', 'n3', '--wait', '1m', *self.admin))
-        secret = pathlib.Path(self.path('n1/secret'))
-        right = secret.read_text()
-        secret.write_text('a-secret-that-no-other-node-has\n')
+
+        def trust_new_ca(*directories):
+            for directory in directories:
+                with open(self.path(f'{directory}/ca.pem'), 'a') as trusted:
+                    trusted.write(pathlib.Path(self.path('new/ca.pem')).read_text())
+        self.assert_ok(run('init', self.path('new'), f'n1=127.0.0.1:{self.ports["n1"]}'))
+        trust_new_ca('n1', 'cluster/users/admin')
+        for name in ('cert.pem', 'key.pem'):
+            shutil.copy(self.path(f'new/nodes/n1/{name}'), self.path('n1'))
         wait_until('the problem', lambda: 'n2 cannot open a new connection to n1' in self.problems())
         self.assert_error(run('node', 'can-stop', 'n3', *self.admin), 4)
-        secret.write_text(right)
+        trust_new_ca('n2', 'n3')
         self.assert_ok(run('status', '--wait', '1m', *self.admin))
 
     def test_an_outside_ca_signs_and_bad_input_leaves_nothing(self):
@@ -194,7 +201,7 @@ class ClusterState(ClusterTest):
 
     def test_the_last_release_keeps_the_records_of_its_jobs(self):
         old = releases.binary(releases.LAST)
-        source, target = self.serving('source', '--raw-history', 'true').address, self.serving('target').address
+        source, target = self.serving('source').address, self.serving('target').address
 
         def run_old(*words):
             return self.assert_ok(subprocess.run([old, *words], capture_output=True, text=True,
@@ -205,7 +212,7 @@ class ClusterState(ClusterTest):
             self.assert_ok(run('txn', at=source, stdin=f'put k {value}\n'))
             run_old('backup', 'archive', self.path('backups'), '--once', '--endpoint', source)
         own = wire.call(source, '/etcdserverpb.KV/Range', wire.message((1, b'/rutile/'), (2, b'/rutile0')))
-        self.assertIn(b'archive', own)
+        self.assertIn(b'log_checkpoint', own)
         run_old('backup', 'archive', self.path('backups'), '--end', '--endpoint', source)
         run_old('copy', '--from', source, '--to', target, '--keys', 'txn', '--state', self.path('state'))
         self.assertIn('3', self.assert_ok(run('txn', at=target, stdin='get k\n')).stdout)

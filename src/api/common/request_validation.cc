@@ -7,7 +7,7 @@
 namespace rutile::rpc {
 namespace {
 
-std::string ApiVersionError(kvrpcpb::APIVersion requested, const char* why) {
+std::string ApiVersionError(kvrpcpb::APIVersion requested, const std::string& why) {
   return "ApiVersionNotMatched: API version " + kvrpcpb::APIVersion_Name(requested) +
          " is not supported" + why;
 }
