@@ -230,8 +230,7 @@ Status ExplainRuleRejection(const Status& error, const RuleJson& bundle) {
   };
   for (const RuleJson& rule : bundle["rules"]) {
     if (!says("can not match") || !says(fmt::format("rule '{}'", rule.value("id", "")))) continue;
-    return Status(
-        error.code(),
+    return error.WithMessage(
         fmt::format("no node is suitable for {}; `rutile node label` shows and sets the labels",
                     DescribeRuleReplicas(rule)));
   }

@@ -189,8 +189,7 @@ Status DoScan(const KeyFlags& flags, TextFormat format, ClientSession& session) 
   });
   if (has_progress) line.PrintNote(line.Format(job.progress()));
   if (!status.ok() && job.progress().pairs > 0) {
-    return Status(
-        status.code(),
+    return status.WithMessage(
         fmt::format("after {} pairs, up to the key '{}': {}; to resume, scan from that key",
                     job.progress().pairs, last, status.message()));
   }

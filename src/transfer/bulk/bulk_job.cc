@@ -89,11 +89,9 @@ Status BulkJob::DeleteRange(const KeyRange& range) {
     if (status.ok()) status = cluster_.CallRaw(&RawClient::DeleteRange, start, end);
     if (status.ok()) continue;
     if (start == range.lower && process_.CheckStop().ok()) return status;
-    return Status(
-        status.code(),
-        fmt::format(
-            "{}; the range's keys below {} are deleted. To resume, run the same command again",
-            status.message(), client::DisplayKey(start)));
+    return status.WithMessage(fmt::format(
+        "{}; the range's keys below {} are deleted. To resume, run the same command again",
+        status.message(), client::DisplayKey(start)));
   }
   return {};
 }

@@ -185,11 +185,9 @@ Result<std::uint64_t> Load(BulkJob& job, PairReader& reader, const LoadOptions& 
   if (writer.written() == 0 && job.cluster().process().CheckStop().ok()) return status;
   const char* const effect =
       options.state_path.empty() ? "safely repeats them (see --state)" : "skips them";
-  return Status(
-      status.code(),
-      fmt::format(
-          "{}; the first {} pairs were written. To resume, run the same command again, which {}",
-          status.message(), writer.written(), effect));
+  return status.WithMessage(fmt::format(
+      "{}; the first {} pairs were written. To resume, run the same command again, which {}",
+      status.message(), writer.written(), effect));
 }
 
 }  // namespace rutile::bulk
