@@ -89,16 +89,16 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options, IdleMemory& idle
 }
 
 // A node that is only restarting still counts, but one that is gone must not keep an old value
-// alive.
-Duration LongestGcLifeOfOthers(const placement::Placement& placement) {
-  Duration longest = {};
+// alive. One that has been silent since this node started may have any value.
+Duration LongestGcLifeOfOthers(const placement::Placement& placement, Duration uptime) {
+  std::uint64_t longest_ms = 0;
   for (const placement::StoreStatus& store : placement.Stores()) {
-    if (store.info.id == placement.self() || store.heartbeat_age > Seconds(600)) continue;
-    const std::uint64_t life_ms =
-        std::min<std::uint64_t>(store.heartbeat.settings.gc_life_ms, kMaxGcMillis);
-    longest = std::max<Duration>(longest, Milliseconds(static_cast<std::int64_t>(life_ms)));
+    if (store.info.id == placement.self() || store.heartbeat_age.value_or(uptime) > Seconds(600))
+      continue;
+    if (!store.heartbeat_age) return Milliseconds(kMaxGcMillis);
+    longest_ms = std::max(longest_ms, store.heartbeat.settings.gc_life_ms);
   }
-  return longest;
+  return Milliseconds(static_cast<std::int64_t>(std::min<std::uint64_t>(longest_ms, kMaxGcMillis)));
 }
 
 GcRunner::Schedule GcScheduleOf(const ServerOptions& options) {
@@ -153,6 +153,7 @@ class Server::Impl {
   Logger& logger_;
   const posix::BootClock clock_;  // Leases must expire while the machine is suspended, too.
   const std::uint64_t started_ms_ = clock_.WallMillis();
+  const Instant started_ = clock_.Now();
   SeededRandom random_{posix::RandomSeed()};
   DataDirectory directory_{options_.data, logger_};
   std::unique_ptr<Security> security_;
@@ -517,7 +518,7 @@ void Server::Impl::Watch() {
   client_port_->CheckFeedAccess();
   idle_memory_.Settle();
   node_->placement().heartbeats().SetGcLife(gc_->schedule().ActiveLifeTime());
-  gc_->SetMinLifeTime(LongestGcLifeOfOthers(node_->placement()));
+  gc_->SetMinLifeTime(LongestGcLifeOfOthers(node_->placement(), clock_.Now() - started_));
   gc_->SweepLocks(node_->feeds().GetStatistics().locked_ranges);
   security_->Reload({.name = name(), .address = options_.advertise},
                     /*has_peers=*/membership_->Addresses().size() > 1, node_->problems());

@@ -236,7 +236,8 @@ Finding CheckSharedSettings(const std::map<std::string, GetSettingsResponse>& no
   }
   return Grade(
       {.check = "shared_settings",
-       .measured = different.empty() ? "the nodes agree" : "the nodes differ in " + different,
+       .measured =
+           different.empty() ? "the nodes that respond agree" : "the nodes differ in " + different,
        .threshold = "warns if they differ in a setting that affects the whole cluster",
        .fix =
            "compare them with `rutile config show`; remove the flags, and use `rutile config set`"},

@@ -33,7 +33,8 @@ struct SurvivalLevel {
 
 // The reason in `unreliable_nodes` for a node that has no other defect. The node does count toward
 // a quorum if the other ends of its broken links are stopped.
-inline constexpr char kHasBrokenLink[] = "has a broken link to another node";
+inline constexpr char kHasBrokenLink[] =
+    "has a broken link to another node, or could not connect to it again";
 
 struct SurvivalStatus {
   std::vector<SurvivalLevel> levels = {};
