@@ -37,6 +37,7 @@ rutile_library(engine
     memory/memory_engine.cc
     memory/memory_sst.cc
     memory/simulated_misses.cc
+    pausable_snapshot.cc
     preloaded_snapshot.cc
     range_guard.cc
     refill_journal.cc
@@ -116,6 +117,7 @@ rutile_test(engine
     lost_ranges_test.cc
     memory/memory_crash_test.cc
     memory/memory_engine_test.cc
+    pausable_snapshot_test.cc
     rocks/blob/rocks_blobs_test.cc
     rocks/damage/rocks_damage_test.cc
     rocks/rocks_block_reuse_test.cc

@@ -10,6 +10,7 @@
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
+#include "engine/pausable_snapshot.h"
 #include "engine/preloaded_snapshot.h"
 #include "env/disk_wait.h"
 
@@ -23,6 +24,9 @@ constexpr std::size_t kMissesPerLongRead = 8;
 // Loading more than this for one time slice would evict what was loaded first.
 constexpr std::size_t kMaxPreloadBytes = std::size_t{8} << 20;
 constexpr std::size_t kMaxCachedKeysPerTurn = 128;
+// Iterators are closed this often, or after each slice if the turns are further apart. Opening them
+// again costs a seek and restarts their readahead.
+constexpr Duration kMaxIteratorAge = Milliseconds(200);
 // An injected wait for the disk lasts long enough for another store to become leader.
 constexpr Duration kInjectedDiskWait = Seconds(3);
 
@@ -53,6 +57,8 @@ struct LongReads::Job {
   ElasticCharge response;  // The response's share of Quotas::responses.
   Read read;
   engine::PreloadedSnapshot snapshot;
+  engine::PausableSnapshot pausable{snapshot};  // The time slices read this.
+  Instant paused_at = {};
   std::unique_ptr<TimeSlice::Preload> preload;
   std::atomic<std::size_t> next_key = 0;  // The first key of `preload` that no turn has claimed.
   // The queue's mutex guards the remaining fields.
@@ -84,6 +90,7 @@ class LongReads::TurnTask {
 
 void LongReads::Add(Read read, TimeSlice& first) {
   auto job = std::make_shared<Job>(std::move(read), *deps_.quotas, options_.idle_memory);
+  job->paused_at = deps_.clock.Now();
   std::optional<RegionError> error = CheckWait(job->read);
   if (!error) error = TakeSlot(*job);
   if (!error) error = OnYielded(*job, first);
@@ -174,6 +181,10 @@ bool LongReads::TryScheduleTurn() {
   return true;
 }
 
+bool LongReads::MustPark(const Job& job) const {
+  return finishing_ != nullptr && &job != finishing_.get() && job.response.bytes() > 0;
+}
+
 LongReads::JobPtr LongReads::TakeNext() {
   while (is_finishing_ready_ || !waiting_.empty()) {
     JobPtr job = std::exchange(is_finishing_ready_, false) ? finishing_ : waiting_.Pop();
@@ -183,7 +194,7 @@ LongReads::JobPtr LongReads::TakeNext() {
       ++job->loaders;
       job->is_queued = true;
       waiting_.Push(job->read.requester, 1, job);
-    } else if (finishing_ != nullptr && job != finishing_ && job->response.bytes() > 0) {
+    } else if (MustPark(*job) && !job->pausable.has_open_cursors()) {
       parked_.push_back(std::move(job));
       continue;
     }
@@ -198,6 +209,7 @@ void LongReads::RunTurn() {
   JobPtr job;
   bool posts = false;
   bool loads = false;
+  bool parks = false;
   {
     const MutexLock lock(mutex_);
     is_turn_posted_ = false;
@@ -207,6 +219,7 @@ void LongReads::RunTurn() {
       return;
     }
     loads = job->preload != nullptr;
+    parks = !loads && MustPark(*job);
     posts = TryScheduleTurn();
   }
   if (posts) deps_.pool.Post(TurnTask(*this, &LongReads::RunTurn));
@@ -216,8 +229,12 @@ void LongReads::RunTurn() {
     // An exception destroys the reader, which fails its call. The other reads continue.
     static_cast<void>(CatchExceptions("serving a long read", [&] {
       Reader reader = std::move(job->read.reader);
-      continues = RunSlice(*job, reader);
-      if (continues) job->read.reader = std::move(reader);
+      // A read that must be parked uses this turn only to close its iterators, outside the mutex.
+      const bool has_more = parks || RunSlice(*job, reader);
+      if (!has_more) return;
+      PauseIterators(*job, /*waits_long=*/parks);
+      job->read.reader = std::move(reader);
+      continues = true;
     }));
   }
   const Duration spent = deps_.clock.Now() - began;
@@ -272,7 +289,7 @@ bool LongReads::RunSlice(Job& job, Reader& reader) {
   std::optional<RegionError> error = job.eviction;
   if (!error && deps_.clock.Now() >= read.deadline) error = DeadlineExceededError();
   if (!error) {
-    const ReadView view{.snapshot = job.snapshot,
+    const ReadView view{.snapshot = job.pausable,
                         .region = *read.region,
                         .time_slice = &time_slice,
                         .admission_response = read.admission_response};
@@ -284,6 +301,16 @@ bool LongReads::RunSlice(Job& job, Reader& reader) {
   job.snapshot.Clear();
   reader(nullptr, &*error);
   return false;
+}
+
+void LongReads::PauseIterators(Job& job, bool waits_long) const {
+  if (!job.pausable.has_open_cursors()) return;
+  const Instant now = deps_.clock.Now();
+  if (waits_long || now - job.paused_at >= kMaxIteratorAge ||
+      RUTILE_BUGGIFY("buggify store: a long read closes its iterators")) {
+    job.pausable.Pause();
+    job.paused_at = now;
+  }
 }
 
 void LongReads::Requeue(const JobPtr& job, bool continues) {

@@ -110,6 +110,7 @@ class LongReads {
 
   // Returns true if the caller must post a TurnTask.
   bool TryScheduleTurn() REQUIRES(mutex_);
+  bool MustPark(const Job& job) const REQUIRES(mutex_);
   // Returns null if no read may run now.
   JobPtr TakeNext() REQUIRES(mutex_);
   void RunTurn();
@@ -118,6 +119,8 @@ class LongReads {
   bool RunLoads(Job& job);
   // Returns whether the read needs another turn.
   bool RunSlice(Job& job, Reader& reader);
+  // Closes the iterators of a read that has yielded, if they would keep old memtables for too long.
+  void PauseIterators(Job& job, bool waits_long) const;
   // Ends a time slice of `job`, and queues it again if it `continues`.
   void Requeue(const JobPtr& job, bool continues) REQUIRES(mutex_);
   void DropAll();
