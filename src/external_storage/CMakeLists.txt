@@ -15,6 +15,7 @@ rutile_library(external_storage
     cloud/system.cc
     cloud/xml.cc
     gcs/credentials.cc
+    gcs/external_account.cc
     gcs/protocol.cc
     local/confined_directory.cc
     local/local_storage.cc

@@ -57,6 +57,41 @@ TEST_F(OtherClouds, AWebPageIsNeitherAnAcknowledgementNorAnAbsence) {
   }
 }
 
+TEST_F(OtherClouds, ASpuriousRejectionByGcsIsRetriedAFewTimes) {
+  const auto respond = [this](int rejections) {
+    for (int i = 0; i < rejections; ++i) {
+      system_.QueueResponse(401);
+      system_.QueueResponse(200, R"({"access_token": "same"})");
+    }
+    system_.QueueResponse(200);
+  };
+  system_.QueueResponse(200, R"({"access_token": "same"})");
+  const auto storage = Open("gcs", Role::kInstance);
+  respond(3);
+  EXPECT_TRUE(storage->Get("d/a").ok());
+  respond(9);
+  EXPECT_EQ(storage->Get("d/a").status().code(), Code::kFailedPrecondition);
+}
+
+TEST_F(OtherClouds, AnExternalAccountExchangesItsTokenAndImpersonates) {
+  system_.variables["GOOGLE_APPLICATION_CREDENTIALS"] = "/account";
+  system_.files["/token"] = R"({"id": "subject"})";
+  system_.files["/account"] = R"({"type": "external_account", "audience": "pool",
+      "subject_token_type": "jwt", "token_url": "https://sts.test/token",
+      "service_account_impersonation_url": "https://iam.test/a",
+      "credential_source": {"file": "/token",
+          "format": {"type": "json", "subject_token_field_name": "id"}}})";
+  system_.QueueResponse(200, R"({"access_token": "federated", "expires_in": 3600})");
+  system_.QueueResponse(200, R"({"accessToken": "final"})");
+  system_.QueueResponse(200);
+  ASSERT_TRUE(Open("gcs")->Get("d/a").ok());
+  ASSERT_EQ(system_.sent.size(), 3U);
+  EXPECT_THAT(system_.sent[0].body,
+              AllOf(HasSubstr("audience=pool"), HasSubstr("subject_token=subject")));
+  EXPECT_EQ(system_.sent[1].headers["authorization"], "Bearer federated");
+  EXPECT_EQ(system_.sent[2].headers["authorization"], "Bearer final");
+}
+
 TEST_F(OtherClouds, TokensOfRolesAreRenewedBeforeTheyExpire) {
   for (const char* scheme : {"gcs", "azure"}) {
     system_.sent.clear();
@@ -99,7 +134,9 @@ TEST_F(OtherClouds, NoErrorQuotesCredentials) {
   system_.variables["GOOGLE_APPLICATION_CREDENTIALS"] = "SECRET";
   EXPECT_THAT(error_of("gcs://b"), says("the path of"));
   system_.files["SECRET"] = R"({"type": "external_account", "client_email": "SECRET"})";
-  EXPECT_THAT(error_of("gcs://b"), says("service_account"));
+  EXPECT_THAT(error_of("gcs://b"), says("credential_source"));
+  system_.files["SECRET"] = R"({"type": "authorized_user", "client_email": "SECRET"})";
+  EXPECT_THAT(error_of("gcs://b"), says("service_account or external_account"));
   system_.files["SECRET"] =
       R"({"type": "service_account", "client_email": "e", "private_key": "SECRET"})";
   EXPECT_THAT(error_of("gcs://b"), says("not an RSA key"));

@@ -36,6 +36,10 @@ class Storage {
   virtual Status Remove(const std::string& name) = 0;
 };
 
+// Returns whether the storage has refused a request for good. An immutable bucket answers so to
+// every attempt to replace or delete a file, and so does one whose credentials lack that right.
+inline bool IsRefusal(const Status& status) { return status.code() == Code::kFailedPrecondition; }
+
 // Returns a Storage in the local directory `path`, which the first Put() creates. It trusts
 // its file names, which must have the form "directory/name"; see also NewConfinedDirectory().
 std::unique_ptr<Storage> NewLocalStorage(const std::string& path);

@@ -310,6 +310,9 @@ class Tasks(LogTest):
         self.assertEqual(list((self.folder / 'log').rglob('*.log')), [])
         shutil.copytree(aside, self.folder / 'log', dirs_exist_ok=True)
         self.catch_up()
+        (self.folder / 'log' / 'backup.lock').unlink()  # A lifecycle rule expires the oldest file first.
+        self.write({row(2): b'v'})
+        self.catch_up()
 
     def test_a_data_key_encrypts_each_part_and_is_needed_to_restore_it(self):
         self.start()

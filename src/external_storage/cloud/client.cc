@@ -14,6 +14,7 @@ constexpr Duration kMaxBackoff = Seconds(20);
 // With that backoff, these attempts take about seven seconds and about five minutes.
 constexpr int kQuickAttempts = 6;
 constexpr int kPatientAttempts = 20;
+constexpr int kSpuriousRetries = 3;
 
 Duration RetryAfter(const HttpResponse& response) {
   const std::string text = response.Header("retry-after");
@@ -39,7 +40,9 @@ Result<HttpResponse> Client::Call(const HttpRequest& request, const Validator& i
     Status error =
         attempt.outcome.status().WithContext(request.method + " " + request.url.ToString());
     const Duration pause = WithJitter(std::max(backoff.Next(), attempt.retry_after));
-    if (error.code() != Code::kUnavailable || !Pause(++failures, pause, error)) return error;
+    const bool may_pass = error.code() == Code::kUnavailable ||
+                          (attempt.may_be_spurious && failures < kSpuriousRetries);
+    if (!may_pass || !Pause(++failures, pause, error)) return error;
   }
 }
 
@@ -82,7 +85,8 @@ Client::Attempt Client::TryOnce(const HttpRequest& request, const Validator& is_
                                   " response to this request; check the endpoint and any proxy")};
   }
   Attempt failed{.outcome = protocol().ErrorOf(request, response, credentials.value()),
-                 .retry_after = RetryAfter(response)};
+                 .retry_after = RetryAfter(response),
+                 .may_be_spurious = protocol().MayBeSpurious(response, credentials.value())};
   if (protocol().RejectsCredentials(response)) {
     const Result<bool> replaced = settings_.credentials->Replace(credentials.value());
     if (!replaced.ok()) {

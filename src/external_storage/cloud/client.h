@@ -43,6 +43,7 @@ class Client {
   struct Attempt {
     Result<HttpResponse> outcome;
     Duration retry_after = {};  // How long the server asked the client to wait.
+    bool may_be_spurious = false;
     bool has_new_credentials = false;
   };
   Attempt TryOnce(const HttpRequest& request, const Validator& is_valid);

@@ -44,6 +44,11 @@ class Protocol {
                          const Credentials& credentials) const = 0;
   // Returns whether the request may succeed with newer credentials.
   virtual bool RejectsCredentials(const HttpResponse& response) const = 0;
+  // Returns whether the service sometimes sends this rejection for a valid request.
+  virtual bool MayBeSpurious(const HttpResponse& /*response*/,
+                             const Credentials& /*credentials*/) const {
+    return false;
+  }
 };
 
 }  // namespace rutile::external

@@ -52,7 +52,8 @@ Result<ServiceAccount> ServiceAccount::Parse(std::string_view json) {
   Fields fields = ParseJsonFields(json);
   if (fields["type"] != "service_account" || fields["client_email"].empty()) {
     return Status(Code::kInvalidArgument,
-                  "the credentials for GCS must be a JSON key file of the type service_account");
+                  "the credentials for GCS must be a JSON key file of the type service_account or "
+                  "external_account");
   }
   fields.try_emplace("token_uri", kTokenUrl);
   return ServiceAccount{.email = fields["client_email"],
@@ -98,6 +99,8 @@ Result<Credentials> LoadCredentials(Role role, const System& system) {
     return Status(Code::kInvalidArgument,
                   "GOOGLE_APPLICATION_CREDENTIALS must be the path of a readable key file");
   }
+  if (ParseJsonFields(json.value())["type"] == "external_account")
+    return FetchFederatedToken(json.value(), system);
   RUTILE_ASSIGN_OR_RETURN(const ServiceAccount account, ServiceAccount::Parse(json.value()));
   return account.FetchToken(system);
 }

@@ -37,6 +37,10 @@ struct ServiceAccount {
   std::string token_url = {};
 };
 
+// Gets an access token for credentials of the type external_account. REQUIRES: they are this
+// machine's own, because they name a file to read and the URL to send it to.
+Result<Credentials> FetchFederatedToken(std::string_view configuration, const System& system);
+
 // Loads this machine's credentials: from the metadata service with Role::kInstance, and otherwise
 // from GOOGLE_APPLICATION_CREDENTIALS. Without either, requests are anonymous, as emulators expect.
 Result<Credentials> LoadCredentials(Role role, const System& system);

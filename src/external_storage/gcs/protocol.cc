@@ -103,6 +103,9 @@ class GcsProtocol final : public Protocol {
   bool RejectsCredentials(const HttpResponse& response) const override {
     return response.status == 401 || response.status == 403;
   }
+  bool MayBeSpurious(const HttpResponse& response, const Credentials& credentials) const override {
+    return response.status == 401 && !credentials.session_token.empty();
+  }
 
  private:
   Url UrlOf(const std::string& path, Fields query) const {

@@ -148,10 +148,14 @@ Status LogUploader::Flush(const std::vector<RegionProgress>& regions, std::uint6
 Status LogUploader::CheckLocation() {
   Status status = storage_->Get("backup.lock").status();
   has_seen_lock_ = has_seen_lock_ || status.ok();
-  if (!has_seen_lock_ && status.code() == Code::kNotFound && expects_files_) {
-    status = storage_->Get(CheckpointFileOf(store_)).status();
-  } else if (!has_seen_lock_ && status.code() != Code::kUnavailable) {
-    return {};
+  if (!status.ok() && status.code() != Code::kUnavailable) {
+    if (!has_seen_lock_ && (status.code() != Code::kNotFound || !expects_files_)) return {};
+    // BR writes its lock only once, so a lifecycle rule expires or archives it first.
+    const std::string own = CheckpointFileOf(store_);
+    if (storage_->Get(own).ok()) return {};
+    const Result<std::vector<std::string>> others = storage_->List(own.substr(0, own.rfind('/')));
+    if (others.ok() && !others.value().empty()) return {};
+    if (!others.ok()) status = others.status();
   }
   return std::move(status).WithContext("looking for the earlier files of the log");
 }
