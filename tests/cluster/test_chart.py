@@ -32,7 +32,10 @@ RELEASES = {
         'tls': {'secretName': 'tls'}, 'accessControl': {'secretName': '1', 'enforce': False},
         'encryption': {'secretName': 'key'},
         'backup': {'location': 's3://bucket/a', 'schedule': '@hourly', 'envSecretName': 'aws', 'keySecretName': 'key',
-                   'flags': '--s3-role web-identity', 'serviceAccountName': 'backup'},
+                   'flags': '--s3-role web-identity', 'serviceAccountName': 'backup',
+                   'podLabels': {'azure.workload.identity/use': 'true'}, 'podAnnotations': {'note': 'b'},
+                   'extraVolumes': [{'name': 'ca', 'emptyDir': {}}],
+                   'extraVolumeMounts': [{'name': 'ca', 'mountPath': '/private-ca'}]},
         'monitoring': {'prometheus': True, 'dashboard': True, 'labels': {'release': 'prometheus'}},
         'tidb': {**TIDB, **SCHEDULING, 'tlsSecretName': 'tidb', 'settings': {
             'performance.txn-total-size-limit': 1 << 30, 'graceful-wait-before-shutdown': 0}}},
@@ -77,6 +80,11 @@ class Rendering(ChartTest):
         for values, message in MISTAKES.items():
             with self.subTest(values):
                 self.assert_error(run_tool(self, 'helm', 'template', CHART, f'--set=image=r,{values}'), 1, message)
+
+    def test_the_backup_pods_take_labels_annotations_and_volumes(self):
+        jobs = self.helm('template', CHART, self.values('everything'), '-s', 'templates/backup.yaml')
+        for text in ('azure.workload.identity/use: "true"', 'note: b', 'mountPath: /private-ca', 'emptyDir'):
+            self.assertEqual(jobs.count(text), 2, text)
 
     def test_the_static_manifest_is_current(self):
         rendered = self.assert_ok(subprocess.run([CHART.parent / 'render-manifest'], capture_output=True, text=True))

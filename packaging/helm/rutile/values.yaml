@@ -80,6 +80,12 @@ backup:
   # Flags for every backup command. With `--s3-role web-identity`, also name the role's service account.
   flags: ""
   serviceAccountName: ""
+  # For the jobs' pods. Azure's workload identity needs the label azure.workload.identity/use: "true".
+  podLabels: {}
+  podAnnotations: {}
+  # For files such as a GCS key or a private CA.
+  extraVolumes: []
+  extraVolumeMounts: []
   resources:
     requests: {cpu: "1", memory: 1Gi}
 

@@ -42,7 +42,14 @@ spec:
       backoffLimit: 3
       template:
         metadata:
+          {{- with $backup.podLabels }}
+          labels: {{- merge (dict "app.kubernetes.io/name" (print $name "-" $task)) . | toYaml | nindent 12 }}
+          {{- else }}
           labels: {app.kubernetes.io/name: {{ $name }}-{{ $task }}}
+          {{- end }}
+          {{- with $backup.podAnnotations }}
+          annotations: {{- toYaml . | nindent 12 }}
+          {{- end }}
         spec:
           restartPolicy: Never
           {{- include "rutile.pod" $.Values | nindent 10 }}
@@ -70,10 +77,16 @@ spec:
                 - {name: backups, mountPath: /var/backups/rutile}
                 {{- end }}
                 {{- include "rutile.secretMounts" $secrets | nindent 16 }}
+                {{- with $backup.extraVolumeMounts }}
+                {{- toYaml . | nindent 16 }}
+                {{- end }}
           volumes:
             {{- if $hasClaim }}
             - {name: backups, persistentVolumeClaim: {claimName: {{ $name }}-backups}}
             {{- end }}
             {{- include "rutile.secretVolumes" $secrets | nindent 12 }}
+            {{- with $backup.extraVolumes }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
 {{- end }}
 {{- end }}
