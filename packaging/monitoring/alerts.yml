@@ -217,6 +217,13 @@ groups:
         annotations:
           summary: "The log backup to {{ $labels.location }} is {{ $value | humanizeDuration }} behind"
           runbook: docs/operate/alerts.md#rutilelogbackuplags
+      - alert: RutileLogBackupGap
+        expr: max by (location) (rutile_log_backup_gap) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The log backup to {{ $labels.location }} has a gap, so its newest changes cannot be restored"
+          runbook: docs/operate/alerts.md#rutilelogbackupgap
       - alert: RutileLogBackupStalled
         expr: time() - max by (location) (rutile_log_backup_checkpoint_timestamp_seconds) > 3 * 3600
         for: 5m

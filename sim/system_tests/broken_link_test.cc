@@ -59,6 +59,7 @@ class AQuorumIsEnough : public ::testing::TestWithParam<LinkFault> {
 
   static void RegisterCalls(node::Node& node, rpc::Methods* methods) {
     rpc::RegisterBackupCalls(node, methods);
+    rpc::RegisterStateCalls(node, methods);
     methods->Handle<GetSettingsRequest, GetSettingsResponse>(
         "/rutile.Operator/GetSettings", [](const auto&, auto*, rpc::Done done) { done(); });
   }

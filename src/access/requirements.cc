@@ -113,9 +113,9 @@ RequirementTable BuildRequirementTable() {
            {"Events/List", "Recovery/Survey", "Node/Status", "Node/Cluster", "Node/ListRegions",
             "Consistency/ListDiverged"});
   AddCalls(&table, "/rutile.", {.always_audited = false},
-           {"Backup/Export", "Backup/Stage", "Backup/Ingest", "Operator/GetSettings",
-            "Operator/CheckSetting", "Operator/GetAccess", "Operator/GetLimits",
-            "Consistency/CheckRegion"});
+           {"Backup/Export", "Backup/ExportState", "Backup/Stage", "Backup/Ingest",
+            "Operator/GetSettings", "Operator/CheckSetting", "Operator/GetAccess",
+            "Operator/GetLimits", "Consistency/CheckRegion"});
   // These two stand for the web console's HTTP routes, which show keys of the whole key space.
   AddCalls(&table, "/console/", kReadAll, {"api"});
   AddCalls(&table, "/console/", {.right = Right::kRead}, {"login"});

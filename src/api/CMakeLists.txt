@@ -70,6 +70,9 @@ rutile_library(api_admin
     admin/node_service.cc
     admin/replacement_guard.cc
     admin/split_calls.cc
+    admin/state_calls.cc
+    admin/state_export.cc
+    admin/state_import.cc
     pd_http/config_change.cc
     pd_http/config_update.cc
     pd_http/pd_affinity_routes.cc

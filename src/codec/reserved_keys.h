@@ -17,7 +17,7 @@ inline constexpr std::string_view kUpgradeHoldPrefix = "/rutile/upgrade_hold/";
 // Returns whether administrators' commands write the key.
 inline bool IsAdministrativeRecord(std::string_view key) {
   return key.starts_with(kLastBackupPrefix) || key.starts_with(kLogCheckpointPrefix) ||
-         key.starts_with(kUpgradeHoldPrefix);
+         key.starts_with(kRestorablePrefix) || key.starts_with(kUpgradeHoldPrefix);
 }
 
 // Returns whether any commands write the key. They use the MetaStorage service, one key at a time.

@@ -25,6 +25,7 @@ rutile_library(node
     status/cluster_builder.cc
     status/node_builder.cc
     status/health_status.cc
+    status/restorable.cc
     status/status_codec.cc
   DEPS base codec codec_crc env raft wal engine admission store kv feed placement schedule
   LIBS nlohmann_json::nlohmann_json)

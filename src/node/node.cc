@@ -503,9 +503,7 @@ void Node::Drain() {
 
 bool Node::CanEvictLeader() const { return scheduler_->CanEvictLeader(); }
 
-schedule::ClusterInfo Node::GetClusterInfo() const {
-  return scheduler_->GetClusterInfo(clock_.Now() - started_);
-}
+schedule::ClusterInfo Node::GetClusterInfo() const { return scheduler_->GetClusterInfo(uptime()); }
 
 bool Node::IsDiverged(RegionId region) const {
   // A leader knows before its report has reached the scheduler.
@@ -548,7 +546,7 @@ void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScop
                                  .damage = store_->damage(),
                                  .replicas = std::move(replicas),
                                  .idle = idle,
-                                 .uptime = clock_.Now() - started_,
+                                 .uptime = uptime(),
                                  .engine = engine_->Statistics(),
                                  .gc = collectors_.gc->totals(),
                                  .filtered = collectors_.gc_filter->dropped(),

@@ -160,6 +160,7 @@ class Node {
   const engine::KvEngine& engine() const { return *engine_; }
   // Where components report problems, which become part of the cluster's health.
   ProblemRegistry& problems() { return problems_; }
+  Duration uptime() const { return clock_.Now() - started_; }
   const HealthMonitor& health() const { return *health_; }
 
   // Collects the status of this node as JSON: its identity, the cluster's members, and each replica

@@ -24,6 +24,7 @@
 #include "monitoring/status/node_metrics.h"
 #include "node/health/health_monitor.h"
 #include "node/node.h"
+#include "node/status/restorable.h"
 #include "recovery/service.h"
 #include "server/bootstrap/changed_list.h"
 #include "server/bootstrap/election_timeout_file.h"
@@ -153,7 +154,6 @@ class Server::Impl {
   Logger& logger_;
   const posix::BootClock clock_;  // Leases must expire while the machine is suspended, too.
   const std::uint64_t started_ms_ = clock_.WallMillis();
-  const Instant started_ = clock_.Now();
   SeededRandom random_{posix::RandomSeed()};
   DataDirectory directory_{options_.data, logger_};
   std::unique_ptr<Security> security_;
@@ -432,6 +432,13 @@ void Server::Impl::AnnounceProcess(const Process& process) {
 // Starts the checks for unreachable addresses, encryption key problems, deleted files and peers
 // that have moved.
 void Server::Impl::StartChecks() {
+  // All nodes know the same about backups, so one reports it.
+  node_->problems().AddSource([&placement = node_->placement()] {
+    const std::optional<placement::Member> leader = placement.Leader();
+    return leader && leader->store == placement.self()
+               ? node::FindLogBackupGaps(placement.View()->etcd)
+               : std::vector<Problem>();
+  });
   peers_->router().SetStarting(true);
   node_->problems().AddSource([this] { return peers_->router().Problems(); });
   if (const std::optional<Problem> problem =
@@ -518,7 +525,7 @@ void Server::Impl::Watch() {
   client_port_->CheckFeedAccess();
   idle_memory_.Settle();
   node_->placement().heartbeats().SetGcLife(gc_->schedule().ActiveLifeTime());
-  gc_->SetMinLifeTime(LongestGcLifeOfOthers(node_->placement(), clock_.Now() - started_));
+  gc_->SetMinLifeTime(LongestGcLifeOfOthers(node_->placement(), node_->uptime()));
   gc_->SweepLocks(node_->feeds().GetStatistics().locked_ranges);
   security_->Reload({.name = name(), .address = options_.advertise},
                     /*has_peers=*/membership_->Addresses().size() > 1, node_->problems());

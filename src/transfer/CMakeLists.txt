@@ -68,6 +68,7 @@ rutile_library(transfer
     restore/row_source.cc
     restore/rules.cc
     restore/sst_target.cc
+    restore/state_restore.cc
     restore/target.cc
   DEPS base codec codec_pairs env crypto client external_storage job proto
   LIBS nlohmann_json::nlohmann_json ${ZSTD})

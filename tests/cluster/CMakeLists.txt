@@ -51,6 +51,8 @@ set(extended_cases
     test_sizes.Sizes.test_values_of_any_size_are_scanned
     test_upgrade
     test_watch.Transactions.test_sums_hold_through_splits_merges_leader_transfers_and_kills
+    test_whole_restore.Locations
+    test_whole_restore.Replacement.test_a_juicefs_volume_recovers_from_a_deletion_and_takes_new_writes
     test_zones.Layouts.test_a_cluster_that_grows_zone_by_zone)
 set(soak_cases
     test_buckets.Azure
@@ -95,8 +97,8 @@ set(default_with_features drill)
 set(extended_with_features combined)
 # Features change nothing for these. Manifests configure the pods, the load of the incidents supports
 # no feature, nor does TiKV's facade,
-# the scenarios start no node, and signals do not depend on features.
-set(never_with_features chart from_tikv incidents pods scenarios signals)
+# the scenarios start no node, signals do not depend on features, and whole_restore chooses its own.
+set(never_with_features chart from_tikv incidents pods scenarios signals whole_restore)
 
 # These classes are tests of their own, because their files would take too long. None of their cases
 # may be listed above.

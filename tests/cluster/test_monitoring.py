@@ -62,6 +62,7 @@ TROUBLE = {
     'RutileBackupOld': {'rutile_backup_last_success_timestamp_seconds': '-90000x150'},
     'RutileLogBackupLags': {'rutile_log_backup_checkpoint_timestamp_seconds{location="a"}': '7200x150',
                             'rutile_log_backup_checkpoint_timestamp_seconds{location="b"}': '0+60x150'},
+    'RutileLogBackupGap': {'rutile_log_backup_gap': '1x150'},
     'RutileLogBackupStalled': {'rutile_log_backup_checkpoint_timestamp_seconds': '-3600x150'},
 }
 

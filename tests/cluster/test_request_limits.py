@@ -145,6 +145,8 @@ METHODS = {
     '/rutile.Backup/Cut': {},
     '/rutile.Backup/Stage': {'id': b'i', 'is_raw': 1},
     '/rutile.Backup/Ingest': {},
+    '/rutile.Backup/ExportState': {},
+    '/rutile.Backup/ImportState': {},
     '/rutile.Backup/Export': {'timestamp': 9, 'page_bytes': 2**62},
     **{'/rutile.Operator/' + name: {}
        for name in 'GetSettings CheckSetting SetSetting GetAccess GetLimits SetLimit Diagnose'.split()},

@@ -22,6 +22,7 @@ constexpr Duration kFaultyTime = Seconds(120);
 
 void RegisterJobCalls(node::Node& node, rpc::Methods* methods) {
   rpc::RegisterBackupCalls(node, methods);
+  rpc::RegisterStateCalls(node, methods);
   rpc::RegisterNodeCalls(node, methods);
   // Settings belong to the server around a node.
   methods->Handle<GetSettingsRequest, GetSettingsResponse>(

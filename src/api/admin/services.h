@@ -30,6 +30,9 @@ void RegisterLimitCalls(node::Node& node, Methods* methods);
 // Registers the calls that `rutile backup` makes to a node (see proto/rutile/backup.proto).
 void RegisterBackupCalls(node::Node& node, Methods* methods);
 
+// Registers the calls with which backups save and restore users, settings and rules.
+void RegisterStateCalls(node::Node& node, Methods* methods);
+
 // Registers the calls that compare replicas (see proto/rutile/consistency.proto).
 void RegisterConsistencyCalls(node::Node& node, Methods* methods);
 

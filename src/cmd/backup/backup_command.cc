@@ -58,6 +58,8 @@ struct BackupFlags {
   std::string encryption_key_file = {};
   bool quick_check = false;
   bool allow_empty = false;
+  bool starts_over = false;
+  std::string cluster_state = "auto";
   std::uint32_t every_seconds = 60;
   std::uint32_t checkpoint_seconds = 3;
   std::size_t buffer_bytes = backup::LogBackup::Options().buffer_bytes;
@@ -155,6 +157,13 @@ Status DivergedBackupError(std::uint64_t id, const std::set<std::uint64_t>& regi
                             named.size() < regions.size() ? " and more" : ""));
 }
 
+Status RecordInCluster(BackupJob& job, const BackupManifest& manifest) {
+  RUTILE_RETURN_IF_ERROR(backup::RecordBackup(*job.cluster, job.repository.storage().location(),
+                                              manifest.timestamp()));
+  RUTILE_ASSIGN_OR_RETURN(const backup::Catalog catalog, backup::Catalog::Load(job.repository));
+  return backup::RecordRestorable(*job.cluster, job.repository, catalog);
+}
+
 Status CreateBackup(BackupJob& job) {
   RUTILE_RETURN_IF_ERROR(job.Connect());
   backup::CreateOptions options = job.flags.create;
@@ -165,6 +174,8 @@ Status CreateBackup(BackupJob& job) {
   options.check = CheckDepthOf(job.flags);
   options.work = job.work;
   job.Begin("backup");
+  if (!job.flags.starts_over)
+    RUTILE_RETURN_IF_ERROR(backup::CheckBackupsArePresent(*job.cluster, job.repository));
   // A region that is repaired during the backup may have been read before that.
   std::set<std::uint64_t> diverged;
   CollectDiverged(job, options.scope, &diverged);
@@ -178,9 +189,7 @@ Status CreateBackup(BackupJob& job) {
   job.Print(fmt::format("backup {} of {}: {}", manifest.timestamp(),
                         backup::FormatTimestamp(manifest.timestamp()), FormatBackupSize(manifest)),
             BackupJson(manifest));
-  const Status recorded =
-      backup::RecordBackup(*job.cluster, job.repository.storage().location(), manifest.timestamp());
-  if (!recorded.ok()) {
+  if (const Status recorded = RecordInCluster(job, manifest); !recorded.ok()) {
     job.progress.PrintNote("warning: the cluster's metrics will not show this backup: " +
                            std::string(recorded.message()));
   }
@@ -251,6 +260,8 @@ Status RestoreBackup(BackupJob& job) {
   RUTILE_RETURN_IF_ERROR(job.Connect());
   options.work = job.work;
   options.is_dry_run = job.flags.is_dry_run;
+  if (job.flags.cluster_state == "add") options.state = backup::StatePolicy::kAlways;
+  if (job.flags.cluster_state == "skip") options.state = backup::StatePolicy::kNever;
   job.Begin("restore");
   RUTILE_ASSIGN_OR_RETURN(const backup::RestoreResult done,
                           backup::Restore(job.cluster, job.repository, options));
@@ -260,6 +271,7 @@ Status RestoreBackup(BackupJob& job) {
   if (done.at != done.raw_at) line += "; raw keys as of " + backup::FormatTimestamp(done.raw_at);
   if (done.expired > 0) line += fmt::format("; {} had expired", done.expired);
   if (options.is_dry_run) line += fmt::format("; {} would replace other values", done.replaced);
+  if (options.replaces) line += fmt::format("; in place of {} pairs", done.deleted);
   job.result = line;
   job.Print(line, {{"backup", std::to_string(done.backup)},
                    {"timestamp", std::to_string(done.at)},
@@ -452,6 +464,18 @@ void AddRestoreOptions(CLI::App& command, BackupFlags& flags) {
   command.add_flag(
       "--overwrite", flags.restore.overwrites,
       "Restore even if the target range is not empty; keys that are not in the backup are kept");
+  command
+      .add_flag("--replace", flags.restore.replaces,
+                "Make the selected prefix, range or keyspace equal to the backup, which deletes "
+                "newer keys")
+      ->excludes("--overwrite");
+  command
+      .add_option("--cluster-state", flags.cluster_state,
+                  "When to add the backup's users, settings, rules, limits and resource groups: "
+                  "auto (in a full restore into an empty cluster), add, or skip, which also drops "
+                  "the keys' access control")
+      ->check(CLI::IsMember({"auto", "add", "skip"}))
+      ->capture_default_str();
   command.add_flag("--take-over", flags.restore.takes_over,
                    "End another copy or restore that owns the target range");
   AddDryRun(command, &flags.is_dry_run);
@@ -500,6 +524,8 @@ void AddBackup(CLI::App& app, int* exit_code) {
                    "Create a full backup that shares no files with earlier ones");
   create->add_flag("--allow-empty", flags->allow_empty,
                    "Succeed even if --keys and --keyspace match no key");
+  create->add_flag("--start-over", flags->starts_over,
+                   "Accept a location from which this cluster's earlier backups have vanished");
   AddQuickCheck(*create, *flags);
   files(create);
   AddRestoreOptions(*add("restore", "Restore a backup into a cluster", RestoreBackup), *flags);

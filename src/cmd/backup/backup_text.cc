@@ -146,7 +146,8 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
     AppendLogCoverage(manifest, chain.back().until, known_gaps, &lines.back(),
                       &json["backups"].back());
   }
-  if (unfinished) {
+  // An immutable bucket keeps that of a backup that has finished since.
+  if (unfinished && (ids.empty() || unfinished->timestamp() > ids.back())) {
     // This line has no time, because every time in the table can be restored.
     lines.push_back("unfinished          cannot be restored        " +
                     FormatBackupSize(*unfinished));

@@ -16,6 +16,7 @@
 
 #include "admin/cluster_health.h"
 #include "admin/node_versions.h"
+#include "base/diagnostics/log.h"
 #include "base/json.h"
 #include "cmd/client_session.h"
 #include "cmd/cluster/health_text.h"
@@ -271,6 +272,18 @@ void PrintSummary(const Statuses& statuses, std::size_t regions) {
   std::printf("\n%zu regions; --region ID or --key KEY shows one, --all every one\n", regions);
 }
 
+// Some schedules use a new location every day, so only the one that reaches furthest is shown.
+void PrintRestorable(const std::vector<node::RestorableBackups>& all) {
+  const auto newest = std::ranges::max_element(all, {}, &node::RestorableBackups::to_seconds);
+  if (newest == all.end()) return;
+  const std::string to = FormatUtcTime(newest->to_seconds * 1000);
+  const std::string times =
+      newest->from_seconds == newest->to_seconds
+          ? "the backup of " + to
+          : "any time from " + FormatUtcTime(newest->from_seconds * 1000) + " to " + to;
+  PrintLine("restore:  " + times + ", in " + newest->location);
+}
+
 // Every line starts with a label, so that no script takes it for the row of a node or a replica.
 void PrintOverview(const admin::ClusterHealth& cluster, std::size_t regions, std::size_t warnings) {
   const auto& [nodes, health, primary] = cluster;
@@ -293,6 +306,7 @@ void PrintOverview(const admin::ClusterHealth& cluster, std::size_t regions, std
   PrintLine("version:  " + versions);
   for (const node::SurvivalLevel& level : SurvivalOf(cluster).levels)
     PrintLine("survival: " + level.summary);
+  if (primary) PrintRestorable(nodes[*primary].status.value().backups);
   PrintLine("");
 }
 

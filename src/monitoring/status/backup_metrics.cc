@@ -8,6 +8,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "codec/backup_progress.h"
+#include "node/status/restorable.h"
 
 namespace rutile::rpc {
 namespace {
@@ -43,6 +44,18 @@ void CollectBackupMetrics(const placement::EtcdStore& values, MetricSnapshot* ou
   add(codec::kLogCheckpointPrefix, "rutile_log_backup_checkpoint_timestamp_seconds",
       "Unix time up to which the log backup has all commits. Subtract it from the current time to "
       "get the lag.");
+  for (const node::RestorableBackups& backups : node::ListRestorable(values)) {
+    out->AddGauge("rutile_backup_restorable_from_timestamp_seconds",
+                  "Unix time at which the newest period begins of which any time can be restored.",
+                  static_cast<std::int64_t>(backups.from_seconds),
+                  {{"location", backups.location}});
+    out->AddGauge("rutile_backup_restorable_to_timestamp_seconds",
+                  "Newest Unix time that can be restored, as of the last backup or log segment.",
+                  static_cast<std::int64_t>(backups.to_seconds), {{"location", backups.location}});
+    out->AddGauge("rutile_log_backup_gap",
+                  "1 if a gap keeps the log backup's newest changes from being restored.",
+                  std::int64_t{backups.has_gap ? 1 : 0}, {{"location", backups.location}});
+  }
 }
 
 }  // namespace rutile::rpc

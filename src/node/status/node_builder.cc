@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/hex.h"
+#include "node/status/restorable.h"
 
 namespace rutile::node {
 namespace {
@@ -199,7 +200,8 @@ NodeStatus BuildNodeStatus(const StatusInput& input) {
                     .feeds = {input.feeds_json},
                     .warnings = input.process.warnings,
                     .unsupported_calls = input.process.unsupported_calls,
-                    .engine = input.engine};
+                    .engine = input.engine,
+                    .backups = ListRestorable(input.placement.View()->etcd)};
   if (const auto leader = input.placement.Leader()) status.placement_leader = leader->name;
   for (const placement::StoreStatus& store : input.placement.Stores()) {
     status.members.push_back(ListMember(store));

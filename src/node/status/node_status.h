@@ -134,6 +134,15 @@ struct UnsupportedCall {
   std::uint64_t count = 0;
 };
 
+// The newest period of which a backup location can restore any time, in seconds since the Unix
+// epoch.
+struct RestorableBackups {
+  std::string location = {};
+  std::uint64_t from_seconds = 0;
+  std::uint64_t to_seconds = 0;
+  bool has_gap = false;  // A log backup is running, but a gap keeps the period from growing.
+};
+
 // A serialized value that is only passed on.
 struct OpaqueJson {
   std::string text = "{}";
@@ -160,6 +169,7 @@ struct NodeStatus {
   std::vector<std::string> warnings = {};
   std::vector<UnsupportedCall> unsupported_calls = {};
   NamedValues<std::uint64_t> engine = {};
+  std::vector<RestorableBackups> backups = {};
 };
 
 }  // namespace rutile::node

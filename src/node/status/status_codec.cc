@@ -301,6 +301,13 @@ void Fields(auto& io, Is<UnsupportedCall> auto& call) {
   io("count", call.count);
 }
 
+void Fields(auto& io, Is<RestorableBackups> auto& backups) {
+  io("location", backups.location);
+  io("from_seconds", backups.from_seconds);
+  io("to_seconds", backups.to_seconds);
+  io("has_gap", backups.has_gap);
+}
+
 void Fields(auto& io, Is<NodeStatus> auto& status) {
   io("cluster_id", status.cluster);
   io("store_id", status.store);
@@ -322,6 +329,7 @@ void Fields(auto& io, Is<NodeStatus> auto& status) {
   io("warnings", status.warnings);
   io("unsupported_calls", status.unsupported_calls);
   io("engine", status.engine);
+  io.IfSet("backups", status.backups);
 }
 
 void Fields(auto& io, Is<StuckRegion> auto& stuck) {

@@ -192,6 +192,7 @@ void ClientPort::CreateAdminServices(rpc::Methods* methods) {
   rpc::RegisterMembershipCalls(node, methods);
   recovery::RegisterRecoveryCalls(node, methods);
   rpc::RegisterBackupCalls(node, methods);
+  rpc::RegisterStateCalls(node, methods);
   rpc::RegisterConsistencyCalls(node, methods);
   rpc::RegisterAccessCalls(node, methods);
   rpc::RegisterLimitCalls(node, methods);

@@ -7,13 +7,13 @@
 
 #include "base/entry_limits.h"
 #include "base/printable.h"
+#include "codec/cluster_settings.h"
 #include "env/posix/memory_limit.h"
 #include "server/settings/validation.h"
 
 namespace rutile::server {
 namespace {
 
-constexpr std::string_view kClusterSettingPrefix = "config/";
 constexpr char kAccessControl[] = "access-control";
 
 Setting DefaultOf(const config::Setting& declared) {
@@ -152,7 +152,7 @@ Status CheckMemoryTotal(const ServerOptions& server) {
 }  // namespace
 
 std::string NameInCluster(std::string_view name) {
-  return std::string(kClusterSettingPrefix).append(name);
+  return std::string(codec::kNodeSettingPrefix).append(name);
 }
 
 bool LacksSecretForStoredAccessControl(const GivenSettings& given,
@@ -181,8 +181,8 @@ Result<ResolvedSettings> Resolve(const GivenSettings& given, const placement::Se
   GivenSettings::Values stored;
   std::map<std::string, std::string> ignored;
   for (const auto& [key, value] : cluster.values) {
-    if (!key.starts_with(kClusterSettingPrefix)) continue;
-    const std::string name = key.substr(kClusterSettingPrefix.size());
+    if (!key.starts_with(codec::kNodeSettingPrefix)) continue;
+    const std::string name = key.substr(codec::kNodeSettingPrefix.size());
     if (!IsClusterSetting(name)) {
       ignored[name] = "this version has no such setting for the cluster";
     } else if (!given.Contains(name)) {

@@ -111,6 +111,16 @@ Result<std::vector<BackupKeyspace>> ListKeyspaces(job::Cluster& cluster) {
   return keyspaces;
 }
 
+Result<ExportStateResponse> ExportClusterState(job::Cluster& cluster,
+                                               const std::string& known_version) {
+  ExportStateRequest request;
+  request.set_known_version(known_version);
+  Result<ExportStateResponse> response =
+      cluster.CallPlacementLeader<ExportStateResponse>("/rutile.Backup/ExportState", request);
+  if (response.status().code() == Code::kUnimplemented) return ExportStateResponse();
+  return response;
+}
+
 Result<bool> HasRawHistory(job::Cluster& cluster) {
   const auto response = cluster.CallPlacementLeader<GetSettingsResponse>(
       "/rutile.Operator/GetSettings", GetSettingsRequest());

@@ -33,6 +33,9 @@ Result<std::set<std::uint64_t>> ListDivergedRegions(job::Cluster& cluster,
                                                     const std::vector<BackupRange>& scope);
 // Returns all keyspaces. API version V1 has none.
 Result<std::vector<BackupKeyspace>> ListKeyspaces(job::Cluster& cluster);
+// Returns an empty response if the cluster runs a release that exports no state.
+Result<ExportStateResponse> ExportClusterState(job::Cluster& cluster,
+                                               const std::string& known_version = {});
 // Returns whether the cluster setting `raw-history` is on.
 Result<bool> HasRawHistory(job::Cluster& cluster);
 // Reads one page of transactional keys from their region's leader. If a lock ends the page, it

@@ -335,6 +335,8 @@ Status ReplaceSnapshot(job::Cluster& cluster, const CreateOptions& options,
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest now, NewManifest(cluster, options.scope));
   manifest->set_clock_errors(now.clock_errors());
   *manifest->mutable_keyspaces() = now.keyspaces();
+  RUTILE_ASSIGN_OR_RETURN(const ExportStateResponse exported, ExportClusterState(cluster));
+  if (exported.has_state()) *manifest->mutable_state() = exported.state();
   return {};
 }
 

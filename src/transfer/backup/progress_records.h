@@ -5,6 +5,7 @@
 
 #include "base/status.h"
 #include "job/cluster.h"
+#include "transfer/repository/catalog.h"
 
 // Records the progress of backups in the cluster, for the nodes' metrics. The keys are described in
 // codec/backup_progress.h.
@@ -12,6 +13,13 @@ namespace rutile::backup {
 
 // Records a complete backup. Only the 16 most recently used locations are kept.
 Status RecordBackup(job::Cluster& cluster, const std::string& location, std::uint64_t timestamp);
+
+// Fails if the cluster has recorded a backup in the location, but the location has none. An
+// unmounted volume looks like that.
+Status CheckBackupsArePresent(job::Cluster& cluster, Repository& repository);
+
+// Records what `catalog` can restore. It does nothing if that has no backup.
+Status RecordRestorable(job::Cluster& cluster, Repository& repository, const Catalog& catalog);
 
 // Records that the log backup has all commits up to `timestamp`. Returns whether it had a record.
 Result<bool> RecordLogCheckpoint(job::Cluster& cluster, const std::string& location,

@@ -31,6 +31,18 @@ Status SealLeftover(Repository& repository, const LogBackup::Options& options, C
   return {};
 }
 
+// Returns the serialized state that a restore of the newest timestamp would use, if it is readable.
+Result<std::optional<std::string>> LoadNewestState(Repository& repository,
+                                                   const std::optional<BackupManifest>& backup) {
+  const std::optional<std::string> none;
+  if (!backup) return none;
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> states, repository.States());
+  if (states.empty() || states.back() < backup->timestamp())
+    return backup->has_state() ? std::optional(backup->state().SerializeAsString()) : none;
+  const Result<ClusterState> state = repository.LoadState(states.back());
+  return state.ok() ? std::optional(state.value().SerializeAsString()) : none;
+}
+
 }  // namespace
 
 std::string LogBackup::BarrierService() const {
@@ -38,6 +50,7 @@ std::string LogBackup::BarrierService() const {
 }
 
 Status LogBackup::Begin() {
+  RUTILE_RETURN_IF_ERROR(CheckBackupsArePresent(cluster_, repository_));
   RUTILE_ASSIGN_OR_RETURN(Catalog catalog, Catalog::Load(repository_));
   RUTILE_RETURN_IF_ERROR(CheckOwner(repository_, catalog, cluster_.id()));
   RUTILE_RETURN_IF_ERROR(SealLeftover(repository_, options_, &catalog));
@@ -47,6 +60,8 @@ Status LogBackup::Begin() {
   RUTILE_ASSIGN_OR_RETURN(std::optional<BackupManifest> last,
                           LoadNewestReadableBackup(repository_, catalog));
   ChooseScope(last ? &*last : nullptr);
+  RUTILE_ASSIGN_OR_RETURN(saved_state_, LoadNewestState(repository_, last));
+  state_version_.clear();
   if (!last) {  // The first backup may be running.
     RUTILE_ASSIGN_OR_RETURN(last, repository_.LoadUnfinished());
   }
@@ -160,18 +175,36 @@ Result<std::optional<BackupManifest>> LogBackup::TryAdvance(bool must_seal) {
   scope.push_back(transactional_->scope());
   RUTILE_ASSIGN_OR_RETURN(BackupManifest header, NewManifest(cluster_, scope));
   header.set_timestamp(now);
+  RUTILE_RETURN_IF_ERROR(SaveClusterState(&header));
   RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<SegmentWriter> writer,
                           SegmentWriter::Open(repository_, checkpoint_, std::move(header),
                                               options_.span_bytes, cluster_.process()));
   RUTILE_RETURN_IF_ERROR(CopyTransactional(*writer));
   RUTILE_RETURN_IF_ERROR(CopyRaw(*writer));
-  RUTILE_ASSIGN_OR_RETURN(SegmentWriter::Outcome outcome, writer->Finish(must_seal));
-  const Status saved = repository_.SaveCheckpoint(outcome.checkpoint);
+  RUTILE_ASSIGN_OR_RETURN(SegmentWriter::Outcome outcome,
+                          writer->Finish(must_seal || !can_replace_files_));
+  Status saved = repository_.SaveCheckpoint(outcome.checkpoint);
+  can_replace_files_ = !external::IsRefusal(saved);
+  if (!can_replace_files_ && outcome.sealed) saved = {};  // The storage takes only new files.
   // A sealed segment is durable without the checkpoint file.
   if (saved.ok() || outcome.sealed) checkpoint_ = std::move(outcome.checkpoint);
   RUTILE_RETURN_IF_ERROR(saved);
   RUTILE_RETURN_IF_ERROR(RenewBarrier());
   return std::move(outcome.sealed);
+}
+
+Status LogBackup::SaveClusterState(BackupManifest* header) {
+  RUTILE_ASSIGN_OR_RETURN(const ExportStateResponse exported,
+                          ExportClusterState(cluster_, state_version_));
+  if (exported.has_state() && exported.state().SerializeAsString() != saved_state_) {
+    RUTILE_RETURN_IF_ERROR(repository_.SaveState(header->timestamp(), exported.state()));
+    state_timestamp_ = header->timestamp();
+  }
+  // Any later version is saved, because a backup may have seen another state in between.
+  saved_state_.reset();
+  state_version_ = exported.version();
+  header->set_state_timestamp(state_timestamp_);
+  return {};
 }
 
 Status LogBackup::OpenTransactionalFeed() {

@@ -62,8 +62,11 @@ class LogBackup {
 
   // The location has all changes up to this timestamp. It is zero before Begin().
   std::uint64_t checkpoint() const { return checkpoint_.timestamp(); }
-  // It is false while the cluster has no change feeds, so that each Advance() scans.
-  bool has_feeds() const { return has_feeds_; }
+  // The same with its summary of the gaps. The location's file may be older.
+  const BackupManifest& checkpoint_manifest() const { return checkpoint_; }
+  // It is false while each Advance() has to scan because the cluster has no change feeds, or has to
+  // seal a segment because the storage does not replace files.
+  bool is_advance_cheap() const { return has_feeds_ && can_replace_files_; }
   // Keeps the feeds flowing. Returns false if one has to wait for the next Advance().
   bool ReadAhead();
 
@@ -74,6 +77,8 @@ class LogBackup {
   void ChooseScope(const BackupManifest* backup);
   Result<std::uint64_t> SetFirstBarrier(const std::vector<std::uint64_t>& candidates);
   Result<std::optional<BackupManifest>> TryAdvance(bool must_seal);
+  // Saves the cluster's state under the timestamp of `header` if it has changed.
+  Status SaveClusterState(BackupManifest* header);
   Status OpenTransactionalFeed();
   Status CopyTransactional(SegmentWriter& writer);
   // Opens the raw feed as early in [checkpoint(), until] as the history allows, if it does at all.
@@ -92,6 +97,10 @@ class LogBackup {
   std::optional<FeedCopier> raw_;            // It is unset if the backups have no raw keys.
   BackupManifest checkpoint_;                // SegmentWriter::Open() continues from it.
   bool has_feeds_ = true;
+  bool can_replace_files_ = true;
+  std::optional<std::string> saved_state_;  // The state that Begin() has found in the location.
+  std::string state_version_;  // The version of the newest state that the location has.
+  std::uint64_t state_timestamp_ = 0;
   std::optional<bool> covers_raw_;  // What the operator was last told.
 };
 

@@ -40,7 +40,8 @@ Status LogBackupLoop::Run() {
 void LogBackupLoop::AwaitNextCheckpoint() const {
   constexpr Duration kPollInterval = Milliseconds(50);
   Instant due = next_segment_at_;
-  if (log_backup_.has_feeds()) due = std::min(due, cluster_.Now() + options_.checkpoint_interval);
+  if (log_backup_.is_advance_cheap())
+    due = std::min(due, cluster_.Now() + options_.checkpoint_interval);
   while (cluster_.Now() < due && log_backup_.ReadAhead()) {
     if (!cluster_.process().Sleep(kPollInterval).ok()) return;
   }
@@ -64,6 +65,7 @@ Result<std::optional<BackupManifest>> LogBackupLoop::Attempt() {
     next_segment_at_ = cluster_.Now() + options_.interval;
   }
   RecordCheckpoint();
+  if (segment) RecordRestorableRange();
   return segment;
 }
 
@@ -80,7 +82,7 @@ Status LogBackupLoop::CheckLocationIsPresent() {
   if (!backups.empty() && backups.back() >= last_segment_->until) return {};
   return Status(Code::kUnavailable,
                 "the last segment is no longer there; mount the volume again, or if the files are "
-                "lost, run `rutile backup create` for this location");
+                "lost, run `rutile backup create --start-over` for this location");
 }
 
 void LogBackupLoop::RecordCheckpoint() {
@@ -92,6 +94,16 @@ void LogBackupLoop::RecordCheckpoint() {
   } else if (std::exchange(has_recorded_, true) && !had_record.value()) {
     is_ended_ = true;
   }
+}
+
+void LogBackupLoop::RecordRestorableRange() {
+  Result<Catalog> catalog = Catalog::Load(repository_);
+  if (catalog.ok()) catalog.value().checkpoint = log_backup_.checkpoint_manifest();
+  const Status recorded =
+      catalog.ok() ? RecordRestorable(cluster_, repository_, catalog.value()) : catalog.status();
+  if (recorded.ok()) return;
+  options_.on_note("warning: the cluster will not show what can be restored: " +
+                   std::string(recorded.message()));
 }
 
 Status LogBackupLoop::CheckIsWanted() {

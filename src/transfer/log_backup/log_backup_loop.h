@@ -54,6 +54,7 @@ class LogBackupLoop {
   // Fails if another process has ended the log backup.
   Status CheckIsWanted();
   void RecordCheckpoint();
+  void RecordRestorableRange();
   bool ShouldRetry(const Status& error) const;
   void ReportWait(const Status& error, Duration pause) const;
 

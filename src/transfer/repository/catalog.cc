@@ -164,6 +164,25 @@ Result<std::vector<LogGap>> FindLogGaps(Repository& repository, const Catalog& c
   return gaps;
 }
 
+RestorableRange FindRestorableRange(const Catalog& catalog, const std::vector<LogGap>& gaps) {
+  const std::vector<Segment> segments = catalog.AllSegments();
+  const auto end_of = [&](std::uint64_t backup) {
+    const std::vector<Segment> chain = ContiguousSegmentsFrom(backup, segments);
+    std::uint64_t end = chain.empty() ? backup : chain.back().until;
+    for (const LogGap& gap : gaps) {
+      if (gap.until > backup) end = std::min(end, std::max(gap.since, backup));
+    }
+    return end;
+  };
+  RestorableRange range{.from = catalog.backups.back(), .to = end_of(catalog.backups.back())};
+  range.ends_at_gap = range.to < catalog.LogEnd();
+  for (auto id = std::next(catalog.backups.rbegin());
+       id != catalog.backups.rend() && end_of(*id) >= range.from; ++id) {
+    range.from = *id;
+  }
+  return range;
+}
+
 Result<std::optional<BackupManifest>> LoadNewestReadableBackup(Repository& repository,
                                                                const Catalog& catalog) {
   return LoadNewestReadable(catalog.backups,

@@ -52,6 +52,15 @@ struct LogGap {
 // gaps that have a `cause`, only the first after each backup is returned.
 Result<std::vector<LogGap>> FindLogGaps(Repository& repository, const Catalog& catalog);
 
+// The newest period of which any timestamp can be restored.
+struct RestorableRange {
+  std::uint64_t from = 0;
+  std::uint64_t to = 0;
+  bool ends_at_gap = false;  // The log backup continues after `to`, but that cannot be restored.
+};
+// `gaps` is the result of FindLogGaps(). REQUIRES: there is a backup.
+RestorableRange FindRestorableRange(const Catalog& catalog, const std::vector<LogGap>& gaps);
+
 // Returns the manifest of the newest backup that is not damaged, if there is one.
 Result<std::optional<BackupManifest>> LoadNewestReadableBackup(Repository& repository,
                                                                const Catalog& catalog);

@@ -48,6 +48,25 @@ class BackupCatalog : public ::testing::Test {
   Repository repository_{external::NewLocalStorage(directory_.path())};
 };
 
+TEST_F(BackupCatalog, TheRestorableRangeIsTheNewestOneWithoutAGap) {
+  const auto range = [this] {
+    const Catalog catalog = Catalog::Load(repository_).value();
+    const RestorableRange found =
+        FindRestorableRange(catalog, FindLogGaps(repository_, catalog).value());
+    return std::to_string(found.from) + "-" + std::to_string(found.to) +
+           (found.ends_at_gap ? " gap" : "");
+  };
+  AddBackup(10);
+  EXPECT_EQ(range(), "10-10");
+  AddSegment(10, 25);
+  AddBackup(20);
+  EXPECT_EQ(range(), "10-25");
+  AddSegment(30, 50, /*previous_end=*/25);
+  EXPECT_EQ(range(), "10-25 gap");
+  AddBackup(40);
+  EXPECT_EQ(range(), "40-50");
+}
+
 TEST_F(BackupCatalog, FindsSegmentsLostAtTheBeginningMiddleAndEnd) {
   AddBackup(10);
   AddSegment(20, 30);

@@ -77,16 +77,27 @@ Status LockedBy(const external::Storage& storage, const LockFile& file) {
                                                "; try again when that command has finished");
 }
 
+std::string ReleaseNameOf(const std::string& nonce) { return "released_" + nonce; }
+
+Status MarkReleased(external::Storage& storage, const std::string& nonce) {
+  return storage.Put(LocationLock::kDirectory + ("/" + ReleaseNameOf(nonce)), "");
+}
+
+std::vector<std::string> PartsOfLockName(const std::string& name) {
+  std::vector<std::string> parts;
+  std::istringstream stream(name);
+  for (std::string part; std::getline(stream, part, '_');) parts.push_back(part);
+  return parts;
+}
+
 // Lists the locks of log backups for kLogBackup, and the exclusive locks otherwise.
 Result<std::vector<LockFile>> ListLocks(external::Storage& storage, Purpose purpose) {
   RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names,
                           storage.List(LocationLock::kDirectory));
   std::vector<LockFile> files;
   for (const std::string& name : names) {
-    std::vector<std::string> parts;
-    std::istringstream stream(name);
-    for (std::string part; std::getline(stream, part, '_');) parts.push_back(part);
-    if (parts.size() != 7) continue;
+    const std::vector<std::string> parts = PartsOfLockName(name);
+    if (parts.size() != 7 || std::ranges::binary_search(names, ReleaseNameOf(parts[5]))) continue;
     if ((parts[0] == CommandOf(Purpose::kLogBackup)) != (purpose == Purpose::kLogBackup)) continue;
     files.push_back({.path = LocationLock::kDirectory + ("/" + name),
                      .command = parts[0],
@@ -125,7 +136,16 @@ Result<std::optional<LockFile>> FindHolderOrRemoveStale(external::Storage& stora
     has_expired = process.Now() >= deadline;
     RUTILE_ASSIGN_OR_RETURN(files, ListLocks(storage, purpose));
   }
-  for (const LockFile& file : files) RUTILE_RETURN_IF_ERROR(storage.Remove(file.path));
+  std::set<std::string> released;
+  for (const LockFile& file : files) {
+    if (released.contains(file.nonce)) continue;
+    Status removed = storage.Remove(file.path);
+    if (external::IsRefusal(removed)) {
+      removed = MarkReleased(storage, file.nonce);
+      released.insert(file.nonce);
+    }
+    RUTILE_RETURN_IF_ERROR(removed);
+  }
   return std::optional<LockFile>();
 }
 
@@ -141,7 +161,8 @@ LocationLock::LocationLock(external::Storage& storage, Purpose purpose, LockOpti
 
 LocationLock::~LocationLock() {
   renewer_ = {};
-  RemoveFilesExcept("");
+  if (external::IsRefusal(RemoveFilesExcept("")) && has_written_)
+    static_cast<void>(MarkReleased(storage_, nonce_));
   LiveNonces::Get().Remove(nonce_);
 }
 
@@ -205,6 +226,7 @@ Status LocationLock::Renew() {
   const Status put = storage_.Put(path, "");
   const bool is_full = put.code() == Code::kResourceExhausted && purpose_ == Purpose::kPrune;
   if (!is_full) RUTILE_RETURN_IF_ERROR(put);
+  has_written_ |= put.ok();
   if (!current_.empty() || purpose_ != Purpose::kLogBackup) {
     RUTILE_ASSIGN_OR_RETURN(const std::vector<LockFile> files, ListLocks(storage_, purpose_));
     const auto exists = [&](const std::string& wanted) {
@@ -224,18 +246,36 @@ Status LocationLock::Renew() {
   }
   if (!is_full) current_ = path;
   renewed_at_ = began;
-  RemoveFilesExcept(current_);
+  static_cast<void>(RemoveFilesExcept(current_));  // The next renewal tries again.
   return {};
 }
 
-void LocationLock::RemoveFilesExcept(const std::string& kept) {
+Status LocationLock::RemoveFilesExcept(const std::string& kept) {
   for (auto path = written_.begin(); path != written_.end();) {
     if (*path == kept) {
       ++path;
-    } else if (storage_.Remove(*path).ok()) {
-      path = written_.erase(path);
-    } else {
-      return;
+      continue;
+    }
+    RUTILE_RETURN_IF_ERROR(storage_.Remove(*path));
+    path = written_.erase(path);
+  }
+  return {};
+}
+
+void LocationLock::RemoveReleased(external::Storage& storage) {
+  const Result<std::vector<std::string>> listed = storage.List(kDirectory);
+  if (!listed.ok()) return;
+  const auto remove = [&](const std::string& name) {
+    return storage.Remove(kDirectory + ("/" + name)).ok();
+  };
+  // Marks are sorted after the files of locks, and must outlast them.
+  std::set<std::string> needed;
+  for (const std::string& name : listed.value()) {
+    const std::vector<std::string> parts = PartsOfLockName(name);
+    if (parts.size() == 7 && std::ranges::binary_search(listed.value(), ReleaseNameOf(parts[5]))) {
+      if (needed.contains(parts[5]) || !remove(name)) needed.insert(parts[5]);
+    } else if (parts.size() == 2 && name == ReleaseNameOf(parts[1]) && !needed.contains(parts[1])) {
+      remove(name);
     }
   }
 }

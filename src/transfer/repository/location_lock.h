@@ -31,6 +31,9 @@ struct LockOptions {
 // contender watches it for `expiry`. No clocks are compared. A contender removes a stale file, and
 // a holder that was only paused learns from the missing file that it has lost the lock.
 //
+// Where files cannot be removed, a file named after the lock's nonce marks all of its files as
+// gone.
+//
 // Thread-safe.
 class LocationLock {
  public:
@@ -51,6 +54,9 @@ class LocationLock {
   // Returns whether a kLogBackup lock is held, and removes stale ones. May block for `expiry`.
   static Result<bool> IsLogBackupWriting(external::Storage& storage, const LockOptions& options);
 
+  // Removes the files of released locks, as far as the storage allows that by now.
+  static void RemoveReleased(external::Storage& storage);
+
   // Releases the lock. A file that cannot be removed becomes stale.
   ~LocationLock();
   LocationLock(const LocationLock&) = delete;
@@ -63,7 +69,7 @@ class LocationLock {
  private:
   LocationLock(external::Storage& storage, Purpose purpose, LockOptions options);
   Status Renew();  // REQUIRES: mutex_ is held.
-  void RemoveFilesExcept(const std::string& kept);
+  Status RemoveFilesExcept(const std::string& kept);
   void StartRenewing();
 
   external::Storage& storage_;
@@ -71,10 +77,11 @@ class LocationLock {
   const LockOptions options_;
   const std::string nonce_;  // Tells apart the locks of one process.
   const Clock& clock_ = *options_.work.process;
-  Mutex mutex_;  // Guards the next five fields.
+  Mutex mutex_;  // Guards the next six fields.
   std::uint64_t renewals_ = 0;
   std::string current_;            // The file that holds the lock. Empty if there is none yet.
   std::set<std::string> written_;  // All files that may exist, including failed puts.
+  bool has_written_ = false;       // A put has succeeded.
   Instant renewed_at_ = {};        // When the last successful renewal began.
   Status lost_;                    // Not OK once the lock is permanently lost.
   job::Process::Thread renewer_;

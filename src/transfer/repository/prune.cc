@@ -48,7 +48,11 @@ class Pruner {
       return ParseTimestampPrefix(name) && !needed.contains(Repository::kData + ("/" + name));
     }));
     RUTILE_RETURN_IF_ERROR(RemoveLogUpTo(kept.empty() ? 0 : kept.front()));
+    RUTILE_RETURN_IF_ERROR(RemoveFiles(Repository::kStates, [&](const std::string& name) {
+      return !kept.empty() && ParseTimestampPrefix(name).value_or(UINT64_MAX) < kept.front();
+    }));
     RUTILE_RETURN_IF_ERROR(RemoveTemporaryFiles());
+    if (!options_.is_dry_run) LocationLock::RemoveReleased(storage_);
     if (ids.empty() && pruned_.files == 0 && !pruned_.unfinished) {
       return Status(Code::kNotFound, storage_.location() + " has no finished backup to prune");
     }

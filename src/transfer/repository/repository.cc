@@ -29,6 +29,7 @@ std::string Padded(std::uint64_t timestamp) {
 }
 
 std::string BackupName(std::uint64_t id) { return "backups/" + Padded(id); }
+std::string StateName(std::uint64_t timestamp) { return "state/" + Padded(timestamp); }
 std::string SegmentName(const Segment& segment) {
   return "archive/" + Padded(segment.until) + "-" + Padded(segment.since);
 }
@@ -104,8 +105,11 @@ std::vector<Segment> ContiguousSegmentsFrom(std::uint64_t timestamp,
   return chain;
 }
 
-Result<std::vector<std::uint64_t>> Repository::Backups() {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage_->List(kBackups));
+Result<std::vector<std::uint64_t>> Repository::Backups() { return ListTimestamps(kBackups); }
+Result<std::vector<std::uint64_t>> Repository::States() { return ListTimestamps(kStates); }
+
+Result<std::vector<std::uint64_t>> Repository::ListTimestamps(const char* directory) {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage_->List(directory));
   std::vector<std::uint64_t> ids;
   for (const std::string& name : names) {
     if (const auto id = ParseTimestampPrefix(name); id && name.size() == kTimestampDigits)
@@ -149,6 +153,22 @@ Status Repository::Save(const BackupManifest& manifest) {
                 manifest);
 }
 
+Result<ClusterState> Repository::LoadState(std::uint64_t timestamp) {
+  Result<BackupManifest> manifest = Load(StateName(timestamp));
+  if (manifest.status().code() == Code::kNotFound)
+    return Damaged(StateName(timestamp), "is missing");
+  RUTILE_RETURN_IF_ERROR(manifest.status());
+  return std::move(*manifest.value().mutable_state());
+}
+
+Status Repository::SaveState(std::uint64_t timestamp, const ClusterState& state) {
+  BackupManifest manifest;
+  manifest.set_format(kFormat);
+  manifest.set_timestamp(timestamp);
+  *manifest.mutable_state() = state;
+  return SaveAs(StateName(timestamp), manifest);
+}
+
 Result<std::optional<BackupManifest>> Repository::LoadUnfinished() {
   Result<BackupManifest> manifest = Load(kUnfinishedName);
   if (manifest.ok()) return std::optional(std::move(manifest).value());
@@ -158,9 +178,14 @@ Result<std::optional<BackupManifest>> Repository::LoadUnfinished() {
   return manifest.status();
 }
 Status Repository::SaveUnfinished(const BackupManifest& manifest) {
-  return SaveAs(kUnfinishedName, manifest);
+  Status saved = SaveAs(kUnfinishedName, manifest);
+  return external::IsRefusal(saved) && storage_->Get(kUnfinishedName).ok() ? Status()
+                                                                           : std::move(saved);
 }
-Status Repository::RemoveUnfinished() { return storage_->Remove(kUnfinishedName); }
+Status Repository::RemoveUnfinished() {
+  Status removed = storage_->Remove(kUnfinishedName);
+  return external::IsRefusal(removed) ? Status() : std::move(removed);
+}
 
 Result<BackupManifest> Repository::LoadCheckpoint() {
   Result<BackupManifest> manifest = Load(kCheckpointName);
@@ -228,7 +253,15 @@ Status Repository::SaveAs(const std::string& name, const BackupManifest& manifes
     envelope.set_encrypted(cipher_->Encrypt(name, plaintext));
   }
   RUTILE_ASSIGN_OR_RETURN(const std::string json, ManifestJson(cipher_ ? envelope : manifest));
-  return storage_->Put(name, ChecksumLine(json) + json);
+  return Put(name, ChecksumLine(json) + json);
+}
+
+Status Repository::Put(const std::string& name, std::string_view bytes) {
+  Status put = storage_->Put(name, bytes);
+  if (!external::IsRefusal(put)) return put;
+  // An attempt whose response was lost, or an interrupted run, may have written it.
+  const Result<std::string> stored = storage_->Get(name);
+  return stored.ok() && stored.value() == bytes ? Status() : std::move(put);
 }
 
 Result<BackupObject> Repository::PutObject(const char* directory, std::uint64_t timestamp,
@@ -243,7 +276,7 @@ Result<BackupObject> Repository::PutObject(const char* directory, std::uint64_t 
   object.set_sha256(crypto::Sha256(packed));
   object.set_name(directory + ("/" + Padded(timestamp)) + "-" + object.sha256().substr(0, 32));
   object.set_bytes(packed.size());
-  RUTILE_RETURN_IF_ERROR(storage_->Put(object.name(), packed));
+  RUTILE_RETURN_IF_ERROR(Put(object.name(), packed));
   return object;
 }
 

@@ -44,9 +44,11 @@ class Repository {
   static constexpr const char* kLogSegments = "archive";
   static constexpr const char* kUnfinished = "unfinished";
   static constexpr const char* kCheckpoint = "checkpoint";
+  // The log backup adds a manifest here whenever the cluster's state has changed.
+  static constexpr const char* kStates = "state";
   static constexpr const char* kManifest = "manifest";
-  static constexpr std::array kDirectories = {kBackups,    kLogSegments, kUnfinished,
-                                              kCheckpoint, kData,        kCommits};
+  static constexpr std::array kDirectories = {kBackups, kLogSegments, kUnfinished, kCheckpoint,
+                                              kData,    kCommits,     kStates};
 
   // With a cipher, everything is written encrypted, and unencrypted manifests are rejected because
   // they are not authenticated. A missing or wrong key gives kFailedPrecondition.
@@ -68,8 +70,15 @@ class Repository {
   // objects are written.
   Status Save(const BackupManifest& manifest);
 
+  // Returns the timestamps of the files with the cluster's state, in order.
+  Result<std::vector<std::uint64_t>> States();
+  // A missing file gives kCorruption.
+  Result<ClusterState> LoadState(std::uint64_t timestamp);
+  Status SaveState(std::uint64_t timestamp, const ClusterState& state);
+
   // Returns the manifest of an interrupted backup, if there is a readable one.
   Result<std::optional<BackupManifest>> LoadUnfinished();
+  // These two succeed without effect if the storage refuses to replace or delete the file.
   Status SaveUnfinished(const BackupManifest& manifest);
   Status RemoveUnfinished();
 
@@ -96,6 +105,9 @@ class Repository {
   Result<BackupManifest> Parse(const std::string& name, const std::string& json) const;
   Result<std::string> Decrypt(const std::string& name, std::string_view context,
                               std::string_view bytes) const;
+  Result<std::vector<std::uint64_t>> ListTimestamps(const char* directory);
+  // Also succeeds if the storage refuses to overwrite a file that already has these bytes.
+  Status Put(const std::string& name, std::string_view bytes);
   Result<BackupManifest> Load(const std::string& name);
   Status SaveAs(const std::string& name, const BackupManifest& manifest);
   Status Damaged(const std::string& name, const std::string& what) const;

@@ -26,7 +26,8 @@ struct SpanToRead {
 using SpansToRead = std::map<std::string, SpanToRead>;
 
 Status CollectSpans(const Result<BackupManifest>& loaded, SpansToRead* spans,
-                    std::set<std::uint64_t>* clusters, VerifyReport* report) {
+                    std::set<std::uint64_t>* clusters, std::set<std::uint64_t>* states,
+                    VerifyReport* report) {
   if (loaded.status().code() == Code::kCorruption) {
     report->damage.emplace_back(loaded.status().message());
     return {};
@@ -34,6 +35,7 @@ Status CollectSpans(const Result<BackupManifest>& loaded, SpansToRead* spans,
   RUTILE_RETURN_IF_ERROR(loaded.status());
   const BackupManifest& manifest = loaded.value();
   clusters->insert(manifest.cluster_id());
+  states->insert(manifest.state_timestamp());
   const bool is_segment = manifest.since() != 0;
   const std::string owner = is_segment
                                 ? "the log backup from " + FormatTimestamp(manifest.since()) + " on"
@@ -49,6 +51,16 @@ Status CollectSpans(const Result<BackupManifest>& loaded, SpansToRead* spans,
              .seed = manifest.seed(),
              .is_log_segment = is_segment,
              .owners = entry.owners + (entry.owners.empty() ? "" : ", ") + owner};
+  }
+  return {};
+}
+
+Status CheckStates(Repository& repository, const std::set<std::uint64_t>& states,
+                   VerifyReport* report) {
+  for (const std::uint64_t timestamp : states) {
+    const Status loaded = repository.LoadState(timestamp).status();
+    if (loaded.code() != Code::kCorruption) RUTILE_RETURN_IF_ERROR(loaded);
+    if (!loaded.ok()) report->damage.emplace_back(loaded.message());
   }
   return {};
 }
@@ -96,15 +108,23 @@ Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t>
   VerifyReport report{.backups = ids.size(), .segments = segments.size()};
   SpansToRead all;
   std::set<std::uint64_t> clusters;
+  std::set<std::uint64_t> states;
   for (const std::uint64_t id : ids) {
     const Result<BackupManifest> manifest = repository.LoadBackup(id);
     if (manifest.ok()) WarnIfDiverged(manifest.value(), options);
-    RUTILE_RETURN_IF_ERROR(CollectSpans(manifest, &all, &clusters, &report));
+    RUTILE_RETURN_IF_ERROR(CollectSpans(manifest, &all, &clusters, &states, &report));
   }
   for (const Segment& segment : segments) {
     RUTILE_RETURN_IF_ERROR(
-        CollectSpans(catalog.LoadSegment(repository, segment), &all, &clusters, &report));
+        CollectSpans(catalog.LoadSegment(repository, segment), &all, &clusters, &states, &report));
   }
+  if (!only) {
+    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> listed, repository.States());
+    states.insert(listed.begin(), listed.end());
+  }
+  // No restore uses a state from before its backup.
+  states.erase(states.begin(), states.lower_bound(ids.front()));
+  RUTILE_RETURN_IF_ERROR(CheckStates(repository, states, &report));
   if (clusters.size() > 1) {
     report.damage.push_back(fmt::format("the location mixes the data of clusters {} and {}",
                                         *clusters.begin(), *clusters.rbegin()));

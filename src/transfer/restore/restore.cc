@@ -12,7 +12,9 @@
 #include "crypto/digest.h"
 #include "job/ownership.h"
 #include "job/retry.h"
+#include "transfer/backup/progress_records.h"
 #include "transfer/repository/verify.h"
+#include "transfer/restore/state_restore.h"
 #include "transfer/restore/target.h"
 
 namespace rutile::backup {
@@ -65,8 +67,9 @@ class Restorer {
  public:
   Restorer(job::Cluster& cluster, RestoreTarget& target, Repository& repository,
            const RestoreOptions& options, const RestorePlan& plan,
-           const std::vector<RewriteRule>& rules)
-      : target_(target),
+           const std::vector<RewriteRule>& rules, std::function<Status()> before_writing)
+      : before_writing_(std::move(before_writing)),
+        target_(target),
         repository_(repository),
         options_(options),
         plan_(plan),
@@ -107,7 +110,8 @@ class Restorer {
                          .pairs = all.pairs,
                          .bytes = all.bytes,
                          .expired = done_.expired,
-                         .replaced = replaced_};
+                         .replaced = replaced_,
+                         .deleted = deleted_};
   }
 
  private:
@@ -128,7 +132,8 @@ class Restorer {
         fmt::format("{} {} {}", plan_.backup.cluster_id(), plan_.backup.timestamp(), plan_.at);
     const SpanList spans = AllSpans();
     for (const RewriteRule& rule : rules_) {
-      if (std::ranges::none_of(spans, [&](auto* span) { return rule.AppliesTo(*span); })) continue;
+      const auto applies = [&](const BackupSpan* span) { return rule.AppliesTo(*span); };
+      if (!options_.replaces && std::ranges::none_of(spans, applies)) continue;
       const BackupRange& range = *record.add_ranges() = RangeOf(rule.is_raw, rule.TargetRange());
       identity += range.SerializeAsString() + rule.prefix;
     }
@@ -140,9 +145,12 @@ class Restorer {
     for (const BackupSpan* span : AllSpans()) {
       layout_ = codec::Crc64(span->SerializeAsString(), layout_);
     }
-    RUTILE_RETURN_IF_ERROR(
-        RequireFiles(repository_, AllSpans(), CheckDepth::kPresence, options_.work)
-            .WithContext("no key was restored"));
+    // A restore that has not deleted the old keys must not be resumed as one that has.
+    if (options_.replaces) layout_ = ~layout_;
+    // A damaged file must not be found only after the deletion.
+    const CheckDepth depth = options_.replaces ? CheckDepth::kChecksum : CheckDepth::kPresence;
+    RUTILE_RETURN_IF_ERROR(RequireFiles(repository_, AllSpans(), depth, options_.work)
+                               .WithContext("no key was restored"));
     RUTILE_RETURN_IF_ERROR(ownership_.Inspect(options_.takes_over));
     const JobRecord* const earlier = ownership_.earlier();
     is_resumed_ = earlier != nullptr && earlier->state() <= JobRecord::INTERRUPTED;
@@ -153,14 +161,32 @@ class Restorer {
       if (!reader.Done() || !has_same_parts || done_.parts > source_.parts().size()) done_ = {};
       options_.work.on_note(fmt::format("resuming the interrupted restore after {} of {} parts",
                                         done_.parts, source_.parts().size()));
-    } else if (!options_.overwrites) {
+    } else if (!MayOverwrite()) {
       RUTILE_RETURN_IF_ERROR(CheckTargetIsEmpty());
     }
     RUTILE_RETURN_IF_ERROR(source_.IndexLog(options_.work).WithContext("no key was restored"));
+    RUTILE_RETURN_IF_ERROR(before_writing_());
     if (options_.is_dry_run) return {};
     RUTILE_RETURN_IF_ERROR(SaveCheckpoint());
     RUTILE_RETURN_IF_ERROR(ownership_.Claim(plan_.backup.cluster_id()));
     PreSplitRegions();
+    return {};
+  }
+
+  bool MayOverwrite() const { return options_.overwrites || options_.replaces; }
+
+  // A part is finished only after this, so a run that has finished none repeats it.
+  Status DeleteOldKeys() {
+    if (!options_.replaces || done_.parts > 0) return {};
+    const auto check = [this] {
+      RUTILE_RETURN_IF_ERROR(options_.work.process->CheckStop());
+      return options_.is_dry_run ? Status() : ownership_.Check();
+    };
+    for (const BackupRange& range : record_.ranges()) {
+      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t count,
+                              target_.DeleteKeys(range, options_.is_dry_run, check));
+      deleted_ += count;
+    }
     return {};
   }
 
@@ -176,10 +202,11 @@ class Restorer {
       }
       return Status(
           Code::kAlreadyExists,
-          fmt::format(
-              "the cluster already has keys in the target range, such as {}{}; nothing was "
-              "written. Restore under another prefix or into another keyspace, or give --overwrite",
-              client::DisplayKey(*key), origin));
+          fmt::format("the cluster already has keys in the target range, such as {}{}; nothing was "
+                      "written. Give --replace to return a prefix or a keyspace to the backup's "
+                      "state, restore under another prefix or into another keyspace, or give "
+                      "--overwrite to mix old and new keys",
+                      client::DisplayKey(*key), origin));
     }
     return {};
   }
@@ -201,6 +228,7 @@ class Restorer {
   }
 
   Status WriteAndVerify() {
+    RUTILE_RETURN_IF_ERROR(DeleteOldKeys());
     const std::vector<RowSource::Part>& parts = source_.parts();
     const std::size_t skipped = done_.parts;
     std::uint64_t total = 0;
@@ -252,9 +280,9 @@ class Restorer {
     Tally tally;
     RUTILE_ASSIGN_OR_RETURN(RowSource::Rows loaded, LoadLive(index, &tally));
     // Applications may have begun to use the cluster since the interruption.
-    if (options_.is_dry_run || (is_resumed_ && !options_.overwrites)) {
+    if (options_.is_dry_run || (is_resumed_ && !MayOverwrite())) {
       RUTILE_ASSIGN_OR_RETURN(auto found, target_.Compare(part.is_raw, loaded.rows));
-      if (!found.changed.empty() && !options_.overwrites) {
+      if (!found.changed.empty() && !MayOverwrite()) {
         return Status(
             Code::kAlreadyExists,
             "something else has written the key " + client::DisplayKey(found.changed[0].key) +
@@ -293,6 +321,13 @@ class Restorer {
     // The raw checksum of an earlier release fails at a long transactional value.
     if (sum.status().code() != Code::kCorruption) RUTILE_RETURN_IF_ERROR(sum.status());
     if (sum.ok() && sum.value() == done_.sums[is_raw ? 1 : 0]) return {};
+    if (options_.replaces && sum.ok() && sum.value() &&
+        sum.value()->pairs > done_.sums[is_raw ? 1 : 0].pairs && !is_raw) {
+      done_ = {};  // The next run deletes again.
+      RUTILE_RETURN_IF_ERROR(SaveCheckpoint());
+      return {Code::kFailedPrecondition,
+              "something else has written to these keys meanwhile; stop it"};
+    }
     options_.work.on_note(
         "reading the restored keys back, because other or expired keys rule out a checksum");
     job::WorkRunner work(options_.work, source_.parts().size(), "comparing");
@@ -309,6 +344,7 @@ class Restorer {
     });
   }
 
+  const std::function<Status()> before_writing_;  // It runs once the target has been accepted.
   RestoreTarget& target_;
   Repository& repository_;
   const RestoreOptions& options_;
@@ -319,6 +355,7 @@ class Restorer {
   job::Ownership ownership_;
   std::uint64_t layout_ = 0;  // A hash of the parts, which change when a segment is sealed.
   bool is_resumed_ = false;
+  std::uint64_t deleted_ = 0;
   std::atomic<std::uint64_t> replaced_ = 0;
   Mutex mutex_;  // Guards the fields below while tasks run.
   Tally done_;
@@ -326,10 +363,75 @@ class Restorer {
   std::optional<std::string> mismatch_;    // A key that has failed the verification.
 };
 
+bool SelectsAll(const RestoreSelection& selection) {
+  return selection.keyspace.empty() && selection.into_keyspace.empty() &&
+         selection.prefix.empty() && !selection.to_prefix && selection.range == KeyRange();
+}
+
+// Restores or reports the backup's state, and fails if the keys would lose their access control.
+Status PrepareCluster(job::Cluster& cluster, RestoreTarget& target, Repository& repository,
+                      const RestorePlan& plan, const StateRestore::KeyspaceIds& keyspaces,
+                      const RestoreOptions& options) {
+  if (options.state == StatePolicy::kNever) return {};
+  const Result<std::optional<ClusterState>> state = LoadStateAt(repository, plan);
+  if (!state.ok()) {
+    return state.status().WithMessage(
+        fmt::format("no key was restored: {}; --cluster-state skip restores the keys alone, "
+                    "without their access control",
+                    state.status().message()));
+  }
+  bool is_wanted = options.state == StatePolicy::kAlways;
+  if (!is_wanted && SelectsAll(options.selection)) {
+    RUTILE_ASSIGN_OR_RETURN(is_wanted, target.IsEmpty());
+  }
+  if (!state.value()) {
+    if (is_wanted)
+      options.work.on_note(
+          "warning: an earlier release made this backup, so it has no users, settings or rules");
+    return {};
+  }
+  StateRestore restore(cluster, *state.value(), keyspaces, options.work);
+  if (is_wanted && options.is_dry_run) return restore.Report("would restore", "");
+  RUTILE_RETURN_IF_ERROR(
+      is_wanted
+          ? restore.Apply()
+          : restore.Report("left out, because the cluster is in use or only some keys are restored",
+                           "--cluster-state add restores these too"));
+  // The administrators of the same cluster have turned access control off themselves.
+  if (!restore.was_protected() || plan.backup.cluster_id() == cluster.id()) return {};
+  RUTILE_ASSIGN_OR_RETURN(const bool is_protected, restore.IsProtected());
+  if (is_protected) return {};
+  return {Code::kFailedPrecondition,
+          "no key was restored: access control protected these keys, but this cluster does not "
+          "enforce it. Start its nodes with a --secret-file and pass that as --token-file, with "
+          "--cluster-state add if it is in use. To make the keys readable by anyone, pass "
+          "--cluster-state skip"};
+}
+
+// A log backup of the same cluster has the state from before the restore.
+Status ExplainUndo(job::Cluster& cluster, Repository& repository, const RestoreOptions& options) {
+  if (!options.replaces || options.is_dry_run) return {};
+  const Result<bool> has_log = HasLogCheckpoint(cluster, repository.storage().location());
+  if (!has_log.ok() || !has_log.value()) return {};
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster.GetTimestamp());
+  options.work.on_note(
+      fmt::format("to undo what this run changes, repeat the command with --at {} once the log "
+                  "backup has passed that",
+                  now));
+  return {};
+}
+
 }  // namespace
 
 Result<RestoreResult> Restore(const std::shared_ptr<job::Cluster>& cluster, Repository& repository,
                               const RestoreOptions& options) {
+  const RestoreSelection& given = options.selection;
+  if (options.replaces && given.keyspace.empty() && given.into_keyspace.empty() &&
+      given.to_prefix.value_or(given.prefix).empty() && given.range == KeyRange()) {
+    return Status(
+        Code::kInvalidArgument,
+        "--replace deletes keys, so name them with --prefix, --keyspace, or --start and --end");
+  }
   RUTILE_ASSIGN_OR_RETURN(const RestorePlan plan, PlanRestore(repository, cluster->api(), options));
   WarnIfDiverged(plan.backup, options.work);
   // A kind of key without rows must neither be claimed nor make the restore create keyspaces.
@@ -339,16 +441,30 @@ Result<RestoreResult> Restore(const std::shared_ptr<job::Cluster>& cluster, Repo
   RUTILE_ASSIGN_OR_RETURN(selection.has_transactional,
                           probe.MayHaveRows(/*is_raw=*/false, options.work));
   if (!selection.has_raw && !selection.has_transactional) return NoMatchingKey(repository, plan);
+  if (options.replaces) selection = given;
   RestoreTarget target(cluster, options.work);
+  StateRestore::KeyspaceIds keyspaces;
   std::uint32_t unused_id = 0xff'f000;  // A dry run creates no keyspace.
   const auto resolve = [&](const BackupKeyspace& keyspace) {
     Result<std::uint32_t> id = cluster->FindKeyspace(keyspace.name());
-    if (id.ok() || job::IsTransient(id.status())) return id;
-    return options.is_dry_run ? unused_id-- : target.CreateKeyspace(keyspace);
+    const bool is_missing = !id.ok() && !job::IsTransient(id.status());
+    if (is_missing) id = options.is_dry_run ? unused_id-- : target.CreateKeyspace(keyspace);
+    if (id.ok() && given.into_keyspace.empty())
+      keyspaces[keyspace.id()] = is_missing && options.is_dry_run ? keyspace.id() : id.value();
+    return id;
   };
   RUTILE_ASSIGN_OR_RETURN(const std::vector<RewriteRule> rules,
                           BuildRewriteRules(plan.backup, selection, cluster->api(), resolve));
-  return Restorer(*cluster, target, repository, options, plan, rules).Run();
+  const auto before_writing = [&] {
+    // In the same cluster, the keyspaces that are not selected keep their ids.
+    for (const BackupKeyspace& keyspace : plan.backup.keyspaces()) {
+      if (plan.backup.cluster_id() == cluster->id())
+        keyspaces.emplace(keyspace.id(), keyspace.id());
+    }
+    RUTILE_RETURN_IF_ERROR(PrepareCluster(*cluster, target, repository, plan, keyspaces, options));
+    return ExplainUndo(*cluster, repository, options);
+  };
+  return Restorer(*cluster, target, repository, options, plan, rules, before_writing).Run();
 }
 
 }  // namespace rutile::backup

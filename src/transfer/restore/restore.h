@@ -26,6 +26,13 @@ struct RestorePoint {
   std::uint64_t latest = 0;
 };
 
+// Says when a restore also adds the backup's users, settings, rules, limits and resource groups.
+enum class StatePolicy : std::uint8_t {
+  kIfNew,  // It does if all keys are restored into a cluster that has none.
+  kAlways,
+  kNever,  // The cluster may then lack the access control that protected the keys.
+};
+
 struct RestoreOptions {
   std::optional<RestorePoint> at = {};  // If unset, restores the newest backup.
   bool is_at_a_time = false;            // The user has given `at` as a wall-clock time.
@@ -33,6 +40,8 @@ struct RestoreOptions {
   // If true, existing keys are overwritten or left in place. Otherwise the target ranges must be
   // empty.
   bool overwrites = false;
+  bool replaces = false;  // The keys in the target ranges are deleted first.
+  StatePolicy state = StatePolicy::kIfNew;
   bool takes_over = false;  // See job::Ownership.
   bool is_dry_run = false;
   std::uint64_t region_bytes = std::uint64_t{128} << 20;  // Regions are pre-split to this size.
@@ -47,12 +56,13 @@ struct RestoreResult {
   std::uint64_t bytes = 0;
   std::uint64_t expired = 0;   // The raw pairs that were skipped because their TTL had expired.
   std::uint64_t replaced = 0;  // In a dry run, the keys that have another value in the target.
+  std::uint64_t deleted = 0;   // The keys that this run has found in the ranges that it replaces.
 };
 
 // Restores the state at the requested timestamp, from the newest backup before it and the log
 // backup, and then compares the target with that state. Keys get new commit timestamps, and none is
-// deleted. The restore is not atomic: until it ends, readers see only some of the keys. It resumes
-// an interrupted one from the checkpoint in the target.
+// deleted without `replaces`. The restore is not atomic: until it ends, readers see only some of
+// the keys. It resumes an interrupted one from the checkpoint in the target.
 //
 // Returns kOutOfRange if the backups and the log backup do not cover the timestamp or if the time
 // is unreliable, kAlreadyExists if the target has keys and `overwrites` is false, and kNotFound if

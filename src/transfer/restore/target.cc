@@ -7,6 +7,7 @@
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
 #include "proto/rutile/node.pb.h"
+#include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
 namespace {
@@ -76,6 +77,39 @@ Result<std::uint64_t> RestoreTarget::ExpiryClock() {
   job::ExpiryClock clock(cluster_, /*max_heartbeat_age=*/Seconds(2));
   RUTILE_RETURN_IF_ERROR(clock.Refresh());
   return clock.ExpirySeconds();
+}
+
+Result<bool> RestoreTarget::IsEmpty() {
+  for (const bool is_raw : {false, true}) {
+    const auto mode = is_raw ? codec::KeyMode::kRaw : codec::KeyMode::kTransactional;
+    const KeyRange all = cluster_.api() == codec::ApiVersion::kV1
+                             ? KeyRange()
+                             : KeyRange{codec::ModeBegin(mode), codec::ModeEnd(mode)};
+    const Result<std::optional<std::string>> key = side(is_raw).FirstKey(all);
+    if (client::IsDenial(key.status()))
+      return false;  // A user with few rights is no owner of a new cluster.
+    RUTILE_RETURN_IF_ERROR(key.status());
+    if (key.value()) return false;
+  }
+  return true;
+}
+
+Result<std::uint64_t> RestoreTarget::DeleteKeys(const BackupRange& range, bool is_dry_run,
+                                                const std::function<Status()>& check) {
+  std::uint64_t count = 0;
+  client::PageSize size(std::size_t{1} << 20, /*keys_only=*/false);
+  for (std::optional<std::string> next = range.lower(); next;) {
+    RUTILE_RETURN_IF_ERROR(check());
+    RUTILE_ASSIGN_OR_RETURN(copy::Page page,
+                            side(range.is_raw()).Read({*next, range.upper()}, &size));
+    copy::Changes changes;
+    for (copy::Pair& pair : page.pairs) changes.deletes.push_back(std::move(pair.key));
+    count += changes.deletes.size();
+    if (!is_dry_run && !changes.deletes.empty())
+      RUTILE_RETURN_IF_ERROR(side(range.is_raw()).Write(std::move(changes)));
+    next = std::move(page.next);
+  }
+  return count;
 }
 
 Result<std::size_t> RestoreTarget::WriteSome(const RowSource::Part& part,

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -27,6 +28,13 @@ class RestoreTarget {
   void SplitAt(const std::vector<std::string>& keys);
   // Returns the time by which the cluster expires raw keys, in Unix seconds.
   Result<std::uint64_t> ExpiryClock();
+
+  // Returns whether the cluster has no key at all.
+  Result<bool> IsEmpty();
+  // Deletes the keys in `range` one by one, and returns their number. Unlike a range deletion, that
+  // keeps their earlier versions. `check` is called before each request.
+  Result<std::uint64_t> DeleteKeys(const BackupRange& range, bool is_dry_run,
+                                   const std::function<Status()>& check);
 
   // Writes some of the sorted `rows` of `part`, from the start, and returns their number.
   Result<std::size_t> WriteSome(const RowSource::Part& part, std::span<const Row> rows);
