@@ -216,6 +216,11 @@ void PeerRouter::Deliver(const Link& origin, const Packet& packet) {
 
 bool PeerRouter::IsHeard(const Link& link) const { return ticks_ - link.heard_at < kLapseTicks; }
 
+bool PeerRouter::IsUndecided(const Link& link) const {
+  return link.store != options_.self && !link.was_ever_heard && !link.has_received &&
+         link.inbound_proxy == StoreId() && ticks_ - link.heard_at < 2 * kLapseTicks;
+}
+
 void PeerRouter::Tick() {
   executor_.PostAfter(kRouterTick, [this] { Tick(); });
   Outbox outbox;
@@ -229,7 +234,10 @@ void PeerRouter::Tick() {
       if (ticks_ - link.accepted_at > kLapseTicks) link.inbound_proxy = StoreId();
       if (store == options_.self || !members_.contains(store)) continue;
       watched.push_back(&link);
-      if (link.has_received.exchange(false)) link.heard_at = ticks_;
+      if (link.has_received.exchange(false)) {
+        link.heard_at = ticks_;
+        link.was_ever_heard = true;
+      }
       if (IsHeard(link)) heard.push_back(store);
       if (link.has_sent.exchange(false)) continue;
       outbox.emplace_back(store, EncodePacket(Kind::kProbe, store));
@@ -273,6 +281,13 @@ std::vector<Problem> PeerRouter::Problems() const {
   std::vector<Problem> problems;
   MutexLock lock(mutex_);
   for (const auto& [store, link] : links_) {
+    if (is_starting_ && members_.contains(store) && IsUndecided(link)) {
+      problems.push_back({.kind = problem_kind::kNodeStarting,
+                          .severity = Problem::Severity::kNotReady,
+                          .what = fmt::format("node {} has not heard from {} yet",
+                                              NameOf(options_.self), NameOf(store)),
+                          .action = "wait a few seconds"});
+    }
     if (link.inbound_proxy == StoreId()) continue;
     if (!members_.contains(store) || !members_.contains(link.inbound_proxy)) continue;
     if (!is_starting_ && ticks_ - link.first_accepted_at < kReportDetourTicks) continue;

@@ -57,8 +57,9 @@ class PeerRouter final : public Transport {
   std::optional<std::string> FindProxy(std::string_view address) const;
   // Reports the nodes that have reached this one only through a proxy for several seconds.
   std::vector<Problem> Problems() const;
-  // While the node is starting, any detour is a problem that keeps it from becoming ready.
-  // Otherwise the proxy could be the next node to be stopped.
+  // While the node is starting, any detour is a problem that keeps it from becoming ready, and so
+  // is a silent link until it has had time to get one. Otherwise the proxy could be the next node
+  // to be stopped.
   void SetStarting(bool is_starting) { is_starting_ = is_starting; }
 
   // Like store::LaneOf(), but judges a forwarded message by its content.
@@ -84,6 +85,7 @@ class PeerRouter final : public Transport {
     // The bulk transfer time from the proxy to the store, as the proxy has last reported it.
     std::atomic<Duration> second_hop_time = Duration();
 
+    bool was_ever_heard = false;
     std::uint64_t heard_at = 0;      // When the last direct message arrived.
     std::uint64_t requested_at = 0;  // When the store last asked for a detour.
     StoreId inbound_proxy = {};      // The store has accepted a detour through this one.
@@ -109,6 +111,8 @@ class PeerRouter final : public Transport {
   // Requests, renews or ends the detour from `link`'s store. `heard` has the possible proxies.
   void TickInbound(Link& link, const std::vector<StoreId>& heard, Outbox* outbox) REQUIRES(mutex_);
   bool IsHeard(const Link& link) const REQUIRES(mutex_);
+  // Returns whether it is too early to tell if the store is down or needs a detour.
+  bool IsUndecided(const Link& link) const REQUIRES(mutex_);
   std::string NameOf(StoreId store) const REQUIRES(mutex_);
 
   const Options options_;

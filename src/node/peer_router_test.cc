@@ -111,6 +111,17 @@ TEST_F(PeerRouterTest, ANodeThatIsDownIsNotABrokenLink) {
   EXPECT_EQ(routers_[1].FindProxy("host1"), std::nullopt);
 }
 
+TEST_F(PeerRouterTest, AStartingNodeWaitsForEachLinkUnlessThePeerIsDown) {
+  Cut(1, 2);
+  machines_[3].Kill();
+  for (PeerRouter& router : routers_) router.SetStarting(true);
+  for (int step = 0; step < 50; ++step) {
+    ASSERT_FALSE(routers_[1].Problems().empty()) << step;
+    world_.RunFor(Milliseconds(100));
+  }
+  EXPECT_TRUE(routers_[2].Problems().empty());
+}
+
 TEST_F(PeerRouterTest, TheOriginIsCheckedAsOnADirectLink) {
   stale_run_ = "run1";
   Cut(1, 2);
