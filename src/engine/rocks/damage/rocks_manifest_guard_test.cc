@@ -34,9 +34,10 @@ class AFailedManifestSync : public ::testing::Test {
   using Disk = testing::RocksDisk;
   static constexpr ColumnFamily kFamily = ColumnFamily::kDefault;
 
-  // Each record is one write and one sync.
+  // Only writes count, because a background thread may still be deleting the previous MANIFEST.
   void FailSyncOfRecord(std::uint64_t count) {
-    disk_.Inject(Disk::Fault::kFailedSync, 2 * count - 1, "MANIFEST");
+    disk_.Inject(Disk::Fault::kFailedSync, count,
+                 std::string("write ") + Disk::kDirectory + "/MANIFEST");
   }
   void Restart() {
     engine_ = nullptr;
