@@ -138,7 +138,8 @@ class Locations(BackupTest):
         at = self.serving().address
         pairs = rows('row', 5000)
         self.put(at, pairs)
-        killed = self.slow_backup(at)
+        killed = self.start_backup(at, '0.02')
+        wait_until('a data file', lambda: any('/data/' in name for name in list(aws.objects)))
         killed.kill()
         killed.wait()
         for _ in range(2):
