@@ -69,8 +69,8 @@ class Kubelet:
             path = self.directory / f'volume-{number}'
             (path / 'lost+found').mkdir(parents=True)
             self.api.call('POST', '/api/v1/persistentvolumes', {'metadata': {'name': path.name}, 'spec': {
-                'storageClassName': 'disk', 'capacity': {'storage': '1Ti'}, 'accessModes': ['ReadWriteOnce'],
-                'hostPath': {'path': str(path)}}})
+                'storageClassName': 'disk', 'capacity': {'storage': '1Ti'}, 'hostPath': {'path': str(path)},
+                'accessModes': ['ReadWriteOnce', 'ReadWriteMany']}})
 
     def _run(self):
         numbers = itertools.count(1)

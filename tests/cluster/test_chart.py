@@ -20,6 +20,17 @@ RELEASES = {
     'defaults': {},
     'trial': {'onePodPerMachine': False, 'backup': {'enabled': False}, 'resources': None, 'tidb': TIDB},
     'longest-name': {'fullnameOverride': 'x' * 40, 'tidb': TIDB, 'zones': {'kubectlImage': 'kubectl'}},
+    'shared': {'fullnameOverride': 'y' * 40, 'backup': {'sharedClaimName': 'nfs'}},
+    'bucket': {
+        'settings': {'external-storage': '/br', 'external-storage-role': 'web-identity', 'region-bytes': 268435456},
+        'zones': {'kubectlImage': 'kubectl'}, 'tls': {'secretName': 'tls'}, 'podLabels': {'team': 'nodes'},
+        'extraVolumes': [{'name': 'ca', 'emptyDir': {}}], 'extraVolumeMounts': [{'name': 'ca', 'mountPath': '/ca'}],
+        'backup': {'location': 's3://bucket/a', 'endpoint': 'https://s3.test/', 'every': '6h', 'retention': '30d',
+                   'scheduleFlags': '--no-raw-history', 'envSecretName': 'aws', 'keySecretName': 'key',
+                   'serviceAccountName': 'backup', 'podLabels': {'team': 'backup', 'identity': 'used'},
+                   'podAnnotations': {'note': 'b'},
+                   'extraVolumes': [{'name': 'ca', 'emptyDir': {}}, {'name': 'gcs', 'emptyDir': {}}],
+                   'extraVolumeMounts': [{'name': 'ca', 'mountPath': '/ca'}, {'name': 'gcs', 'mountPath': '/gcs'}]}},
     'everything': {
         **SCHEDULING, 'replicas': 9, 'imagePullSecrets': [{'name': 'pull'}], 'priorityClassName': 'high',
         'settings': {'gc-life': '24h', 'region-bytes': 268435456, 'lease-reads': False},
@@ -49,6 +60,11 @@ MISTAKES = {
     'backup.keep=0': 'keep',
     'backup.schedule=daily': 'schedule',
     'backup.location=/tmp/backups': 'location',
+    'backup.retention=14': 'retention',
+    'backup.runner=cluster': 'all nodes can open',
+    'backup.runner=cluster,backup.location=azure://c/a': 'Azure also needs backup.endpoint',
+    'backup.sharedClaimName=nfs,backup.location=s3://b/a': 'sharedClaimName needs',
+    'backup.endpoint=https://s3.test': 'endpoint needs a bucket',
     'fullnameOverride=a.b': 'must start with a letter',
     'settings.data=/tmp': 'settings.data is set by the chart',
     'settings.replicas=5': 'rutile node replicas',
@@ -57,6 +73,22 @@ MISTAKES = {
     'tidb.replicas=1,tidb.image=t,tls.secretName=a': 'tidb.tlsSecretName',
     'tidb.replicas=1,tidb.image=t,accessControl.secretName=a': 'authenticates with a certificate',
     'tidb.replicas=1,tidb.image=t,settings.api-version=v2': 'api-version v1',
+}
+# For each set of backup values, what the nodes are allowed to open. With None, the CronJob runs the backups.
+STORAGE = {
+    'enabled=true': None,
+    'location=s3://b/a': 's3://b/a',
+    'location=s3://b/a enabled=false': None,
+    'location=s3://b/a keep=7': None,
+    'location=s3://b/a schedule=@hourly': None,
+    'location=s3://b/a flags=--quick-check': None,
+    'location=s3://b/a runner=cronjob': None,
+    'location=s3://b/a keep=7 runner=cluster': 's3://b/a',
+    'location=s3://b/a runner=null every=null retention=null scheduleFlags=null endpoint=null': 's3://b/a',
+    'location=gcs://b/a': 'gcs://b/a',
+    'location=azure://c/a': None,
+    'location=azure://c/a endpoint=https://blobs.test': 'azure+https://blobs.test/c/a',
+    'sharedClaimName=nfs': '/var/backups/rutile/cluster',
 }
 
 
@@ -85,6 +117,33 @@ class Rendering(ChartTest):
         jobs = self.helm('template', CHART, self.values('everything'), '-s', 'templates/backup.yaml')
         for text in ('azure.workload.identity/use: "true"', 'note: b', 'mountPath: /private-ca', 'emptyDir'):
             self.assertEqual(jobs.count(text), 2, text)
+
+    def test_the_cluster_runs_the_backups_if_the_nodes_can_and_the_cronjobs_values_are_unchanged(self):
+        for values, allowed in STORAGE.items():
+            with self.subTest(values):
+                text = self.helm('template', CHART, '--set=image=r', *(f'--set=backup.{one}' for one in values.split()))
+                self.assertEqual(re.findall(r'--external-storage=(.*)"', text), [allowed] if allowed else [])
+                for part in ('rutile backup schedule', '--every 24h --keep 14d', '--at latest'):
+                    self.assertEqual(part in text, bool(allowed), part)
+                self.assertEqual('[scheduled-backup]' in text, not allowed and 'enabled=false' not in values)
+
+    def test_the_nodes_get_what_the_backups_need(self):
+        nodes = self.helm('template', CHART, self.values('bucket'), '-s', 'templates/nodes.yaml')
+        for text in ('--external-storage=/br,https://s3.test/bucket/a"', '--region-bytes=268435456', 'name: "aws"',
+                     'secretName: "key"', 'mountPath: /etc/rutile/backup,', 'serviceAccountName:', 'team: nodes',
+                     'serviceAccountName: backup', 'identity: used', 'note: b', 'mountPath: /ca', 'mountPath: /gcs'):
+            self.assertEqual(nodes.count(text), 1, text)
+        text = self.helm('template', CHART, self.values('bucket'))
+        self.assertIn('--every 6h --keep 30d --storage-endpoint https://s3.test/ '
+                      '--encryption-key-file /etc/rutile/backup/key --no-raw-history', text)
+        self.assertIn('BACKUP_FLAGS: "--storage-endpoint https://s3.test/ --storage-role web-identity"', text)
+
+    def test_the_schedule_job_is_renamed_only_if_it_changes(self):
+        def name(value):
+            text = self.helm('template', CHART, self.values('bucket'), '--set', value)
+            return re.search(r'name: \S+-schedule-\w{6}\n', text)[0]
+        self.assertEqual(name('replicas=3'), name('replicas=4'))
+        self.assertNotEqual(name('backup.every=1h'), name('backup.every=2h'))
 
     def test_the_static_manifest_is_current(self):
         rendered = self.assert_ok(subprocess.run([CHART.parent / 'render-manifest'], capture_output=True, text=True))

@@ -1,5 +1,6 @@
 """Installs the Helm chart on a real control plane, and runs its pods as processes (see kubelet.py)."""
 import contextlib
+import datetime
 import json
 import os
 import pathlib
@@ -368,6 +369,44 @@ class Options(PodTest):
         self.kubelet.images['tidb'] = {'tidb-server': self.path('tidb-server'), 'rutile': harness.binary}
         self.upgrade('tidb.replicas=2', 'tidb.image=tidb', 'tidb.tlsSecretName=tidb')
         self.kubectl('rollout', 'status', 'statefulset/rutile-tidb', f'--timeout={PATIENCE_SECONDS}s')
+
+    @in_namespace(Bridge.SETUP)
+    def test_the_cluster_takes_the_backups_over_when_asked_and_the_cronjob_bridges_a_held_version(self):
+        def summaries():
+            return [job['summary'] for job in json.loads(self.rutile('job', 'list', '--json'))['jobs']]
+
+        self.start_kubernetes()
+        self.api.call('POST', f'{CORE}/persistentvolumeclaims', {'metadata': {'name': 'shared'}, 'spec': {
+            'accessModes': ['ReadWriteMany'], 'resources': {'requests': {'storage': '1Gi'}}}})
+        self.install(*SECURE, 'settings.cluster-version=7', 'backup.sharedClaimName=shared', 'backup.keep=3')
+        self.upgrade('backup.keep=14')
+        self.assertIsNone(self.kubelet.pod('rutile-schedule'))
+
+        self.rutile('upgrade', 'hold')
+        self.upgrade('backup.runner=cluster', 'backup.scheduleFlags=--segment 1s', 'settings.cluster-version=8')
+        wait_until('the refusal', lambda: 'cluster version 8' in self.kubelet.pod('rutile-schedule').log())
+        self.assertIn('written', self.assert_ok(self.run_job('backup')).stderr)
+        self.rutile('upgrade', 'finalize')
+        wait_until('the schedule', lambda: self.kubelet.pod('rutile-schedule').exit_codes == [0])
+        self.assertIn('the cluster runs the backups', self.assert_ok(self.run_job('backup')).stderr)
+
+        self.upgrade('backup.runner=auto', 'backup.keep=3', 'backup.retention=30d')
+        wait_until('the new retention', lambda: 'keeps 30d' in summaries()[0])
+
+        def restorable_until():
+            listed = self.assert_ok(self.pod(0).exec('rutile', 'backup', 'list', location, '--json')).stdout
+            newest = json.loads(listed)['backups'][-1]
+            return datetime.datetime.fromisoformat(newest.get('archived_until', newest['time']))
+
+        # The last backup precedes this key, so only the log backup has it.
+        location = '/var/backups/rutile/cluster'
+        self.rutile('put', 'k', 'v')
+        written = datetime.datetime.now(datetime.UTC)
+        wait_until('the log backup', lambda: restorable_until() > written)
+        self.recreate(0, 1, 2, lose_volumes=True)
+        wait_until('the new cluster', lambda: all(self.pod(n).is_ready for n in range(3)))
+        self.assert_ok(self.run_job('restore'))
+        self.assertEqual(self.rutile('get', 'k'), 'v\n')
 
 
 class Adoption(PodTest):

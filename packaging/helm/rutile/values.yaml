@@ -66,21 +66,40 @@ encryption:
 
 backup:
   enabled: true
-  schedule: "0 2 * * *"
-  keep: 14
   # A bucket, such as s3://bucket/cluster-a, or a directory in /var/backups/rutile, which gets a claim.
   location: /var/backups/rutile/cluster
+  # The URL of the bucket's server, unless it is the cloud's own. For the cluster to back up to Azure, it is required:
+  # https://ACCOUNT.blob.core.windows.net.
+  endpoint: ""
+  # An existing ReadWriteMany claim for the directory. Without it, the chart creates a ReadWriteOnce claim from `storage`.
+  sharedClaimName: ""
   storage:
     size: 200Gi
     className: ""
+  # Who runs the backups: `cluster`, which adds a log backup and verification, or `cronjob`. With `auto`, a new release
+  # takes the cluster if it has a bucket or a shared claim and leaves the CronJob's values alone. An upgrade keeps its runner.
+  runner: auto
+
+  # For the cluster: the interval between backups, and the age up to which any time can be restored.
+  every: 24h
+  retention: 14d
+  # More flags of `rutile backup schedule`, such as --rate 50MiB/s. For an IAM role, set settings.external-storage-role.
+  scheduleFlags: ""
+
+  # For the CronJob: its schedule, the number of backups to keep, and flags for each of its commands and for the restore.
+  # With `--s3-role web-identity`, also name the role's service account.
+  schedule: "0 2 * * *"
+  keep: 14
+  flags: ""
+
+  # The following apply to the CronJob and the restore. If the cluster runs the backups, all but `resources` apply to the
+  # nodes too, unless the nodes' own values set the same account, label, annotation, volume or mount path.
   # A Secret with variables such as AWS_ACCESS_KEY_ID. By default, NAME-backup is used if it exists.
   envSecretName: ""
   # A Secret whose entry `key` encrypts the backups. The nodes' encryption does not cover them.
   keySecretName: ""
-  # Flags for every backup command. With `--s3-role web-identity`, also name the role's service account.
-  flags: ""
   serviceAccountName: ""
-  # For the jobs' pods. Azure's workload identity needs the label azure.workload.identity/use: "true".
+  # Azure's workload identity needs the label azure.workload.identity/use: "true".
   podLabels: {}
   podAnnotations: {}
   # For files such as a GCS key or a private CA.

@@ -2,6 +2,14 @@
 {{- $name := include "rutile.name" . }}
 {{- $backup := .Values.backup }}
 {{- $hasClaim := hasPrefix "/" $backup.location }}
+{{- $byCluster := include "rutile.clusterBacksUp" . }}
+{{- $flags := list $backup.flags }}
+{{- with $backup.endpoint }}{{ $flags = append $flags (print "--storage-endpoint " .) }}{{ end }}
+{{- $role := get (.Values.settings | default dict) "external-storage-role" }}
+{{- if and $byCluster $role (not $hasClaim) (not (regexMatch "--(s3|storage)-role" (toString $backup.flags))) }}
+  {{- $flags = append $flags (print "--storage-role " $role) }}
+{{- end }}
+{{- $account := $backup.serviceAccountName | default (empty $byCluster | ternary "" .Values.serviceAccountName) }}
 {{- $secrets := dict "tls" .Values.tls.secretName "access" .Values.accessControl.secretName "backup" $backup.keySecretName }}
 apiVersion: v1
 kind: ConfigMap
@@ -10,11 +18,14 @@ metadata:
 data:
   BACKUP_LOCATION: {{ quote $backup.location }}
   BACKUP_KEEP: {{ int $backup.keep | quote }}
-  {{- with $backup.flags }}
+  {{- if $byCluster }}
+  BACKUP_RUNNER: cluster  # The next upgrade reads this.
+  {{- end }}
+  {{- with compact $flags | join " " }}
   BACKUP_FLAGS: {{ quote . }}
   {{- end }}
   RUTILE_ENDPOINTS: {{ $name }}-client:20160
-{{- if $hasClaim }}
+{{- if and $hasClaim (not $backup.sharedClaimName) }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -53,20 +64,29 @@ spec:
         spec:
           restartPolicy: Never
           {{- include "rutile.pod" $.Values | nindent 10 }}
-          {{- include "rutile.nonEmpty" (pick $backup "serviceAccountName") | nindent 10 }}
+          {{- include "rutile.nonEmpty" (dict "serviceAccountName" $account) | nindent 10 }}
           containers:
             - name: {{ $task }}
               image: {{ toYaml $.Values.image }}
-              {{- if eq $task "backup" }}
-              command: [scheduled-backup]
+              {{- if eq $task "restore" }}
+              command: [sh, -c, 'exec rutile backup restore "$BACKUP_LOCATION" {{ if $byCluster }}--at latest {{ end }}$BACKUP_FLAGS']
+              {{- else if $byCluster }}
+              command:  # It stands in until the cluster has its job. It never prunes, because the retention is that job's.
+                - sh
+                - -c
+                - |
+                  if rutile job list --json | grep -qF -e "\"$BACKUP_LOCATION\"" -e "\"${BACKUP_LOCATION%/}\""; then
+                    echo "the cluster runs the backups; see rutile job list"
+                    exit
+                  fi
+                  echo "warning: the cluster has no job for $BACKUP_LOCATION; see the log of {{ $name }}-schedule" >&2
+                  exec rutile backup create "$BACKUP_LOCATION" $BACKUP_FLAGS
               {{- else }}
-              command: [sh, -c, 'exec rutile backup restore "$BACKUP_LOCATION" $BACKUP_FLAGS']
+              command: [scheduled-backup]
               {{- end }}
               envFrom:  # The Secret's values take precedence.
                 - configMapRef: {name: {{ $name }}-backup}
-                - secretRef:
-                    name: {{ $backup.envSecretName | default (print $name "-backup") | quote }}
-                    optional: {{ empty $backup.envSecretName }}
+                {{- include "rutile.backupSecretRef" $ | nindent 16 }}
               {{- with include "rutile.secretEnv" $secrets }}
               env: {{- nindent 16 . }}
               {{- end }}
@@ -82,7 +102,7 @@ spec:
                 {{- end }}
           volumes:
             {{- if $hasClaim }}
-            - {name: backups, persistentVolumeClaim: {claimName: {{ $name }}-backups}}
+            - {name: backups, persistentVolumeClaim: {claimName: {{ with $backup.sharedClaimName }}{{ quote . }}{{ else }}{{ $name }}-backups{{ end }}}}
             {{- end }}
             {{- include "rutile.secretVolumes" $secrets | nindent 12 }}
             {{- with $backup.extraVolumes }}

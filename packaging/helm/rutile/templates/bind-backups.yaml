@@ -2,7 +2,7 @@
 Most storage classes bind a claim only when a pod uses it, so `helm install --wait` would wait for the first backup.
 This job uses the claim at once. A job cannot be changed, so its name depends on all that is in it.
 */}}
-{{- if and .Values.backup.enabled (hasPrefix "/" .Values.backup.location) }}
+{{- if and .Values.backup.enabled (hasPrefix "/" .Values.backup.location) (not .Values.backup.sharedClaimName) }}
 {{- $name := include "rutile.name" . }}
 {{- $pod := include "rutile.pod" .Values }}
 apiVersion: batch/v1

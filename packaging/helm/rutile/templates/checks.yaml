@@ -18,6 +18,15 @@
 {{- if hasKey .Values.podLabels "app.kubernetes.io/name" }}
   {{- fail "podLabels must not set app.kubernetes.io/name, by which the chart selects its pods" }}
 {{- end }}
+{{- $backup := .Values.backup }}
+{{- if not $backup.enabled }}
+{{- else if and $backup.sharedClaimName (not (hasPrefix "/" $backup.location)) }}
+  {{- fail "backup.sharedClaimName needs a backup.location in /var/backups/rutile" }}
+{{- else if and $backup.endpoint (hasPrefix "/" $backup.location) }}
+  {{- fail "backup.endpoint needs a bucket as backup.location" }}
+{{- else if and (eq (toString $backup.runner) "cluster") (not (include "rutile.backupStorage" $backup)) }}
+  {{- fail "backup.runner=cluster needs a location that all nodes can open: backup.sharedClaimName, or a bucket without options; Azure also needs backup.endpoint" }}
+{{- end }}
 {{- if .Release.IsInstall }}
   {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int }}
   {{- if gt $running (int .Values.replicas) }}

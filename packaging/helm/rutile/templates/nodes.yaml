@@ -1,4 +1,7 @@
 {{- $name := include "rutile.name" . }}
+{{- $backup := include "rutile.clusterBacksUp" . | empty | ternary dict .Values.backup }}
+{{- $node := include "rutile.nodeValues" . | fromJson }}
+{{- $account := include "rutile.nodeAccount" . }}
 {{- $secrets := dict "tls" .Values.tls.secretName "access" .Values.accessControl.secretName
                      "encryption" .Values.encryption.secretName -}}
 apiVersion: v1
@@ -45,14 +48,14 @@ spec:
     matchLabels: {app.kubernetes.io/name: {{ $name }}}
   template:
     metadata:
-      labels: {{- merge (dict "app.kubernetes.io/name" $name) .Values.podLabels | toYaml | nindent 8 }}
-      {{- with .Values.podAnnotations }}
+      labels: {{- merge (dict "app.kubernetes.io/name" $name) $node.podLabels | toYaml | nindent 8 }}
+      {{- with $node.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
       terminationGracePeriodSeconds: 60  # On SIGTERM, a node transfers its leaders, finishes requests and flushes.
       {{- include "rutile.pod" .Values | nindent 6 }}
-      {{- include "rutile.nonEmpty" (pick .Values "priorityClassName" "serviceAccountName") | nindent 6 }}
+      {{- include "rutile.nonEmpty" (dict "priorityClassName" .Values.priorityClassName "serviceAccountName" $account) | nindent 6 }}
       affinity:
         {{- include "rutile.nonEmpty" (pick .Values "nodeAffinity") | nindent 8 }}
         {{- if .Values.onePodPerMachine }}
@@ -69,7 +72,7 @@ spec:
           labelSelector:
             matchLabels: {app.kubernetes.io/name: {{ $name }}}
       {{- if .Values.zones.kubectlImage }}
-      {{- if not .Values.serviceAccountName }}
+      {{- if not $account }}
       serviceAccountName: {{ $name }}
       {{- end }}
       initContainers:
@@ -105,10 +108,13 @@ spec:
             {{- if $secrets.encryption }}
             - --encryption-key-file=/etc/rutile/encryption/key
             {{- end }}
-            {{- range $flag, $value := .Values.settings }}
+            {{- range $flag, $value := $node.settings }}
             {{- /* Without toJson, a large number would get an exponent. */}}
             - {{ printf "--%s=%s" $flag (kindIs "string" $value | ternary $value (toJson $value)) | quote }}
             {{- end }}
+          {{- if $backup }}
+          envFrom: {{- include "rutile.backupSecretRef" . | nindent 12 }}
+          {{- end }}
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_UID, valueFrom: {fieldRef: {fieldPath: metadata.uid}}}
@@ -124,7 +130,7 @@ spec:
             - {name: PEER_DOMAIN, value: "{{ $name }}.$(NAMESPACE).svc"}
             - {name: JOIN_ADDRESS, value: "{{ $name }}-client.$(NAMESPACE).svc:20160"}
             - {name: RUTILE_ENDPOINTS, value: "$(POD_NAME).$(PEER_DOMAIN):20160"}  # For kubectl exec, ready or not.
-            {{- include "rutile.secretEnv" $secrets | nindent 12 }}
+            {{- include "rutile.secretEnv" (merge (dict "backup" $backup.keySecretName) $secrets) | nindent 12 }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: grpc, containerPort: 20160}
@@ -151,8 +157,14 @@ spec:
             - {name: zone, mountPath: /run/zone, readOnly: true}
             {{- end }}
             {{- include "rutile.secretMounts" $secrets | nindent 12 }}
-            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
-      {{- if or .Values.zones.kubectlImage .Values.extraVolumes (values $secrets | compact) }}
+            {{- if $backup.keySecretName }}
+            - {name: rutile-backup-key, mountPath: /etc/rutile/backup, readOnly: true}
+            {{- end }}
+            {{- if $backup.sharedClaimName }}
+            - {name: rutile-backups, mountPath: /var/backups/rutile}
+            {{- end }}
+            {{- with $node.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+      {{- if or .Values.zones.kubectlImage $node.extraVolumes $backup.keySecretName $backup.sharedClaimName (values $secrets | compact) }}
       volumes:
         {{- if .Values.zones.kubectlImage }}
         - {name: zone, emptyDir: {}}
@@ -163,7 +175,11 @@ spec:
               - configMap: {name: kube-root-ca.crt}
         {{- end }}
         {{- include "rutile.secretVolumes" $secrets | nindent 8 }}
-        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- include "rutile.secretVolumes" (dict "rutile-backup-key" $backup.keySecretName) | nindent 8 }}
+        {{- with $backup.sharedClaimName }}
+        - {name: rutile-backups, persistentVolumeClaim: {claimName: {{ quote . }}}}
+        {{- end }}
+        {{- with $node.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
       {{- end }}
   volumeClaimTemplates:
     - metadata:

@@ -16,9 +16,9 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $role }}}
 subjects:
   - kind: ServiceAccount
-    name: {{ .Values.serviceAccountName | default $name | quote }}
+    name: {{ include "rutile.nodeAccount" . | default $name | quote }}
     namespace: {{ quote .Release.Namespace }}
-{{- if not .Values.serviceAccountName }}
+{{- if not (include "rutile.nodeAccount" .) }}
 ---
 apiVersion: v1
 kind: ServiceAccount
