@@ -1,5 +1,6 @@
 # Prometheus rules for the nodes of one cluster, scraped as the job "rutile". Each alert has a
-# section in docs/operate/alerts.md.
+# section in docs/operate/alerts.md. A standby cluster is recognized by its job, which is always
+# named "standby".
 groups:
   - name: rutile
     rules:
@@ -197,7 +198,7 @@ groups:
           summary: "The certificate or the CA of {{ $labels.instance }} expires within two weeks"
           runbook: docs/operate/alerts.md#rutilecertificateexpires
       - alert: RutileBackupMissing
-        expr: absent(rutile_backup_last_success_timestamp_seconds) and on () count(rutile_placement_is_leader)
+        expr: absent(rutile_backup_last_success_timestamp_seconds) and on () count(rutile_placement_is_leader) unless on () rutile_job_healthy{name="standby"}
         for: 2h
         labels: {severity: warning}
         annotations:
@@ -210,6 +211,20 @@ groups:
         annotations:
           summary: "The last successful backup is {{ $value | humanizeDuration }} old"
           runbook: docs/operate/alerts.md#rutilebackupold
+      - alert: RutileBackupNotRestorable
+        expr: (max by (location) (rutile_backup_verified_timestamp_seconds) unless on (location) rutile_backup_restorable_to_timestamp_seconds) and on () rutile_backup_last_success_timestamp_seconds
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "Backups to {{ $labels.location }} are scheduled, but nothing can be restored from there"
+          runbook: docs/operate/alerts.md#rutilebackupnotrestorable
+      - alert: RutileBackupUnverified
+        expr: time() - max by (location) (rutile_backup_verified_timestamp_seconds) > 7 * 86400
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "The verification of the backups in {{ $labels.location }} is a day overdue"
+          runbook: docs/operate/alerts.md#rutilebackupunverified
       - alert: RutileLogBackupLags
         expr: time() - max by (location) (rutile_log_backup_checkpoint_timestamp_seconds) > 10 * 60
         for: 5m
@@ -231,3 +246,24 @@ groups:
         annotations:
           summary: "The log backup to {{ $labels.location }} is {{ $value | humanizeDuration }} behind and may get a gap"
           runbook: docs/operate/alerts.md#rutilelogbackupstalled
+      - alert: RutileJobUnhealthy
+        expr: max by (name) (rutile_job_healthy) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The job {{ $labels.name }} fails, lags, is paused or has no node; see rutile job list"
+          runbook: docs/operate/alerts.md#rutilejobunhealthy
+      - alert: RutileStandbyLags
+        expr: time() - max(rutile_standby_checkpoint_timestamp_seconds) > 5 * 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby is {{ $value | humanizeDuration }} behind its primary"
+          runbook: docs/operate/alerts.md#rutilestandbylags
+      - alert: RutileWritesFenced
+        expr: min(rutile_write_fences) > 0 unless on () rutile_job_healthy{name="standby"}
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "A fence has kept applications from writing some keys for two hours; see rutile fence list"
+          runbook: docs/operate/alerts.md#rutilewritesfenced

@@ -60,11 +60,24 @@ TROUBLE = {
     # promtool's clock starts at zero, so the past is negative.
     'RutileBackupMissing': {'rutile_placement_is_leader': '1x150'},
     'RutileBackupOld': {'rutile_backup_last_success_timestamp_seconds': '-90000x150'},
+    'RutileBackupNotRestorable': {'rutile_backup_verified_timestamp_seconds{location="a"}': '0x150',
+                                  'rutile_backup_verified_timestamp_seconds{location="b"}': '0x150',
+                                  'rutile_backup_restorable_to_timestamp_seconds{location="b"}': '0+60x150',
+                                  'rutile_backup_last_success_timestamp_seconds{location="b"}': '0x150'},
+    'RutileBackupUnverified': {'rutile_backup_verified_timestamp_seconds{location="a"}': '-605000x1500',
+                               'rutile_backup_verified_timestamp_seconds{location="b"}': '-590000x1500'},
     'RutileLogBackupLags': {'rutile_log_backup_checkpoint_timestamp_seconds{location="a"}': '7200x150',
                             'rutile_log_backup_checkpoint_timestamp_seconds{location="b"}': '0+60x150'},
     'RutileLogBackupGap': {'rutile_log_backup_gap': '1x150'},
     'RutileLogBackupStalled': {'rutile_log_backup_checkpoint_timestamp_seconds': '-3600x150'},
+    'RutileJobUnhealthy': {'rutile_job_healthy{name="a"}': '0x150', 'rutile_job_healthy{name="b"}': '1x150'},
+    'RutileStandbyLags': {'rutile_standby_checkpoint_timestamp_seconds': '-360+60x150'},
+    'RutileWritesFenced': {'rutile_write_fences': '1x150'},
 }
+SLOW_ALERTS = {'RutileBackupUnverified': '1450m'}
+HEALTHY_STANDBY = {'rutile_placement_is_leader': '1x150', 'rutile_write_fences': '1x150',
+                   'rutile_job_healthy{name="standby"}': '1x150',
+                   'rutile_standby_checkpoint_timestamp_seconds': '-10+60x150'}
 
 
 def fetch(port, path):
@@ -91,7 +104,16 @@ class Monitoring(ClusterTest):
         self.assert_ok(run('backup', 'archive', self.path('backups'), '--once', at=endpoints(nodes)))
         call(nodes[0].address, '/tikvpb.Tikv/Coprocessor', message((2, 103)))
         wait_until('the backup metrics', lambda: 'rutile_log_backup_checkpoint' in fetch(ports[0], '/metrics'))
-        return nodes, ports
+        return nodes, [*ports, self.start_standby(endpoints(nodes))]
+
+    def start_standby(self, primary):
+        """Starts a node that follows `primary` and backs itself up, and returns its status port."""
+        port, location = free_port(), self.path('scheduled')
+        at = self.serving('standby', '--status-listen', f'127.0.0.1:{port}', '--external-storage', location).address
+        wait_until('cluster version 8', lambda: run('backup', 'schedule', location, at=at).returncode == 0)
+        self.assert_ok(run('standby', 'start', '--primary', primary, at=at))
+        wait_until('the first copy', lambda: 'rutile_standby_checkpoint' in fetch(port, '/metrics'))
+        return port
 
     def need(self, program):
         if not shutil.which(program):
@@ -100,7 +122,7 @@ class Monitoring(ClusterTest):
     def test_all_that_is_asked_for_is_reported(self):
         _, ports = self.start_cluster()
         series = [line for port in ports for line in fetch(port, '/metrics').splitlines() if not line.startswith('#')]
-        self.assertEqual(len(PANELS), 56)
+        self.assertEqual(len(PANELS), 58)
         for query in QUERIES + [query for _, query in ALERTS]:
             asked = re.findall(r'\b((?:rutile|tikv|pd|grpc_server|process)_\w+)(\{.*?\})?', query)
             self.assertTrue(asked or 'up{' in query, query)
@@ -124,11 +146,20 @@ class Monitoring(ClusterTest):
             test = {'interval': '1m',
                     'input_series': [{'series': series, 'values': values} for series, values in TROUBLE[name].items()],
                     'promql_expr_test': [{'expr': f'count(ALERTS{{alertname="{name}",alertstate="firing"}})',
-                                          'eval_time': '140m', 'exp_samples': [{'labels': '{}', 'value': 1}]}]}
+                                          'eval_time': SLOW_ALERTS.get(name, '140m'),
+                                          'exp_samples': [{'labels': '{}', 'value': 1}]}]}
             suite = {'rule_files': [self.file(f'{name}.yml', head + rule)], 'tests': [test]}
             files.append(self.file(f'{name}-test.yml', json.dumps(suite)))
         self.assert_ok(subprocess.run(['promtool', 'check', 'rules', RULES], capture_output=True, text=True))
         self.assert_ok(subprocess.run(['promtool', 'test', 'rules', *files], capture_output=True, text=True))
+
+    def test_a_healthy_standby_sets_off_no_alert(self):
+        self.need('promtool')
+        test = {'interval': '1m',
+                'input_series': [{'series': series, 'values': values} for series, values in HEALTHY_STANDBY.items()],
+                'promql_expr_test': [{'expr': 'ALERTS', 'eval_time': '140m', 'exp_samples': []}]}
+        suite = self.file('standby-test.yml', json.dumps({'rule_files': [str(RULES)], 'tests': [test]}))
+        self.assert_ok(subprocess.run(['promtool', 'test', 'rules', suite], capture_output=True, text=True))
 
     def test_prometheus_has_a_curve_for_each_panel_and_notices_a_death(self):
         self.need('prometheus')
