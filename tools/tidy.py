@@ -63,7 +63,7 @@ LAYERS = {
     'recovery': SERVICES | {'client'},
     'config': BELOW_NODE | {'client', 'rpc'},
     'server': SERVICES | PORTS | {'api_admin', 'api_br', 'api_txn_status', 'client', 'config', 'console', 'monitoring',
-                                  'monitoring_status', 'recovery'},
+                                  'external_storage', 'job', 'monitoring_status', 'recovery', 'transfer'},
     'cmd': SERVICES | PORTS | {'admin', 'api_admin', 'api_br', 'bench', 'client', 'client_grpc', 'config', 'cop',
                                'external_storage', 'job', 'monitoring', 'recovery', 'server', 'sim', 'transfer',
                                'transfer_formats'},

@@ -13,6 +13,10 @@ namespace {
 void AddGrant(const AccessGrant& grant, User* user) {
   // A right that only a newer version knows grants nothing.
   if (!AccessGrant::Right_IsValid(grant.right())) return;
+  if (grant.right() == AccessGrant::BACKUP) {
+    user->may_back_up = true;
+    return user->grants.push_back({.right = Right::kRead});
+  }
   const auto add = [&](const std::string& keyspace_prefix) {
     user->grants.push_back({.right = static_cast<Right>(grant.right()),
                             .keys = KeyRange::WithPrefix(keyspace_prefix + grant.prefix())});

@@ -28,6 +28,7 @@ struct User {
 
   std::string name = {};
   std::vector<Grant> grants = {};
+  bool may_back_up = false;  // It then also has a grant to read all keys.
 
   // Returns whether a single grant gives `right` on all of `keys`. Adjacent grants are not
   // combined.

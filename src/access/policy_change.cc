@@ -29,6 +29,9 @@ Status Missing(const char* what, const std::string& name) {
 Status CheckGrant(const AccessGrant& grant, codec::ApiVersion api) {
   const auto invalid = [](const char* why) { return Status(Code::kInvalidArgument, why); };
   if (!AccessGrant::Right_IsValid(grant.right())) return invalid("there is no such right");
+  if (grant.right() == AccessGrant::BACKUP && (grant.has_keyspace() || !grant.prefix().empty())) {
+    return invalid("the right backup applies to all keys; omit --prefix and --keyspace");
+  }
   if (grant.keyspace() > codec::kMaxKeyspaceId) return invalid("there is no such keyspace");
   if (api == codec::ApiVersion::kV1 && grant.has_keyspace()) {
     return invalid("a cluster with API version v1 has no keyspaces; omit --keyspace");

@@ -15,6 +15,7 @@
 #include "proto/etcd.pb.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/meta_storagepb.pb.h"
+#include "proto/pdpb.pb.h"
 #include "proto/rutile/node.pb.h"
 
 namespace rutile::access {
@@ -113,9 +114,11 @@ RequirementTable BuildRequirementTable() {
            {"Events/List", "Recovery/Survey", "Node/Status", "Node/Cluster", "Node/ListRegions",
             "Consistency/ListDiverged"});
   AddCalls(&table, "/rutile.", {.always_audited = false},
-           {"Backup/Export", "Backup/ExportState", "Backup/Stage", "Backup/Ingest",
-            "Operator/GetSettings", "Operator/CheckSetting", "Operator/GetAccess",
-            "Operator/GetLimits", "Consistency/CheckRegion"});
+           {"Backup/Stage", "Backup/Ingest", "Operator/CheckSetting", "Operator/GetAccess",
+            "Operator/GetLimits", "Consistency/CheckRegion", "Jobs/AwaitFences"});
+  AddCalls(&table, "/rutile.", {.always_audited = false, .is_for_backups = true},
+           {"Backup/Export", "Backup/ExportState", "Operator/GetSettings"});
+  AddCalls(&table, "/rutile.", {.is_for_backups = true}, {"Backup/Cut", "Events/RecordBackup"});
   // These two stand for the web console's HTTP routes, which show keys of the whole key space.
   AddCalls(&table, "/console/", kReadAll, {"api"});
   AddCalls(&table, "/console/", {.right = Right::kRead}, {"login"});
@@ -123,7 +126,7 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/rutile.Node/", {.kind = Kind::kNode}, {"Join"});
   AddCalls(&table, "/rutile.", {.kind = Kind::kNode, .always_audited = false},
            {"Node/Peer", "Node/Identify", "Console/Gather", "Statistics/GetRegions",
-            "Statistics/GetHotRegions"});
+            "Statistics/GetHotRegions", "Jobs/Renew"});
   return table;
 }
 
@@ -134,6 +137,14 @@ const std::string* ChangedMetadataKey(const Message& request) {
   }
   if (request.GetDescriptor() != meta_storagepb::DeleteRequest::descriptor()) return nullptr;
   return &static_cast<const meta_storagepb::DeleteRequest&>(request).key();
+}
+
+bool IsBarrierOfBackup(const Message& request) {
+  using Update = pdpb::UpdateServiceGCSafePointRequest;
+  if (request.GetDescriptor() != Update::descriptor()) return false;
+  const std::string& service = static_cast<const Update&>(request).service_id();
+  return service.starts_with(codec::kBackupBarrierPrefix) ||
+         service.starts_with(codec::kLogBackupBarrierPrefix);
 }
 
 std::string Quoted(const std::string& key) {
@@ -232,7 +243,11 @@ Requirement RequirementFor(std::string_view method, const Message* request) {
                                    : ChangedMetadataKey(*request);
       key != nullptr && codec::IsAdministrativeRecord(*key)) {
     // A log backup writes its checkpoint every few seconds.
-    return {.always_audited = key->starts_with(codec::kUpgradeHoldPrefix)};
+    const bool is_backup = codec::IsBackupRecord(*key);
+    return {.always_audited = !is_backup, .is_for_backups = is_backup};
+  }
+  if (request != nullptr && method.starts_with("/pdpb.") && IsBarrierOfBackup(*request)) {
+    return {.always_audited = false, .is_for_backups = true};
   }
   // Such a batch bypasses transactions, and its keys are not those that rights refer to.
   if (request != nullptr && request->GetDescriptor() == kvrpcpb::RawBatchPutRequest::descriptor()) {
@@ -254,6 +269,7 @@ std::optional<std::string> FindMissingRight(const User& user, const Requirement&
                                             const Message* request) {
   if (requirement.kind == Kind::kNothing || requirement.kind == Kind::kUser) return std::nullopt;
   if (user.HasRight(requirement.right, KeyRange())) return std::nullopt;
+  if (requirement.is_for_backups && user.may_back_up) return std::nullopt;
   std::optional<std::string> keys = "all keys";
   if (requirement.kind == Kind::kAnyKeys) keys.reset();
   if (requirement.kind == Kind::kKeys && request != nullptr) {

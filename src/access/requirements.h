@@ -28,6 +28,7 @@ struct Requirement {
   Right right = Right::kAdmin;
   // If true, the audit log records the call even when it is allowed. Denials are always recorded.
   bool always_audited = true;
+  bool is_for_backups = false;  // A user who may back up meets it too.
 };
 
 // Returns the requirement for `method`, which has the form "/package.Service/Call". `request` is

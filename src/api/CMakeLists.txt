@@ -64,6 +64,8 @@ rutile_library(api_admin
     admin/access_calls.cc
     admin/backup_calls.cc
     admin/consistency_calls.cc
+    admin/job_calls.cc
+    admin/job_status.cc
     admin/limit_calls.cc
     admin/membership_calls.cc
     admin/node_changes.cc
@@ -73,6 +75,7 @@ rutile_library(api_admin
     admin/state_calls.cc
     admin/state_export.cc
     admin/state_import.cc
+    admin/state_mirror.cc
     pd_http/config_change.cc
     pd_http/config_update.cc
     pd_http/pd_affinity_routes.cc

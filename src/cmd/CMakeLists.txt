@@ -18,6 +18,7 @@ rutile_library(cmd SOURCES
   backup/copy_command.cc
   backup/copy_flags.cc
   backup/copy_follow.cc
+  backup/location_flags.cc
   backup/migrate_command.cc
   backup/migration_plan.cc
   client_session.cc
@@ -49,6 +50,12 @@ rutile_library(cmd SOURCES
   help/invocation.cc
   help/man_page.cc
   help/suggest.cc
+  jobs/job_command.cc
+  jobs/job_session.cc
+  jobs/job_text.cc
+  jobs/rollback_command.cc
+  jobs/schedule_command.cc
+  jobs/standby_command.cc
   kv/bench.cc
   kv/key_commands.cc
   kv/line_editor.cc

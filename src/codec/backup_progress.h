@@ -18,5 +18,7 @@ inline constexpr std::string_view kRestorablePrefix = "/rutile/backup/restorable
 
 // The service name of the GC barrier that a backup holds while it runs begins with this.
 inline constexpr char kBackupBarrierPrefix[] = "backup-";
+// The same for a log backup.
+inline constexpr char kLogBackupBarrierPrefix[] = "archive-";
 
 }  // namespace rutile::codec

@@ -14,10 +14,21 @@ inline constexpr std::string_view kJobRecordPrefix = "/rutile/jobs/";
 // "operator", or in the id of a store that has run with --cluster-version.
 inline constexpr std::string_view kUpgradeHoldPrefix = "/rutile/upgrade_hold/";
 
+// These three are changed only by the service rutile.Jobs.
+inline constexpr std::string_view kClusterJobPrefix = "/rutile/cluster_jobs/";
+inline constexpr std::string_view kFencesKey = "/rutile/fences";
+// No GC removes versions that are younger than this many seconds, in decimal.
+inline constexpr std::string_view kMinRetentionKey = "/rutile/min_retention";
+
+// Returns whether backups record their progress in the key.
+inline bool IsBackupRecord(std::string_view key) {
+  return key.starts_with(kLastBackupPrefix) || key.starts_with(kLogCheckpointPrefix) ||
+         key.starts_with(kRestorablePrefix);
+}
+
 // Returns whether administrators' commands write the key.
 inline bool IsAdministrativeRecord(std::string_view key) {
-  return key.starts_with(kLastBackupPrefix) || key.starts_with(kLogCheckpointPrefix) ||
-         key.starts_with(kRestorablePrefix) || key.starts_with(kUpgradeHoldPrefix);
+  return IsBackupRecord(key) || key.starts_with(kUpgradeHoldPrefix);
 }
 
 // Returns whether any commands write the key. They use the MetaStorage service, one key at a time.

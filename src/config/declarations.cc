@@ -120,12 +120,13 @@ std::vector<Setting> SecuritySettings(ServerOptions& o) {
        .help = "File with the master keys for encryption at rest, which must be enabled at the "
                "node's first start. Add a new key as the first line to rotate"},
       {.name = "external-storage", .field = &o.external_storage, .placeholder = "LOCATION,...",
-       .help = "Comma-separated locations that BR may back up to and restore from: absolute "
+       .help = "Comma-separated locations that scheduled backups and BR may use: absolute "
                "directories, s3://BUCKET[/PREFIX], gcs://BUCKET[/PREFIX], and endpoints as "
-               "[gcs+|azure+]http[s]://HOST[:PORT][/BUCKET[/PREFIX]] (default: none)"},
+               "[gcs+|azure+]http[s]://HOST[:PORT][/BUCKET[/PREFIX]] (default: none). In "
+               "the configuration file, a change needs no restart"},
       {.name = "external-storage-role", .field = &o.external_storage_role, .placeholder = "KIND",
-       .help = "Kind of IAM role that the node uses if BR sends no credentials: web-identity, "
-               "container or instance (default: none)"},
+       .help = "Kind of IAM role that the node uses for scheduled backups, and if BR sends no "
+               "credentials: web-identity, container or instance (default: none)"},
   };
 }
 

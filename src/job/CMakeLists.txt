@@ -10,6 +10,7 @@ rutile_library(job
     posix/signals.cc
     posix/this_process.cc
     process.cc
+    records.cc
     stall_detector.cc
     state_file.cc
     work.cc

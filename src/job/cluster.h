@@ -57,6 +57,8 @@ class Cluster : public Clock {
   Result<bool> IsTikv();
   // Returns whether `id` is this cluster's. If none is known yet, all later calls name `id`.
   bool Accept(std::uint64_t id) { return env_->cluster.known->Accept(id); }
+  // Marks all later writes, apart from those of raw(), as those of a fence's holder.
+  void SetTaskId(std::uint64_t id) { core_->SetTaskId(id); }
   const client::WatchEnvironment& environment() const { return *env_; }
 
   // Creates raw() for the keyspace called `name`, which is empty in API V1. It must succeed only

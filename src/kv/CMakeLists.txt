@@ -26,6 +26,7 @@ rutile_library(kv
     consistency/listed_record.cc
     consistency/region_check.cc
     consistency/shared_data.cc
+    fence/write_fences.cc
     gc/compaction_filter.cc
     gc/expiry_index.cc
     gc/expiry_scan.cc

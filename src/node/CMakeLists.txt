@@ -14,6 +14,7 @@ rutile_library(node
     bootstrap/run_history.cc
     bootstrap/run_registry.cc
     feeds_json.cc
+    fence_keeper.cc
     health/brief_status.cc
     health/health.cc
     health/health_monitor.cc
@@ -25,6 +26,7 @@ rutile_library(node
     status/cluster_builder.cc
     status/node_builder.cc
     status/health_status.cc
+    status/listed_fences.cc
     status/restorable.cc
     status/status_codec.cc
   DEPS base codec codec_crc env raft wal engine admission store kv feed placement schedule

@@ -8,6 +8,7 @@
 #include "node/bootstrap/engine_reset.h"
 #include "node/change_capture.h"
 #include "node/feeds_json.h"
+#include "node/fence_keeper.h"
 #include "node/health/health_monitor.h"
 #include "node/status/cluster_builder.h"
 #include "node/status/node_builder.h"
@@ -25,25 +26,30 @@ namespace rutile::node {
 namespace {
 
 // Forwards the calls of placement's replica to a state machine that the node owns, so that the
-// state outlives the replica. It also keeps the cluster version in the file IDENTITY current.
+// state outlives the replica. It also keeps the cluster version in the file IDENTITY and the write
+// fences current.
 class SharedStateMachine final : public store::StateMachine {
  public:
   SharedStateMachine(std::shared_ptr<placement::StateMachine> machine, FileSystem& files,
-                     engine::KvEngine& engine, Identity identity)
+                     engine::KvEngine& engine, FenceKeeper& fences, Identity identity)
       : machine_(std::move(machine)),
         files_(files),
         engine_(engine),
+        fences_(fences),
         identity_(std::move(identity)) {}
   Result<store::WriteOutcome> Apply(LogId id, std::string_view command,
                                     store::ApplyBatch& batch) override {
     RUTILE_RETURN_IF_ERROR(RecordVersion(placement::ClusterVersionFor(command)));
-    return machine_->Apply(id, command, batch);
+    Result<store::WriteOutcome> outcome = machine_->Apply(id, command, batch);
+    RUTILE_RETURN_IF_ERROR(fences_.OnApplied(*machine_->View()));
+    return outcome;
   }
   std::vector<store::DataRange> Ranges(const store::Region& region) const override {
     return machine_->Ranges(region);
   }
   Status Load(engine::KvEngine& engine) override {
     RUTILE_RETURN_IF_ERROR(machine_->Load(engine));
+    RUTILE_RETURN_IF_ERROR(fences_.OnApplied(*machine_->View()));
     return RecordVersion(placement::cluster_version::kFirst);
   }
 
@@ -61,6 +67,7 @@ class SharedStateMachine final : public store::StateMachine {
   const std::shared_ptr<placement::StateMachine> machine_;
   FileSystem& files_;
   engine::KvEngine& engine_;
+  FenceKeeper& fences_;
   Identity identity_;
 };
 
@@ -115,7 +122,9 @@ Node::Node(Options options, const Environment& environment)
       background_(*environment.executors.background),
       started_(environment.clock.Now()),
       process_status_(environment.process_status),
-      changes_(std::make_unique<ChangeCapture>()) {
+      changes_(std::make_unique<ChangeCapture>()),
+      fences_(std::make_unique<FenceKeeper>(environment.files, environment.clock,
+                                            ControlExecutor(environment))) {
   changes_->taps = std::make_shared<kv::ChangeTaps>(options_.feed_memory_bytes);
 }
 
@@ -197,11 +206,13 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
 
   const auto has_version = std::bind_front(&VersionGate, node->placement_state_);
   const std::vector<store::Region> initial = own.cluster.InitialRegions();
+  store::ReplicaOptions replica = own.replica;
+  replica.write_cutoff = node->fences_->enforced().cutoff();
   RUTILE_ASSIGN_OR_RETURN(
       node->store_,
       store::Store::Open(
           {.id = own.identity.store,
-           .replica = own.replica,
+           .replica = std::move(replica),
            .long_reads = own.long_reads,
            .make_state_machine =
                std::bind_front(&Node::NewStateMachine, node.get(), std::ref(environment.files)),
@@ -223,23 +234,7 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
            .probe_files = environment.probe_files},
           std::move(opened), initial, node->MakeStoreObserver(environment)));
 
-  const placement::Member* member = own.cluster.Find(own.identity.store);
-  node->placement_ = std::make_unique<placement::Placement>(
-      placement::Placement::Options{.cluster = own.identity.cluster,
-                                    .membership = {.self = {.id = own.identity.store,
-                                                            .name = own.identity.name,
-                                                            .address = member->address,
-                                                            .version = kReportedVersion},
-                                                   .initial_nodes = own.cluster.members,
-                                                   .replicas = own.cluster.replicas,
-                                                   .on_nodes = std::move(environment.on_nodes),
-                                                   .on_removed = std::move(environment.on_removed)},
-                                    .heartbeats = {.labels = own.labels,
-                                                   .is_encrypted = own.is_encrypted,
-                                                   .cluster_version = own.cluster_version}},
-      *node->store_, *node->placement_state_, node->cluster_clock_,
-      placement::Placement::Executors{.control = ControlExecutor(environment),
-                                      .requests = environment.requests});
+  node->OpenPlacement(&environment);
   node->OpenServices(environment);
   const std::uint64_t process = environment.random.Next();
   node->OpenBackgroundWorkers(environment, process);
@@ -251,10 +246,34 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
   return node;
 }
 
+void Node::OpenPlacement(Environment* environment) {
+  const Identity& own = options_.identity;
+  placement::Placement::Options options{
+      .cluster = own.cluster,
+      .membership = {.self = {.id = own.store,
+                              .name = own.name,
+                              .address = options_.cluster.Find(own.store)->address,
+                              .version = kReportedVersion},
+                     .initial_nodes = options_.cluster.members,
+                     .replicas = options_.cluster.replicas,
+                     .on_nodes = std::move(environment->on_nodes),
+                     .on_removed = std::move(environment->on_removed)},
+      .heartbeats = {.labels = options_.labels,
+                     .is_encrypted = options_.is_encrypted,
+                     .cluster_version = options_.cluster_version,
+                     .on_fence_revision = [this](std::uint64_t revision) {
+                       fences_->OnHeartbeat(revision, *placement_);
+                     }}};
+  placement_ = std::make_unique<placement::Placement>(
+      std::move(options), *store_, *placement_state_, cluster_clock_,
+      placement::Placement::Executors{.control = ControlExecutor(*environment),
+                                      .requests = environment->requests});
+}
+
 std::unique_ptr<store::StateMachine> Node::NewStateMachine(FileSystem& files,
                                                            const store::Region& region) {
   if (region.id == store::kPlacementRegion) {
-    return std::make_unique<SharedStateMachine>(placement_state_, files, *engine_,
+    return std::make_unique<SharedStateMachine>(placement_state_, files, *engine_, *fences_,
                                                 options_.identity);
   }
   return std::make_unique<kv::KvStateMachine>(region, changes_->taps, collectors_.expiry_index);
@@ -284,7 +303,7 @@ void Node::OpenServices(const Environment& environment) {
                                   options_.identity.api, writes, &txn_->scheduler());
   TaskPool* exports = environment.executors.low_priority;
   if (exports == nullptr) exports = environment.executors.reads;
-  raw_snapshots_ = std::make_unique<kv::RawSnapshots>(
+  bulk_.raw_snapshots = std::make_unique<kv::RawSnapshots>(
       kv::RawSnapshots::Options{.is_encoded = options_.identity.api == codec::ApiVersion::kV2},
       kv::RawSnapshots::Deps{.store = *store_,
                              .engine = *engine_,
@@ -359,18 +378,18 @@ Status Node::OpenImports(const Environment& environment, std::uint64_t process) 
   if (executors.empty()) executors.push_back(&background_);
   const auto all_nodes_ingest_ssts =
       VersionGate(placement_state_, placement::cluster_version::kIngestion);
-  imports_ = std::make_shared<kv::Imports>(
-      options_.imports,
-      kv::Imports::Deps{.store = *store_,
-                        .engine = *engine_,
-                        .files = environment.files,
-                        .raw_writes = raw_->hold(),
-                        .executors = std::move(executors),
-                        .all_nodes_ingest_ssts = all_nodes_ingest_ssts,
-                        .random = process,
-                        .ttl_clock = &placement_->timekeeper().trusted_clock(),
-                        .timestamped_writes = changes_->timestamped_writes.get()});
-  return imports_->Open();
+  bulk_.imports = std::make_shared<kv::Imports>(
+      options_.imports, kv::Imports::Deps{.store = *store_,
+                                          .engine = *engine_,
+                                          .files = environment.files,
+                                          .raw_writes = raw_->hold(),
+                                          .executors = std::move(executors),
+                                          .all_nodes_ingest_ssts = all_nodes_ingest_ssts,
+                                          .random = process,
+                                          .ttl_clock = &placement_->timekeeper().trusted_clock(),
+                                          .timestamped_writes = changes_->timestamped_writes.get(),
+                                          .fences = &fences_->enforced()});
+  return bulk_.imports->Open();
 }
 
 void Node::OpenGcWorker(const Environment& environment) {
@@ -429,7 +448,7 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
           .api = options_.identity.api,
           .requests_so_far = environment.requests_so_far,
           .is_restoring =
-              [this](RegionId region) { return imports_->restoring().Contains(region); },
+              [this](RegionId region) { return bulk_.imports->restoring().Contains(region); },
           .list_diverged = [this] { return consistency_checker_->ListDiverged(); }});
   OpenGcWorker(environment);
   collectors_.expiry = std::make_shared<kv::ExpiryWorker>(kv::ExpiryWorker::Deps{
@@ -494,6 +513,17 @@ void Node::Reconfigure(const Options& options) {
   scheduler_->Reconfigure(options.split, options.balance);
   background_.Post(
       [this, delay = options.gc.safe_point_delay] { collectors_.gc->SetSafePointDelay(delay); });
+}
+
+void Node::AwaitFence(std::string name, UniqueFunction<void(Status)> done) {
+  placement_->CurrentView(
+      [this, name = std::move(name), done = std::move(done)](const auto& view) mutable {
+        if (!view.ok()) return done(view.status());
+        const std::shared_ptr<const codec::FenceTable> table = fences_->enforced().table();
+        const auto fence = std::ranges::find(table->fences, name, &codec::Fence::name);
+        if (fence == table->fences.end()) return done({});
+        fences_->AwaitProposedWrites(*store_, *fence, std::move(done));
+      });
 }
 
 void Node::Drain() {

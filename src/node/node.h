@@ -48,6 +48,7 @@ inline constexpr const char* kReportedVersion = "8.5.0";
 
 struct ChangeCapture;
 class AdmissionControl;
+class FenceKeeper;
 class HealthMonitor;
 
 // One node: a store with its regions and a replica of placement, assembled from options and an
@@ -145,9 +146,13 @@ class Node {
   store::RegionAccess& regions();
   AdmissionControl& admission() { return *admission_; }
   kv::RawKv& raw() { return *raw_; }
-  kv::RawSnapshots& raw_snapshots() { return *raw_snapshots_; }
-  kv::Imports& imports() { return *imports_; }
+  kv::RawSnapshots& raw_snapshots() { return *bulk_.raw_snapshots; }
+  kv::Imports& imports() { return *bulk_.imports; }
   kv::TxnKv& txn() { return *txn_; }
+  const FenceKeeper& fences() const { return *fences_; }
+  // Calls `done` once this node enforces the current fences, and no earlier write to the keys of
+  // the fence `name` is under way here. It fails with kUnavailable if it should be repeated.
+  void AwaitFence(std::string name, UniqueFunction<void(Status)> done);
   feed::Feeds& feeds();
   const kv::TimestampedWrites& timestamped_writes() const;
   const kv::GcWorker& gc() const { return *collectors_.gc; }
@@ -185,6 +190,12 @@ class Node {
     std::shared_ptr<kv::ExpiryWorker> expiry;
   };
 
+  // What moves many keys out of the node and into it.
+  struct Bulk {
+    std::unique_ptr<kv::RawSnapshots> raw_snapshots;
+    std::shared_ptr<kv::Imports> imports;
+  };
+
   Node(Options options, const Environment& environment);
 
   // Opens the WAL. If the number of streams changes, this updates and saves `options->identity`.
@@ -195,6 +206,8 @@ class Node {
                                                        const store::Region& region);
   // Creates the admission control, which needs the engine.
   void OpenAdmission(const Environment& environment);
+  // Creates placement, which needs the store. It takes the callbacks out of `*environment`.
+  void OpenPlacement(Environment* environment);
   // Creates the request handlers that depend on the store and on placement.
   void OpenServices(const Environment& environment);
   void OpenTimestampedWrites(const Environment& environment);
@@ -221,11 +234,11 @@ class Node {
   const std::shared_ptr<placement::StateMachine> placement_state_ =
       std::make_shared<placement::StateMachine>();
   const std::unique_ptr<ChangeCapture> changes_;
+  const std::unique_ptr<FenceKeeper> fences_;
   std::unique_ptr<AdmissionControl> admission_;
   std::unique_ptr<store::Store> store_;
   std::unique_ptr<kv::RawKv> raw_;
-  std::unique_ptr<kv::RawSnapshots> raw_snapshots_;
-  std::shared_ptr<kv::Imports> imports_;
+  Bulk bulk_;
   std::unique_ptr<placement::Placement> placement_;
   std::unique_ptr<kv::TxnKv> txn_;
   std::unique_ptr<schedule::Scheduler> scheduler_;

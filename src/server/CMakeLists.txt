@@ -26,6 +26,8 @@ rutile_library(server
     events/event_replicator.cc
     events/node_watcher.cc
     gc_runner.cc
+    jobs/node_jobs.cc
+    jobs/storage_setting.cc
     peers/identity_guard.cc
     peers/membership.cc
     peers/peer_finder.cc
@@ -54,7 +56,7 @@ rutile_library(server
     storage/storage.cc
   DEPS base codec codec_crc env crypto wal engine txn store kv placement schedule transport transport_h2 client
        access monitoring node transport_http api rpc api_admin api_br api_txn_status monitoring_status console config
-       recovery proto
+       recovery proto external_storage job transfer
   LIBS nlohmann_json::nlohmann_json ${PROFILER} ${RE2})
 
 # These tests need no running node. Whole servers are tested in tests/cluster.

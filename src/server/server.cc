@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/admin/job_status.h"
 #include "api/txn/txn_safe_point.h"
 #include "base/entry_limits.h"
 #include "base/exceptions.h"
@@ -37,6 +38,8 @@
 #include "server/diagnostics/machine_facts.h"
 #include "server/drain.h"
 #include "server/gc_runner.h"
+#include "server/jobs/node_jobs.h"
+#include "server/jobs/storage_setting.h"
 #include "server/peers/identity_guard.h"
 #include "server/peers/membership.h"
 #include "server/peers/peer_finder.h"
@@ -124,12 +127,21 @@ class Server::Impl {
   const ServerOptions& options() const { return options_; }
 
  private:
+  // What runs beside the node without a request.
+  struct Workers {
+    std::unique_ptr<GcRunner> gc;
+    std::unique_ptr<PeerFinder> peer_finder;
+    std::unique_ptr<StorageSetting> storage;
+    std::unique_ptr<NodeJobs> jobs;
+  };
+
   // These are the steps of Start(), in order.
   Status LoadConfiguration(const Process& process);
   Status FindCluster(const Process& process);
   void CreatePeerNetwork();
   Status OpenNode(const Process& process, std::size_t max_engine_files);
   void CreateGcRunner();
+  void CreateJobs(const Process& process);
   Status OpenPorts(const Process& process, std::size_t max_connections);
   void AnnounceProcess(const Process& process);
   void StartChecks();
@@ -173,8 +185,7 @@ class Server::Impl {
   std::unique_ptr<ConsoleBackend> console_;
   std::unique_ptr<ClientPort> client_port_;
   std::unique_ptr<rpc::HttpStatusServer> status_port_;  // Null without --status-listen.
-  std::unique_ptr<GcRunner> gc_;
-  std::unique_ptr<PeerFinder> peer_finder_;
+  Workers workers_;
   std::atomic<bool> is_serving_ = false;
 };
 
@@ -213,12 +224,13 @@ Status Server::Impl::Start(const Process& process) {
   telemetry_.events().Start(*node_, directory_.data_files(), ClientConnect(), process.commit);
 
   CreateGcRunner();  // As soon as the port is open, a call can reschedule it.
+  CreateJobs(process);
   RUTILE_RETURN_IF_ERROR(OpenPorts(process, open_files.connections));
   AnnounceProcess(process);
   StartChecks();
   RUTILE_RETURN_IF_ERROR(AwaitJoined(process));
   threads_.operations().Post([this] {
-    gc_->Start();
+    workers_.gc->Start();
     Watch();
   });
   is_serving_ = true;
@@ -232,8 +244,9 @@ Status Server::Impl::Start(const Process& process) {
 void Server::Impl::Stop() {
   is_serving_ = false;
   threads_.operations().Shutdown();
+  workers_.jobs->Stop();
   console_->Stop();
-  gc_->Stop();
+  workers_.gc->Stop();
   identity_guard_->Stop();
   Drain({.has_leaders = [this] { return node_->CanEvictLeader(); },
          .transfer_leaders = [this] { node_->Drain(); },
@@ -253,7 +266,7 @@ void Server::Impl::Stop() {
   }
   client_port_->Close();
   // The remaining tasks of a GC round were destroyed with the executors.
-  gc_.reset();
+  workers_.gc.reset();
 }
 
 Status Server::Impl::LoadConfiguration(const Process& process) {
@@ -359,7 +372,7 @@ void Server::Impl::CreateGcRunner() {
   const auto on_round = [this](const Result<client::GcRoundResult>& round) {
     telemetry_.gc().OnRound(round);
   };
-  gc_ = std::make_unique<GcRunner>(
+  workers_.gc = std::make_unique<GcRunner>(
       GcScheduleOf(options_), posix::RandomSeed(),
       GcRunner::Deps{.api = membership_->identity().api,
                      .endpoints = [this] { return membership_->Addresses(); },
@@ -367,6 +380,16 @@ void Server::Impl::CreateGcRunner() {
                      .connect = ClientConnect(),
                      .clock = clock_,
                      .executor = threads_.background()});
+}
+
+void Server::Impl::CreateJobs(const Process& process) {
+  workers_.storage = std::make_unique<StorageSetting>(options_, process.read_external_storage);
+  workers_.jobs = std::make_unique<NodeJobs>(
+      NodeJobs::Deps{.options = options_,
+                     .node = *node_,
+                     .membership = *membership_,
+                     .storage = workers_.storage->policy().CancelingUnless(is_serving_),
+                     .logger = logger_});
 }
 
 Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connections) {
@@ -377,6 +400,7 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
                       .connect = ClientConnect(),
                       .is_serving = is_serving_,
                       .settings = [this] { return PublicSettings(); },
+                      .storage = workers_.storage->policy(),
                       .http_limits = {.max_unsent_bytes = options_.memory.tool_calls},
                       .add_console_api =
                           [this](rpc::HttpRouter& router) {
@@ -401,6 +425,7 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
                              &methods);
   telemetry_.events().Register(&methods);
   console_->Register(&methods);
+  workers_.jobs->Register(threads_.diagnostics(), &methods);
   peers_->Register(&methods);
   identity_guard_->Register(&methods);
   RUTILE_RETURN_IF_ERROR(client_port_->Listen(
@@ -448,7 +473,7 @@ void Server::Impl::StartChecks() {
   }
   directory_.CheckEncryption(name(), node_->placement(), node_->problems());
   directory_.WatchDeletedFiles(options_, name());
-  peer_finder_ = std::make_unique<PeerFinder>(PeerFinder::Deps{
+  workers_.peer_finder = std::make_unique<PeerFinder>(PeerFinder::Deps{
       .placement = node_->placement(),
       .query = NewMemberQuery(membership_->identity(), options_),
       .seeds = membership_->Seeds(options_),
@@ -458,7 +483,7 @@ void Server::Impl::StartChecks() {
       .executor = threads_.operations(),
       .clock = clock_,
       .logger = logger_});
-  peer_finder_->Start();
+  workers_.peer_finder->Start();
 }
 
 Status Server::Impl::AwaitJoined(const Process& process) {
@@ -511,7 +536,7 @@ void Server::Impl::Reconfigure(const ServerOptions& next) {
   security_->SetAccessControl(next.access_control);
   idle_memory_.SetCacheBytes(next.block_cache_bytes);
   node_->Reconfigure(NodeOptionsOf(next, idle_memory_));
-  gc_->Reschedule(GcScheduleOf(next));
+  workers_.gc->Reschedule(GcScheduleOf(next));
   client_port_->Reconfigure(next);
 }
 
@@ -524,9 +549,11 @@ void Server::Impl::Watch() {
   settings_->PublishFlags(node_->placement(), options_.cluster_version);
   client_port_->CheckFeedAccess();
   idle_memory_.Settle();
-  node_->placement().heartbeats().SetGcLife(gc_->schedule().ActiveLifeTime());
-  gc_->SetMinLifeTime(LongestGcLifeOfOthers(node_->placement(), node_->uptime()));
-  gc_->SweepLocks(node_->feeds().GetStatistics().locked_ranges);
+  workers_.storage->Reload(*settings_, node_->problems());
+  if (is_serving_) workers_.jobs->Tick();
+  node_->placement().heartbeats().SetGcLife(workers_.gc->schedule().ActiveLifeTime());
+  workers_.gc->SetMinLifeTime(LongestGcLifeOfOthers(node_->placement(), node_->uptime()));
+  workers_.gc->SweepLocks(node_->feeds().GetStatistics().locked_ranges);
   security_->Reload({.name = name(), .address = options_.advertise},
                     /*has_peers=*/membership_->Addresses().size() > 1, node_->problems());
   if (node_->health().NotReadyReason().empty()) peers_->router().SetStarting(false);
@@ -549,7 +576,9 @@ void Server::Impl::OnMembersChanged(const std::vector<placement::Member>& member
 }
 
 node::ProcessStatus Server::Impl::DescribeProcess() {
-  node::ProcessStatus status{.warnings = settings_->warnings()};
+  node::ProcessStatus status{.warnings = settings_->warnings(),
+                             .jobs = rpc::DescribeJobs(node_->placement().View()->etcd,
+                                                       node_->cluster_clock().WallMillis())};
   const std::uint64_t replicas = node_->placement().replicas();
   // With --cluster, the flag is a part of the cluster's id and must stay.
   if (options_.replicas != 0 && options_.replicas != replicas && options_.cluster.empty()) {

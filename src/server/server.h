@@ -44,6 +44,9 @@ class Server {
     // The flags and file entries from which the options were made. They override the cluster's
     // settings.
     GivenSettings given = {};
+    // Returns the setting external-storage as the configuration file now has it. It is null if
+    // there is no such file, or if a flag overrides it. It runs on one thread.
+    std::function<Result<std::string>()> read_external_storage = nullptr;
   };
 
   // Starts the node, and returns once it is listening. `logger` must outlive the server.

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 
 #include "base/time.h"
 
@@ -70,6 +72,9 @@ struct ReplicaOptions {
   std::uint64_t snapshot_window = 8;  // The maximum number of unacknowledged chunks.
   // A snapshot transfer that makes no progress for this long is aborted.
   Duration snapshot_timeout = Seconds(10);
+  // A client's write that arrived by this time is no longer proposed, so that its client sends it
+  // again and it is checked against newer fences. It may be null. See kv::WriteFences.
+  std::shared_ptr<const std::atomic<Instant>> write_cutoff = {};
 };
 
 }  // namespace rutile::store

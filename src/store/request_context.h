@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <memory>
 
 #include "admission/requester.h"
@@ -21,6 +22,8 @@ struct RequestContext {
   // Where the client of a write waits. It is interrupted if the write stays undecided; see
   // Proposals.
   std::weak_ptr<Interruptible> call = {};
+  Instant arrival = Instant::max();  // See ReplicaOptions::write_cutoff.
+  std::uint64_t task = 0;            // The client's task id, by which a fence knows its holder.
 };
 
 }  // namespace rutile::store

@@ -352,7 +352,8 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
                   .done = std::move(done),
                   .on_step_down = std::move(on_step_down),
                   .trace = header.context.trace,
-                  .call = header.context.call});
+                  .call = header.context.call,
+                  .arrival = header.context.arrival});
 }
 
 bool Store::HasDiskSpace(RegionId region, bool uses_reserve) const {

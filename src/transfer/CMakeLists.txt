@@ -24,9 +24,17 @@ rutile_library(transfer
     backup/cluster_calls.cc
     backup/create.cc
     backup/progress_records.cc
+    backup/recorded_backup.cc
+    backup/selection.cc
     backup/snapshot.cc
     bulk/bulk_job.cc
     bulk/load.cc
+    cluster_jobs/backup_schedule.cc
+    cluster_jobs/job_table.cc
+    cluster_jobs/leased_process.cc
+    cluster_jobs/run.cc
+    cluster_jobs/scheduling.cc
+    cluster_jobs/supervisor.cc
     copy/cluster_side.cc
     copy/comparison.cc
     copy/copy.cc
@@ -34,6 +42,7 @@ rutile_library(transfer
     copy/fingerprint_files.cc
     copy/fingerprints.cc
     copy/follow/cutover.cc
+    copy/follow/first_timestamp.cc
     copy/follow/follow.cc
     copy/follow/follow_status.cc
     copy/follow/replicator.cc
@@ -44,6 +53,7 @@ rutile_library(transfer
     copy/session.cc
     copy/state.cc
     copy/txn_side.cc
+    fence/fence.cc
     log_backup/change_stream.cc
     log_backup/commit_export.cc
     log_backup/feed_copier.cc
@@ -70,6 +80,10 @@ rutile_library(transfer
     restore/sst_target.cc
     restore/state_restore.cc
     restore/target.cc
+    rollback/rollback.cc
+    standby/failover.cc
+    standby/key_stream.cc
+    standby/standby_run.cc
   DEPS base codec codec_pairs env crypto client external_storage job proto
   LIBS nlohmann_json::nlohmann_json ${ZSTD})
 

@@ -12,7 +12,7 @@ from streams import Connection, framed
 
 # A method needs a record unless it matches one of these.
 READS = r'/(Get|List|Load|Scan|BatchScan|Query|Is|Check|Watch|Survey|Status|Cluster|Identify|Gather|Tso)\w*$'
-CHANGES_DATA = r'Backup/(Export|Stage|Ingest)|StoreGlobalConfig|AcquireTokenBuckets|Node/Peer'
+CHANGES_DATA = r'Backup/(Export|Stage|Ingest)|StoreGlobalConfig|AcquireTokenBuckets|Node/Peer|Jobs/(Renew|Await)'
 UNIMPLEMENTED = 12
 SOURCES = pathlib.Path(__file__).resolve().parents[2] / 'src'
 CONTROL_SERVICES = ('/rutile.', '/pdpb.', '/keyspacepb.', '/resource_manager.')

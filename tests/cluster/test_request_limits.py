@@ -147,6 +147,7 @@ METHODS = {
     '/rutile.Backup/Ingest': {},
     '/rutile.Backup/ExportState': {},
     '/rutile.Backup/ImportState': {},
+    **{'/rutile.Jobs/' + name: {} for name in 'Change Renew AwaitFences CheckLocation'.split()},
     '/rutile.Backup/Export': {'timestamp': 9, 'page_bytes': 2**62},
     **{'/rutile.Operator/' + name: {}
        for name in 'GetSettings CheckSetting SetSetting GetAccess GetLimits SetLimit Diagnose'.split()},

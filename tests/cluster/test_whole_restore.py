@@ -15,8 +15,8 @@ from test_backup import SMALL_FILES, BackupTest, rows
 
 SOURCES = pathlib.Path(__file__).resolve().parents[2] / 'src'
 # These keys of placement describe one cluster's nodes, timestamps or running jobs, or are derived from other state.
-TRANSIENT_KEYS = ('backup/', 'external_timestamp', 'history/', 'jobs/', 'keyspace_gc/', 'node_names/',
-                  'replicas_chosen', 'rules_own_learners', 'temporary_limits', 'upgrade_hold/')
+TRANSIENT_KEYS = ('backup/', 'cluster_jobs/', 'external_timestamp', 'fences', 'history/', 'jobs/', 'keyspace_gc/',
+                  'node_names/', 'replicas_chosen', 'rules_own_learners', 'temporary_limits', 'upgrade_hold/')
 GROUPS = '/resource_manager.ResourceManager/'
 
 

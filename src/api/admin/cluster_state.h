@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -24,12 +25,17 @@ ClusterState ExportState(const placement::State& state);
 
 // The changes that give a cluster what it lacks of a backup's state.
 struct StateImport {
-  std::vector<std::pair<std::string, std::string>> settings = {};  // The new values, by name.
+  // The new values, by name. A setting without one is removed.
+  std::vector<std::pair<std::string, std::optional<std::string>>> settings = {};
   std::vector<placement::Command> commands = {};
   ImportStateResponse report = {};
 };
 // `replicas` is the replication factor in effect. The error is kInvalidArgument.
 Result<StateImport> PlanStateImport(const placement::State& state, std::uint64_t replicas,
                                     const ImportStateRequest& request);
+// Returns the changes that make the cluster's state equal to `wanted`, apart from the nodes'
+// settings.
+Result<StateImport> PlanStateMirror(const placement::State& state, std::uint64_t replicas,
+                                    const ClusterState& wanted);
 
 }  // namespace rutile::rpc

@@ -33,6 +33,9 @@ void RegisterBackupCalls(node::Node& node, Methods* methods);
 // Registers the calls with which backups save and restore users, settings and rules.
 void RegisterStateCalls(node::Node& node, Methods* methods);
 
+// Registers the calls that change jobs and fences (see proto/rutile/jobs.proto).
+void RegisterJobCalls(node::Node& node, Methods* methods);
+
 // Registers the calls that compare replicas (see proto/rutile/consistency.proto).
 void RegisterConsistencyCalls(node::Node& node, Methods* methods);
 

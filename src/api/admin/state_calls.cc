@@ -43,7 +43,7 @@ class StateImporter : public std::enable_shared_from_this<StateImporter> {
           [name = name, value = value, expected = before_->settings->Find(name)](
               const placement::Settings& now) -> Result<std::optional<std::string>> {
         if (now.Find(name) != expected) return StateChangedMeanwhile();
-        return std::optional(value);
+        return value;
       };
       return placement::ChangeSetting(node_.placement(), name, change, Then());
     }
@@ -76,8 +76,10 @@ void HandleImportState(node::Node& node, const ImportStateRequest& request,
       [&node, &request, response, done = std::move(done)](
           const Result<std::shared_ptr<const placement::State>>& view) mutable {
         if (!view.ok()) return done(view.status());
-        Result<StateImport> plan =
-            PlanStateImport(*view.value(), node.placement().replicas(), request);
+        const std::uint64_t replicas = node.placement().replicas();
+        Result<StateImport> plan = request.mirrors()
+                                       ? PlanStateMirror(*view.value(), replicas, request.state())
+                                       : PlanStateImport(*view.value(), replicas, request);
         if (!plan.ok()) return done(plan.status());
         *response = plan.value().report;
         if (request.is_dry_run() || response->added().empty()) return done();

@@ -16,8 +16,9 @@ namespace {
 
 // The etcd keys that backups keep, by prefix and in order. Rutile's other keys describe one
 // cluster's nodes, timestamps or running jobs, and clients write theirs again when they start.
-constexpr auto kBackedUpPrefixes = std::to_array<std::string_view>(
-    {"/rutile/affinity_groups", "/rutile/scheduling_rules", "resource_group/"});
+constexpr auto kBackedUpPrefixes =
+    std::to_array<std::string_view>({"/rutile/affinity_groups", "/rutile/min_retention",
+                                     "/rutile/scheduling_rules", "resource_group/"});
 
 // A setting that is not listed here is backed up.
 constexpr auto kTransientSettings = std::to_array<std::string_view>(

@@ -10,6 +10,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "codec/cluster_settings.h"
+#include "codec/reserved_keys.h"
 #include "node/health/health_monitor.h"
 #include "placement/rules/rule_change.h"
 #include "proto/rutile/operator.pb.h"
@@ -118,7 +119,7 @@ class StatePlanner {
     }
     if (plan_.report.added_size() == added_before) return {};
     plan_.settings.emplace_back(access::kPolicySetting, merged.SerializeAsString());
-    const Status is_valid = access::Policy::Decode(plan_.settings.back().second).status();
+    const Status is_valid = access::Policy::Decode(merged.SerializeAsString()).status();
     return is_valid.ok() ? Status() : Status(Code::kInvalidArgument, is_valid.message());
   }
 
@@ -159,6 +160,8 @@ class StatePlanner {
         entry.set_key(GroupId::Of(group, group.name()).SettingsKey());
         entry.set_value(group.SerializeAsString());
       }
+    } else if (entry.key() == codec::kMinRetentionKey) {
+      what = "the minimum retention of versions";
     } else if (entry.key() != kControllerConfigKey && !KeepsKeyspaceIds()) {
       LeaveOut(what, kHasOtherIds);
       return {};

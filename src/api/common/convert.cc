@@ -143,7 +143,7 @@ void ToProto(const store::RegionError& error, errorpb::Error* out) {
 RequestContext ContextOf(const kvrpcpb::Context& context, Instant arrival) {
   // A longer limit counts as none, so that adding it to the clock cannot overflow.
   constexpr std::uint64_t kDay = std::uint64_t{24} * 60 * 60 * 1000;
-  RequestContext result;
+  RequestContext result{.arrival = arrival, .task = context.task_id()};
   if (const std::uint64_t millis = context.max_execution_duration_ms();
       millis > 0 && millis <= kDay) {
     result.deadline = arrival + Milliseconds(static_cast<std::int64_t>(millis));

@@ -10,6 +10,10 @@
 #include "codec/api_version.h"
 #include "proto/kvrpcpb.pb.h"
 
+namespace rutile::kv {
+class WriteFences;
+}
+
 namespace rutile::rpc {
 
 class AdmissionGate;
@@ -25,7 +29,8 @@ struct ServingConfig {
   std::function<bool()> txn_source_enabled = {};
   // Returns whether all nodes know codec::kExtraRawCfs. An empty function means that they do.
   std::function<bool()> extra_raw_cfs_enabled = {};
-  const AdmissionGate* gate = nullptr;  // If it is null, every request starts at once.
+  const AdmissionGate* gate = nullptr;      // If it is null, every request starts at once.
+  const kv::WriteFences* fences = nullptr;  // If it is null, no key is fenced.
 };
 
 // Returns kInvalidArgument if `context` names another cluster.

@@ -400,7 +400,8 @@ Status AdvanceKeyspaceTxnSafePoint(const pdpb::AdvanceTxnSafePointRequest& reque
     return DecreasingSafePointError("Txn", "txn", gc.txn_safe_point, target);
   RUTILE_RETURN_IF_ERROR(CheckSafePointTarget(state, target, now_ms / 1000));
   const std::optional<Blocker> blocker =
-      OrDowntime(FindBarrier(gc.barriers, target, now_ms / 1000), state, target);
+      OrRetention(OrDowntime(FindBarrier(gc.barriers, target, now_ms / 1000), state, target), state,
+                  target, now_ms / 1000);
   response->set_old_txn_safe_point(gc.txn_safe_point);
   gc.txn_safe_point = std::max(gc.txn_safe_point, blocker ? blocker->point.safe_point : target);
   response->set_new_txn_safe_point(gc.txn_safe_point);

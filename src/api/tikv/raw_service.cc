@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "api/common/convert.h"
+#include "api/common/fence_check.h"
 #include "api/common/rounded_regions.h"
 #include "api/common/store_call.h"
 #include "api/tikv/pair_sinks.h"
@@ -54,7 +55,7 @@ std::optional<std::string> CheckRawCf(const std::string& name, const ServingConf
   return "column family '" + name + "' needs cluster version 7; upgrade all nodes, or use default";
 }
 
-// If the request is invalid, sets the error, runs `done` and returns true.
+// If the request is invalid or fenced, sets the error, runs `done` and returns true.
 template <class Request, class Response>
 bool RejectIfInvalidRaw(const Request& request, const ServingConfig& config, Response* response,
                         RawService::Finished& done) {
@@ -62,10 +63,16 @@ bool RejectIfInvalidRaw(const Request& request, const ServingConfig& config, Res
   if constexpr (requires { request.cf(); }) {
     if (!why && !request.cf().empty()) why = CheckRawCf(request.cf(), config);
   }
-  if (!why) return false;
-  SetRawError(*why, response);
-  done();
-  return true;
+  if (why) SetRawError(*why, response);
+  bool is_rejected = why.has_value();
+  if constexpr (FencedRequest<Request>) {
+    const auto set_error = [response](const Status& fenced) {
+      SetRawError(std::string(fenced.message()), response);
+    };
+    is_rejected = why || RejectIfFenced(request, config, codec::KeyMode::kRaw, response, set_error);
+  }
+  if (is_rejected) done();
+  return is_rejected;
 }
 
 // Returns a callback that completes the call. It converts errors itself and passes a value to

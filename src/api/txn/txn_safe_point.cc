@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/hex.h"
+#include "placement/min_retention.h"
 #include "placement/tso/timestamp_lead.h"
 
 namespace rutile::rpc {
@@ -169,10 +170,22 @@ std::optional<Blocker> OrDowntime(std::optional<Blocker> lowest, const State& st
       .description = "the node's downtime, which does not count toward the GC life time"};
 }
 
+std::optional<Blocker> OrRetention(std::optional<Blocker> lowest, const State& state,
+                                   std::uint64_t target, std::uint64_t now_seconds) {
+  const std::uint64_t seconds = std::min(placement::MinRetentionSeconds(state), now_seconds);
+  const std::uint64_t allowed = ((now_seconds - seconds) * 1000)
+                                << placement::Timestamp::kLogicalBits;
+  if (seconds == 0 || allowed >= (lowest ? lowest->point.safe_point : target)) return lowest;
+  return Blocker{.name = "min-retention",
+                 .point = {.safe_point = allowed, .expires_at = ServiceSafePoint::kNever},
+                 .description = fmt::format("the minimum retention of {} s", seconds)};
+}
+
 std::optional<Blocker> FindBlocker(const State& state, std::uint64_t target,
                                    std::uint64_t now_seconds) {
   std::optional<Blocker> lowest =
       OrDowntime(FindBarrier(state.service_safe_points, target, now_seconds), state, target);
+  lowest = OrRetention(std::move(lowest), state, target, now_seconds);
   const auto consider = [&](const placement::EtcdKeyValuePtr& pair) {
     const std::uint64_t start = ParseUintOrZero(pair->value);
     if (start == 0 || start >= (lowest ? lowest->point.safe_point : target)) return true;

@@ -44,7 +44,11 @@ std::optional<Blocker> FindBarrier(
 // Returns `lowest`, unless a long downtime of a single node holds `target` back further.
 std::optional<Blocker> OrDowntime(std::optional<Blocker> lowest, const placement::State& state,
                                   std::uint64_t target);
-// Returns the lowest barrier, TiDB min start_ts or downtime below `target`, if there is one.
+// Returns `lowest`, unless the operator's minimum retention holds `target` back further.
+std::optional<Blocker> OrRetention(std::optional<Blocker> lowest, const placement::State& state,
+                                   std::uint64_t target, std::uint64_t now_seconds);
+// Returns the lowest barrier, TiDB min start_ts, downtime or retention below `target`, if there is
+// one.
 std::optional<Blocker> FindBlocker(const placement::State& state, std::uint64_t target,
                                    std::uint64_t now_seconds);
 

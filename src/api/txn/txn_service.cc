@@ -8,6 +8,7 @@
 
 #include "api/common/convert.h"
 #include "api/common/exec_details.h"
+#include "api/common/fence_check.h"
 #include "api/common/rounded_regions.h"
 #include "api/common/store_call.h"
 #include "api/tikv/pair_sinks.h"
@@ -44,16 +45,20 @@ void SetTxnError(const Status& status, Response* response) {
   }
 }
 
-// If the request is invalid, sets the error, runs `done` and returns true.
+// If the request is invalid or fenced, sets the error, runs `done` and returns true.
 template <class Request, class Response>
 bool RejectIfInvalidTxn(const Request& request, const ServingConfig& config, Response* response,
                         TxnService::Finished& done,
                         codec::KeyMode mode = codec::KeyMode::kTransactional) {
   const std::optional<std::string> why = ValidateRequest(request, config, mode);
-  if (!why) return false;
-  SetTxnError(Status(Code::kInvalidArgument, *why), response);
-  done();
-  return true;
+  const auto set_error = [response](const Status& status) { SetTxnError(status, response); };
+  if (why) set_error(Status(Code::kInvalidArgument, *why));
+  bool is_rejected = why.has_value();
+  if constexpr (FencedRequest<Request>) {
+    is_rejected = why || RejectIfFenced(request, config, mode, response, set_error);
+  }
+  if (is_rejected) done();
+  return is_rejected;
 }
 
 // If the conversion of the request has failed, sets the error, runs `done` and returns true.

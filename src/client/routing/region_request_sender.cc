@@ -290,6 +290,7 @@ void RegionRequestSender::SetContext(const RequestSpec& spec, const Route& route
   context->set_replica_read(spec.effect == RequestSpec::Effect::kNone && options_.follower_reads);
   if (options_.api == codec::ApiVersion::kV2) context->set_api_version(kvrpcpb::V2);
   context->set_cluster_id(cluster_id());
+  context->set_task_id(task_id_.load(std::memory_order_relaxed));
   context->set_region_id(route.region.value());
   context->mutable_region_epoch()->set_conf_ver(route.conf_version);
   context->mutable_region_epoch()->set_version(route.version);

@@ -77,6 +77,9 @@ class RegionRequestSender : public PlacementClient {
 
   const BatchSize& batch_size() const { return batch_size_; }
 
+  // Marks all later requests as those of one task, by which a write fence knows its holder.
+  void SetTaskId(std::uint64_t id) { task_id_ = id; }
+
  protected:
   const RawClientOptions& options() const { return options_; }
   const RegionCache& routes() const { return routes_; }
@@ -141,6 +144,7 @@ class RegionRequestSender : public PlacementClient {
   RegionCache routes_;
   BatchSize batch_size_;
   std::atomic<std::size_t> next_replica_ = 0;  // The round-robin counter for follower reads.
+  std::atomic<std::uint64_t> task_id_ = 0;
 };
 
 template <class Response, class Request, class Fill, class Done>

@@ -46,7 +46,9 @@ OrderedJson GrantJson(const AccessGrant& grant, const KeyspaceNames& names) {
   OrderedJson json = {{"right", "an unknown right"},
                       {"prefix", FormatBytes(TextFormat::kEscaped, grant.prefix())},
                       {"keyspace", nullptr}};
-  if (AccessGrant::Right_IsValid(grant.right())) {
+  if (grant.right() == AccessGrant::BACKUP) {
+    json["right"] = "backup";
+  } else if (AccessGrant::Right_IsValid(grant.right())) {
     json["right"] = ToString(static_cast<access::Right>(grant.right()));
   }
   if (grant.has_keyspace()) {
@@ -117,9 +119,10 @@ Status FillGrant(const AccessFlags& flags, ClientSession& session, AccessGrant* 
   RUTILE_ASSIGN_OR_RETURN(*grant->mutable_prefix(), ParseBytes(format, flags.prefix));
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::uint32_t> keyspace, session.FindGivenKeyspace());
   if (keyspace) grant->set_keyspace(*keyspace);
-  grant->set_right(flags.right == "admin"   ? AccessGrant::ADMIN
-                   : flags.right == "write" ? AccessGrant::WRITE
-                                            : AccessGrant::READ);
+  grant->set_right(flags.right == "admin"    ? AccessGrant::ADMIN
+                   : flags.right == "write"  ? AccessGrant::WRITE
+                   : flags.right == "backup" ? AccessGrant::BACKUP
+                                             : AccessGrant::READ);
   return {};
 }
 
@@ -260,7 +263,7 @@ void AddAccess(CLI::App& app, int* exit_code) {
                    ChangeAccessRequest::GRANT)))
       ->add_option("RIGHT", flags->right,
                    "Permission to grant; write includes read, and admin includes both")
-      ->check(CLI::IsMember({"read", "write", "admin"}))
+      ->check(CLI::IsMember({"read", "write", "admin", "backup"}))
       ->required();
   keys(role(change("revoke", "Revoke a role's grant for the given keyspace and prefix",
                    ChangeAccessRequest::REVOKE)));

@@ -16,7 +16,9 @@
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
+#include "codec/reserved_keys.h"
 #include "config/gc_life.h"
+#include "job/records.h"
 #include "proto/meta_storagepb.pb.h"
 
 namespace rutile::cmd {
@@ -27,6 +29,7 @@ using OrderedJson = nlohmann::ordered_json;
 struct GcFlags {
   ClientFlags client = {};
   std::optional<std::int64_t> life_ms = {};
+  std::optional<std::int64_t> min_retention_seconds = {};
   std::string api_version = "auto";
   bool as_json = false;
   bool is_dry_run = false;
@@ -101,6 +104,23 @@ Result<codec::ApiVersion> DetectApiVersion(ClientSession& session) {
   return reported == "v2" ? codec::ApiVersion::kV2 : codec::ApiVersion::kV1;
 }
 
+Status SetMinRetention(const GcFlags& flags, std::int64_t seconds) {
+  const std::string effect =
+      seconds == 0
+          ? "keep no minimum of versions"
+          : "keep versions for at least " + FormatDuration(Seconds(seconds)) + ", whoever runs GC";
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
+  if (flags.is_dry_run) return PrintDryRun(effect, flags.as_json);
+  RUTILE_RETURN_IF_ERROR(
+      job::ChangeRecord(*session, codec::kMinRetentionKey, effect, [&](job::Record* record) {
+        *record = seconds == 0 ? job::Record() : std::to_string(seconds);
+        return Status();
+      }));
+  flags.as_json ? PrintJson(OrderedJson{{"min_retention_seconds", seconds}})
+                : PrintLine("the cluster will " + effect);
+  return {};
+}
+
 // Runs one GC round and waits for it to finish.
 Status RunRound(const GcFlags& flags) {
   const bool detects_api = flags.api_version == "auto";
@@ -138,9 +158,19 @@ void AddGc(CLI::App& app, int* exit_code) {
       ->add_option("--api-version", flags->api_version,
                    "API version of the cluster: v1 or v2; only TiKV needs it")
       ->capture_default_str();
+  command
+      ->add_option(
+          "--min-retention-seconds", flags->min_retention_seconds,
+          "Run no round, but make the cluster keep versions for at least this long, even if "
+          "a client's own GC would not; 0 removes that minimum")
+      ->check(CLI::Range(std::int64_t{0}, server::kMaxGcMillis / 1000))
+      ->excludes("--life-ms");
   command->add_flag("--json", flags->as_json, "Print JSON");
   AddDryRun(*command, &flags->is_dry_run);
-  OnRun(*command, exit_code, [flags] { return RunRound(*flags); });
+  OnRun(*command, exit_code, [flags] {
+    return flags->min_retention_seconds ? SetMinRetention(*flags, *flags->min_retention_seconds)
+                                        : RunRound(*flags);
+  });
 }
 
 }  // namespace rutile::cmd

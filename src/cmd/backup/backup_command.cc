@@ -5,8 +5,6 @@
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
-#include <atomic>
-#include <filesystem>
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -16,17 +14,18 @@
 #include "base/json.h"
 #include "cmd/backup/backup_events.h"
 #include "cmd/backup/backup_text.h"
+#include "cmd/backup/location_flags.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "env/posix/allocator.h"
-#include "external_storage/open_bucket.h"
 #include "job/posix/progress_line.h"
 #include "job/posix/signals.h"
 #include "placement/keyspace/keyspace.h"
-#include "server/storage/data_encryption.h"
 #include "transfer/backup/cluster_calls.h"
 #include "transfer/backup/create.h"
 #include "transfer/backup/progress_records.h"
+#include "transfer/backup/recorded_backup.h"
+#include "transfer/backup/selection.h"
 #include "transfer/formats/text.h"
 #include "transfer/log_backup/log_backup.h"
 #include "transfer/log_backup/log_backup_loop.h"
@@ -43,8 +42,7 @@ using OrderedJson = nlohmann::ordered_json;
 // The flags of all `rutile backup` subcommands. Each subcommand uses a subset.
 struct BackupFlags {
   ClientFlags client = {.timeout_ms = 60'000};
-  std::string location = {};
-  external::Options bucket = {};
+  LocationFlags location = {};
   std::size_t jobs = 0;
   double mib_per_second = 0;
   std::string keys = "all";
@@ -55,7 +53,6 @@ struct BackupFlags {
   std::string format = "text";
   std::optional<std::uint64_t> id = {};
   backup::PruneOptions prune = {};
-  std::string encryption_key_file = {};
   bool quick_check = false;
   bool allow_empty = false;
   bool starts_over = false;
@@ -98,76 +95,17 @@ struct BackupJob {
   }
 };
 
-Result<std::unique_ptr<external::Storage>> OpenStorage(const BackupFlags& flags,
-                                                       external::Patience patience) {
-  if (flags.location.find("://") != std::string::npos) {
-    external::Options options = flags.bucket;
-    options.patience = std::move(patience);
-    return external::OpenBucket(flags.location, options);
-  }
-  // The cluster identifies a log backup by its location, so the path must not depend on the working
-  // directory.
-  std::error_code ignored;
-  const std::filesystem::path directory = std::filesystem::absolute(flags.location + "/", ignored);
-  return external::NewLocalStorage(directory.lexically_normal().parent_path());
-}
-
-// Returns the key ranges that --keys and --keyspace select.
-Result<std::vector<BackupRange>> ScopeOf(const BackupJob& job) {
-  const std::string& name = job.flags.client.keyspace;
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<BackupKeyspace> keyspaces,
-                          backup::ListKeyspaces(*job.cluster));
-  const auto keyspace = std::ranges::find(keyspaces, name, &BackupKeyspace::name);
-  if (!name.empty() && keyspace == keyspaces.end()) {
-    return Status(Code::kInvalidArgument,
-                  "--keyspace " + name + ": no such keyspace in the cluster");
-  }
-  std::vector<BackupRange> scope;
-  for (const codec::KeyMode mode : {codec::KeyMode::kRaw, codec::KeyMode::kTransactional}) {
-    const bool is_raw = mode == codec::KeyMode::kRaw;
-    if (job.flags.keys == (is_raw ? "txn" : "raw")) continue;
-    std::string prefix = keyspaces.empty() ? "" : codec::ModeBegin(mode);
-    if (!name.empty()) prefix = codec::KeyspacePrefix(mode, keyspace->id());
-    scope.push_back(backup::RangeOf(is_raw, KeyRange::WithPrefix(prefix)));
-  }
-  return scope;
-}
-
 backup::CheckDepth CheckDepthOf(const BackupFlags& flags) {
   return flags.quick_check ? backup::CheckDepth::kPresence : backup::CheckDepth::kChecksum;
-}
-
-// Adds the regions of `scope` whose replicas are known to differ.
-void CollectDiverged(BackupJob& job, const std::vector<BackupRange>& scope,
-                     std::set<std::uint64_t>* regions) {
-  const auto found = backup::ListDivergedRegions(*job.cluster, scope);
-  if (found.ok()) return regions->insert(found.value().begin(), found.value().end());
-  job.progress.PrintNote("warning: cannot tell whether any replicas differ: " +
-                         std::string(found.status().message()));
-}
-
-Status DivergedBackupError(std::uint64_t id, const std::set<std::uint64_t>& regions) {
-  constexpr std::size_t kMaxNamedRegions = 10;
-  std::vector<std::uint64_t> named(regions.begin(), regions.end());
-  named.resize(std::min(named.size(), kMaxNamedRegions));
-  return Status(Code::kFailedPrecondition,
-                fmt::format("backup {} is complete but may hold wrong data, because the replicas "
-                            "of {} {}{} differ; run `rutile region check`, and back up again",
-                            id, regions.size() == 1 ? "region" : "regions", fmt::join(named, ", "),
-                            named.size() < regions.size() ? " and more" : ""));
-}
-
-Status RecordInCluster(BackupJob& job, const BackupManifest& manifest) {
-  RUTILE_RETURN_IF_ERROR(backup::RecordBackup(*job.cluster, job.repository.storage().location(),
-                                              manifest.timestamp()));
-  RUTILE_ASSIGN_OR_RETURN(const backup::Catalog catalog, backup::Catalog::Load(job.repository));
-  return backup::RecordRestorable(*job.cluster, job.repository, catalog);
 }
 
 Status CreateBackup(BackupJob& job) {
   RUTILE_RETURN_IF_ERROR(job.Connect());
   backup::CreateOptions options = job.flags.create;
-  RUTILE_ASSIGN_OR_RETURN(options.scope, ScopeOf(job));
+  RUTILE_ASSIGN_OR_RETURN(
+      options.scope, backup::RangesOf(*job.cluster, {.has_raw = job.flags.keys != "txn",
+                                                     .has_transactional = job.flags.keys != "raw",
+                                                     .keyspace = job.flags.client.keyspace}));
   // A new cluster may be empty, but a filter that matches nothing is probably a mistake.
   options.allows_empty =
       job.flags.allow_empty || (job.flags.keys == "all" && job.flags.client.keyspace.empty());
@@ -176,24 +114,14 @@ Status CreateBackup(BackupJob& job) {
   job.Begin("backup");
   if (!job.flags.starts_over)
     RUTILE_RETURN_IF_ERROR(backup::CheckBackupsArePresent(*job.cluster, job.repository));
-  // A region that is repaired during the backup may have been read before that.
-  std::set<std::uint64_t> diverged;
-  CollectDiverged(job, options.scope, &diverged);
-  options.list_diverged = [&] {
-    CollectDiverged(job, options.scope, &diverged);
-    return diverged;
-  };
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest manifest,
-                          backup::Create(*job.cluster, job.repository, options));
+                          backup::CreateAndRecord(*job.cluster, job.repository, options));
   job.result = fmt::format("backup {}: {}", manifest.timestamp(), FormatBackupSize(manifest));
   job.Print(fmt::format("backup {} of {}: {}", manifest.timestamp(),
                         backup::FormatTimestamp(manifest.timestamp()), FormatBackupSize(manifest)),
             BackupJson(manifest));
-  if (const Status recorded = RecordInCluster(job, manifest); !recorded.ok()) {
-    job.progress.PrintNote("warning: the cluster's metrics will not show this backup: " +
-                           std::string(recorded.message()));
-  }
-  return diverged.empty() ? Status() : DivergedBackupError(manifest.timestamp(), diverged);
+  return backup::CheckNotDiverged(manifest.timestamp(), {manifest.diverged_regions().begin(),
+                                                         manifest.diverged_regions().end()});
 }
 
 Status RunLogBackup(BackupJob& job) {
@@ -212,11 +140,12 @@ Status RunLogBackup(BackupJob& job) {
   const auto print = [&job](const BackupManifest& segment) {
     const std::string until = backup::FormatTimestamp(segment.timestamp());
     std::set<std::uint64_t> diverged;
-    CollectDiverged(job, {segment.scope().begin(), segment.scope().end()}, &diverged);
+    backup::CollectDiverged(*job.cluster, {segment.scope().begin(), segment.scope().end()},
+                            job.work, &diverged);
     OrderedJson json = BackupJson(segment);
     if (!diverged.empty()) {
       json["diverged_regions"] = diverged;
-      const Status error = DivergedBackupError(segment.timestamp(), diverged);
+      const Status error = backup::CheckNotDiverged(segment.timestamp(), diverged);
       job.progress.PrintNote("warning: " + std::string(error.message()));
     }
     job.Print("archived up to " + until + ": " + FormatBackupSize(segment), std::move(json));
@@ -237,7 +166,8 @@ Status RestoreBackup(BackupJob& job) {
   if (!job.flags.at.empty()) {
     RUTILE_ASSIGN_OR_RETURN(options.at, ParseRestorePoint(job.flags.at));
   } else if (!job.flags.before.empty()) {
-    RUTILE_ASSIGN_OR_RETURN(const backup::RestorePoint limit, ParseRestorePoint(job.flags.before));
+    RUTILE_ASSIGN_OR_RETURN(const backup::RestorePoint limit,
+                            ParseRestorePoint(job.flags.before, "--before"));
     options.at = backup::RestorePoint::Before(limit.latest);
   }
   options.is_at_a_time = (job.flags.at + job.flags.before).find(':') != std::string::npos;
@@ -317,36 +247,13 @@ Status PruneBackups(BackupJob& job) {
 
 Status ListBackups(BackupJob& job) { return PrintBackups(job.repository, job.flags.as_json); }
 
-// Waits for a bucket until the job is interrupted, and says why twice a minute.
-external::Patience PatienceOfJob(job::ProgressLine& progress) {
-  const auto next_note = std::make_shared<std::atomic<Instant>>();
-  return {.keeps_waiting = [&progress, next_note](const Status& error) {
-    const job::Process& process = job::ThisProcess();
-    Instant due = *next_note;
-    if (process.Now() >= due &&
-        next_note->compare_exchange_strong(due, process.Now() + Seconds(30))) {
-      progress.PrintNote(
-          fmt::format("warning: {}; retrying for up to five minutes", error.message()));
-    }
-    return process.CheckStop().ok();
-  }};
-}
-
 Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) {
   job::ProgressLine progress;
   // A log backup has its own retries, and a prune must not delete long after it checked its lock.
   const bool is_patient = action != RunLogBackup && action != PruneBackups;
-  RUTILE_ASSIGN_OR_RETURN(
-      std::unique_ptr<external::Storage> storage,
-      OpenStorage(flags, is_patient ? PatienceOfJob(progress) : external::Patience()));
-  std::optional<backup::Cipher> cipher;
-  if (!flags.encryption_key_file.empty()) {
-    RUTILE_ASSIGN_OR_RETURN(crypto::MasterKeys keys,
-                            server::ReadMasterKeys(flags.encryption_key_file));
-    cipher.emplace(std::move(keys));
-  }
-  backup::Repository repository(std::move(storage), std::move(cipher));
-  BackupJob job{.flags = flags, .repository = repository, .progress = progress};
+  RUTILE_ASSIGN_OR_RETURN(const auto repository,
+                          flags.location.Open(is_patient ? &progress : nullptr));
+  BackupJob job{.flags = flags, .repository = *repository, .progress = progress};
   if (flags.jobs > 0) job.work.threads = flags.jobs;
   job.work.bytes_per_second = static_cast<std::uint64_t>(flags.mib_per_second * (1 << 20));
   progress.Attach(&job.work);
@@ -354,24 +261,6 @@ Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) 
   Status status = action(job);
   if (job.events) job.events->RecordEnd(status, job.result);
   return status;
-}
-
-void AddBucketOptions(CLI::App& command, external::Options& options) {
-  command.add_option(
-      "--s3-endpoint,--storage-endpoint", options.endpoint,
-      "URL of the bucket's server (default: the cloud's own; for S3, AWS_ENDPOINT_URL_S3, "
-      "AWS_ENDPOINT_URL or the profile's endpoint comes first)");
-  command.add_option("--s3-region", options.region,
-                     "AWS region of the bucket (default: AWS_REGION, AWS_DEFAULT_REGION, the "
-                     "profile's region, or us-east-1)");
-  command.add_option("--s3-profile", options.profile,
-                     "Profile in the AWS config and credentials files (default: AWS_PROFILE)");
-  command
-      .add_option_function<std::string>(
-          "--s3-role,--storage-role",
-          [&options](const std::string& name) { options.role = external::RolesByName().at(name); },
-          "Use temporary credentials from this kind of IAM role (default: none)")
-      ->check(CLI::IsMember(external::RolesByName()));
 }
 
 void AddThrottleOptions(CLI::App& command, BackupFlags& flags) {
@@ -496,17 +385,12 @@ void AddBackup(CLI::App& app, int* exit_code) {
   const auto add = [&](const char* name, const char* what, Status (*action)(BackupJob&)) {
     CLI::App* command = parent->add_subcommand(name, what);
     command
-        ->add_option("LOCATION", flags->location,
+        ->add_option("LOCATION", flags->location.path,
                      "Backup location: a local directory, s3://BUCKET/PREFIX, gcs://BUCKET/PREFIX "
                      "or azure://CONTAINER/PREFIX")
         ->required();
     command->add_flag("--json", flags->as_json, "Print JSON");
-    AddBucketOptions(*command, flags->bucket);
-    command
-        ->add_option("--encryption-key-file", flags->encryption_key_file,
-                     "File with the keys of an encrypted location, one per line; new files are "
-                     "encrypted with the first")
-        ->envname("RUTILE_BACKUP_KEY_FILE");
+    flags->location.AddTo(*command);
     OnRun(*command, exit_code, [flags, action] { return RunBackupCommand(*flags, action); });
     return command;
   };
@@ -528,6 +412,7 @@ void AddBackup(CLI::App& app, int* exit_code) {
                    "Accept a location from which this cluster's earlier backups have vanished");
   AddQuickCheck(*create, *flags);
   files(create);
+  AddBackupSchedule(*parent, exit_code);
   AddRestoreOptions(*add("restore", "Restore a backup into a cluster", RestoreBackup), *flags);
   add("list", "List the backups and the time that the log backup covers", ListBackups);
   CLI::App* verify =

@@ -63,7 +63,7 @@ OrderedJson LogGapsJson(const std::vector<backup::LogGap>& gaps) {
 
 }  // namespace
 
-Result<backup::RestorePoint> ParseRestorePoint(const std::string& text) {
+Result<backup::RestorePoint> ParseRestorePoint(const std::string& text, const std::string& flag) {
   if (text == "latest") return backup::RestorePoint::End();
   std::uint64_t timestamp = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), timestamp);
@@ -81,7 +81,7 @@ Result<backup::RestorePoint> ParseRestorePoint(const std::string& text) {
   const int day = time.tm_mday;  // timegm() moves a day that does not exist into the next month.
   const std::time_t seconds = ::timegm(&time) - offset;
   if (rest == nullptr || *rest != '\0' || seconds < 0 || time.tm_mday != day) {
-    return Status(Code::kInvalidArgument, "--at " + text +
+    return Status(Code::kInvalidArgument, flag + " " + text +
                                               ": expected a backup id, a timestamp, `latest`, or a "
                                               "time with its zone, such as 2026-01-31T12:00:00Z");
   }

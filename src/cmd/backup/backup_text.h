@@ -14,7 +14,8 @@
 namespace rutile::cmd {
 
 // Parses "latest", a timestamp, or a time such as "2026-01-31T12:00:00Z".
-Result<backup::RestorePoint> ParseRestorePoint(const std::string& text);
+Result<backup::RestorePoint> ParseRestorePoint(const std::string& text,
+                                               const std::string& flag = "--at");
 
 // Returns a summary such as "1234 pairs, 5.6 MiB; 0.7 MiB written".
 std::string FormatBackupSize(const BackupManifest& manifest);

@@ -18,10 +18,12 @@
 #include "admin/node_versions.h"
 #include "base/diagnostics/log.h"
 #include "base/json.h"
+#include "base/units.h"
 #include "cmd/client_session.h"
 #include "cmd/cluster/health_text.h"
 #include "cmd/cluster/region_key.h"
 #include "cmd/commands.h"
+#include "cmd/jobs/job_text.h"
 #include "codec/boundaries.h"
 #include "mvcc/types.h"
 #include "node/status/status_codec.h"
@@ -284,6 +286,15 @@ void PrintRestorable(const std::vector<node::RestorableBackups>& all) {
   PrintLine("restore:  " + times + ", in " + newest->location);
 }
 
+void PrintProtection(const node::NodeStatus& status) {
+  PrintRestorable(status.backups);
+  if (const auto seconds = static_cast<std::int64_t>(status.min_retention_seconds); seconds > 0) {
+    PrintLine("history:  GC keeps versions for at least " + FormatDuration(Seconds(seconds)));
+  }
+  for (const node::ListedJob& job : status.jobs) PrintLine("job:      " + FormatJob(job));
+  for (const node::ListedFence& fence : status.fences) PrintLine("fence:    " + FormatFence(fence));
+}
+
 // Every line starts with a label, so that no script takes it for the row of a node or a replica.
 void PrintOverview(const admin::ClusterHealth& cluster, std::size_t regions, std::size_t warnings) {
   const auto& [nodes, health, primary] = cluster;
@@ -306,7 +317,7 @@ void PrintOverview(const admin::ClusterHealth& cluster, std::size_t regions, std
   PrintLine("version:  " + versions);
   for (const node::SurvivalLevel& level : SurvivalOf(cluster).levels)
     PrintLine("survival: " + level.summary);
-  if (primary) PrintRestorable(nodes[*primary].status.value().backups);
+  if (primary) PrintProtection(nodes[*primary].status.value());
   PrintLine("");
 }
 

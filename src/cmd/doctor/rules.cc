@@ -321,7 +321,8 @@ Finding CheckVersions(const std::map<std::string, std::string>& versions) {
 Findings CheckBackups(const NodeFacts& facts, std::int64_t now) {
   const auto age_of = [now](std::int64_t time) { return std::max(SecondsBetween(time, now), 0.0); };
   const auto newest = std::ranges::max_element(facts.backups(), {}, &BackupTime::time);
-  Finding backup{.check = "backup", .fix = "run `rutile backup create`, and schedule it daily"};
+  Finding backup{.check = "backup",
+                 .fix = "run `rutile backup schedule`, or see `rutile job list`"};
   Findings findings;
   if (newest == facts.backups().end()) {
     backup.measured = "the cluster has no record of a backup";
@@ -339,7 +340,7 @@ Findings CheckBackups(const NodeFacts& facts, std::int64_t now) {
         {.check = "log_backup",
          .measured =
              fmt::format("the log backup in {} is {} behind", log.location(), SpanText(lag)),
-         .fix = "check that `rutile backup archive` is running, and read its output"},
+         .fix = "see `rutile job list`, or the output of `rutile backup archive`"},
         lag, 10 * kMinute, 3 * kHour));
   }
   return findings;

@@ -32,6 +32,7 @@ constexpr CatalogEntry kExamples[] = {
     {"backup prune", "/mnt/backups --keep 7"},
     {"backup restore", "/mnt/backups"},
     {"backup restore", "/mnt/backups --at 2026-01-31T12:00:00Z"},
+    {"backup schedule", "s3://bucket/rutile --every 24h --keep 14d"},
     {"backup verify", "/mnt/backups"},
     {"batch-put", "pairs.tsv"},
     {"batch-put", "--csv pairs.csv"},
@@ -63,14 +64,22 @@ constexpr CatalogEntry kExamples[] = {
     {"delete", "user:1"},
     {"delete-range", "user:1000 user:2000"},
     {"delete-range", "--prefix tmp/ --dry-run"},
+    {"delete-range", "--txn --prefix volume-1/"},
     {"doctor", ""},
     {"doctor", "--data /var/lib/rutile"},
     {"events", "--since 10m"},
     {"events", "--follow --kind election,transfer"},
+    {"fence lift", "rollback-3f2a9c0d41be"},
+    {"fence list", ""},
     {"gc", "--life 1h"},
+    {"gc", "--min-retention 24h"},
     {"get", "user:1"},
     {"get", "--format hex 757365723a31"},
     {"init", "cluster n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3"},
+    {"job cancel", "backup"},
+    {"job list", ""},
+    {"job pause", "backup"},
+    {"job resume", "backup"},
     {"keyspace create", "orders"},
     {"keyspace list", ""},
     {"keyspace set-state", "orders DISABLED"},
@@ -108,6 +117,8 @@ constexpr CatalogEntry kExamples[] = {
     {"region show", "--key user:1"},
     {"region split", "12 --at user:5000"},
     {"region transfer-leader", "12 15"},
+    {"rollback", "--prefix orders/ --to 2026-01-31T11:59:00Z --dry-run"},
+    {"rollback", "--keyspace shop --to 2026-01-30T08:00:00Z --from /mnt/backups"},
     {"rule list", ""},
     {"rule remove", "orders"},
     {"rule set", "orders --prefix order: --replicas 5 --on disk=ssd"},
@@ -119,6 +130,9 @@ constexpr CatalogEntry kExamples[] = {
     {"serve", "--join 10.0.0.1:20160,10.0.0.2:20160 --block-cache-size 8GiB"},
     {"sim", "--time 1m --jobs 2"},
     {"sim", "--seed 4711 --minimize"},
+    {"standby promote", "--endpoint b1:20160,b2:20160"},
+    {"standby start", "--endpoint b1:20160,b2:20160 --primary a1:20160,a2:20160"},
+    {"standby switch", "--endpoint b1:20160,b2:20160"},
     {"status", ""},
     {"status", "--key user:1"},
     {"status", "--wait 1m"},
@@ -144,7 +158,8 @@ constexpr CatalogEntry kCommandSections[] = {
     {"Server commands", "init serve playground"},
     {"Data commands", "put get delete delete-range scan batch-put cas watch txn keyspace"},
     {"Cluster commands",
-     "status node region rule config access cert limit backup copy migrate upgrade gc recover"},
+     "status node region rule config access cert limit backup rollback standby job fence "
+     "copy migrate upgrade gc recover"},
     {"Diagnostic commands", "doctor events debug-bundle wal bench sim"},
 };
 
@@ -168,8 +183,8 @@ constexpr CatalogEntry kClientFlagSections[] = {
 };
 
 constexpr CatalogEntry kPlaceholders[] = {
-    {"ADDRESS,...", "endpoint"},
-    {"DIR", "data dir"},
+    {"ADDRESS,...", "endpoint primary"},
+    {"DIR", "data dir standby-of"},
     {"FILE",
      "ca-cert ca-key check-trace config credentials from-credentials to-credentials "
      "history html in out scenario script state svg tidb tls-ca "

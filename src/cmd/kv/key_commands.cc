@@ -14,6 +14,7 @@
 #include "base/printable.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
+#include "cmd/jobs/rollback_command.h"
 #include "env/posix/read_file.h"
 #include "job/posix/progress_line.h"
 #include "job/posix/signals.h"
@@ -40,6 +41,7 @@ struct KeyFlags {
   std::uint64_t ttl_seconds = 0;
   bool allows_empty_key = false;
   bool is_unbounded = false;
+  bool is_transactional = false;
   bool with_ttl = false;
   bool progress = false;
   bulk::ScanRequest scan = {};
@@ -133,6 +135,7 @@ Status DoDeleteRange(const KeyFlags& flags, TextFormat format, ClientSession& se
                       " is empty (is a shell variable unset?); nothing was deleted. Pass "
                       "--unbounded to let an empty START or END leave that side of the range open");
   }
+  if (flags.is_transactional) return DeleteTransactionalKeys(flags.client, range, flags.is_dry_run);
   job::CatchSignals();
   bulk::BulkJob job(session);
   if (!flags.is_dry_run) return job.DeleteRange(range);
@@ -319,6 +322,9 @@ void AddDeleteRangeOptions(CLI::App* command, KeyFlags& flags) {
       command->add_option("--prefix", flags.prefix, "Delete the keys that start with this prefix")
           ->excludes(start)
           ->excludes(unbounded);
+  command->add_flag(
+      "--txn", flags.is_transactional,
+      "Delete transactional keys instead of raw ones; `rutile rollback` can undo that");
   // A missing bound is not an empty one, which --unbounded would leave open.
   command->parse_complete_callback([start, end, prefix] {
     if (prefix->count() > 0 || end->count() > 0) return;

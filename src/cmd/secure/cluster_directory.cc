@@ -8,8 +8,10 @@
 #include <map>
 #include <set>
 
+#include "api/br/storage/allowed_storage.h"
 #include "base/hex.h"
 #include "base/printable.h"
+#include "base/trim.h"
 #include "cmd/client_session.h"
 #include "cmd/credentials.h"
 #include "codec/api_version.h"
@@ -80,13 +82,22 @@ Status ClusterDirectory::Create(NewCluster cluster) const {
                       "or add a node with `rutile cert add-node`");
   }
   RUTILE_RETURN_IF_ERROR(codec::ParseApiVersion(cluster.api_version).status());
+  RUTILE_RETURN_IF_ERROR(br::AllowedStorage::Parse(cluster.external_storage)
+                             .status()
+                             .WithContext("--external-storage"));
+  if (cluster.external_storage.find_first_of("\"\\") != std::string::npos) {
+    return Status(Code::kInvalidArgument, "--external-storage must have no quotes or backslashes");
+  }
+  if (!cluster.primary.empty()) {
+    RUTILE_ASSIGN_OR_RETURN(cluster.authority, ClusterDirectory(cluster.primary).ReadAuthority());
+  }
   if (cluster.authority.certificate.empty()) {
     const std::string name = "Rutile CA " + ToHex(crypto::SecureRandomBytes(4));
     RUTILE_ASSIGN_OR_RETURN(cluster.authority, NewAuthority(name, kAuthorityLifetime));
   }
   Status status = WriteAll(cluster);
   if (status.ok()) return status;
-  for (const char* own : {"ca.pem", "ca.key", "secret", "nodes", "users"}) {
+  for (const char* own : {"ca.pem", "ca.key", "secret", "external-storage", "nodes", "users"}) {
     std::filesystem::remove_all(path_ + "/" + own, error);
   }
   return status;
@@ -109,9 +120,15 @@ Status ClusterDirectory::WriteAll(const NewCluster& cluster) const {
     endpoints += (endpoints.empty() ? "" : ",") + address;
   }
   RUTILE_RETURN_IF_ERROR(node::ClusterSpec::Parse(members, "").status());
+  RUTILE_ASSIGN_OR_RETURN(
+      const std::string secret,
+      cluster.primary.empty() ? NewSecretLine() : posix::ReadFile(cluster.primary + "/secret"));
+  if (!cluster.external_storage.empty()) {
+    RUTILE_RETURN_IF_ERROR(WriteDirectory(path_, {{"external-storage", cluster.external_storage}}));
+  }
   RUTILE_RETURN_IF_ERROR(WriteDirectory(path_, {{"ca.pem", cluster.authority.certificate},
                                                 {"ca.key", cluster.authority.key},
-                                                {"secret", NewSecretLine()}}));
+                                                {"secret", secret}}));
   const std::string membership =
       fmt::format("cluster = \"{}\"\napi-version = \"{}\"\nfirst-admin = \"{}\"\n", members,
                   cluster.api_version, kAdmin);
@@ -167,7 +184,7 @@ encryption-key-file = "{{here}}/encryption.key"
                   node.name, membership,
                   JoinHostPort(node.address.host,
                                static_cast<std::uint16_t>(node.address.port + kStatusPortOffset)));
-  return WriteDirectory(directory, {{"rutile.toml", config}});
+  return WriteDirectory(directory, {{"rutile.toml", config + ReadStorageLine()}});
 }
 
 Status ClusterDirectory::WriteUser(const std::string& name, const std::string& endpoints) const {
@@ -220,6 +237,11 @@ Result<CertifiedKey> ClusterDirectory::ReadAuthority() const {
   RUTILE_ASSIGN_OR_RETURN(authority.certificate, posix::ReadFile(path_ + "/ca.pem"));
   RUTILE_ASSIGN_OR_RETURN(authority.key, posix::ReadFile(path_ + "/ca.key"));
   return authority;
+}
+
+std::string ClusterDirectory::ReadStorageLine() const {
+  const Result<std::string> locations = posix::ReadFile(path_ + "/external-storage");
+  return locations.ok() ? fmt::format("external-storage = \"{}\"\n", Trim(locations.value())) : "";
 }
 
 Result<std::string> ClusterDirectory::ReadEndpoints() const {

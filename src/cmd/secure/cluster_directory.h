@@ -28,6 +28,8 @@ class ClusterDirectory {
     std::vector<Node> nodes = {};
     std::string api_version = "v1";
     CertifiedKey authority = {};  // If it is empty, one is created.
+    std::string primary = {};  // If it is set, the CA and the secret are those in this directory.
+    std::string external_storage = {};
   };
 
   // New certificates are valid for `lifetime`.
@@ -62,6 +64,8 @@ class ClusterDirectory {
   // `membership` has the settings that say how the node finds its cluster.
   Status WriteNode(const Node& node, const std::string& membership) const;
   Status WriteUser(const std::string& name, const std::string& endpoints) const;
+  // Returns the line that sets external-storage, or an empty string.
+  std::string ReadStorageLine() const;
   Status WriteAll(const NewCluster& cluster) const;
 
   const std::string path_;

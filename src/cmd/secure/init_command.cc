@@ -26,6 +26,8 @@ struct SetupFlags {
   std::string api_version = "v1";
   std::string ca_cert = {};
   std::string ca_key = {};
+  std::string primary = {};
+  std::string backups = {};
   std::string right = "write";
   std::string prefix = {};
   std::string format = "text";
@@ -38,7 +40,9 @@ void PrintStartCommand(const ClusterDirectory& directory, const std::string& nod
 }
 
 Status InitCluster(const SetupFlags& flags) {
-  ClusterDirectory::NewCluster cluster{.api_version = flags.api_version};
+  ClusterDirectory::NewCluster cluster{.api_version = flags.api_version,
+                                       .primary = flags.primary,
+                                       .external_storage = flags.backups};
   for (const std::string& text : flags.names) {
     RUTILE_ASSIGN_OR_RETURN(cluster.nodes.emplace_back(), ClusterDirectory::ParseNode(text));
   }
@@ -131,6 +135,15 @@ void AddInit(CLI::App& app, int* exit_code) {
       "Existing CA (PEM) to sign with, followed by its root (default: a new CA)");
   certificate->needs(command->add_option("--ca-key", flags->ca_key, "Private key (PEM) of that CA")
                          ->needs(certificate));
+  command
+      ->add_option(
+          "--standby-of", flags->primary,
+          "Directory of the cluster that this one is to follow, whose CA and secret it shares")
+      ->excludes(certificate);
+  command
+      ->add_option("--external-storage", flags->backups,
+                   "Locations to which the nodes may write backups (default: none)")
+      ->type_name("LOCATION,...");
 }
 
 void AddCert(CLI::App& app, int* exit_code) {
@@ -158,7 +171,7 @@ void AddCert(CLI::App& app, int* exit_code) {
       ->excludes(prefix)
       ->excludes(keyspace);
   issue->add_option("--right", flags->right, "Permission to grant")
-      ->check(CLI::IsMember({"read", "write", "admin"}))
+      ->check(CLI::IsMember({"read", "write", "admin", "backup"}))
       ->capture_default_str();
   AddCredentialsOption(*issue, "--credentials",
                        "Credentials file of an administrator (default: that of admin in DIR)",

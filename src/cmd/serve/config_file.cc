@@ -130,4 +130,18 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
   return {};
 }
 
+Result<std::string> ReadConfigValue(const std::string& path, const std::string& key) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string contents, posix::ReadText(path));
+  try {
+    const toml::table table = toml::parse(contents, path);
+    const toml::node* const node = table.get(key);
+    const std::optional<std::string> text = node == nullptr ? "" : AsString(*node);
+    if (text) return ExpandHere(*text, path);
+    return Status(Code::kInvalidArgument, fmt::format("{}: '{}' must be a string", path, key));
+  } catch (const toml::parse_error& error) {
+    return Status(Code::kInvalidArgument,
+                  fmt::format("{}:{}: {}", path, error.source().begin.line, error.description()));
+  }
+}
+
 }  // namespace rutile::cmd

@@ -16,4 +16,7 @@ namespace rutile::cmd {
 // line and column.
 Status ApplyConfigFile(const std::string& path, CLI::App& command);
 
+// Returns the value of `key` in that file, or an empty string if it has none.
+Result<std::string> ReadConfigValue(const std::string& path, const std::string& key);
+
 }  // namespace rutile::cmd

@@ -23,6 +23,7 @@
 #include "cmd/serve/stderr_log.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_files.h"
+#include "env/posix/read_file.h"
 #include "proto/rutile/operator.pb.h"
 #include "server/bootstrap/directory_check.h"
 #include "server/bootstrap/loopback_check.h"
@@ -176,7 +177,8 @@ void PrintListening(const std::string& name, const std::string& address,
   std::fflush(stdout);
 }
 
-int RunNode(const server::ServerOptions& options, const server::GivenSettings& given) {
+int RunNode(const server::ServerOptions& options, const server::GivenSettings& given,
+            const std::string& config) {
   const bool has_audit_file = !options.audit_log.empty();
   LogFile audit_file(options.audit_log);
   if (const Status opened = has_audit_file ? audit_file.Open() : Status(); !opened.ok()) {
@@ -194,6 +196,12 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
   process.commit = kCommit;
   process.audit = &audit;
   process.given = given;
+  // A pipe cannot be read again.
+  if (posix::IsRegularFile(config) && !given.flags.contains("external-storage")) {
+    process.read_external_storage = [config] {
+      return ReadConfigValue(config, "external-storage");
+    };
+  }
   // Scripts wait for this line before they start the next initial member, so a node that is waiting
   // for its peers prints it too.
   bool has_printed = false;
@@ -286,7 +294,7 @@ Result<int> Serve(ServeCommand* serve, CLI::App& command) {
     return PrintResult(options.data + " now counts as the latest directory of node " +
                        identity.name + ", although it may lack acknowledged writes");
   }
-  if (!serve->restore_identity) return RunNode(options, given);
+  if (!serve->restore_identity) return RunNode(options, given, serve->config);
   RUTILE_ASSIGN_OR_RETURN(const node::Identity identity, server::RestoreIdentity(options));
   return PrintResult(options.data + "/IDENTITY is written: node " + identity.name + ", store " +
                      ToString(identity.store) + "; the node can be started");

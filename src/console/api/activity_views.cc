@@ -8,13 +8,18 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "api/admin/job_status.h"
 #include "base/json.h"
 #include "base/printable.h"
 #include "codec/backup_progress.h"
+#include "codec/reserved_keys.h"
 #include "console/api/local_parts.h"
 #include "console/api/views.h"
 #include "monitoring/status/backup_metrics.h"
 #include "node/feeds_json.h"
+#include "node/status/listed_fences.h"
+#include "node/status/restorable.h"
+#include "node/status/status_codec.h"
 
 namespace rutile::rpc::console {
 namespace {
@@ -275,7 +280,22 @@ Result<Json> BackupsView(Gatherer& cluster, const HttpRequest&) {
   for (const std::uint64_t time_ms : RunningBackups(*state, cluster.now_ms())) {
     running.push_back({{"time_ms", time_ms}});
   }
+  Json restorable = Json::array();
+  for (const node::RestorableBackups& period : node::ListRestorable(state->etcd)) {
+    restorable.push_back({{"location", period.location},
+                          {"from_ms", period.from_seconds * 1000},
+                          {"to_ms", period.to_seconds * 1000},
+                          {"has_gap", period.has_gap}});
+  }
+  const auto list = [](const auto& items) {
+    Json all = Json::array();
+    for (const auto& item : items) all.push_back(ParseJson<Json>(ToJson(item)));
+    return all;
+  };
   return Json{{"now_ms", cluster.now_ms()},
+              {"restorable", std::move(restorable)},
+              {"jobs", list(DescribeJobs(state->etcd, cluster.now_ms()))},
+              {"fences", list(node::ListFences(state->etcd.Get(codec::kFencesKey).value_or("")))},
               {"backups", BackupTimesJson(*state, codec::kLastBackupPrefix)},
               {"log_backups", BackupTimesJson(*state, codec::kLogCheckpointPrefix)},
               {"running", std::move(running)},

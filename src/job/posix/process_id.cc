@@ -19,6 +19,8 @@
 namespace rutile::job {
 namespace {
 
+constexpr char kClusterHost[] = "a-node-of-the-cluster";
+
 struct ProcessStat {
   bool is_zombie = false;
   std::string start_time = {};
@@ -67,6 +69,17 @@ ProcessId ProcessId::Current() {
           .machine = stat ? CurrentMachine() : "",
           .pid = own_pid,
           .start_time = stat ? stat->start_time : ""};
+}
+
+ProcessId ProcessId::OfRun(const std::string& job, std::uint64_t run) {
+  return {.host = kClusterHost,
+          .machine = crypto::Sha256(job).substr(0, 16),
+          .pid = std::to_string(run),
+          .start_time = "0"};
+}
+
+bool ProcessId::Supersedes(const ProcessId& other) const {
+  return host == kClusterHost && other.host == host && other.machine == machine && other.pid != pid;
 }
 
 ProcessId::State ProcessId::GetState() const {

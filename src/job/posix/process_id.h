@@ -14,6 +14,11 @@ struct ProcessId {
   // Returns kUnknown for a process on another machine or in another container.
   State GetState() const;
 
+  // Returns the id of one run of a job that the cluster runs. `job` identifies the cluster too.
+  static ProcessId OfRun(const std::string& job, std::uint64_t run);
+  // Returns whether both are runs of the same such job. Only one of them holds its lease.
+  bool Supersedes(const ProcessId& other) const;
+
   bool operator==(const ProcessId&) const = default;
 
   std::string host = {};     // This is only for messages.

@@ -9,6 +9,7 @@
 #include "base/exceptions.h"
 #include "codec/keys.h"
 #include "kv/changes/timestamped_writes.h"
+#include "kv/fence/write_fences.h"
 
 namespace rutile::kv {
 namespace {
@@ -297,7 +298,17 @@ bool Imports::HasRawBatches(const std::string& id) {
          found->second.batches.front().kind != ImportKind::kTransactional;
 }
 
+Status Imports::CheckFences(const store::RequestHeader& header) const {
+  if (deps_.fences == nullptr || !deps_.fences->is_active()) return {};
+  return deps_.fences->CheckRegion(header.context.task,
+                                   deps_.store.LastKnownDescriptor(header.region));
+}
+
 void Imports::WriteNextBatch(std::unique_ptr<Ingestion> ingestion) {
+  if (Status fenced = CheckFences(ingestion->header); !fenced.ok()) {
+    if (fenced.code() != Code::kUnavailable) return ingestion->done(std::move(fenced));
+    return ingestion->done(store::RegionError(store::BusyError(std::string(fenced.message()))));
+  }
   while (ingestion->batches.empty()) {
     if (ingestion->next == ingestion->ids.size()) {
       if (ingestion->sst_ids.empty()) return ingestion->done(Ingested{});

@@ -25,6 +25,8 @@
 
 namespace rutile::kv {
 
+class WriteFences;
+
 // Imports sorted key-value pairs in bulk. Transactional pairs bypass transactions: they appear as
 // committed at a timestamp that the client chooses. An import neither takes nor checks locks, so it
 // is only for ranges that are not in use yet.
@@ -67,6 +69,7 @@ class Imports : public std::enable_shared_from_this<Imports> {
     std::uint64_t random = 0;                     // A number that differs in every process.
     const Clock* ttl_clock = nullptr;  // TTLs count from its wall time. The default is the store's.
     TimestampedWrites* timestamped_writes = nullptr;  // Null if no write has a timestamp.
+    const WriteFences* fences = nullptr;
   };
   // Variants are numbered from 1 to kMaxVariant. Zero stands for an import without variants.
   using Variant = std::uint8_t;
@@ -115,6 +118,8 @@ class Imports : public std::enable_shared_from_this<Imports> {
   void IngestChoices(const store::RequestHeader& header, std::vector<Choice> choices,
                      TxnDone<Ingested> done);
 
+  // Fails like WriteFences::Check() if a fence keeps the request from importing into its region.
+  Status CheckFences(const store::RequestHeader& header) const;
   // Writes MVCC records as one ordinary entry. REQUIRES: one of them is in the write CF.
   void WriteRecords(const store::RequestHeader& header, std::vector<store::Mutation> records,
                     store::WriteDone done);

@@ -5,9 +5,12 @@
 #include <string>
 #include <string_view>
 
+#include "api/admin/job_status.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "codec/backup_progress.h"
+#include "codec/reserved_keys.h"
+#include "node/status/listed_fences.h"
 #include "node/status/restorable.h"
 
 namespace rutile::rpc {
@@ -56,6 +59,32 @@ void CollectBackupMetrics(const placement::EtcdStore& values, MetricSnapshot* ou
                   "1 if a gap keeps the log backup's newest changes from being restored.",
                   std::int64_t{backups.has_gap ? 1 : 0}, {{"location", backups.location}});
   }
+}
+
+void CollectJobMetrics(const placement::EtcdStore& values, std::uint64_t now_ms,
+                       MetricSnapshot* out) {
+  for (const ClusterJob& job : ReadClusterJobs(values)) {
+    const node::ListedJob listed = DescribeJob(job, now_ms);
+    out->AddGauge(
+        "rutile_job_healthy",
+        "1 if a job of the cluster works, and 0 if it fails, lags, is paused or has no node.",
+        std::int64_t{FindJobProblems(job, now_ms).empty() ? 1 : 0}, {{"name", listed.name}});
+    if (job.has_backup()) {
+      out->AddGauge("rutile_backup_verified_timestamp_seconds",
+                    "Unix time at which the cluster last found all scheduled backups intact, or 0.",
+                    static_cast<std::int64_t>(listed.verified_seconds),
+                    {{"location", listed.target}});
+    } else if (listed.checkpoint_ms != 0) {
+      out->AddGauge(
+          "rutile_standby_checkpoint_timestamp_seconds",
+          "Unix time up to which this standby has the primary's changes. Subtract it from "
+          "the current time to get the lag.",
+          static_cast<std::int64_t>(listed.checkpoint_ms / 1000));
+    }
+  }
+  const std::size_t fences = node::ListFences(values.Get(codec::kFencesKey).value_or("")).size();
+  out->AddGauge("rutile_write_fences", "Fences that keep applications from writing some keys.",
+                static_cast<std::int64_t>(fences));
 }
 
 }  // namespace rutile::rpc

@@ -18,5 +18,8 @@ std::map<std::string, std::int64_t> RecordedBackupTimes(const placement::EtcdSto
 // Adds the progress that backup commands have recorded in the cluster. Nodes export it so that
 // alerts still fire when the command is dead.
 void CollectBackupMetrics(const placement::EtcdStore& values, MetricSnapshot* out);
+// Adds the state of the jobs that the cluster runs, and of its fences. `now_ms` is its time.
+void CollectJobMetrics(const placement::EtcdStore& values, std::uint64_t now_ms,
+                       MetricSnapshot* out);
 
 }  // namespace rutile::rpc

@@ -332,6 +332,7 @@ void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
   AddEngine(node.engine(), metrics);
   node.store().log_metrics().registry().Collect(metrics);
   CollectBackupMetrics(node.placement().View()->etcd, metrics);
+  CollectJobMetrics(node.placement().View()->etcd, node.cluster_clock().WallMillis(), metrics);
   CollectFeedMetrics(node.feeds().GetStatistics(), metrics);
 }
 

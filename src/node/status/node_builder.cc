@@ -3,7 +3,10 @@
 #include <algorithm>
 
 #include "base/hex.h"
+#include "codec/reserved_keys.h"
+#include "node/status/listed_fences.h"
 #include "node/status/restorable.h"
+#include "placement/min_retention.h"
 
 namespace rutile::node {
 namespace {
@@ -175,7 +178,8 @@ std::string_view PeerRoleName(store::PeerRole role) {
 }
 
 NodeStatus BuildNodeStatus(const StatusInput& input) {
-  const std::uint64_t version = input.placement.View()->cluster_version;
+  const std::shared_ptr<const placement::State> state = input.placement.View();
+  const std::uint64_t version = state->cluster_version;
   const bool is_newest = version >= placement::cluster_version::kNewest;
   const placement::VersionAgreement agreed = input.placement.store_tracker().AgreedVersion();
   NodeStatus status{.cluster = input.identity.cluster,
@@ -201,7 +205,10 @@ NodeStatus BuildNodeStatus(const StatusInput& input) {
                     .warnings = input.process.warnings,
                     .unsupported_calls = input.process.unsupported_calls,
                     .engine = input.engine,
-                    .backups = ListRestorable(input.placement.View()->etcd)};
+                    .backups = ListRestorable(state->etcd),
+                    .jobs = input.process.jobs,
+                    .fences = ListFences(state->etcd.Get(codec::kFencesKey).value_or("")),
+                    .min_retention_seconds = placement::MinRetentionSeconds(*state)};
   if (const auto leader = input.placement.Leader()) status.placement_leader = leader->name;
   for (const placement::StoreStatus& store : input.placement.Stores()) {
     status.members.push_back(ListMember(store));

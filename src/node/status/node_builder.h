@@ -38,6 +38,7 @@ ReplicaTotals TotalsOf(const store::ReplicaStatus& replica);
 struct ProcessStatus {
   std::vector<UnsupportedCall> unsupported_calls = {};
   std::vector<std::string> warnings = {};  // Each says what is wrong and what to do.
+  std::vector<ListedJob> jobs = {};
 };
 
 // The data from which BuildNodeStatus() builds the status of a node.

@@ -143,6 +143,26 @@ struct RestorableBackups {
   bool has_gap = false;  // A log backup is running, but a gap keeps the period from growing.
 };
 
+// A job that the cluster runs.
+struct ListedJob {
+  std::string name = {};
+  std::string kind = {};    // It is "backup" or "standby".
+  std::string target = {};  // The location, or the primary's addresses.
+  std::string state = {};   // It is "running", "waiting" for a node, "paused" or "promoting".
+  std::string node = {};    // The one that runs it.
+  std::string summary = {};
+  std::vector<std::string> errors = {};
+  std::uint64_t verified_seconds = 0;  // When its backups were last found intact.
+  // The primary's time up to which a standby could be promoted. It is zero during the first copy.
+  std::uint64_t checkpoint_ms = 0;
+};
+
+struct ListedFence {
+  std::string name = {};
+  std::string description = {};
+  std::string keys = {};
+};
+
 // A serialized value that is only passed on.
 struct OpaqueJson {
   std::string text = "{}";
@@ -170,6 +190,9 @@ struct NodeStatus {
   std::vector<UnsupportedCall> unsupported_calls = {};
   NamedValues<std::uint64_t> engine = {};
   std::vector<RestorableBackups> backups = {};
+  std::vector<ListedJob> jobs = {};
+  std::vector<ListedFence> fences = {};
+  std::uint64_t min_retention_seconds = 0;
 };
 
 }  // namespace rutile::node

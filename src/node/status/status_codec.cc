@@ -308,6 +308,24 @@ void Fields(auto& io, Is<RestorableBackups> auto& backups) {
   io("has_gap", backups.has_gap);
 }
 
+void Fields(auto& io, Is<ListedJob> auto& job) {
+  io("name", job.name);
+  io("kind", job.kind);
+  io("target", job.target);
+  io("state", job.state);
+  io("node", job.node);
+  io("summary", job.summary);
+  io("errors", job.errors);
+  io("verified_seconds", job.verified_seconds);
+  io("checkpoint_ms", job.checkpoint_ms);
+}
+
+void Fields(auto& io, Is<ListedFence> auto& fence) {
+  io("name", fence.name);
+  io("description", fence.description);
+  io("keys", fence.keys);
+}
+
 void Fields(auto& io, Is<NodeStatus> auto& status) {
   io("cluster_id", status.cluster);
   io("store_id", status.store);
@@ -330,6 +348,9 @@ void Fields(auto& io, Is<NodeStatus> auto& status) {
   io("unsupported_calls", status.unsupported_calls);
   io("engine", status.engine);
   io.IfSet("backups", status.backups);
+  io.IfSet("jobs", status.jobs);
+  io.IfSet("fences", status.fences);
+  io.IfSet("min_retention_seconds", status.min_retention_seconds);
 }
 
 void Fields(auto& io, Is<StuckRegion> auto& stuck) {
@@ -424,6 +445,12 @@ std::string ToJson(const SurvivalStatus& status) {
 
 std::string ToJson(const OutageStatus& status) {
   return DumpJson(json_fields::Encoder::Encode(status));
+}
+
+std::string ToJson(const ListedJob& job) { return DumpJson(json_fields::Encoder::Encode(job)); }
+
+std::string ToJson(const ListedFence& fence) {
+  return DumpJson(json_fields::Encoder::Encode(fence));
 }
 
 std::string ToJson(const ListedHotRange& range) {

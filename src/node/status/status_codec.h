@@ -17,6 +17,8 @@ std::string ToJson(const HealthStatus& status);
 std::string ToJson(const SurvivalStatus& status);
 std::string ToJson(const OutageStatus& status);
 std::string ToJson(const ListedHotRange& range);
+std::string ToJson(const ListedJob& job);
+std::string ToJson(const ListedFence& fence);
 
 // These accept the JSON of any release. They return nothing only if `json` is not an object.
 std::optional<NodeStatus> ParseNodeStatus(std::string_view json);

@@ -57,6 +57,8 @@ inline constexpr std::uint64_t kCheckRecords = 8;
 inline constexpr std::uint64_t kScanRecords = 8;
 // Large snapshots are sent as SSTs.
 inline constexpr std::uint64_t kSstSnapshots = 8;
+// The cluster runs jobs, enforces write fences, and has a minimum retention of versions.
+inline constexpr std::uint64_t kClusterJobs = 8;
 inline constexpr std::uint64_t kNewest = kDowntimeRecord;
 
 }  // namespace rutile::placement::cluster_version

@@ -3,6 +3,9 @@
 #include <memory>
 #include <utility>
 
+#include "codec/fences.h"
+#include "codec/reserved_keys.h"
+
 namespace rutile::placement {
 namespace {
 
@@ -125,6 +128,9 @@ StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
                            .accepts_fenced_steps = true,
                            .timing = {.monotonic_ms = MonotonicMillis(deps_.clock.Now())}};
   deps_.store.DescribeDisk(&heartbeat);
+  if (const EtcdKeyValuePtr fences = deps_.group.View()->etcd.Find(codec::kFencesKey)) {
+    heartbeat.fence_revision = codec::RevisionOfFences(fences->value);
+  }
   {
     MutexLock lock(mutex_);
     heartbeat.status_address = status_address_;
@@ -215,6 +221,7 @@ void Heartbeats::HandleStoreHeartbeat(const StoreHeartbeat& heartbeat) {
   const Instant now = deps_.clock.Now();
   const bool is_own = heartbeat.store == self().id;
   HandleTimes(heartbeat, now);
+  options_.on_fence_revision(heartbeat.fence_revision);
   const bool has_missed_reports = deps_.stores.OnStoreHeartbeat(heartbeat, now);
   RegisterLabels(heartbeat);
   if (has_missed_reports && !is_own) {

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -57,6 +58,8 @@ class Heartbeats {
     Labels labels = {};
     bool is_encrypted = false;
     std::uint64_t cluster_version = cluster_version::kNewest;
+    // It receives the fence revision of each store heartbeat, on any thread.
+    std::function<void(std::uint64_t)> on_fence_revision = [](std::uint64_t) {};
   };
 
   // These must outlive the object and the tasks that it posts.

@@ -42,6 +42,7 @@ enum HeartbeatField : std::uint64_t {
   kEcho = 42,
   kHasTransactionalKeys = 43,
   kGcLifeMs = 44,
+  kFenceRevision = 45,
 };
 
 // A condition that only a later release knows counts as the worst.
@@ -104,6 +105,8 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
     PutField(kHasTransactionalKeys, codec::EncodeFields(1), &out);
   if (heartbeat.settings.gc_life_ms != 0)
     PutField(kGcLifeMs, codec::EncodeFields(heartbeat.settings.gc_life_ms), &out);
+  if (heartbeat.fence_revision != 0)
+    PutField(kFenceRevision, codec::EncodeFields(heartbeat.fence_revision), &out);
   if (heartbeat.leader_time) {
     PutField(kLeaderTerm, codec::EncodeFields(heartbeat.leader_time->term), &out);
     PutField(kLeaderMs, codec::EncodeFields(heartbeat.leader_time->ms), &out);
@@ -138,6 +141,7 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kEcho: heartbeat.timing.echo = {number.Varint(), number.Varint()}; break;
       case kHasTransactionalKeys: heartbeat.has_transactional_keys = number.Varint() != 0; break;
       case kGcLifeMs: heartbeat.settings.gc_life_ms = number.Varint(); break;
+      case kFenceRevision: heartbeat.fence_revision = number.Varint(); break;
       case kLeaderTerm: leader.term = Term(number.Varint()); break;
       case kLeaderMs: leader.ms = number.Varint(); break;
       case kClusterVersionField: heartbeat.cluster_version = number.Varint(); break;

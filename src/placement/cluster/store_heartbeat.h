@@ -112,6 +112,7 @@ struct StoreHeartbeat {
   // releases.
   std::uint64_t cluster_ms = 0;
   HeartbeatTiming timing = {};
+  std::uint64_t fence_revision = 0;  // That of the write fences which the node has applied.
 
   // Returns the address that PD reports as the store's status address.
   const std::string& config_address() const {

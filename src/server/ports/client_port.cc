@@ -18,6 +18,7 @@
 #include "client/routing/region_admin_client.h"
 #include "env/posix/posix_clock.h"
 #include "node/admission_control.h"
+#include "node/fence_keeper.h"
 #include "placement/tso/timekeeper.h"
 #include "recovery/service.h"
 #include "rpc/server/h2_server.h"
@@ -103,7 +104,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
       .shared_locks_enabled = from_version(placement::cluster_version::kSplits),
       .txn_source_enabled = from_version(placement::cluster_version::kChangeFeeds),
       .extra_raw_cfs_enabled = from_version(placement::cluster_version::kRawColumnFamilies),
-      .gate = gate_.get()};
+      .gate = gate_.get(),
+      .fences = &node.fences().enforced()};
   raw_ = std::make_unique<rpc::RawService>(
       node.raw(), served, std::bind_front(br::RestoreSchemaVersions, std::ref(node)));
   raw_->Register(methods);
@@ -149,11 +151,9 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
 
 void ClientPort::CreateBrServices(const ServerOptions& options, const rpc::ServingConfig& served,
                                   rpc::Methods* methods) {
-  const br::StoragePolicy storage =
-      br::StoragePolicy::Parse(options.external_storage, options.external_storage_role).value();
   const br::Deps br_deps{.node = deps_.node,
                          .config = served,
-                         .storage = storage.CancelingUnless(deps_.is_serving),
+                         .storage = deps_.storage.CancelingUnless(deps_.is_serving),
                          .workers = threads_.br(),
                          .is_serving = deps_.is_serving,
                          .clock = clock_,
@@ -193,6 +193,7 @@ void ClientPort::CreateAdminServices(rpc::Methods* methods) {
   recovery::RegisterRecoveryCalls(node, methods);
   rpc::RegisterBackupCalls(node, methods);
   rpc::RegisterStateCalls(node, methods);
+  rpc::RegisterJobCalls(node, methods);
   rpc::RegisterConsistencyCalls(node, methods);
   rpc::RegisterAccessCalls(node, methods);
   rpc::RegisterLimitCalls(node, methods);

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 
+#include "api/br/storage/storage_policy.h"
 #include "api/pd_http/pd_api.h"
 #include "api/pd_http/store_progress.h"
 #include "base/idle_memory.h"
@@ -26,6 +27,7 @@ struct PortDeps {
   // Health checks report this. It is true from the end of the start to the beginning of the stop.
   const std::atomic<bool>& is_serving;
   std::function<rpc::SettingValues()> settings;  // See rpc::PdApiOptions.
+  br::StoragePolicy storage = {};
   rpc::HttpLimits http_limits = {};
   // Adds the console's data routes, which are all under /console/api/, to a port's router.
   std::function<void(rpc::HttpRouter&)> add_console_api = {};

@@ -136,6 +136,19 @@ void NodeSettings::Update(const placement::Settings& settings) {
   if (!is_saved_) Save();
 }
 
+void NodeSettings::OnFileChanged(const std::string& name, const std::string& value) {
+  deps_.given.file.erase(name);
+  if (!value.empty()) deps_.given.file[name] = value;
+  std::vector<Setting> current = effective();
+  for (std::size_t i = 0; i < current.size(); ++i) {
+    if (current[i].name != name) continue;
+    current[i].value = wanted_[i].value = value;
+    current[i].origin = wanted_[i].origin = value.empty() ? "default" : "file";
+  }
+  SetEffective(std::move(current));
+  RUTILE_LOG(deps_.logger, kInfo, "a setting has changed", {"name", name}, {"value", value});
+}
+
 void NodeSettings::Save() {
   const std::string body = placement::EncodeSettings(stored_);
   std::string bytes(kSettingsMagic);

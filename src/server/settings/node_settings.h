@@ -48,6 +48,8 @@ class NodeSettings {
   // Accepts the user `name` as an administrator until the cluster has stored its first one. It is
   // called before the executor uses the object.
   Status AssumeFirstAdmin(std::string name);
+  // Records that the node now runs with another value from its configuration file.
+  void OnFileChanged(const std::string& name, const std::string& value);
   // Stores what the flags demand of the whole cluster; see FlagPublisher.
   void PublishFlags(placement::Placement& placement, std::uint64_t cluster_version);
   // Registers the calls of `rutile config`. Thread-safe. `placement` outlives the server.
@@ -70,7 +72,7 @@ class NodeSettings {
                bool has_secret) const;
   void Describe(GetSettingsResponse* response) const;
 
-  const Deps deps_;
+  Deps deps_;
   placement::Settings stored_;  // The cluster's settings as last received.
   std::string first_admin_;
   FlagPublisher publisher_;

@@ -268,8 +268,10 @@ void Replica::FlushWrites() {
   std::vector<Proposal> accepted;
   bool has_merge = false;
   const std::size_t max_entry_bytes = MaxEntryBytes(options_, region_id());
+  const Instant cutoff = options_.write_cutoff ? options_.write_cutoff->load() : Instant::min();
   for (WriteRequest& request : requests) {
     std::optional<RegionError> error = CheckRequest(request.epoch, request.peer);
+    if (!error && request.arrival <= cutoff) error = StaleCommand{};
     if (IsMerge(region_id(), request.payload)) {
       if (error && std::holds_alternative<Merging>(*error)) error.reset();
       has_merge = true;

@@ -35,7 +35,8 @@ struct WriteRequest {
   Task on_step_down = {};
   std::shared_ptr<RequestTrace> trace = {};
   std::weak_ptr<Interruptible> call = {};  // See RequestContext.
-  AdmissionPermit admitted = {};           // Set by the replica.
+  Instant arrival = Instant::max();
+  AdmissionPermit admitted = {};  // Set by the replica.
 };
 
 // A request to confirm a linearizable read through ReadIndex. `done` runs once the state machine

@@ -14,7 +14,7 @@ namespace rutile::backup {
 
 // The service names of the GC barriers that backups and log backups hold begin with these.
 using codec::kBackupBarrierPrefix;
-inline constexpr char kLogBackupBarrierPrefix[] = "archive-";
+using codec::kLogBackupBarrierPrefix;
 inline constexpr char kCutCall[] = "/rutile.Backup/Cut";
 inline constexpr char kExportCall[] = "/rutile.Backup/Export";
 

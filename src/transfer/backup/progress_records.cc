@@ -43,9 +43,7 @@ Status RecordBackup(job::Cluster& cluster, const std::string& location, std::uin
   RUTILE_ASSIGN_OR_RETURN(const auto records, cluster.ListMetadata(codec::kLastBackupPrefix));
   for (std::size_t i = 0; i + kMaxRecordedLocations < records.size(); ++i) {
     const std::string oldest = records[i].key().substr(codec::kLastBackupPrefix.size());
-    RUTILE_RETURN_IF_ERROR(
-        cluster.DeleteMetadata(std::string(codec::kRestorablePrefix) + oldest).status());
-    RUTILE_RETURN_IF_ERROR(cluster.DeleteMetadata(records[i].key()).status());
+    RUTILE_RETURN_IF_ERROR(ForgetBackups(cluster, oldest));
   }
   return {};
 }
@@ -63,7 +61,8 @@ Status CheckBackupsArePresent(job::Cluster& cluster, Repository& repository) {
   return {
       Code::kFailedPrecondition,
       fmt::format("{} has no backups, although this cluster made one there at {}; mount the volume "
-                  "again, or if the files are lost, run `rutile backup create` with --start-over",
+                  "again, or if the files are lost, run `rutile backup create` or `schedule` with "
+                  "--start-over",
                   location, FormatTimestamp(millis << client::kTimestampCountBits))};
 }
 
@@ -78,6 +77,15 @@ Status RecordRestorable(job::Cluster& cluster, Repository& repository, const Cat
       .status();
 }
 
+Status RemoveRestorable(job::Cluster& cluster, const std::string& location) {
+  return cluster.DeleteMetadata(std::string(codec::kRestorablePrefix) + location).status();
+}
+
+Status ForgetBackups(job::Cluster& cluster, const std::string& location) {
+  RUTILE_RETURN_IF_ERROR(RemoveRestorable(cluster, location));
+  return cluster.DeleteMetadata(std::string(codec::kLastBackupPrefix) + location).status();
+}
+
 Result<bool> RecordLogCheckpoint(job::Cluster& cluster, const std::string& location,
                                  std::uint64_t timestamp) {
   return PutRecord(cluster, codec::kLogCheckpointPrefix, location, timestamp);
@@ -87,6 +95,13 @@ Result<bool> HasLogCheckpoint(job::Cluster& cluster, const std::string& location
   RUTILE_ASSIGN_OR_RETURN(const auto record,
                           FindRecord(cluster, codec::kLogCheckpointPrefix, location));
   return record.has_value();
+}
+
+Result<bool> HasLogReached(job::Cluster& cluster, const std::string& location,
+                           std::uint64_t timestamp) {
+  RUTILE_ASSIGN_OR_RETURN(const auto record,
+                          FindRecord(cluster, codec::kLogCheckpointPrefix, location));
+  return ParseInteger<std::uint64_t>(record.value_or("")).value_or(0) > SecondsOf(timestamp);
 }
 
 Result<bool> RemoveLogCheckpoint(job::Cluster& cluster, const std::string& location) {

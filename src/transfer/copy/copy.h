@@ -30,6 +30,7 @@ struct Options {
   bool allows_empty = false;       // Allows a source without keys to empty the destination.
   bool allows_incomplete = false;  // Allows reversing a copy that has not finished.
   bool takes_over = false;         // Allows replacing another job; see Session::Open().
+  bool fences = false;             // Fences the destination if it can. The caller lifts that fence.
   bool is_dry_run = false;  // Makes all checks and counts the differences, but writes nothing.
   // Only compares the two sides. It writes neither to the destination nor to a state file.
   bool only_verifies = false;

@@ -11,6 +11,7 @@
 #include "transfer/backup/cluster_calls.h"
 #include "transfer/copy/raw_side.h"
 #include "transfer/copy/txn_side.h"
+#include "transfer/fence/fence.h"
 #include "transfer/repository/ranges.h"
 
 namespace rutile::copy {
@@ -159,7 +160,21 @@ Status Session::Claim(const Options& options) const {
     reversal.Finish();
     RUTILE_RETURN_IF_ERROR(TraceSources(options, Duration::max()));
   }
-  return ownership->Claim(cluster.id());
+  RUTILE_RETURN_IF_ERROR(ownership->Claim(cluster.id()));
+  if (is_fence_settled) return {};
+  const fence::Options fence{
+      .name = name,
+      .description = "the migration from " + source_addresses.front(),
+      .ranges = {backup::RangeOf(options.is_raw, destination->Encode(options.range))},
+      .takes_over = options.takes_over};
+  job::Cluster& target = destination->cluster();
+  if (options.fences) {
+    RUTILE_RETURN_IF_ERROR(fence::RaiseIfPossible(target, fence, options.work).status());
+  } else if (options.takes_over) {
+    RUTILE_RETURN_IF_ERROR(fence::LiftOverlapping(target, fence.ranges));
+  }
+  is_fence_settled = true;
+  return {};
 }
 
 Result<client::FeedHazard> Session::FindFeedHazard(const Options& options) const {

@@ -66,6 +66,7 @@ struct Session {
   std::unique_ptr<FingerprintFiles> fingerprint_files = {};
   std::optional<Fingerprints> fingerprints = {};
   std::unique_ptr<job::Ownership> ownership = {};
+  mutable bool is_fence_settled = false;  // Claim() has raised or lifted what the options ask for.
 };
 
 }  // namespace rutile::copy

@@ -6,6 +6,7 @@
 #include "transfer/backup/cluster_calls.h"
 #include "transfer/backup/create.h"
 #include "transfer/backup/progress_records.h"
+#include "transfer/backup/selection.h"
 #include "transfer/repository/bulk_changes.h"
 #include "transfer/repository/catalog.h"
 #include "transfer/repository/ranges.h"
@@ -45,8 +46,8 @@ Result<std::optional<std::string>> LoadNewestState(Repository& repository,
 
 }  // namespace
 
-std::string LogBackup::BarrierService() const {
-  return kLogBackupBarrierPrefix + crypto::Sha256(repository_.storage().location()).substr(0, 12);
+std::string LogBackupBarrierOf(const std::string& location) {
+  return kLogBackupBarrierPrefix + crypto::Sha256(location).substr(0, 12);
 }
 
 Status LogBackup::Begin() {
@@ -80,11 +81,7 @@ Status LogBackup::Begin() {
 
 void LogBackup::ChooseScope(const BackupManifest* backup) {
   for (const bool is_raw : {true, false}) {
-    const auto mode = is_raw ? codec::KeyMode::kRaw : codec::KeyMode::kTransactional;
-    BackupRange scope =
-        RangeOf(is_raw, cluster_.api() == codec::ApiVersion::kV1
-                            ? KeyRange()
-                            : KeyRange{codec::ModeBegin(mode), codec::ModeEnd(mode)});
+    BackupRange scope = AllKeys(cluster_.api(), is_raw);
     std::optional<FeedCopier>& copier = is_raw ? raw_ : transactional_;
     copier.reset();
     if (backup != nullptr) {
@@ -129,7 +126,7 @@ Status LogBackup::End(bool is_dry_run) {
                                                          ? HasLogCheckpoint(cluster_, location)
                                                          : RemoveLogCheckpoint(cluster_, location));
   // The barrier of a log backup that stopped long ago has expired by itself.
-  if (had_checkpoint || services.contains(BarrierService())) {
+  if (had_checkpoint || services.contains(barrier_.service())) {
     return is_dry_run ? Status() : barrier_.Remove(cluster_.timeout());
   }
   const bool has_other = std::ranges::any_of(services, [](const auto& service) {
@@ -145,7 +142,7 @@ Status LogBackup::End(bool is_dry_run) {
 Status LogBackup::RenewBarrier() {
   if (checkpoint() != 0) return barrier_.Hold(checkpoint());
   RUTILE_ASSIGN_OR_RETURN(const auto services, ListGcBarriers(cluster_));
-  const auto barrier = services.find(BarrierService());
+  const auto barrier = services.find(barrier_.service());
   if (barrier == services.end()) return {};
   Status renewed = barrier_.Hold(barrier->second);
   // If it has expired just now, Begin() reports the gap.

@@ -16,6 +16,9 @@
 
 namespace rutile::backup {
 
+// Returns the service name of the GC barrier that a log backup to `location` holds.
+std::string LogBackupBarrierOf(const std::string& location);
+
 // The log backup, which enables point-in-time recovery (PITR). Each call of Advance() copies the
 // changes since the checkpoint, and a GC barrier keeps the versions that the next call needs.
 //
@@ -71,8 +74,6 @@ class LogBackup {
   bool ReadAhead();
 
  private:
-  // Returns the name of the GC barrier, which is derived from the location.
-  std::string BarrierService() const;
   // Creates the copiers for the keys of `backup`, or for all keys if it is null.
   void ChooseScope(const BackupManifest* backup);
   Result<std::uint64_t> SetFirstBarrier(const std::vector<std::uint64_t>& candidates);
@@ -92,7 +93,8 @@ class LogBackup {
   Repository& repository_;
   const Options options_;
   CommitExport export_;
-  job::GcBarrier barrier_{cluster_, BarrierService(), options_.keep, job::IgnoreNote};
+  job::GcBarrier barrier_{cluster_, LogBackupBarrierOf(repository_.storage().location()),
+                          options_.keep, job::IgnoreNote};
   std::optional<FeedCopier> transactional_;  // It is set by Begin().
   std::optional<FeedCopier> raw_;            // It is unset if the backups have no raw keys.
   BackupManifest checkpoint_;                // SegmentWriter::Open() continues from it.

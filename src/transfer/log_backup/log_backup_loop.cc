@@ -16,6 +16,7 @@ Status LogBackupLoop::Run() {
   bool was_waiting = false;
   while (process.CheckStop().ok()) {
     const Result<std::optional<BackupManifest>> segment = Attempt();
+    options_.on_attempt(segment.status());
     if (segment.ok()) {
       if (was_waiting) options_.on_note("the log backup has resumed");
       if (segment.value()) RUTILE_RETURN_IF_ERROR(options_.on_segment(*segment.value()));

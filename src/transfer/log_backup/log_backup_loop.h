@@ -32,6 +32,7 @@ class LogBackupLoop {
     // An error from this callback ends the loop.
     std::function<Status(const BackupManifest&)> on_segment = {};
     std::function<void(const std::string&)> on_note = {};
+    std::function<void(const Status&)> on_attempt = [](const Status&) {};
   };
 
   // The references must outlive the loop.

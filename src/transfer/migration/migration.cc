@@ -7,6 +7,7 @@
 
 #include "job/retry.h"
 #include "transfer/copy/session.h"
+#include "transfer/fence/fence.h"
 
 namespace rutile::migration {
 namespace {
@@ -134,19 +135,8 @@ Status CatchUpAndCompare(const Options& options, const copy::CutoverOptions& cut
                     "source, cut over with --overwrite");
 }
 
-}  // namespace
-
-Status KeepCurrent(const Options& options) {
-  RUTILE_ASSIGN_OR_RETURN(const bool uses_feed, UsesFeed(options));
-  if (!uses_feed) return RepeatPasses(options);
-  copy::FollowOptions follow = options.follow;
-  follow.is_cutover_due = [] { return Result(false); };
-  return copy::Follow(options.copy, follow).status();
-}
-
-Result<Switch> CutOver(const Options& options, const std::function<Status()>& stop_writers) {
-  RUTILE_ASSIGN_OR_RETURN(const bool uses_feed, UsesFeed(options));
-  if (!uses_feed) return CutOverWithPasses(options, stop_writers);
+Result<Switch> CutOverWithFeed(const Options& options,
+                               const std::function<Status()>& stop_writers) {
   const Clock& clock = *options.copy.work.process;
   Instant stopped_at = clock.Now();
   Switch result;
@@ -168,6 +158,29 @@ Result<Switch> CutOver(const Options& options, const std::function<Status()>& st
   RUTILE_RETURN_IF_ERROR(
       CatchUpAndCompare(unlimited, cutover, stop_writers ? prepare : nullptr, &result));
   result.pause = clock.Now() - stopped_at;
+  return result;
+}
+
+}  // namespace
+
+Status KeepCurrent(Options options) {
+  options.copy.fences = true;
+  RUTILE_ASSIGN_OR_RETURN(const bool uses_feed, UsesFeed(options));
+  if (!uses_feed) return RepeatPasses(options);
+  copy::FollowOptions follow = options.follow;
+  follow.is_cutover_due = [] { return Result(false); };
+  return copy::Follow(options.copy, follow).status();
+}
+
+Result<Switch> CutOver(Options options, const std::function<Status()>& stop_writers) {
+  options.copy.fences = true;
+  RUTILE_ASSIGN_OR_RETURN(const bool uses_feed, UsesFeed(options));
+  RUTILE_ASSIGN_OR_RETURN(const Switch result, uses_feed
+                                                   ? CutOverWithFeed(options, stop_writers)
+                                                   : CutOverWithPasses(options, stop_writers));
+  options.copy.only_verifies = true;
+  RUTILE_ASSIGN_OR_RETURN(const auto session, copy::Session::Open(options.copy, /*follows=*/false));
+  RUTILE_RETURN_IF_ERROR(fence::Lift(session.destination->cluster(), session.name));
   return result;
 }
 

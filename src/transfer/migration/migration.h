@@ -22,7 +22,8 @@ struct Options {
 };
 
 // Copies the keys, and keeps the destination current until the job is interrupted or fails.
-Status KeepCurrent(const Options& options);
+// If the destination has fences, its keys reject other writers until a cutover has succeeded.
+Status KeepCurrent(Options options);
 
 struct Switch {
   std::uint64_t timestamp = 0;  // The sides are equal as of this timestamp, if the keys have one.
@@ -34,6 +35,6 @@ struct Switch {
 // Compares all keys while the application runs, calls `stop_writers` on any thread, applies the
 // last changes, and compares the sides again. `stop_writers` is null if they have stopped already.
 // After an error the application must stay with the source, and KeepCurrent() can go on.
-Result<Switch> CutOver(const Options& options, const std::function<Status()>& stop_writers);
+Result<Switch> CutOver(Options options, const std::function<Status()>& stop_writers);
 
 }  // namespace rutile::migration

@@ -55,6 +55,7 @@ class LiveNonces {
 };
 
 job::ProcessId::State StateOf(const LockFile& file, const LockOptions& options) {
+  if (options.process.Supersedes(file.process)) return job::ProcessId::State::kExited;
   if (file.process.machine.empty() || file.process != options.process) {
     const job::ProcessId::State state = file.process.GetState();
     // A log backup outlives its locks, and may have left this file during an outage.

@@ -33,7 +33,7 @@ class Pruner {
                             LocationLock::IsLogBackupWriting(storage_, {.work = options_.work}));
     RUTILE_ASSIGN_OR_RETURN(catalog_, Catalog::Load(repository_));
     const std::span<const std::uint64_t> ids = catalog_.backups;
-    const auto kept = ids.last(std::min(options_.keep, ids.size()));
+    const auto kept = ids.subspan(CountExpired(catalog_.backups, options_));
     const auto dropped = ids.first(ids.size() - kept.size());
     RUTILE_ASSIGN_OR_RETURN(const std::set<std::string> needed, NeededFiles(kept));
     if (!dropped.empty()) RUTILE_RETURN_IF_ERROR(CheckCanDrop(dropped, kept));
@@ -229,6 +229,12 @@ Result<bool> HasBackupFiles(external::Storage& storage) {
 }
 
 }  // namespace
+
+std::size_t CountExpired(const std::vector<std::uint64_t>& backups, const PruneOptions& options) {
+  std::size_t count = 0;
+  while (count + options.keep < backups.size() && backups[count + 1] <= options.keep_since) ++count;
+  return count;
+}
 
 Result<PruneResult> Prune(Repository& repository, const PruneOptions& options) {
   external::Storage& storage = repository.storage();

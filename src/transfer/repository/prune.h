@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <vector>
 
 #include "job/work.h"
 #include "transfer/repository/file_check.h"
@@ -10,6 +12,8 @@ namespace rutile::backup {
 
 struct PruneOptions {
   std::size_t keep = 1;  // The number of backups to keep. REQUIRES: at least 1.
+  // It also keeps the backups that a restore to this timestamp or a later one needs.
+  std::uint64_t keep_since = UINT64_MAX;
   bool keeps_unfinished = false;
   bool allows_empty = false;                 // Allows removing the last backups that have keys.
   bool is_dry_run = false;                   // Only counts what it would remove.
@@ -24,6 +28,9 @@ struct PruneResult {
   std::size_t files = 0;
   bool unfinished = false;
 };
+
+// Returns how many of the oldest `backups`, which are in order, Prune() would remove.
+std::size_t CountExpired(const std::vector<std::uint64_t>& backups, const PruneOptions& options);
 
 // Removes all but the newest backups, the files and log segments that only the others need, and
 // whatever failed or killed runs have left. It locks the location, but a log backup may run

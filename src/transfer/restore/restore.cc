@@ -13,6 +13,7 @@
 #include "job/ownership.h"
 #include "job/retry.h"
 #include "transfer/backup/progress_records.h"
+#include "transfer/fence/fence.h"
 #include "transfer/repository/verify.h"
 #include "transfer/restore/state_restore.h"
 #include "transfer/restore/target.h"
@@ -69,6 +70,7 @@ class Restorer {
            const RestoreOptions& options, const RestorePlan& plan,
            const std::vector<RewriteRule>& rules, std::function<Status()> before_writing)
       : before_writing_(std::move(before_writing)),
+        cluster_(cluster),
         target_(target),
         repository_(repository),
         options_(options),
@@ -86,6 +88,7 @@ class Restorer {
       return status.WithMessage(
           fmt::format("{}; some keys may be restored: {}", status.message(), AdviceAfter(status)));
     }
+    if (undo_timestamp_ != 0) RUTILE_RETURN_IF_ERROR(fence::Lift(cluster_, FenceName()));
     ownership_.Finish();
     if (mismatch_) {
       return Status(Code::kFailedPrecondition,
@@ -111,7 +114,8 @@ class Restorer {
                          .bytes = all.bytes,
                          .expired = done_.expired,
                          .replaced = replaced_,
-                         .deleted = deleted_};
+                         .deleted = deleted_,
+                         .undo_timestamp = undo_timestamp_};
   }
 
  private:
@@ -169,7 +173,28 @@ class Restorer {
     if (options_.is_dry_run) return {};
     RUTILE_RETURN_IF_ERROR(SaveCheckpoint());
     RUTILE_RETURN_IF_ERROR(ownership_.Claim(plan_.backup.cluster_id()));
+    RUTILE_RETURN_IF_ERROR(KeepOthersOut());
     PreSplitRegions();
+    return {};
+  }
+
+  std::vector<BackupRange> Ranges() const {
+    return {record_.ranges().begin(), record_.ranges().end()};
+  }
+  // A rollback from retained versions can finish what this one has begun, and the other way around.
+  std::string FenceName() const { return fence::NameFor("rollback", Ranges()); }
+
+  Status KeepOthersOut() {
+    if (!options_.replaces)
+      return options_.takes_over ? fence::LiftOverlapping(cluster_, Ranges()) : Status();
+    RUTILE_ASSIGN_OR_RETURN(
+        undo_timestamp_,
+        fence::RaiseIfPossible(cluster_,
+                               {.name = FenceName(),
+                                .description = "a rollback to " + FormatTimestamp(plan_.at),
+                                .ranges = Ranges(),
+                                .takes_over = options_.takes_over},
+                               options_.work));
     return {};
   }
 
@@ -345,6 +370,7 @@ class Restorer {
   }
 
   const std::function<Status()> before_writing_;  // It runs once the target has been accepted.
+  job::Cluster& cluster_;
   RestoreTarget& target_;
   Repository& repository_;
   const RestoreOptions& options_;
@@ -356,6 +382,7 @@ class Restorer {
   std::uint64_t layout_ = 0;  // A hash of the parts, which change when a segment is sealed.
   bool is_resumed_ = false;
   std::uint64_t deleted_ = 0;
+  std::uint64_t undo_timestamp_ = 0;
   std::atomic<std::uint64_t> replaced_ = 0;
   Mutex mutex_;  // Guards the fields below while tasks run.
   Tally done_;
@@ -399,7 +426,7 @@ Status PrepareCluster(job::Cluster& cluster, RestoreTarget& target, Repository& 
                            "--cluster-state add restores these too"));
   // The administrators of the same cluster have turned access control off themselves.
   if (!restore.was_protected() || plan.backup.cluster_id() == cluster.id()) return {};
-  RUTILE_ASSIGN_OR_RETURN(const bool is_protected, restore.IsProtected());
+  RUTILE_ASSIGN_OR_RETURN(const bool is_protected, IsProtected(cluster));
   if (is_protected) return {};
   return {Code::kFailedPrecondition,
           "no key was restored: access control protected these keys, but this cluster does not "
@@ -410,7 +437,7 @@ Status PrepareCluster(job::Cluster& cluster, RestoreTarget& target, Repository& 
 
 // A log backup of the same cluster has the state from before the restore.
 Status ExplainUndo(job::Cluster& cluster, Repository& repository, const RestoreOptions& options) {
-  if (!options.replaces || options.is_dry_run) return {};
+  if (!options.replaces || options.is_dry_run || options.is_rollback) return {};
   const Result<bool> has_log = HasLogCheckpoint(cluster, repository.storage().location());
   if (!has_log.ok() || !has_log.value()) return {};
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster.GetTimestamp());
@@ -442,7 +469,7 @@ Result<RestoreResult> Restore(const std::shared_ptr<job::Cluster>& cluster, Repo
                           probe.MayHaveRows(/*is_raw=*/false, options.work));
   if (!selection.has_raw && !selection.has_transactional) return NoMatchingKey(repository, plan);
   if (options.replaces) selection = given;
-  RestoreTarget target(cluster, options.work);
+  RestoreTarget target(cluster, options.work, /*ingests=*/!options.is_rollback);
   StateRestore::KeyspaceIds keyspaces;
   std::uint32_t unused_id = 0xff'f000;  // A dry run creates no keyspace.
   const auto resolve = [&](const BackupKeyspace& keyspace) {

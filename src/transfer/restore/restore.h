@@ -40,7 +40,9 @@ struct RestoreOptions {
   // If true, existing keys are overwritten or left in place. Otherwise the target ranges must be
   // empty.
   bool overwrites = false;
-  bool replaces = false;  // The keys in the target ranges are deleted first.
+  bool replaces = false;  // The keys in the target ranges are fenced and deleted first.
+  // It ingests no SSTs, so that a rollback from retained versions can undo it. The caller says how.
+  bool is_rollback = false;
   StatePolicy state = StatePolicy::kIfNew;
   bool takes_over = false;  // See job::Ownership.
   bool is_dry_run = false;
@@ -57,6 +59,7 @@ struct RestoreResult {
   std::uint64_t expired = 0;   // The raw pairs that were skipped because their TTL had expired.
   std::uint64_t replaced = 0;  // In a dry run, the keys that have another value in the target.
   std::uint64_t deleted = 0;   // The keys that this run has found in the ranges that it replaces.
+  std::uint64_t undo_timestamp = 0;  // See fence::Raise(). It is zero without a fence.
 };
 
 // Restores the state at the requested timestamp, from the newest backup before it and the log

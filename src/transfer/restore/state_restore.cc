@@ -52,10 +52,10 @@ bool StateRestore::was_protected() const {
 }
 
 // A node applies the cluster's settings before it answers.
-Result<bool> StateRestore::IsProtected() {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, StoreAddresses(cluster_));
+Result<bool> IsProtected(job::Cluster& cluster) {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, StoreAddresses(cluster));
   Status last(Code::kUnavailable, "no node has told its access mode");
-  for (const auto& response : cluster_.CallNodes<GetSettingsResponse>(
+  for (const auto& response : cluster.CallNodes<GetSettingsResponse>(
            nodes, "/rutile.Operator/GetSettings", GetSettingsRequest(), Seconds(5))) {
     if (response.status().code() == Code::kUnimplemented) return false;
     if (client::IsDenial(response.status())) last = {};
@@ -74,6 +74,21 @@ Status StateRestore::Apply() {
   Note("restored", report.added());
   Note("warning: left out", report.left_out());
   return {};
+}
+
+Result<ImportStateResponse> StateRestore::Mirror() {
+  request_.set_mirrors(true);
+  RUTILE_ASSIGN_OR_RETURN(ImportStateResponse report, Import(/*is_dry_run=*/false));
+  RUTILE_ASSIGN_OR_RETURN(const ExportStateResponse current, ExportClusterState(cluster_));
+  const std::map<std::string, std::string> wanted = NodeSettingsOf(request_.state());
+  for (const auto& [name, value] : NodeSettingsOf(current.state())) {
+    if (wanted.contains(name)) continue;
+    const Status unset = SetNodeSetting(cluster_, name, std::nullopt);
+    if (job::IsTransient(unset) || job::EndsJob(unset)) return Status(unset).WithContext(name);
+    unset.ok() ? report.add_added("the default of " + name)
+               : report.add_left_out(fmt::format("the default of {} ({})", name, unset.message()));
+  }
+  return report;
 }
 
 Status StateRestore::Report(const std::string& verb, const std::string& advice) {
@@ -106,11 +121,13 @@ Result<ImportStateResponse> StateRestore::Import(bool is_dry_run) {
   for (auto setting = wanted.rbegin(); setting != wanted.rend(); ++setting) {
     const auto& [name, value] = *setting;
     const std::string what = Printable(fmt::format("{} {}", name, value));
-    if (const auto found = theirs.find(name); found != theirs.end()) {
-      if (found->second != value) report.add_left_out(what + ", because the cluster has another");
+    const auto found = theirs.find(name);
+    if (found != theirs.end() && found->second == value) continue;
+    if (found != theirs.end() && !request_.mirrors()) {
+      report.add_left_out(what + ", because the cluster has another");
       continue;
     }
-    const Status set = ApplySetting(name, value, is_dry_run);
+    const Status set = is_dry_run ? Status() : SetNodeSetting(cluster_, name, value);
     if (job::IsTransient(set) || job::EndsJob(set)) return Status(set).WithContext(what);
     set.ok() ? report.add_added(what)
              : report.add_left_out(fmt::format("{} ({})", what, set.message()));
@@ -118,23 +135,29 @@ Result<ImportStateResponse> StateRestore::Import(bool is_dry_run) {
   return report;
 }
 
-// As for `rutile config set`, every node must be able to run with the value.
-Status StateRestore::ApplySetting(const std::string& name, const std::string& value,
-                                  bool is_dry_run) {
-  if (is_dry_run) return {};
+Status SetNodeSetting(job::Cluster& cluster, const std::string& name,
+                      const std::optional<std::string>& value) {
   SetSettingRequest request;
   request.set_name(name);
-  request.set_value(value);
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, StoreAddresses(cluster_));
-  for (const auto& checked : cluster_.CallNodes<OperatorDone>(
-           nodes, "/rutile.Operator/CheckSetting", request, Seconds(5))) {
+  if (value) request.set_value(*value);
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, StoreAddresses(cluster));
+  for (const auto& checked : cluster.CallNodes<OperatorDone>(nodes, "/rutile.Operator/CheckSetting",
+                                                             request, Seconds(5))) {
     // A node that is down and lacks the secret would be locked out.
     if (name == kAccessMode || !job::IsTransient(checked.status()))
       RUTILE_RETURN_IF_ERROR(checked.status());
   }
   RUTILE_RETURN_IF_ERROR(
-      cluster_.CallPlacementLeader<OperatorDone>("/rutile.Operator/SetSetting", request).status());
-  return IsProtected().status();  // This makes the nodes apply it.
+      cluster.CallPlacementLeader<OperatorDone>("/rutile.Operator/SetSetting", request).status());
+  return IsProtected(cluster).status();  // This makes the nodes apply it.
+}
+
+Status EnableRawHistory(job::Cluster& cluster, const job::WorkOptions& work) {
+  RUTILE_ASSIGN_OR_RETURN(const bool has_history, HasRawHistory(cluster));
+  if (has_history) return {};
+  RUTILE_RETURN_IF_ERROR(SetNodeSetting(cluster, "raw-history", "true"));
+  work.on_note("turned the setting raw-history on, so that the changes of raw keys are included");
+  return {};
 }
 
 void StateRestore::Note(const std::string& verb,

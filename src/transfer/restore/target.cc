@@ -7,6 +7,7 @@
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
 #include "proto/rutile/node.pb.h"
+#include "transfer/backup/selection.h"
 #include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
@@ -27,13 +28,13 @@ std::span<const Row> FirstBatchOf(std::span<const Row> rows) {
 
 // A job may write one second's worth of its share of the rate limit at once.
 RestoreTarget::RestoreTarget(const std::shared_ptr<job::Cluster>& cluster,
-                             const job::WorkOptions& work)
+                             const job::WorkOptions& work, bool ingests)
     : cluster_(*cluster),
       raw_({cluster},
            {.has_ttls = true, .may_have_transactions = cluster->api() == codec::ApiVersion::kV1}),
       transactional_({cluster}),
-      ssts_(*cluster,
-            work.bytes_per_second == 0 ? SIZE_MAX : work.bytes_per_second / work.threads) {}
+      ssts_(*cluster, work.bytes_per_second == 0 ? SIZE_MAX : work.bytes_per_second / work.threads),
+      ingests_(ingests) {}
 
 Result<std::uint32_t> RestoreTarget::CreateKeyspace(const BackupKeyspace& keyspace) {
   CreateKeyspaceRequest request;
@@ -44,19 +45,29 @@ Result<std::uint32_t> RestoreTarget::CreateKeyspace(const BackupKeyspace& keyspa
   // An earlier attempt whose response was lost may have created it.
   if (!created.error().empty() && !cluster_.FindKeyspace(keyspace.name()).ok())
     return Status(Code::kInvalidArgument, created.error());
-  keyspacepb::KeyspaceState state = keyspacepb::ENABLED;
-  keyspacepb::KeyspaceState_Parse(keyspace.state(), &state);
+  RUTILE_RETURN_IF_ERROR(ChangeKeyspaceState(created.id(), "ENABLED", keyspace.state()));
+  return created.id();
+}
+
+Status RestoreTarget::ChangeKeyspaceState(std::uint32_t id, const std::string& from,
+                                          const std::string& to) {
+  const auto parse = [](const std::string& name) {
+    keyspacepb::KeyspaceState state = keyspacepb::ENABLED;
+    keyspacepb::KeyspaceState_Parse(name, &state);
+    return static_cast<int>(state);
+  };
   // A keyspace cannot skip a state.
-  for (int next = keyspacepb::DISABLED; next <= state; ++next) {
+  for (int state = parse(from), wanted = parse(to); state != wanted;) {
+    state = std::min(state + 1, wanted);
     keyspacepb::UpdateKeyspaceStateRequest update;
-    update.set_id(created.id());
-    update.set_state(static_cast<keyspacepb::KeyspaceState>(next));
+    update.set_id(id);
+    update.set_state(static_cast<keyspacepb::KeyspaceState>(state));
     RUTILE_RETURN_IF_ERROR(cluster_
                                .CallPlacementLeader<keyspacepb::UpdateKeyspaceStateResponse>(
                                    "/keyspacepb.Keyspace/UpdateKeyspaceState", update)
                                .status());
   }
-  return created.id();
+  return {};
 }
 
 void RestoreTarget::SplitAt(const std::vector<std::string>& keys) {
@@ -81,10 +92,7 @@ Result<std::uint64_t> RestoreTarget::ExpiryClock() {
 
 Result<bool> RestoreTarget::IsEmpty() {
   for (const bool is_raw : {false, true}) {
-    const auto mode = is_raw ? codec::KeyMode::kRaw : codec::KeyMode::kTransactional;
-    const KeyRange all = cluster_.api() == codec::ApiVersion::kV1
-                             ? KeyRange()
-                             : KeyRange{codec::ModeBegin(mode), codec::ModeEnd(mode)};
+    const KeyRange all = KeysOf(AllKeys(cluster_.api(), is_raw));
     const Result<std::optional<std::string>> key = side(is_raw).FirstKey(all);
     if (client::IsDenial(key.status()))
       return false;  // A user with few rights is no owner of a new cluster.
@@ -115,7 +123,7 @@ Result<std::uint64_t> RestoreTarget::DeleteKeys(const BackupRange& range, bool i
 Result<std::size_t> RestoreTarget::WriteSome(const RowSource::Part& part,
                                              std::span<const Row> rows) {
   // The SSTs of a log segment would overlap all the data before it, and so fill level 0.
-  if (!part.is_log) {
+  if (ingests_ && !part.is_log) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t ingested, ssts_.Ingest(part.is_raw, rows));
     if (ingested > 0) return ingested;
   }

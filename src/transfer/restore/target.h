@@ -17,13 +17,15 @@ namespace rutile::backup {
 // Blocking and thread-safe.
 class RestoreTarget {
  public:
-  RestoreTarget(const std::shared_ptr<job::Cluster>& cluster, const job::WorkOptions& work);
+  RestoreTarget(const std::shared_ptr<job::Cluster>& cluster, const job::WorkOptions& work,
+                bool ingests = true);
 
   copy::ClusterSide& side(bool is_raw) {
     return is_raw ? static_cast<copy::ClusterSide&>(raw_) : transactional_;
   }
   // Creates a keyspace with the same configuration and state, and returns its id.
   Result<std::uint32_t> CreateKeyspace(const BackupKeyspace& keyspace);
+  Status ChangeKeyspaceState(std::uint32_t id, const std::string& from, const std::string& to);
   // Splits regions at `keys` and scatters them, on a best-effort basis.
   void SplitAt(const std::vector<std::string>& keys);
   // Returns the time by which the cluster expires raw keys, in Unix seconds.
@@ -51,6 +53,7 @@ class RestoreTarget {
   copy::RawSide raw_;
   copy::TxnSide transactional_;
   SstTarget ssts_;
+  const bool ingests_;
 };
 
 }  // namespace rutile::backup

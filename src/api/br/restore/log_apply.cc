@@ -139,9 +139,10 @@ Status LogApply::WriteRecords() {
   if (mutations.empty()) return {};
   // The DownloadQueue observes the pause.
   deps_->node.regions().pacer().Charge(admission::Work::kDownload, busy_since_);
+  const store::RequestHeader header = rpc::ToHeader(request_.context(), deps_->clock);
+  RUTILE_RETURN_IF_ERROR(deps_->node.imports().CheckFences(header));
   const auto write = [&](auto done) {
-    deps_->node.imports().WriteRecords(rpc::ToHeader(request_.context(), deps_->clock), mutations,
-                                       std::move(done));
+    deps_->node.imports().WriteRecords(header, mutations, std::move(done));
   };
   for (Backoff backoff(Milliseconds(10), kMaxBusyPause);;) {
     RUTILE_ASSIGN_OR_RETURN(const auto outcome, Await<store::WriteOutcome>(write));

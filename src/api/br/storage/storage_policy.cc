@@ -1,16 +1,20 @@
 #include "api/br/storage/storage_policy.h"
 
 #include <cstddef>
+#include <filesystem>
 #include <utility>
 #include <vector>
 
 #include "api/br/storage/allowed_storage.h"
 #include "api/br/storage/bucket_credentials.h"
+#include "base/mutex.h"
 #include "base/printable.h"
+#include "base/text.h"
 #include "external_storage/azure/azure.h"
 #include "external_storage/cloud/bucket.h"
 #include "external_storage/gcs/gcs.h"
 #include "external_storage/local/confined_directory.h"
+#include "external_storage/open_bucket.h"
 #include "external_storage/paths.h"
 #include "external_storage/s3/protocol.h"
 
@@ -48,10 +52,13 @@ class DiscardingStorage final : public external::Storage {
   const std::string location_ = "noop://";
 };
 
-Status NotListed(const std::string& location) {
+Status NotListed(const std::string& location, const std::string& setting) {
   return Status(Code::kFailedPrecondition,
                 "the setting external-storage of this node does not allow " + location +
-                    "; add it to --external-storage on every node, and restart them");
+                    "; put the line `external-storage = \"" +
+                    (setting.empty() ? "" : setting + ",") + location +
+                    "\"` into every node's configuration file, which needs no restart, or restart "
+                    "them with that as --external-storage");
 }
 
 Status UnsupportedBackend(const std::string& name) {
@@ -80,11 +87,39 @@ external::Fields UploadHeaders(const ::backup::S3& request) {
        {"x-amz-storage-class", request.storage_class()}});
 }
 
+// Returns the request with which BR would name the same bucket.
+Result<::backup::StorageBackend> BackendOfLocation(std::string_view location,
+                                                   const external::Options& options) {
+  if (location.find_first_of("?@") != std::string_view::npos) {
+    return Status(Code::kInvalidArgument,
+                  "the location cannot have options or credentials; the nodes use their own");
+  }
+  const std::string_view scheme = location.substr(0, location.find("://"));
+  std::string_view prefix = location.substr(scheme.size() + 3);
+  const std::string bucket(TakeField(&prefix, '/'));
+  const auto fill = [&](auto* request) {
+    request->set_endpoint(options.endpoint);
+    request->set_bucket(bucket);
+    request->set_prefix(std::string(prefix));
+  };
+  ::backup::StorageBackend backend;
+  if (scheme == "s3") {
+    fill(backend.mutable_s3());
+    backend.mutable_s3()->set_region(options.region);
+    backend.mutable_s3()->set_force_path_style(!options.endpoint.empty());
+  }
+  if (scheme == "gcs" || scheme == "gs") fill(backend.mutable_gcs());
+  if (scheme == "azure" || scheme == "azblob") fill(backend.mutable_azure_blob_storage());
+  return backend;
+}
+
 }  // namespace
 
 struct StoragePolicy::Rules {
   OpenedStorage Open(const ::backup::StorageBackend& backend) const;
   OpenedStorage OpenLocal(const std::string& requested) const;
+  // Checks a directory that is opened by its path, which unlike a confined one keeps files private.
+  Status CheckPrivateDirectory(const std::string& requested) const;
   OpenedStorage OpenS3(const ::backup::S3& request) const;
   OpenedStorage OpenGcs(const ::backup::GCS& request) const;
   OpenedStorage OpenAzure(const ::backup::AzureBlobStorage& request) const;
@@ -98,9 +133,14 @@ struct StoragePolicy::Rules {
   // The node's AWS configuration. It is loaded only if the setting lists S3.
   Result<s3::Config> aws;
   std::shared_ptr<BucketCredentials> credentials;
-  // BR has used the endpoint before it asks a node to.
-  external::Patience patience = {.keeps_waiting = [](const Status&) { return true; },
-                                 .is_endpoint_known = true};
+  std::string setting;
+  external::Role role = external::Role::kNone;
+  external::Patience patience = {};
+};
+
+struct StoragePolicy::Source {
+  Mutex mutex;
+  std::shared_ptr<const Rules> rules GUARDED_BY(mutex);
 };
 
 OpenedStorage StoragePolicy::Rules::Open(const ::backup::StorageBackend& backend) const {
@@ -125,9 +165,24 @@ OpenedStorage StoragePolicy::Rules::Open(const ::backup::StorageBackend& backend
 OpenedStorage StoragePolicy::Rules::OpenLocal(const std::string& requested) const {
   RUTILE_ASSIGN_OR_RETURN(const std::string path, NormalizeDirectory(requested));
   const std::string* const root = allowed.FindDirectory(path);
-  if (root == nullptr) return NotListed(Printable(requested));
+  if (root == nullptr) return NotListed(Printable(requested), setting);
   return external::NewConfinedDirectory(
       *root, std::string(external::PathBelow(*root, path).value_or("")), kMaxExternalFileBytes);
+}
+
+Status StoragePolicy::Rules::CheckPrivateDirectory(const std::string& requested) const {
+  RUTILE_ASSIGN_OR_RETURN(const std::string path, NormalizeDirectory(requested));
+  const std::string* const root = allowed.FindDirectory(path);
+  if (root == nullptr) return NotListed(Printable(requested), setting);
+  const auto resolve = [](const std::string& directory) {
+    std::error_code error;
+    std::string resolved = std::filesystem::weakly_canonical(directory + "/", error);
+    while (resolved.ends_with('/')) resolved.pop_back();
+    return error ? directory : resolved;
+  };
+  if (external::PathBelow(resolve(*root), resolve(path))) return {};
+  return {Code::kFailedPrecondition, Printable(requested) + " leads out of " + Printable(*root) +
+                                         " through a symbolic link; give the real directory"};
 }
 
 OpenedStorage StoragePolicy::Rules::OpenS3(const ::backup::S3& request) const {
@@ -212,7 +267,7 @@ Result<BucketLocation> StoragePolicy::Rules::Check(Result<BucketLocation> locati
   if (!location.ok()) return location;
   if (location.value().bucket.empty()) return Status(Code::kInvalidArgument, "no bucket is given");
   if (allowed.FindBucket(location.value()) == nullptr)
-    return NotListed(location.value().ToString());
+    return NotListed(location.value().ToString(), setting);
   return location;
 }
 
@@ -238,47 +293,77 @@ Result<StoragePolicy> StoragePolicy::Parse(std::string_view setting, const exter
                   "--external-storage-role must be web-identity, container or instance");
   }
   RUTILE_ASSIGN_OR_RETURN(AllowedStorage allowed, AllowedStorage::Parse(setting));
-  Result<s3::Config> aws =
-      !allowed.HasS3() ? Result<s3::Config>(NotListed("S3")) : s3::Config::Load({}, system);
+  Result<s3::Config> aws = !allowed.HasS3()
+                               ? Result<s3::Config>(NotListed("S3", std::string(setting)))
+                               : s3::Config::Load({}, system);
+  const external::Role kind = role.empty() ? external::Role::kNone : roles.at(role);
   StoragePolicy policy;
-  policy.rules_ = std::make_shared<const Rules>(
+  policy.source_ = std::make_shared<Source>();
+  MutexLock lock(policy.source_->mutex);
+  policy.source_->rules = std::make_shared<const Rules>(
       Rules{.allowed = std::move(allowed),
             .system = system,
             .aws = std::move(aws),
-            .credentials = std::make_shared<BucketCredentials>(
-                role.empty() ? external::Role::kNone : roles.at(role), system)});
+            .credentials = std::make_shared<BucketCredentials>(kind, system),
+            .setting = std::string(setting),
+            .role = kind});
   return policy;
 }
 
 StoragePolicy StoragePolicy::CancelingUnless(const std::atomic<bool>& is_wanted) const {
-  return Changed([&is_wanted](Rules& rules) { rules.patience.is_wanted = &is_wanted; });
-}
-
-StoragePolicy StoragePolicy::Impatient() const {
-  return Changed([](Rules& rules) { rules.patience.keeps_waiting = nullptr; });
-}
-
-StoragePolicy StoragePolicy::Changed(const std::function<void(Rules&)>& change) const {
-  if (rules_ == nullptr) return *this;
-  const auto rules = std::make_shared<Rules>(*rules_);
-  change(*rules);
-  StoragePolicy policy;
-  policy.rules_ = rules;
+  StoragePolicy policy = *this;
+  policy.patience_.is_wanted = &is_wanted;
   return policy;
 }
 
+StoragePolicy StoragePolicy::Impatient() const {
+  StoragePolicy policy = *this;
+  policy.patience_.keeps_waiting = nullptr;
+  return policy;
+}
+
+StoragePolicy::Rules StoragePolicy::CurrentRules() const {
+  const std::shared_ptr<Source> source = source_ != nullptr ? source_ : Parse("").value().source_;
+  MutexLock lock(source->mutex);
+  Rules rules = *source->rules;
+  rules.patience = patience_;
+  return rules;
+}
+
+void StoragePolicy::Replace(const StoragePolicy& next) const {
+  auto rules = std::make_shared<const Rules>(next.CurrentRules());
+  MutexLock lock(source_->mutex);
+  source_->rules = std::move(rules);
+}
+
 Status StoragePolicy::CheckOnNode(const std::string& data_directory) const {
-  if (rules_ == nullptr) return {};
-  RUTILE_RETURN_IF_ERROR(rules_->allowed.CheckOutsideOf(data_directory));
-  if (!rules_->allowed.HasS3()) return {};
-  const Result<s3::Config>& aws = rules_->aws;
-  return (aws.ok() ? aws.value().MaxAttempts().status() : aws.status())
+  const Rules rules = CurrentRules();
+  RUTILE_RETURN_IF_ERROR(rules.allowed.CheckOutsideOf(data_directory));
+  if (!rules.allowed.HasS3()) return {};
+  return (rules.aws.ok() ? rules.aws.value().MaxAttempts().status() : rules.aws.status())
       .WithContext("the node's AWS configuration");
 }
 
+Status StoragePolicy::CheckLocation(const std::string& location,
+                                    const external::Options& options) const {
+  const Rules rules = CurrentRules();
+  if (location.find("://") == std::string::npos) return rules.CheckPrivateDirectory(location);
+  RUTILE_ASSIGN_OR_RETURN(const auto backend, BackendOfLocation(location, options));
+  return rules.Open(backend).status();
+}
+
+OpenedStorage StoragePolicy::OpenLocation(const std::string& location,
+                                          external::Options options) const {
+  RUTILE_RETURN_IF_ERROR(CheckLocation(location, options));
+  if (location.starts_with('/')) return external::NewLocalStorage(location);
+  const Rules rules = CurrentRules();
+  options.role = rules.role;
+  options.patience = patience_;
+  return external::OpenBucket(location, options, rules.system);
+}
+
 OpenedStorage StoragePolicy::Open(const ::backup::StorageBackend& backend) const {
-  if (rules_ == nullptr) return Parse("").value().Open(backend);
-  OpenedStorage storage = rules_->Open(backend);
+  OpenedStorage storage = CurrentRules().Open(backend);
   if (storage.ok()) return storage;
   // BR classifies errors by their text. This word makes it stop at once and show the message.
   const Status refusal = storage.status();

@@ -1,12 +1,12 @@
 #pragma once
 
 #include <atomic>
-#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 
 #include "base/status.h"
+#include "external_storage/cloud/options.h"
 #include "external_storage/storage.h"
 #include "proto/brpb.pb.h"
 
@@ -18,7 +18,7 @@ namespace rutile::br {
 
 // Decides which external storage a request may name, according to the `external-storage` setting.
 //
-// It is immutable, cheap to copy and thread-safe.
+// It is cheap to copy and thread-safe.
 class StoragePolicy {
  public:
   // Parses the setting, a comma-separated list. An empty one allows nothing. `role` is the setting
@@ -45,12 +45,28 @@ class StoragePolicy {
   // Get() fails for a file above 1 GiB.
   Result<std::unique_ptr<external::Storage>> Open(const ::backup::StorageBackend& backend) const;
 
+  // These two are for a location as `rutile backup` spells it, which is opened with the node's own
+  // credentials. They use the endpoint and the region in `options`. The check blocks only for a
+  // directory.
+  Status CheckLocation(const std::string& location, const external::Options& options) const;
+  Result<std::unique_ptr<external::Storage>> OpenLocation(const std::string& location,
+                                                          external::Options options) const;
+
+  // Makes this policy and all of its copies allow what `next` does. Storages that are open stay so.
+  // REQUIRES: both come from Parse().
+  void Replace(const StoragePolicy& next) const;
+
  private:
   struct Rules;
+  struct Source;
 
-  StoragePolicy Changed(const std::function<void(Rules&)>& change) const;
+  // Returns the current rules, with this policy's patience.
+  Rules CurrentRules() const;
 
-  std::shared_ptr<const Rules> rules_;
+  std::shared_ptr<Source> source_;  // If it is null, nothing is allowed.
+  // BR has used the endpoint before it asks a node to.
+  external::Patience patience_ = {.keeps_waiting = [](const Status&) { return true; },
+                                  .is_endpoint_known = true};
 };
 
 }  // namespace rutile::br

@@ -13,6 +13,7 @@
 #include "job/expiry_clock.h"
 #include "job/gc_barrier.h"
 #include "job/retry.h"
+#include "transfer/copy/follow/first_timestamp.h"
 #include "transfer/copy/follow/replicator.h"
 #include "transfer/copy/session.h"
 #include "transfer/copy/txn_side.h"
@@ -213,8 +214,10 @@ class Follower final : private Replicator::Host {
     }
     std::optional<job::BlockingWatch> watch;
     if (has_feed_) watch.emplace(OpenWatch(/*since=*/0));
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp,
-                            watch ? AwaitFirstTimestamp(*watch) : GetSourceTimestamp());
+    const auto check = [this] { return IsStopping() ? Interrupted() : Status(); };
+    RUTILE_ASSIGN_OR_RETURN(
+        const std::uint64_t timestamp,
+        watch ? AwaitFirstTimestamp(source_, *watch, check) : GetSourceTimestamp());
     if (timestamp == 0 && follow_.is_cutover_due) {
       return Status(
           Code::kFailedPrecondition,
@@ -256,24 +259,6 @@ class Follower final : private Replicator::Host {
                                 .assumes_no_raw_writes = options_.assumes_no_raw_writes},
                                session_.source->keyspace()),
             options_.work.on_note};
-  }
-
-  // Returns a timestamp up to which the source has applied everything, or zero for raw keys without
-  // history. A new timestamp would not do, because a raw write or an import with an earlier one may
-  // still be under way, and neither the copy nor the feed would see it.
-  Result<std::uint64_t> AwaitFirstTimestamp(job::BlockingWatch& watch) {
-    std::optional<std::uint64_t> established_at;
-    while (!IsStopping()) {
-      RUTILE_ASSIGN_OR_RETURN(const auto batch, ReadFeed(watch));
-      if (!batch) continue;
-      if (!established_at) {
-        RUTILE_ASSIGN_OR_RETURN(established_at, source_.GetTimestamp());
-      }
-      if (batch->resolved_ts == 0 || batch->resolved_ts >= *established_at) {
-        return batch->resolved_ts;
-      }
-    }
-    return Interrupted();
   }
 
   static Status Interrupted() {

@@ -1,0 +1,259 @@
+#include "transfer/standby/failover.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "codec/cluster_history.h"
+#include "job/gc_barrier.h"
+#include "transfer/backup/cluster_calls.h"
+#include "transfer/cluster_jobs/job_table.h"
+#include "transfer/repository/ranges.h"
+#include "transfer/restore/state_restore.h"
+#include "transfer/restore/target.h"
+#include "transfer/rollback/rollback.h"
+#include "transfer/standby/standby_record.h"
+
+namespace rutile::standby {
+namespace {
+
+// A switch does not stop the writers for a standby that is further behind.
+constexpr Duration kMaxSwitchLag = Seconds(10);
+
+Status NotAStandby() {
+  return {Code::kNotFound, "this cluster is not a standby; give the --endpoint of the standby"};
+}
+
+Status CheckCanFollow(job::Cluster& primary, job::Cluster& standby) {
+  const auto refuse = [](const char* why) { return Status(Code::kFailedPrecondition, why); };
+  if (primary.id() == standby.id()) {
+    return {Code::kInvalidArgument,
+            "--primary and --endpoint name the same cluster; --endpoint is the standby's"};
+  }
+  if (primary.api() != standby.api())
+    return refuse("the clusters have different API versions; start the standby with the primary's");
+  RUTILE_ASSIGN_OR_RETURN(const bool is_protected, backup::IsProtected(primary));
+  RUTILE_ASSIGN_OR_RETURN(const bool would_protect, backup::IsProtected(standby));
+  if (would_protect && !is_protected) {
+    return refuse(
+        "only the standby has access control, and the primary's users would replace its own; turn "
+        "it on in the primary first");
+  }
+  const Result<Standby> upstream = Describe(primary);
+  if (upstream.status().code() == Code::kNotFound) return {};
+  RUTILE_RETURN_IF_ERROR(upstream.status().WithContext("the primary"));
+  if (upstream.value().primary_cluster() != standby.id()) return {};
+  return refuse("that cluster follows this one; use `rutile standby switch` to reverse them");
+}
+
+// Creates the job, or gives an existing one for the same primary its current addresses.
+Status PutStandbyJob(job::Cluster& cluster, const Site& primary, const Standby& initial) {
+  const std::uint64_t generation = cluster.process().NewSeed();
+  const auto put = [&](ClusterJob* job) {
+    if (job->name().empty()) {
+      job->set_name(kJobName);
+      *job->mutable_standby() = initial;
+      job->mutable_standby()->set_primary_cluster(primary.cluster->id());
+    }
+    Standby& standby = *job->mutable_standby();
+    if (standby.primary_cluster() != primary.cluster->id() ||
+        standby.phase() != Standby::FOLLOWING) {
+      return Status(
+          Code::kAlreadyExists,
+          "this cluster follows another one, or is being promoted; see `rutile job list`");
+    }
+    standby.mutable_endpoints()->Assign(primary.endpoints.begin(), primary.endpoints.end());
+    job->set_generation(generation);
+    job->set_is_paused(false);
+    job->clear_errors();
+    return Status();
+  };
+  RUTILE_RETURN_IF_ERROR(cluster.PutMetadata(std::string(codec::kForeignDataKey), "1").status());
+  return cluster_job::ChangeJob(cluster, kJobName, "standby started", put).status();
+}
+
+// Moves the standby on to `phase`, unless it is further. That also deposes its runner.
+Result<Standby> EnterPhase(job::Cluster& cluster, Standby::Phase phase) {
+  const auto enter = [phase](ClusterJob* job) {
+    if (!job->has_standby()) return NotAStandby();
+    RUTILE_RETURN_IF_ERROR(Preview(job->standby()).status());
+    job->mutable_standby()->set_phase(std::max(phase, job->standby().phase()));
+    job->set_is_paused(true);
+    job->clear_runner();
+    job->clear_errors();
+    return Status();
+  };
+  RUTILE_ASSIGN_OR_RETURN(
+      const ClusterJob job,
+      cluster_job::ChangeJob(cluster, kJobName, "standby is " + Standby::Phase_Name(phase), enter));
+  return job.standby();
+}
+
+// Takes the fence from the runner, and returns the keys to their last consistent state.
+Status Settle(const std::shared_ptr<job::Cluster>& cluster, const Standby& standby,
+              const job::WorkOptions& work) {
+  RUTILE_RETURN_IF_ERROR(fence::Raise(*cluster, FenceOf(*cluster), work).status());
+  const std::uint64_t fallback = standby.fallback_timestamp();
+  if (fallback == 0) return {};
+  work.on_note("the standby was copying a large range, so it returns to its state before that");
+  job::GcBarrier barrier(*cluster, kFallbackBarrier, kBarrierTtl, work.on_note);
+  RUTILE_RETURN_IF_ERROR(barrier.Hold(fallback));
+  const KeyRange all = backup::KeysOf(backup::AllKeys(cluster->api(), /*is_raw=*/false));
+  return rollback::Rewrite(cluster, fallback, all, /*is_dry_run=*/false, work).status();
+}
+
+// Once the fence is lifted, a repeated call must not settle the keys again.
+Status OpenForWrites(job::Cluster& cluster) {
+  RUTILE_RETURN_IF_ERROR(EnterPhase(cluster, Standby::PROMOTED).status());
+  return fence::Lift(cluster, fence::kStandby);
+}
+
+Status RemoveStandbyJob(job::Cluster& cluster) {
+  job::GcBarrier(cluster, kFallbackBarrier, Duration(), job::IgnoreNote).Release();
+  return cluster_job::DeleteJob(cluster, kJobName);
+}
+
+void ReleasePrimary(job::Cluster& primary, std::uint64_t standby) {
+  for (const bool is_raw : {true, false}) {
+    job::GcBarrier(primary, BarrierOf(standby, is_raw), Duration(), job::IgnoreNote).Release();
+  }
+}
+
+// Returns the timestamp up to which the standby has everything, or zero if it is not consistent.
+std::uint64_t CommonCheckpoint(const Standby& standby) {
+  if (!IsConsistent(standby.raw()) || !IsConsistent(standby.transactional())) return 0;
+  return std::min({standby.raw().checkpoint(), standby.transactional().checkpoint(),
+                   standby.state_timestamp()});
+}
+
+Status CheckIsClose(job::Cluster& primary, const Standby& standby) {
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, primary.GetTimestamp());
+  const auto margin = static_cast<std::uint64_t>(ToMilliseconds(kMaxSwitchLag));
+  if (CommonCheckpoint(standby) + (margin << client::kTimestampCountBits) >= now) return {};
+  return {Code::kFailedPrecondition,
+          "the standby is more than 10 s behind, so nothing was changed; see `rutile job list`"};
+}
+
+// Stops the primary's writers, and waits until the standby has all that they wrote.
+Status CatchUp(job::Cluster& primary, job::Cluster& standby, const job::WorkOptions& work) {
+  RUTILE_RETURN_IF_ERROR(fence::Raise(primary, FenceOf(primary), work).status());
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t end, primary.GetTimestamp());
+  const auto has_all = [end](const ClusterJob& job) -> Result<bool> {
+    return CommonCheckpoint(job.standby()) >= end;
+  };
+  return cluster_job::AwaitJob(standby, kJobName, has_all, /*heeds_errors=*/false).status();
+}
+
+// Both clusters have the same keys, so the old primary follows from the present without a copy.
+Status Reverse(const Site& old_primary, const Site& successor) {
+  job::Cluster& cluster = *successor.cluster;
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster.GetTimestamp());
+  Standby reversed;
+  reversed.set_state_timestamp(now);
+  for (const bool is_raw : {true, false}) {
+    StandbyPosition& position =
+        is_raw ? *reversed.mutable_raw() : *reversed.mutable_transactional();
+    position.set_checkpoint(now);
+    position.set_is_complete(true);
+    RUTILE_RETURN_IF_ERROR(job::GcBarrier(cluster, BarrierOf(old_primary.cluster->id(), is_raw),
+                                          kBarrierTtl, job::IgnoreNote)
+                               .Hold(now));
+  }
+  return PutStandbyJob(*old_primary.cluster, successor, reversed);
+}
+
+}  // namespace
+
+Result<Standby> Describe(job::Cluster& standby) {
+  const Result<ClusterJob> job = cluster_job::GetJob(standby, kJobName);
+  if (job.status().code() == Code::kNotFound) return NotAStandby();
+  RUTILE_RETURN_IF_ERROR(job.status());
+  return job.value().standby();
+}
+
+Status Start(const Site& primary, const std::shared_ptr<job::Cluster>& standby, bool overwrites,
+             const job::WorkOptions& work) {
+  RUTILE_RETURN_IF_ERROR(CheckCanFollow(*primary.cluster, *standby));
+  const Result<Standby> existing = Describe(*standby);
+  if (existing.status().code() == Code::kNotFound) {
+    RUTILE_ASSIGN_OR_RETURN(const bool is_empty, backup::RestoreTarget(standby, work).IsEmpty());
+    if (!is_empty && !overwrites) {
+      return {Code::kAlreadyExists,
+              "the cluster at --endpoint has keys, so nothing was changed; pass --overwrite to "
+              "replace all of its keys, users and settings with the primary's"};
+    }
+    RUTILE_RETURN_IF_ERROR(fence::Raise(*standby, FenceOf(*standby), work).status());
+  } else {
+    RUTILE_RETURN_IF_ERROR(existing.status());
+  }
+  RUTILE_RETURN_IF_ERROR(
+      backup::EnableRawHistory(*primary.cluster, work).WithContext("the primary"));
+  return PutStandbyJob(*standby, primary, Standby());
+}
+
+Result<Promotion> Preview(const Standby& standby) {
+  if (!standby.raw().is_complete() || !standby.transactional().is_complete()) {
+    return Status(Code::kFailedPrecondition,
+                  "the standby has not finished its first copy, so it lacks keys; nothing was "
+                  "changed. Wait for it, or restore a backup");
+  }
+  return Promotion{.timestamp = standby.fallback_timestamp() != 0
+                                    ? standby.fallback_checkpoint()
+                                    : standby.transactional().checkpoint(),
+                   .raw_timestamp = standby.raw().checkpoint()};
+}
+
+Result<Promotion> Promote(const std::shared_ptr<job::Cluster>& standby,
+                          const job::WorkOptions& work) {
+  RUTILE_ASSIGN_OR_RETURN(const Standby record, EnterPhase(*standby, Standby::PROMOTING));
+  if (record.phase() != Standby::PROMOTED) RUTILE_RETURN_IF_ERROR(Settle(standby, record, work));
+  RUTILE_RETURN_IF_ERROR(OpenForWrites(*standby));
+  RUTILE_RETURN_IF_ERROR(RemoveStandbyJob(*standby));
+  return Preview(record);
+}
+
+Result<Promotion> Switch(const Site& primary, const Site& standby, const job::WorkOptions& work) {
+  job::Cluster& cluster = *standby.cluster;
+  RUTILE_ASSIGN_OR_RETURN(Standby record, Describe(cluster));
+  if (record.primary_cluster() != primary.cluster->id() || record.phase() == Standby::PROMOTING) {
+    return Status(
+        Code::kFailedPrecondition,
+        "the standby does not follow that cluster, or `rutile standby promote` has begun");
+  }
+  Instant began = cluster.Now();
+  if (record.phase() == Standby::FOLLOWING) {
+    if (Describe(*primary.cluster).status().code() != Code::kNotFound) {
+      return Status(Code::kFailedPrecondition,
+                    "the primary is itself a standby or does not respond; nothing was changed");
+    }
+    RUTILE_RETURN_IF_ERROR(CheckIsClose(*primary.cluster, record));
+    began = cluster.Now();
+    if (const Status error = CatchUp(*primary.cluster, cluster, work); !error.ok()) {
+      const bool is_open = fence::Lift(*primary.cluster, fence::kStandby).ok();
+      return error.WithMessage(
+          fmt::format("{}; {}", error.message(),
+                      is_open ? "the primary accepts writes again, and nothing has changed"
+                              : "the primary may be fenced: repeat the command, or run `rutile "
+                                "fence lift standby` there"));
+    }
+    RUTILE_ASSIGN_OR_RETURN(record, EnterPhase(cluster, Standby::SWITCHING));
+  }
+  if (record.phase() == Standby::SWITCHING) {
+    RUTILE_RETURN_IF_ERROR(Settle(standby.cluster, record, work));
+    RUTILE_RETURN_IF_ERROR(Reverse(primary, standby));
+  }
+  RUTILE_RETURN_IF_ERROR(OpenForWrites(cluster));
+  RUTILE_ASSIGN_OR_RETURN(Promotion promotion, Preview(record));
+  promotion.pause = cluster.Now() - began;
+  ReleasePrimary(*primary.cluster, cluster.id());
+  RUTILE_RETURN_IF_ERROR(RemoveStandbyJob(cluster));
+  return promotion;
+}
+
+Status Cancel(job::Cluster& standby) {
+  RUTILE_RETURN_IF_ERROR(cluster_job::SetPaused(standby, kJobName, true));
+  return RemoveStandbyJob(standby);
+}
+
+}  // namespace rutile::standby

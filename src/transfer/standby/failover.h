@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "job/cluster.h"
+#include "job/work.h"
+#include "proto/rutile/jobs.pb.h"
+
+// Makes a cluster a standby and a primary again, as a client. Each function that fails halfway
+// finishes its work if it is called again. See docs/operate/standby.md.
+namespace rutile::standby {
+
+// A cluster, and the addresses at which the other one's nodes reach it.
+struct Site {
+  std::shared_ptr<job::Cluster> cluster = {};
+  std::vector<std::string> endpoints = {};
+};
+
+// Fences `standby`, and gives it the job of following `primary`. Unless it `overwrites`, it fails
+// with kAlreadyExists if `standby` has keys.
+Status Start(const Site& primary, const std::shared_ptr<job::Cluster>& standby, bool overwrites,
+             const job::WorkOptions& work);
+
+// Returns the record of the standby, or kNotFound if the cluster is none.
+Result<Standby> Describe(job::Cluster& standby);
+
+// What a promoted cluster has, in timestamps of its former primary.
+struct Promotion {
+  // It has all commits up to this timestamp, and equals the primary as of that or a little later.
+  std::uint64_t timestamp = 0;
+  std::uint64_t raw_timestamp = 0;  // It has all raw writes up to this timestamp.
+  Duration pause = {};              // The time for which a switch has kept both clusters fenced.
+};
+
+// Returns what a promotion would give, or kFailedPrecondition if the first copy is unfinished.
+Result<Promotion> Preview(const Standby& standby);
+// Ends the job, makes the transactional keys consistent, and lifts the fence. It does not use the
+// primary.
+Result<Promotion> Promote(const std::shared_ptr<job::Cluster>& standby,
+                          const job::WorkOptions& work);
+// Fences the primary, waits until the standby has all its changes, promotes that, and makes the
+// primary follow it. If the standby does not catch up, the primary's fence is lifted again.
+Result<Promotion> Switch(const Site& primary, const Site& standby, const job::WorkOptions& work);
+
+// Ends the job and leaves the fence. The GC barriers in the primary expire by themselves.
+Status Cancel(job::Cluster& standby);
+
+}  // namespace rutile::standby
