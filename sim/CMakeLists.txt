@@ -155,7 +155,8 @@ rutile_test(sim
   DEPS base client codec engine mvcc sim)
 
 rutile_test(jobs
-  SOURCES jobs/admin_test.cc jobs/br_log_test.cc jobs/bulk_jobs_test.cc jobs/jobs_test.cc
+  SOURCES jobs/admin_test.cc jobs/br_log_test.cc jobs/bulk_jobs_test.cc jobs/cluster_jobs_test.cc
+          jobs/jobs_test.cc jobs/testing/sim_runners.cc
           jobs/testing/job_world.cc jobs/testing/sim_process.cc system_tests/broken_link_test.cc
   DEPS admin api_admin api_br sim transfer)
 

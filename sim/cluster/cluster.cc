@@ -16,6 +16,7 @@
 #include "engine/memory/memory_engine.h"
 #include "node/admission_control.h"
 #include "node/bootstrap/identity.h"
+#include "node/fence_keeper.h"
 #include "node/peer_router.h"
 #include "placement/tso/timekeeper.h"
 #include "recovery/service.h"
@@ -54,10 +55,11 @@ node::ClusterSpec SpecOf(std::size_t founders, std::size_t replicas, const std::
 struct Cluster::Services {
   explicit Services(node::Node& node)
       : gate({node.admission().controller(), node.admission().tenants(), node.store().clock()}),
-        raw(node.raw(), {.cluster = node.cluster().id, .gate = &gate}),
-        txn(node.txn(), {.cluster = node.cluster().id, .gate = &gate}),
+        config{.cluster = node.cluster().id, .gate = &gate, .fences = &node.fences().enforced()},
+        raw(node.raw(), config),
+        txn(node.txn(), config),
         // No simulated client calls SplitRegion.
-        store(node.store(), node.txn(), {.cluster = node.cluster().id, .gate = &gate},
+        store(node.store(), node.txn(), config,
               /*split=*/nullptr) {
     raw.Register(&methods);
     txn.Register(&methods);
@@ -72,6 +74,7 @@ struct Cluster::Services {
     recovery::RegisterRecoveryCalls(node, &methods);
   }
   const rpc::AdmissionGate gate;
+  const rpc::ServingConfig config;
   rpc::RawService raw;
   rpc::TxnService txn;
   rpc::StoreService store;

@@ -20,9 +20,11 @@ constexpr std::size_t kSiteNodes = 3;
 constexpr Duration kCalmTime = Seconds(12);  // The source gets its first keys meanwhile.
 constexpr Duration kFaultyTime = Seconds(120);
 
-void RegisterJobCalls(node::Node& node, rpc::Methods* methods) {
+void RegisterSiteCalls(node::Node& node, rpc::Methods* methods) {
   rpc::RegisterBackupCalls(node, methods);
   rpc::RegisterStateCalls(node, methods);
+  rpc::RegisterJobCalls(node, methods);
+  rpc::RegisterConsistencyCalls(node, methods);
   rpc::RegisterNodeCalls(node, methods);
   // Settings belong to the server around a node.
   methods->Handle<GetSettingsRequest, GetSettingsResponse>(
@@ -64,7 +66,7 @@ JobWorld::Site::Site(World& world, const std::string& name, std::size_t feed_mem
                       .keeps_raw_history = true,
                       .gc = {.safe_point_delay = {}},
                       .name = name,
-                      .register_calls = RegisterJobCalls}),
+                      .register_calls = RegisterSiteCalls}),
       nemesis(world, cluster, {}, DrawSiteFaults(world.random())),
       splits(world, cluster, {.interval = Seconds(1), .max_regions = 5, .merge_percent = 30},
              world.random().Next()),

@@ -37,14 +37,22 @@ class JobWorld {
   Cluster& source() { return source_.cluster; }
   bool HadFullSourceDisk() const { return source_.nemesis.count(Fault::kDiskFull) > 0; }
   void Heal();
+  // Cuts the power of all of the source's nodes, which stay down until RestoreSource().
+  void LoseSource() { source_.nemesis.KeepDown({0, 1, 2}); }
+  void RestoreSource() { source_.nemesis.KeepDown({}); }
   void StopWriters();
 
+  // Starts `job`, which must outlive its process. Finish() waits for the end, and returns whether
+  // it has succeeded.
+  SimProcess& Start(const Job& job);
+  bool Finish(SimProcess& process);
   // Runs `job` and disturbs it, with a kill, a power failure, a signal or a full disk. Returns
   // whether it has succeeded nevertheless.
   bool RunDisturbed(const Job& job);
   // Runs `job` until it succeeds, and disturbs the first `disturbances` runs.
   void RunToEnd(const Job& job, int disturbances = 0);
 
+  Pairs ReadSource(bool is_raw) { return Read("source", is_raw); }
   Pairs ReadDestination(bool is_raw) { return Read("destination", is_raw); }
   // Finishes the transactions of dead clients, as a reader does.
   void ResolveSourceLocks() { Read("source", /*is_raw=*/false); }
@@ -68,8 +76,6 @@ class JobWorld {
   };
 
   Pairs Read(const std::string& site, bool is_raw);
-  SimProcess& Start(const Job& job);
-  bool Finish(SimProcess& process);
 
   World world_;
   SimFileSystem disk_{world_};

@@ -136,6 +136,10 @@ void SimProcess::Spawn(std::function<void()> body) {
 }
 
 void SimProcess::Resume(std::shared_ptr<Fiber> fiber) {
+  if (const Duration rest = suspended_until_ - around_.world.Now(); rest > Duration()) {
+    around_.world.After(rest, [this, fiber] { Resume(fiber); });
+    return;
+  }
   running_ = std::move(fiber);
   running_->Switch(true);
   running_ = nullptr;

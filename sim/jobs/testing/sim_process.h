@@ -46,6 +46,8 @@ class SimProcess final : public job::Process {
   void Signal(job::Stop stop) { stop_ = stop; }
   // After the process has ended, the caller must restore the disk with CutPower().
   void Kill();
+  // Stops all of its threads for a while, as SIGSTOP does. Its requests in flight go on.
+  void Suspend(Duration time) { suspended_until_ = around_.world.Now() + time; }
   // Kills the process instead of one of its next requests or accesses to the bucket.
   void KillAtStep(std::uint64_t step) { steps_left_ = step; }
   bool is_killed() const { return is_killed_; }
@@ -80,6 +82,7 @@ class SimProcess final : public job::Process {
   std::optional<Status> result_;
   job::Stop stop_ = job::Stop::kNone;
   std::uint64_t steps_left_ = UINT64_MAX;
+  Duration suspended_until_ = {};
   bool is_killed_ = false;
 };
 
