@@ -42,6 +42,11 @@ set(extended_cases
     test_replace.Replace.test_a_dead_node_is_replaced_by_one_with_another_name_and_address
     test_request_limits.Amplification.test_many_compressed_requests_that_never_end
     test_request_limits.Amplification.test_many_small_calls_with_large_responses_that_nobody_reads
+    test_rollback.Fences
+    test_rollback.JuiceFs
+    test_scheduled_backup.Schedule.test_another_node_continues_after_the_runner_is_killed_or_frozen
+    test_scheduled_backup.Schedule.test_backups_in_a_bucket_expire_by_age_and_no_credentials_are_stored
+    test_scheduled_backup.Schedule.test_gaps_and_damage_cause_a_backup_and_a_vanished_location_is_an_error
     test_secure.ClusterState.test_gc_keeps_versions_for_the_longest_life_of_any_node
     test_secure.ClusterState.test_the_hold_of_a_flag_outlasts_its_node
     test_secure.ClusterState.test_the_last_release_keeps_the_records_of_its_jobs
@@ -49,6 +54,8 @@ set(extended_cases
     test_secure.Prepared.test_juicefs_runs_on_a_secured_playground_with_rights_to_its_prefix
     test_settings.Ranges.test_settings_at_their_lower_bounds_work_and_can_be_unset
     test_sizes.Sizes.test_values_of_any_size_are_scanned
+    test_standby.Failover.test_a_promotion_without_the_primary_has_whole_transactions_up_to_the_time_that_it_names
+    test_standby.Secured
     test_upgrade
     test_watch.Transactions.test_sums_hold_through_splits_merges_leader_transfers_and_kills
     test_whole_restore.Locations
