@@ -61,10 +61,13 @@ nav:
       - Back up:
           - operate/backup.md
           - operate/restore.md
+          - operate/rollback.md
+          - operate/standby.md
           - operate/buckets.md
           - operate/br.md
           - operate/raw-history.md
           - operate/jobs.md
+          - operate/fences.md
       - Diagnose:
           - operate/status.md
           - operate/console.md
@@ -119,6 +122,7 @@ nav:
           - internals/formats/backup.md
           - internals/formats/blobs.md
           - internals/formats/br.md
+          - internals/formats/cluster-jobs.md
           - internals/formats/command.md
           - internals/formats/configuration.md
           - internals/formats/copy-state.md
