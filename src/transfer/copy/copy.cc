@@ -175,9 +175,9 @@ class Run {
   Status DivideRange() {
     RUTILE_ASSIGN_OR_RETURN(std::vector<KeyRange> regions,
                             source_->DivideAtRegions(options_.range));
-    const Result<std::vector<KeyRange>> ranges =
-        DivideRanges(*source_, std::move(regions),
-                     std::min(kSegmentsPerJob * work_.threads, kMaxWantedSegments));
+    const Result<std::vector<KeyRange>> ranges = DivideRanges(
+        *source_, std::move(regions), std::min(kSegmentsPerJob * work_.threads, kMaxWantedSegments),
+        [this] { return work_.process->Now(); });
     RUTILE_RETURN_IF_ERROR(ranges.status().WithContext("reading the source"));
     state_.segments = NewSegments(ranges.value());
     return {};

@@ -9,12 +9,14 @@ namespace rutile::copy {
 namespace {
 
 constexpr std::size_t kMaxProbes = 2048;
+// Each probe takes a round trip, and the cluster may be far away.
+constexpr Duration kMaxProbeTime = Seconds(2);
 constexpr std::size_t kMaxBranchDepth = 128;
 
 // Finds the keys at which ranges branch, within a budget of probes.
 class BranchFinder {
  public:
-  explicit BranchFinder(Side& side) : side_(side) {}
+  BranchFinder(Side& side, const std::function<Instant()>& now) : side_(side), now_(now) {}
 
   // Returns the boundaries between the branches of the shallowest level that has several.
   Result<std::vector<std::string>> Boundaries(const KeyRange& range) {
@@ -25,34 +27,47 @@ class BranchFinder {
     RUTILE_ASSIGN_OR_RETURN(key, Probe({*key + '\0', range.upper}));
     if (!key) return boundaries;
     const std::string first = *key;
-    const std::size_t max_depth = std::min(first.size(), kMaxBranchDepth);
-    for (std::size_t depth = 1; depth <= max_depth && boundaries.empty(); ++depth) {
-      for (key = first; key;) {
-        const std::string branch_end = KeyRange::WithPrefix(key->substr(0, depth)).upper;
-        if (branch_end.empty()) break;
-        RUTILE_ASSIGN_OR_RETURN(key, Probe({branch_end, range.upper}));
-        if (key) boundaries.push_back(key->substr(0, depth));
-      }
+    // A key after the first branch of one level is also after that of each deeper level.
+    std::size_t depth = std::min(first.size(), kMaxBranchDepth);
+    for (std::size_t too_shallow = 0; too_shallow + 1 < depth;) {
+      const std::size_t middle = (too_shallow + depth) / 2;
+      RUTILE_ASSIGN_OR_RETURN(key, ProbeAfter(first.substr(0, middle), range));
+      (key ? depth : too_shallow) = middle;
+    }
+    for (key = first; key;) {
+      RUTILE_ASSIGN_OR_RETURN(key, ProbeAfter(key->substr(0, depth), range));
+      if (key) boundaries.push_back(key->substr(0, depth));
     }
     return boundaries;
   }
 
  private:
+  // Returns the first key of `range` after all those with `prefix`.
+  Result<std::optional<std::string>> ProbeAfter(const std::string& prefix, const KeyRange& range) {
+    const std::string end = KeyRange::WithPrefix(prefix).upper;
+    return end.empty() ? std::optional<std::string>() : Probe({end, range.upper});
+  }
+
   Result<std::optional<std::string>> Probe(const KeyRange& range) {
-    if (range.empty() || probes_ == kMaxProbes) return std::optional<std::string>();
+    if (range.empty() || probes_ == kMaxProbes || now_() >= deadline_) {
+      return std::optional<std::string>();
+    }
     ++probes_;
     return side_.FirstKey(range);
   }
 
   Side& side_;
+  const std::function<Instant()>& now_;
+  const Instant deadline_ = now_() + kMaxProbeTime;
   std::size_t probes_ = 0;
 };
 
 }  // namespace
 
 Result<std::vector<KeyRange>> DivideRanges(Side& side, std::vector<KeyRange> ranges,
-                                           std::size_t wanted) {
-  BranchFinder finder(side);
+                                           std::size_t wanted,
+                                           const std::function<Instant()>& now) {
+  BranchFinder finder(side, now);
   for (std::size_t before = 0; before < ranges.size() && ranges.size() < wanted;) {
     before = ranges.size();
     std::vector<KeyRange> divided;

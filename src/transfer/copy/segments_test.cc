@@ -13,8 +13,10 @@ namespace rutile::copy {
 namespace {
 
 // Divides `whole`, checks that the result covers it exactly, and returns the most keys in one part.
-std::size_t LargestPart(MemorySide& side, const KeyRange& whole, std::size_t wanted) {
-  const std::vector<KeyRange> ranges = DivideRanges(side, {whole}, wanted).value();
+std::size_t LargestPart(MemorySide& side, const KeyRange& whole, std::size_t wanted,
+                        Duration round_trip = {}) {
+  const auto now = [&] { return Instant() + round_trip * static_cast<int>(side.probes); };
+  const std::vector<KeyRange> ranges = DivideRanges(side, {whole}, wanted, now).value();
   EXPECT_LE(ranges.size(), 3 * wanted);
   std::string next = whole.lower;
   std::size_t largest = 0;
@@ -45,6 +47,13 @@ TEST(DivideRanges, DividesBinaryKeysWithinItsBudget) {
   }
   EXPECT_LE(LargestPart(side, {}, 512), 100u);
   EXPECT_LE(side.probes, 2048u);
+}
+
+TEST(DivideRanges, DividesTheKeysOfADistantClusterInTwoSeconds) {
+  MemorySide side;
+  for (int i = 10'000; i < 20'000; ++i) side.Put(std::string(100, 'k') + std::to_string(i), "v");
+  EXPECT_LE(LargestPart(side, {}, 256, Milliseconds(40)), 1000u);
+  EXPECT_LE(side.probes, 50u);
 }
 
 TEST(DivideRanges, KeepsARangeWithoutKeys) {

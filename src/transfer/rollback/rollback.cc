@@ -117,7 +117,8 @@ Result<Outcome> Rewrite(const std::shared_ptr<job::Cluster>& cluster, std::uint6
   earlier.ReadAt(timestamp);
   RUTILE_ASSIGN_OR_RETURN(std::vector<KeyRange> parts, earlier.DivideAtRegions(range));
   RUTILE_ASSIGN_OR_RETURN(
-      parts, copy::DivideRanges(earlier, std::move(parts), kSegmentsPerThread * work.threads));
+      parts, copy::DivideRanges(earlier, std::move(parts), kSegmentsPerThread * work.threads,
+                                [&work] { return work.process->Now(); }));
   copy::Passes passes(earlier, current, copy::NewSegments(parts));
   RUTILE_RETURN_IF_ERROR(passes.Transfer(
       work, [] { return Status(); }, is_dry_run));

@@ -105,7 +105,8 @@ Status KeyStream::Transfer(const KeyRange& range, bool is_whole) {
   copy::ClusterSide& source = source_.side(is_raw_);
   RUTILE_ASSIGN_OR_RETURN(std::vector<KeyRange> parts, source.DivideAtRegions(range));
   if (is_whole) {
-    RUTILE_ASSIGN_OR_RETURN(parts, copy::DivideRanges(source, std::move(parts), kSegments));
+    RUTILE_ASSIGN_OR_RETURN(parts, copy::DivideRanges(source, std::move(parts), kSegments,
+                                                      [this] { return primary_.Now(); }));
   }
   copy::Passes passes(source, destination_.side(is_raw_), copy::NewSegments(parts));
   // A fallback could not undo an ingestion.

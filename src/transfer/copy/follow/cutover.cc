@@ -57,7 +57,8 @@ Result<Verdict> CompareSides(const Options& options, const CutoverOptions& cutov
   if (!options.is_raw) static_cast<TxnSide&>(source).ReadAt(checkpoint);
   RUTILE_ASSIGN_OR_RETURN(std::vector<KeyRange> parts, source.DivideAtRegions(options.range));
   if (cutover.repairs) {
-    RUTILE_ASSIGN_OR_RETURN(parts, DivideRanges(source, std::move(parts), kCutoverSegments));
+    RUTILE_ASSIGN_OR_RETURN(parts, DivideRanges(source, std::move(parts), kCutoverSegments,
+                                                [&process] { return process.Now(); }));
   }
   Passes passes(source, *session.destination, NewSegments(parts));
   RUTILE_RETURN_IF_ERROR(passes.Verify(options.work, cutover.max_read_bytes));
