@@ -56,7 +56,7 @@ def free_addresses() -> tuple[str, str]:
 
 
 @contextlib.contextmanager
-def running_node(binary: pathlib.Path, directory: pathlib.Path) -> Iterator[tuple[str, str]]:
+def running_node(binary: pathlib.Path, directory: pathlib.Path, *flags: str) -> Iterator[tuple[str, str]]:
     """Runs a single node in `directory`, and yields its client address and status address once it is ready."""
     log = directory / 'node.log'
 
@@ -68,7 +68,7 @@ def running_node(binary: pathlib.Path, directory: pathlib.Path) -> Iterator[tupl
         address, status_address = free_addresses()
         with log.open('w') as output:
             node = subprocess.Popen([str(binary), 'serve', '--data', str(directory / f'data{attempt}'),
-                                     '--listen', address, '--status-listen', status_address],
+                                     '--listen', address, '--status-listen', status_address, *flags],
                                     stdout=output, stderr=output, env=clean_environment())
         try:
             wait_until(lambda: is_listening() or node.poll() is not None)

@@ -26,6 +26,7 @@ OPEN_LABELS_BY_METRIC = {
                             'reason': 'the reason of an election, transfer, split, merge or move'},
     'rutile_grpc_msg_errors_total': {'type': 'a TiKV call'},
     'rutile_health_problems': {'kind': 'a [problem kind](status.md#problems)'},
+    'rutile_job_healthy': {'name': "a job's name"},
     'rutile_failure_domains': {'domain': '`node`, or a label such as `zone`'},
     'rutile_survives_loss': {'domain': '`node`, or a label such as `zone`'},
     'tikv_grpc_msg_duration_seconds': {'type': 'a TiKV call, such as `raw_put` or `kv_prewrite`'},
@@ -41,7 +42,7 @@ supplied alert rules and Grafana dashboard.
 Metrics whose names start with `tikv_` have a counterpart of the same name in TiKV, and those that start with `pd_` or
 `grpc_server_` have one in PD. Some have fewer labels here. The series of a call appear when the node first serves it,
 and those of the coprocessor after its first task. A metric with the label `location` or `call` appears only after the
-first backup, log backup or unsupported call.
+first backup, log backup or unsupported call, and those of a job only while it exists.
 
 A histogram is exported as `_bucket`, `_sum` and `_count` series. Latency buckets grow by 9 % from 8 µs to 17 s, so a
 quantile in that range is within 10 % of the true value. Each latency histogram therefore has 174 series."""
@@ -93,14 +94,19 @@ def start_coprocessor_task(address: str) -> None:
 def collect_metrics(binary: pathlib.Path) -> dict[str, Metric]:
     expected = metrics_in_source()
     with tempfile.TemporaryDirectory(prefix='rutile-reference-') as directory, \
-            running_node(binary, pathlib.Path(directory)) as (address, status_address):
+            tempfile.TemporaryDirectory(prefix='rutile-reference-') as second, \
+            running_node(binary, pathlib.Path(second)) as (primary, _), \
+            running_node(binary, pathlib.Path(directory), '--external-storage',
+                         f'{directory}/scheduled') as (address, status_address):
         def scrape() -> dict[str, Metric]:
             return parse_metrics(http_get(status_address, '/metrics')[1])
 
-        # Some metrics exist only after a backup, a log backup, a coprocessor task or an unsupported call.
+        # Some metrics exist only after a backup, a log backup, a job, a coprocessor task or an unsupported call.
         run(binary, 'put', 'key', 'value', '--endpoint', address)
         run(binary, 'backup', 'create', f'{directory}/backup', '--endpoint', address)
         run(binary, 'backup', 'archive', f'{directory}/backup', '--once', '--endpoint', address)
+        run(binary, 'backup', 'schedule', f'{directory}/scheduled', '--segment', '1s', '--endpoint', address)
+        run(binary, 'standby', 'start', '--primary', primary, '--overwrite', '--endpoint', address)
         start_coprocessor_task(address)
         http_get(status_address, '/pd/api/v1/unsupported')
         wait_until(lambda: expected <= scrape().keys())
