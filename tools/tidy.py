@@ -352,6 +352,7 @@ class Names:
             for path in (root / top).rglob('*') if path.is_file() and path.suffix in ('', '.h', '.cc', '.py', '.txt'))))
         for path in root.glob('src/config/declarations.cc'):
             self.flags |= {f'--{name}' for name in re.findall(r'\.(?:name|alias) = "(.*?)"', path.read_text())}
+        self.flags |= {flag.removesuffix('-seconds') for flag in self.flags}  # Such a flag also takes a unit.
 
 
 def anchors(text):

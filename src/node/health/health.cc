@@ -75,7 +75,7 @@ class NodeDirectory {
   bool IsOldRelease(StoreId store) const {
     const NodeHealthView* node = Find(store);
     return node != nullptr && store != input_.self && node->status.heartbeat_age &&
-           !node->status.heartbeat.reports_health;
+           !node->status.heartbeat.abilities.reports_health;
   }
   std::size_t CountUp(const std::vector<StoreId>& stores) const {
     return static_cast<std::size_t>(

@@ -37,7 +37,7 @@ class HealthTest : public ::testing::Test {
       node.status.info = {.id = StoreId(n), .name = "n" + std::to_string(n)};
       node.status.heartbeat_age = Seconds(1);
       node.status.heartbeat.process = n;
-      node.status.heartbeat.reports_health = true;
+      node.status.heartbeat.abilities.reports_health = true;
       node.status.heartbeat.free_mib = 1000;
       node.report = {.sent = {.process = n, .uptime = Seconds(100)},
                      .readiness = Readiness::kReady};
@@ -224,7 +224,7 @@ TEST_F(HealthTest, ReportedProblemsCountByTheirSeverity) {
 }
 
 TEST_F(HealthTest, AnEarlierReleaseIsOnlyAWarningAndGetsTimeToSendItsLog) {
-  View(2).status.heartbeat.reports_health = false;
+  View(2).status.heartbeat.abilities.reports_health = false;
   View(2).report.reset();
   View(2).report_age.reset();
   EXPECT_THAT(Kinds(), ElementsAre("old_version"));

@@ -121,11 +121,10 @@ StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
                            .wall_ms = deps_.clock.MachineWallMillis(),
                            .cluster_version = options_.cluster_version,
                            .process = process_,
-                           .reports_health = true,
+                           .abilities = {.reports_health = true, .accepts_fenced_steps = true},
                            .labels = options_.labels,
                            .replicas = deps_.store.CountReplicas(),
                            .settings = {.is_encrypted = options_.is_encrypted},
-                           .accepts_fenced_steps = true,
                            .timing = {.monotonic_ms = MonotonicMillis(deps_.clock.Now())}};
   deps_.store.DescribeDisk(&heartbeat);
   if (const EtcdKeyValuePtr fences = deps_.group.View()->etcd.Find(codec::kFencesKey)) {

@@ -73,7 +73,7 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
   PutField(kWallMs, codec::EncodeFields(heartbeat.wall_ms), &out);
   PutField(kClusterVersionField, codec::EncodeFields(heartbeat.cluster_version), &out);
   PutField(kProcess, codec::EncodeFields(heartbeat.process), &out);
-  if (heartbeat.reports_health) PutField(kReportsHealth, codec::EncodeFields(1), &out);
+  if (heartbeat.abilities.reports_health) PutField(kReportsHealth, codec::EncodeFields(1), &out);
   PutField(kFreeMib, codec::EncodeFields(heartbeat.free_mib), &out);
   for (const auto& [key, value] : heartbeat.labels) {
     // Earlier releases know only the zone.
@@ -89,7 +89,8 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
     PutField(kDisk, codec::EncodeFields(heartbeat.disk), &out);
     PutField(kDiskBlockedSeconds, codec::EncodeFields(heartbeat.disk_blocked_seconds), &out);
   }
-  if (heartbeat.accepts_fenced_steps) PutField(kAcceptsOrderTerms, codec::EncodeFields(1), &out);
+  if (heartbeat.abilities.accepts_fenced_steps)
+    PutField(kAcceptsOrderTerms, codec::EncodeFields(1), &out);
   if (heartbeat.load != NodeLoad()) {
     PutField(kRequests, codec::EncodeFields(heartbeat.load.requests_per_second), &out);
     PutField(kWriteP99, codec::EncodeFields(heartbeat.load.write_p99_us), &out);
@@ -146,7 +147,7 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kLeaderMs: leader.ms = number.Varint(); break;
       case kClusterVersionField: heartbeat.cluster_version = number.Varint(); break;
       case kProcess: heartbeat.process = number.Varint(); break;
-      case kReportsHealth: heartbeat.reports_health = number.Varint() != 0; break;
+      case kReportsHealth: heartbeat.abilities.reports_health = number.Varint() != 0; break;
       case kFreeMib: heartbeat.free_mib = number.Varint(); break;
       case kZone: ReceiveLabel(kZoneLabel, value, &heartbeat.labels); break;
       case kLabel: {
@@ -164,7 +165,9 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kReplicasField: heartbeat.replicas = number.Varint(); break;
       case kDisk: heartbeat.disk = ToDiskCondition(number.Varint()); break;
       case kDiskBlockedSeconds: heartbeat.disk_blocked_seconds = number.Varint(); break;
-      case kAcceptsOrderTerms: heartbeat.accepts_fenced_steps = number.Varint() != 0; break;
+      case kAcceptsOrderTerms:
+        heartbeat.abilities.accepts_fenced_steps = number.Varint() != 0;
+        break;
       case kStartedMs: process.started_ms = number.Varint(); break;
       case kCommit: process.commit = Printable(value); break;
       case kConfigAddress: process.config_address = Printable(value, kMaxAddressBytes); break;

@@ -67,6 +67,16 @@ struct ReportedSettings {
   friend bool operator==(const ReportedSettings&, const ReportedSettings&) = default;
 };
 
+// What a node does that earlier releases of the same cluster version do not.
+struct NodeAbilities {
+  bool reports_health = false;
+  // It can decode an operator step that carries the placement leader's term. Others drop such a
+  // step.
+  bool accepts_fenced_steps = false;
+
+  friend bool operator==(const NodeAbilities&, const NodeAbilities&) = default;
+};
+
 // The status that a node sends to all nodes once a second, along with its region report. It is not
 // persisted. The encoded fields are tagged, so a receiver skips those that it does not know.
 struct StoreHeartbeat {
@@ -89,9 +99,9 @@ struct StoreHeartbeat {
   // Differs for each process of the node, so that receivers can detect a restart and send it all
   // routes again. It is zero if the sender does not report it.
   std::uint64_t process = 0;
-  bool reports_health = false;  // Earlier releases send no health reports.
-  std::uint64_t free_mib = 0;   // The free space on its disk.
-  Labels labels = {};           // The configured ones. StoreStatus has those in effect.
+  NodeAbilities abilities = {};
+  std::uint64_t free_mib = 0;  // The free space on its disk.
+  Labels labels = {};          // The configured ones. StoreStatus has those in effect.
   NodeLoad load = {};
   bool is_slow = false;      // Writes wait unusually long for its Raft log.
   bool was_slow = false;     // Its Raft log was slow recently; see store::SlowLogProbation.
@@ -102,9 +112,6 @@ struct StoreHeartbeat {
   ReportedSettings settings = {};
   store::DiskCondition disk = store::DiskCondition::kHealthy;
   std::uint64_t disk_blocked_seconds = 0;  // How long IsBlocked(disk) has been true.
-  // True if the node can decode an operator step that carries the placement leader's term. Earlier
-  // releases drop such a step.
-  bool accepts_fenced_steps = false;
   // This process has found transactional keys in its engine. Only nodes with API V1 report it.
   bool has_transactional_keys = false;
   ProcessInfo process_info = {};

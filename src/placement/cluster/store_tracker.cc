@@ -28,7 +28,7 @@ std::string StoreStatus::RutileVersion() const {
   const ProcessInfo& process = heartbeat.process_info;
   if (!process.version.empty()) return process.version;
   // A current build sends health reports, and has no process info until it has opened its ports.
-  const bool is_starting = heartbeat.reports_health && process.started_ms == 0;
+  const bool is_starting = heartbeat.abilities.reports_health && process.started_ms == 0;
   return heartbeat_age && !is_starting ? kOlderRutileVersion : "";
 }
 

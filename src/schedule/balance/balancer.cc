@@ -285,7 +285,7 @@ void Balancer::DispatchOperators(const placement::State& state) {
   std::set<StoreId> silent;
   fencing_stores_.clear();
   for (const placement::StoreStatus& store : deps_.placement.Stores()) {
-    if (store.heartbeat.accepts_fenced_steps) fencing_stores_.insert(store.info.id);
+    if (store.heartbeat.abilities.accepts_fenced_steps) fencing_stores_.insert(store.info.id);
     const bool stays = !IsDown(store) && store.state != placement::StoreState::kDecommissioning;
     if (HasMissedHeartbeats(store)) silent.insert(store.info.id);
     if (!IsDown(store)) nodes.up.insert(store.info.id);

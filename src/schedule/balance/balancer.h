@@ -142,7 +142,7 @@ class Balancer {
   MoveHistory history_;
   DivergedRegions diverged_;
   std::size_t stuck_count_ = 0;       // The number of problems that are currently reported.
-  std::set<StoreId> fencing_stores_;  // See StoreHeartbeat::accepts_fenced_steps.
+  std::set<StoreId> fencing_stores_;  // See NodeAbilities::accepts_fenced_steps.
   Instant last_plan_at_ = {};
   std::shared_ptr<const placement::PolicyMap> last_rules_;  // The rules at the last IsPlanDue().
   std::size_t last_move_count_ = 0;      // The moves in progress at the last IsPlanDue().

@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 
-#include "client/client.h"
 #include "external_storage/storage.h"
 #include "job/process.h"
 #include "proto/rutile/jobs.pb.h"
