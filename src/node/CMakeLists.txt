@@ -42,6 +42,7 @@ rutile_test(node
     bootstrap/known_nodes_test.cc
     bootstrap/run_registry_test.cc
     feeds_json_test.cc
+    fence_keeper_test.cc
     health/brief_status_test.cc
     health/health_report_test.cc
     health/health_test.cc

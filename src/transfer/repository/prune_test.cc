@@ -94,6 +94,16 @@ TEST_F(BackupPrune, NeverRemovesTheLastIntactBackup) {
   EXPECT_EQ(1U, Prune(repository_, {.keep = 2}).value().backups);
 }
 
+TEST(CountExpired, KeepsTheBackupThatTheOldestRetainedTimeNeeds) {
+  const std::vector<std::uint64_t> backups = {10, 20, 30};
+  EXPECT_EQ(CountExpired(backups, {.keep_since = 19}), 0u);
+  EXPECT_EQ(CountExpired(backups, {.keep_since = 20}), 1u);
+  EXPECT_EQ(CountExpired(backups, {.keep_since = 29}), 1u);
+  EXPECT_EQ(CountExpired(backups, {.keep_since = 99}), 2u);
+  EXPECT_EQ(CountExpired(backups, {.keep = 2, .keep_since = 99}), 1u);
+  EXPECT_EQ(CountExpired({}, {}), 0u);
+}
+
 TEST_F(BackupPrune, NeverRemovesTheBackupsOfAnotherCluster) {
   Saved(Write(10));
   BackupManifest other = Write(20);
