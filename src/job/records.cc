@@ -28,7 +28,7 @@ Status CheckCanChangeRecords(Cluster& cluster) {
   request.set_name(std::string(codec::kMinRetentionKey));
   request.set_expected("a value that it never has");
   return ExplainMissingRecords(
-      cluster.CallPlacementLeader<ChangeRecordResponse>("/rutile.Jobs/Renew", request).status());
+      cluster.CallPlacementLeader<ChangeRecordResponse>("/rutile.Jobs/Change", request).status());
 }
 
 Status ChangeRecord(Cluster& cluster, std::string_view key, const std::string& reason,

@@ -3,6 +3,7 @@ import datetime
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 
@@ -33,6 +34,9 @@ class ScheduleTest(BackupTest):
         wait_until('the log backup', lambda: any(millis(backup.get('archived_until')) > committed >> 18
                                                  for backup in self.backups()))
 
+    def earliest(self, at):
+        return wait_until('a period', lambda: re.search(r'any time from (\S+)', run('status', at=at).stdout))[1]
+
     def backups(self):
         return json.loads(self.backup('list', '--json').stdout or '{"backups": []}')['backups']
 
@@ -51,7 +55,7 @@ class Schedule(ScheduleTest):
         self.assert_error(self.backup('schedule', '--name', 'second', at=at), 1, 'already backs up')
         self.put(at, 'later\t1\n')
         self.await_restorable(at, 'put key 1\n')
-        self.await_status(at, 'restore:  any time from')
+        self.restored('--at', self.earliest(at))
         wait_until('a verification', lambda: self.job(at)['verified_seconds'])
         self.assertIn(b'\nrutile_job_healthy{name="backup"} 1\n', page(port, '/metrics'))
         restored = self.restored('--at', 'latest')
@@ -102,7 +106,7 @@ class Schedule(ScheduleTest):
             path.write_bytes(b'damaged')
         self.await_status(at, 'has an error in verification')
         wait_until('a backup after the damage', lambda: 'after damage' in run('events', at=at).stdout)
-        self.assertEqual(self.raw_keys(self.restored()), self.raw_keys(at))
+        self.assertEqual(self.raw_keys(self.restored('--at', self.earliest(at))), self.raw_keys(at))
 
         self.assert_ok(run('job', 'pause', 'backup', at=at))
         shutil.rmtree(self.folder)

@@ -58,22 +58,26 @@ Status CheckBackupsArePresent(job::Cluster& cluster, Repository& repository) {
   RUTILE_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> backups, repository.Backups());
   if (!backups.empty()) return {};
   const std::uint64_t millis = ParseInteger<std::uint64_t>(*record.value()).value_or(0) * 1000;
-  return {
-      Code::kFailedPrecondition,
-      fmt::format("{} has no backups, although this cluster made one there at {}; mount the volume "
-                  "again, or if the files are lost, run `rutile backup create` or `schedule` with "
-                  "--start-over",
-                  location, FormatTimestamp(millis << client::kTimestampCountBits))};
+  return {Code::kFailedPrecondition,
+          fmt::format(
+              "{} has no backups, although this cluster made one there at {}; mount the volume "
+              "again, or if the files are lost, repeat `rutile backup schedule` or `create` with "
+              "--start-over",
+              location, FormatTimestamp(millis << client::kTimestampCountBits))};
 }
 
 Status RecordRestorable(job::Cluster& cluster, Repository& repository, const Catalog& catalog) {
   if (catalog.backups.empty()) return {};
   RUTILE_ASSIGN_OR_RETURN(const std::vector<LogGap> gaps, FindLogGaps(repository, catalog));
-  const RestorableRange range = FindRestorableRange(catalog, gaps);
+  Catalog intact = catalog;
+  std::erase_if(intact.backups, [&](std::uint64_t id) { return id <= repository.damaged_until(); });
+  if (intact.backups.empty()) return RemoveRestorable(cluster, repository.storage().location());
+  const RestorableRange range = FindRestorableRange(intact, gaps);
+  // Both ends are rounded inward, so that they can be restored.
+  const std::uint64_t from = std::min(SecondsOf(range.from) + 1, SecondsOf(range.to));
   return cluster
-      .PutMetadata(
-          std::string(codec::kRestorablePrefix) + repository.storage().location(),
-          fmt::format("{} {} {:d}", SecondsOf(range.from), SecondsOf(range.to), range.ends_at_gap))
+      .PutMetadata(std::string(codec::kRestorablePrefix) + repository.storage().location(),
+                   fmt::format("{} {} {:d}", from, SecondsOf(range.to), range.ends_at_gap))
       .status();
 }
 

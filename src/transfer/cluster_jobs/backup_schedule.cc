@@ -36,6 +36,7 @@ class BackupScheduler {
  public:
   BackupScheduler(Run& run, backup::Repository& repository) : run_(run), repository_(repository) {
     work_.bytes_per_second = schedule_.bytes_per_second();
+    repository.set_damaged_until(run.claimed().damaged_until());
   }
 
   Status Execute() {
@@ -101,19 +102,22 @@ class BackupScheduler {
     if (backup::CountExpired(catalog.backups, prune) > 0) {
       Try(&prunes_, [&] { return backup::Prune(repository_, prune).status(); });
       RUTILE_ASSIGN_OR_RETURN(catalog, backup::Catalog::Load(repository_));
+      RUTILE_RETURN_IF_ERROR(backup::RecordRestorable(cluster_, repository_, catalog));
     }
-    RUTILE_RETURN_IF_ERROR(backup::RecordRestorable(cluster_, repository_, catalog));
     const bool is_due = cluster_.WallMillis() >= verified_ms_ + schedule_.verify_seconds() * 1000;
     if (is_due && !catalog.backups.empty()) Try(&verifications_, [this] { return Verify(); });
-    return {};
+    RUTILE_ASSIGN_OR_RETURN(catalog, backup::Catalog::Load(repository_));
+    awaits_log_ = !catalog.backups.empty() && catalog.LogEnd() < catalog.backups.back();
+    return backup::RecordRestorable(cluster_, repository_, catalog);
   }
 
   // Returns null if no backup is due.
   Result<const char*> FindReasonToBackUp(const backup::Catalog& catalog) {
     RUTILE_RETURN_IF_ERROR(cluster_.GetTimestamp().status());
     if (catalog.backups.empty()) return "the first one";
-    if (catalog.backups.back() <= TimestampAgo(schedule_.interval_seconds())) return "scheduled";
+    needs_full_ |= catalog.backups.back() <= repository_.damaged_until();
     if (needs_full_) return "after damage";
+    if (catalog.backups.back() <= TimestampAgo(schedule_.interval_seconds())) return "scheduled";
     RUTILE_ASSIGN_OR_RETURN(const auto gaps, backup::FindLogGaps(repository_, catalog));
     return backup::FindRestorableRange(catalog, gaps).ends_at_gap ? "after a gap in the log"
                                                                   : nullptr;
@@ -137,8 +141,8 @@ class BackupScheduler {
 
   Duration UntilRetry() const {
     const bool has_failed = backups_.pauses.last() != Duration();
-    return has_failed ? std::max(backups_.not_before - process_.Now(), Seconds(1))
-                      : Duration::max();
+    if (has_failed) return std::max(backups_.not_before - process_.Now(), Seconds(1));
+    return awaits_log_ ? Seconds(5) : Duration::max();
   }
 
   Status BackUp(const char* reason) {
@@ -155,16 +159,16 @@ class BackupScheduler {
                                                            manifest.diverged_regions().end()});
   }
 
-  // Damaged backups stay until they expire, so each new finding causes only one full backup.
   Status Verify() {
     RUTILE_ASSIGN_OR_RETURN(const backup::VerifyReport report,
                             backup::Verify(repository_, /*only=*/{}, work_));
-    if (!report.damage.empty()) {
-      needs_full_ |= std::exchange(known_damage_, report.damage.front()) != report.damage.front();
-      return {Code::kCorruption, report.damage.front()};
-    }
-    verified_ms_ = cluster_.WallMillis();
-    return run_.Update([this](ClusterJob* job) { job->set_verified_ms(verified_ms_); });
+    repository_.set_damaged_until(report.damaged_until);
+    if (report.damage.empty()) verified_ms_ = cluster_.WallMillis();
+    RUTILE_RETURN_IF_ERROR(run_.Update([&](ClusterJob* job) {
+      job->set_verified_ms(verified_ms_);
+      job->set_damaged_until(report.damaged_until);
+    }));
+    return report.damage.empty() ? Status() : Status(Code::kCorruption, report.damage.front());
   }
 
   Run& run_;
@@ -178,8 +182,8 @@ class BackupScheduler {
   Chore prunes_{.activity = "pruning", .pauses = {Seconds(5), Seconds(std::int64_t{6} * 3600)}};
   Chore verifications_{.activity = "verification", .pauses = {Seconds(5), Seconds(86'400)}};
   std::uint64_t verified_ms_ = run_.claimed().verified_ms();
-  std::string known_damage_;
   bool needs_full_ = false;
+  bool awaits_log_ = false;  // The log has not reached the newest backup yet.
 };
 
 }  // namespace

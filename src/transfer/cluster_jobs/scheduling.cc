@@ -86,6 +86,7 @@ Status ScheduleBackups(job::Cluster& cluster, const std::string& name,
     job->set_generation(generation);
     job->set_is_paused(false);
     job->clear_errors();
+    job->clear_verified_ms();  // The location may have other files now.
     return Status();
   };
   return ChangeJob(cluster, name, "backups scheduled to " + schedule.location(), set).status();

@@ -174,10 +174,17 @@ RestorableRange FindRestorableRange(const Catalog& catalog, const std::vector<Lo
     }
     return end;
   };
-  RestorableRange range{.from = catalog.backups.back(), .to = end_of(catalog.backups.back())};
-  range.ends_at_gap = range.to < catalog.LogEnd();
-  for (auto id = std::next(catalog.backups.rbegin());
-       id != catalog.backups.rend() && end_of(*id) >= range.from; ++id) {
+  // A running log backup takes seconds to reach a new backup, which must not hide the period.
+  constexpr std::uint64_t kMaxLogLag = std::uint64_t{60'000} << client::kTimestampCountBits;
+  const std::uint64_t log_end = catalog.LogEnd();
+  auto id = catalog.backups.rbegin();
+  if (catalog.backups.size() > 1 && *id > log_end && *id - log_end < kMaxLogLag &&
+      id[1] < log_end && end_of(id[1]) == log_end) {
+    ++id;
+  }
+  RestorableRange range{.from = *id, .to = end_of(*id)};
+  range.ends_at_gap = range.to < log_end;
+  for (++id; id != catalog.backups.rend() && end_of(*id) >= range.from; ++id) {
     range.from = *id;
   }
   return range;

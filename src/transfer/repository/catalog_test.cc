@@ -65,6 +65,10 @@ TEST_F(BackupCatalog, TheRestorableRangeIsTheNewestOneWithoutAGap) {
   EXPECT_EQ(range(), "10-25 gap");
   AddBackup(40);
   EXPECT_EQ(range(), "40-50");
+  AddBackup(60);
+  EXPECT_EQ(range(), "40-50");
+  AddSegment(50, 70);
+  EXPECT_EQ(range(), "40-70");
 }
 
 TEST_F(BackupCatalog, FindsSegmentsLostAtTheBeginningMiddleAndEnd) {

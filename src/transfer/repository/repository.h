@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -56,6 +57,9 @@ class Repository {
       : storage_(std::move(storage)), cipher_(std::move(cipher)) {}
   // The id of the key that new files get. Empty without encryption.
   std::string key_id() const { return cipher_ ? cipher_->key_id() : ""; }
+  // What the owner of this object knows as VerifyReport::damaged_until.
+  std::uint64_t damaged_until() const { return damaged_until_; }
+  void set_damaged_until(std::uint64_t timestamp) { damaged_until_ = timestamp; }
   external::Storage& storage() { return *storage_; }
 
   // Returns the ids of all backups, in order. A backup's id is its timestamp.
@@ -114,6 +118,7 @@ class Repository {
 
   const std::unique_ptr<external::Storage> storage_;
   const std::optional<Cipher> cipher_;
+  std::atomic<std::uint64_t> damaged_until_ = 0;
 };
 
 // Returns the longest chain of segments that continues from `timestamp` without a gap. REQUIRES:

@@ -21,15 +21,21 @@ struct SpanToRead {
   std::uint64_t seed = 0;
   bool is_log_segment = false;
   std::string owners = {};  // The backups and segments that use the span, for messages.
+  std::uint64_t newest_owner = 0;
   Status found = {};
 };
 using SpansToRead = std::map<std::string, SpanToRead>;
 
-Status CollectSpans(const Result<BackupManifest>& loaded, SpansToRead* spans,
-                    std::set<std::uint64_t>* clusters, std::set<std::uint64_t>* states,
-                    VerifyReport* report) {
+void AddDamage(std::uint64_t until, std::string_view what, VerifyReport* report) {
+  report->damage.emplace_back(what);
+  report->damaged_until = std::max(report->damaged_until, until);
+}
+
+Status CollectSpans(std::uint64_t timestamp, const Result<BackupManifest>& loaded,
+                    SpansToRead* spans, std::set<std::uint64_t>* clusters,
+                    std::set<std::uint64_t>* states, VerifyReport* report) {
   if (loaded.status().code() == Code::kCorruption) {
-    report->damage.emplace_back(loaded.status().message());
+    AddDamage(timestamp, loaded.status().message(), report);
     return {};
   }
   RUTILE_RETURN_IF_ERROR(loaded.status());
@@ -42,7 +48,7 @@ Status CollectSpans(const Result<BackupManifest>& loaded, SpansToRead* spans,
                                 : fmt::format("backup {}", manifest.timestamp());
   for (const BackupRange& range : manifest.scope()) {
     if (is_segment || Gaps(range, manifest.spans()).empty()) continue;
-    report->damage.push_back(owner + " does not cover all of its keys");
+    AddDamage(timestamp, owner + " does not cover all of its keys", report);
   }
   for (const BackupSpan& span : manifest.spans()) {
     if (span.pairs() == 0) continue;
@@ -50,7 +56,8 @@ Status CollectSpans(const Result<BackupManifest>& loaded, SpansToRead* spans,
     entry = {.span = span,
              .seed = manifest.seed(),
              .is_log_segment = is_segment,
-             .owners = entry.owners + (entry.owners.empty() ? "" : ", ") + owner};
+             .owners = entry.owners + (entry.owners.empty() ? "" : ", ") + owner,
+             .newest_owner = std::max(entry.newest_owner, timestamp)};
   }
   return {};
 }
@@ -60,7 +67,7 @@ Status CheckStates(Repository& repository, const std::set<std::uint64_t>& states
   for (const std::uint64_t timestamp : states) {
     const Status loaded = repository.LoadState(timestamp).status();
     if (loaded.code() != Code::kCorruption) RUTILE_RETURN_IF_ERROR(loaded);
-    if (!loaded.ok()) report->damage.emplace_back(loaded.message());
+    if (!loaded.ok()) AddDamage(timestamp, loaded.message(), report);
   }
   return {};
 }
@@ -112,11 +119,11 @@ Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t>
   for (const std::uint64_t id : ids) {
     const Result<BackupManifest> manifest = repository.LoadBackup(id);
     if (manifest.ok()) WarnIfDiverged(manifest.value(), options);
-    RUTILE_RETURN_IF_ERROR(CollectSpans(manifest, &all, &clusters, &states, &report));
+    RUTILE_RETURN_IF_ERROR(CollectSpans(id, manifest, &all, &clusters, &states, &report));
   }
   for (const Segment& segment : segments) {
-    RUTILE_RETURN_IF_ERROR(
-        CollectSpans(catalog.LoadSegment(repository, segment), &all, &clusters, &states, &report));
+    RUTILE_RETURN_IF_ERROR(CollectSpans(segment.until, catalog.LoadSegment(repository, segment),
+                                        &all, &clusters, &states, &report));
   }
   if (!only) {
     RUTILE_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> listed, repository.States());
@@ -144,8 +151,9 @@ Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t>
     return work.ReportProgress(entry.span.bytes(), entry.span.bytes());
   }));
   for (const SpanToRead* entry : spans) {
-    if (!entry->found.ok())
-      report.damage.push_back(entry->owners + ": " + std::string(entry->found.message()));
+    if (entry->found.ok()) continue;
+    AddDamage(entry->newest_owner, entry->owners + ": " + std::string(entry->found.message()),
+              &report);
   }
   return report;
 }

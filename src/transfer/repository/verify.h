@@ -11,15 +11,17 @@
 
 namespace rutile::backup {
 
-// The amount of data that Verify() checked, and the damage that it found.
 // Prints a warning if replicas were known to differ when `backup` was made.
 void WarnIfDiverged(const BackupManifest& backup, const job::WorkOptions& options);
 
+// The amount of data that Verify() checked, and the damage that it found.
 struct VerifyReport {
   std::size_t backups = 0;
   std::size_t segments = 0;
   std::uint64_t bytes = 0;
   std::vector<std::string> damage = {};  // One line per problem, naming the affected backups.
+  // No backup after this timestamp needs a damaged file, nor does its log. It ignores gaps.
+  std::uint64_t damaged_until = 0;
 };
 // Reads everything that a restore would read, without a cluster. It checks the backup `only` if
 // that is set, and otherwise all backups and the log backup.
