@@ -160,8 +160,9 @@ TEST_P(ClusterJobs, NoClientChangesFencedKeysThroughSplitsMergesAndFaults) {
   jobs_.world().RunFor(Seconds(10));
   EXPECT_EQ(jobs_.ReadSource(/*is_raw=*/true), raw);
   EXPECT_EQ(jobs_.ReadSource(/*is_raw=*/false), jobs_.SourceAt(fenced_at));
-  On("source",
-     [](const Connection& cluster, const auto&) { return fence::Lift(*cluster, fence::kStandby); });
+  On("source", [](const Connection& cluster, const auto&) {
+    return fence::Lift(*cluster, codec::kStandbyFence);
+  });
   jobs_.world().RunFor(Seconds(15));
   EXPECT_NE(jobs_.ReadSource(/*is_raw=*/false), jobs_.SourceAt(fenced_at));
 }

@@ -24,6 +24,9 @@ struct FencedRange {
   }
 };
 
+// The name of a standby's fence. Other jobs cannot take it over.
+inline constexpr char kStandbyFence[] = "standby";
+
 // Makes some keys reject all writers but one job.
 struct Fence {
   std::string name = {};  // All runs of a job use the same one.

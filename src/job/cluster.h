@@ -58,7 +58,8 @@ class Cluster : public Clock {
   // Returns whether `id` is this cluster's. If none is known yet, all later calls name `id`.
   bool Accept(std::uint64_t id) { return env_->cluster.known->Accept(id); }
   // Marks all later writes, apart from those of raw(), as those of a fence's holder.
-  void SetTaskId(std::uint64_t id) { core_->SetTaskId(id); }
+  void SetTaskId(std::uint64_t id) { core_->SetTaskId(task_id_ = id); }
+  std::uint64_t task_id() const { return task_id_; }
   const client::WatchEnvironment& environment() const { return *env_; }
 
   // Creates raw() for the keyspace called `name`, which is empty in API V1. It must succeed only
@@ -186,6 +187,7 @@ class Cluster : public Clock {
   client::RawClientOptions raw_options_;
   std::optional<client::RawClient> raw_;
   std::atomic<std::uint64_t> clock_offset_ms_ = 0;  // It wraps around if the TSO is behind.
+  std::atomic<std::uint64_t> task_id_ = 0;
 };
 
 }  // namespace rutile::job

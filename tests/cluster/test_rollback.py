@@ -58,6 +58,8 @@ class FromVersions(RollbackTest):
         before = (self.txn_keys(at), self.raw_keys(at))
         self.assert_error(run('rollback', '--to', str(then), at=at), 2, '--prefix')
         self.assert_error(self.rollback(at, '2999-01-01T00:00:00Z'), 2, "the cluster's time is")
+        self.assert_error(self.rollback(at, 1800000000), 2, 'stands for 1970')
+        self.assert_error(self.rollback(at, '2020-01-01T00:00:00Z', '--keys', 'txn'), 1, 'does not reach back')
         self.assert_error(self.rollback(at, then, prefix='typo/'), 1, 'no such transactional keys')
         self.assert_error(self.rollback(at, then), 1, 'raw keys', '--from')
         self.assert_ok(run('delete', 'app/raw', at=at))

@@ -2,6 +2,7 @@
 import json
 import signal
 
+from change_feed import has_keyspaces
 from features import NAMES, without
 from followers import ACCOUNTS, Background, Bank, commit, commit_enough_for_an_sst, destroy_range, total
 from harness import endpoints, free_port, run, wait_until
@@ -11,6 +12,9 @@ from test_backup import BackupTest, rows
 class StandbyTest(BackupTest):
     def await_following(self, standby, *flags):
         wait_until('the first copy', lambda: 'follows' in run('job', 'list', *flags, at=standby).stdout)
+
+    def checkpoint_ms(self, standby):
+        return json.loads(run('job', 'list', '--json', at=standby).stdout)['jobs'][0]['checkpoint_ms']
 
     def await_equal(self, primary, standby):
         def keys(at):
@@ -40,6 +44,10 @@ class Failover(StandbyTest):
         self.await_equal(primary, standby)
         self.assertRegex(self.raw_keys(standby, '--prefix', 'expiring', '--ttl'), r'\t3[0-6]\d\d\n')
 
+        self.assert_ok(run('job', 'pause', 'standby', at=standby))
+        for flags in ((), ('--dry-run',)):
+            self.assert_error(run('standby', 'switch', *flags, at=standby), 1, 'paused', 'nothing was changed')
+        self.assert_ok(run('job', 'resume', 'standby', at=standby))
         bank = Bank(self, primary)
         bank.await_transfers()
         self.assertIn('has lost none', self.assert_ok(run('standby', 'switch', at=standby)).stdout)
@@ -79,6 +87,25 @@ class Failover(StandbyTest):
         self.assert_ok(run('standby', 'start', '--primary', standby, '--overwrite', at=node.address))
         self.await_equal(standby, node.address)
 
+    def test_the_keys_of_an_unfinished_job_stay_fenced_after_a_promotion(self):
+        node, standby, source = self.serving('primary'), self.serving('standby').address, self.serving('source').address
+        self.assert_ok(run('standby', 'start', '--primary', node.address, at=standby))
+        self.await_following(standby)
+        commit(source, 'put app/a 1')
+        keyspaces = ('--from-keyspace', 'DEFAULT', '--to-keyspace', 'DEFAULT') if has_keyspaces() else ()
+        migration = Background(self, 'migrate', 'start', '--from', source, '--to', node.address, '--keys', 'txn',
+                               '--prefix', 'app/', *keyspaces, '--dir', self.path('migration'))
+        wait_until('the copy', lambda: self.txn_keys(standby))
+        migration.stop(signal.SIGKILL)
+        marker = commit(node.address, 'put marker 1') >> 18
+        wait_until('a later checkpoint', lambda: self.checkpoint_ms(standby) > marker + 1000)
+        node.kill()
+        self.assertIn('may be half changed', self.assert_ok(run('standby', 'promote', at=standby)).stderr)
+        self.assertIn('fenced for the migration', run('txn', at=standby, stdin='put app/b 1\n').stderr)
+        self.assert_ok(run('put', 'other', '1', at=standby))
+        node.start().await_serving()
+        self.assert_ok(run('standby', 'start', '--primary', standby, '--overwrite', at=node.address))
+
 
 @without(*NAMES)
 class Secured(StandbyTest):
@@ -107,6 +134,9 @@ class Secured(StandbyTest):
         self.assert_ok(run('standby', 'start', '--primary', primary, *second))
         self.assert_ok(run('cert', 'issue', self.path('first'), 'shop', '--keyspace', 'shop'))
         await_shown('rule list', 'orders')
+        self.assert_error(run('keyspace', 'create', 'mine', *second), 2, 'is a standby')
+        self.assert_ok(run('access', 'add-user', 'intruder', *second))
+        await_shown('access show', 'intruder', False)
         change('keyspace create bank', 'put sum 7 --keyspace bank', 'access remove-user early', 'rule remove orders',
                'rule set sums --txn --keyspace bank --replicas 1', 'config unset slow-request-ms',
                'limit set --keyspace shop --rate 5000', 'keyspace create old', 'keyspace set-state old DISABLED')

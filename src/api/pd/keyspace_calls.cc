@@ -6,6 +6,7 @@
 #include "api/pd/placement_call.h"
 #include "api/pd/placement_service.h"
 #include "base/printable.h"
+#include "placement/keyspace/standby_check.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/rutile/node.pb.h"
 
@@ -79,7 +80,7 @@ void FillCreated(const KeyspaceOutcome& outcome, CreateKeyspaceResponse* respons
   }
 }
 
-Status CheckNewKeyspace(const CreateKeyspaceRequest& request) {
+Status CheckNewKeyspace(const State& state, const CreateKeyspaceRequest& request) {
   // Every node keeps the config of every keyspace in memory.
   constexpr std::size_t kMaxKeyspaceRequestBytes = 16 << 10;
   RUTILE_RETURN_IF_ERROR(placement::CheckKeyspaceName(request.name()));
@@ -89,12 +90,12 @@ Status CheckNewKeyspace(const CreateKeyspaceRequest& request) {
   for (const auto& entry : request.config()) {
     RUTILE_RETURN_IF_ERROR(CheckPrintable("the keyspace config key", entry.first));
   }
-  return {};
+  return CheckMayCreateKeyspace(state, request.task_id());
 }
 
 void Create(Placement& placement, std::uint64_t now_seconds, const CreateKeyspaceRequest& request,
             CreateKeyspaceResponse* response, Done done) {
-  if (const Status status = CheckNewKeyspace(request); !status.ok()) {
+  if (const Status status = CheckNewKeyspace(*placement.View(), request); !status.ok()) {
     response->set_error(std::string(status.message()));
     return done();
   }

@@ -8,6 +8,7 @@
 #include "api/pd_http/pd_json.h"
 #include "api/pd_http/pd_requests.h"
 #include "api/pd_http/pd_routes.h"
+#include "placement/keyspace/standby_check.h"
 
 namespace rutile::rpc {
 namespace {
@@ -15,6 +16,8 @@ namespace {
 Result<HttpResponse> PostKeyspace(node::Node& node, const HttpRequest& request) {
   using Kind = placement::KeyspaceOutcome::Kind;
   RUTILE_ASSIGN_OR_RETURN(const NewKeyspace keyspace, ParseNewKeyspace(request.body));
+  const Status allowed = CheckMayCreateKeyspace(*node.placement().View(), /*task=*/0);
+  if (!allowed.ok()) return HttpMessage(400, std::string(allowed.message()));
   const placement::CreateKeyspace command{.name = keyspace.name,
                                           .config = keyspace.config,
                                           .now_seconds = node.cluster_clock().WallMillis() / 1000};

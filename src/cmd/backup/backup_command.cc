@@ -198,7 +198,8 @@ Status RestoreBackup(BackupJob& job) {
   std::string line =
       fmt::format("{} {} pairs, {}, as of {}", options.is_dry_run ? "would restore" : "restored",
                   done.pairs, FormatMebibytes(done.bytes), backup::FormatTimestamp(done.at));
-  if (done.at != done.raw_at) line += "; raw keys as of " + backup::FormatTimestamp(done.raw_at);
+  if (options.selection.has_raw && done.at != done.raw_at)
+    line += "; raw keys as of " + backup::FormatTimestamp(done.raw_at);
   if (done.expired > 0) line += fmt::format("; {} had expired", done.expired);
   if (options.is_dry_run) line += fmt::format("; {} would replace other values", done.replaced);
   if (options.replaces) line += fmt::format("; in place of {} pairs", done.deleted);

@@ -89,7 +89,7 @@ Status LiftFence(const JobCommandFlags& flags, ClientSession& session) {
     return {Code::kNotFound,
             "there is no fence '" + Printable(flags.name) + "'; see `rutile fence list`"};
   }
-  if (flags.name == fence::kStandby &&
+  if (flags.name == codec::kStandbyFence &&
       standby::Describe(session).status().code() != Code::kNotFound) {
     return {Code::kFailedPrecondition,
             "this cluster is a standby; run `rutile standby promote`, or first `rutile job cancel "

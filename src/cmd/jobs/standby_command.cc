@@ -98,6 +98,9 @@ Status SwitchStandby(const StandbyFlags& flags) {
   RUTILE_RETURN_IF_ERROR(primary.status().WithContext(
       "a switch needs both clusters; without the primary, run `rutile standby promote`"));
   if (flags.is_dry_run) {
+    if (record.phase() == Standby::FOLLOWING) {
+      RUTILE_RETURN_IF_ERROR(standby::CheckCanSwitch(*primary.value().cluster, *cluster));
+    }
     return PrintDryRun(
         "fence " + endpoints + ", promote this cluster, and make that one its standby",
         flags.as_json);

@@ -93,8 +93,8 @@ Status DeleteJob(job::Cluster& cluster, const std::string& name) {
 
 Result<ClusterJob> AwaitJob(job::Cluster& cluster, const std::string& name,
                             const std::function<Result<bool>(const ClusterJob&)>& has_started,
-                            bool heeds_errors) {
-  for (const Instant deadline = cluster.Now() + cluster.timeout();;) {
+                            bool heeds_errors, Duration limit) {
+  for (const Instant deadline = cluster.Now() + std::min(limit, cluster.timeout());;) {
     RUTILE_ASSIGN_OR_RETURN(ClusterJob job, GetJob(cluster, name));
     RUTILE_ASSIGN_OR_RETURN(const bool is_done, has_started(job));
     if (is_done) return job;

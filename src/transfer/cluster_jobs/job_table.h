@@ -39,6 +39,6 @@ Status DeleteJob(job::Cluster& cluster, const std::string& name);
 // the runner reports.
 Result<ClusterJob> AwaitJob(job::Cluster& cluster, const std::string& name,
                             const std::function<Result<bool>(const ClusterJob&)>& has_started,
-                            bool heeds_errors);
+                            bool heeds_errors, Duration limit = Duration::max());
 
 }  // namespace rutile::cluster_job

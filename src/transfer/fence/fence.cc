@@ -46,8 +46,9 @@ Status FencedBy(const codec::Fence& other) {
   return {Code::kFailedPrecondition,
           fmt::format("these keys are fenced for {}; nothing was written. {}",
                       Printable(other.description),
-                      name == kStandby ? "Promote the standby first"
-                                       : "Finish that, or run `rutile fence lift " + name + "`")};
+                      name == codec::kStandbyFence
+                          ? "Promote the standby first"
+                          : "Finish that, or run `rutile fence lift " + name + "`")};
 }
 
 // Puts `own` in place of the fence with its name, whose timestamp it inherits.
@@ -57,7 +58,8 @@ Status AddFence(const Options& options, codec::Fence* own, Fences* fences) {
   for (const codec::Fence& other : *fences) {
     if (other.name == own->name) {
       own->timestamp = other.timestamp;
-    } else if (other.Overlaps(*own) && (!options.takes_over || other.name == kStandby)) {
+    } else if (other.Overlaps(*own) &&
+               (!options.takes_over || other.name == codec::kStandbyFence)) {
       return FencedBy(other);
     }
   }
@@ -172,10 +174,13 @@ Result<std::uint64_t> RaiseIfPossible(job::Cluster& cluster, const Options& opti
   return std::uint64_t{0};
 }
 
-Status Lift(job::Cluster& cluster, const std::string& name) {
+Status Lift(job::Cluster& cluster, const std::string& name, const Fences& successors) {
   bool existed = false;
   const Status lifted = ChangeFences(cluster, "fence " + name + " lifted", [&](Fences* all) {
-    existed |= std::erase_if(*all, [&](const codec::Fence& one) { return one.name == name; }) > 0;
+    if (std::erase_if(*all, [&](const codec::Fence& one) { return one.name == name; }) > 0) {
+      existed = true;
+      all->insert(all->end(), successors.begin(), successors.end());
+    }
     return Status();
   });
   // Whoever cannot even read the fences has raised none.
@@ -195,7 +200,8 @@ Status LiftOverlapping(job::Cluster& cluster, const std::vector<BackupRange>& ra
       codec::DecodeFences(record.value().value_or("")).value_or(codec::FenceTable());
   for (const codec::Fence& other : table.fences) {
     if (!other.Overlaps(FenceAround(ranges))) continue;
-    RUTILE_RETURN_IF_ERROR(other.name == kStandby ? FencedBy(other) : Lift(cluster, other.name));
+    RUTILE_RETURN_IF_ERROR(other.name == codec::kStandbyFence ? FencedBy(other)
+                                                              : Lift(cluster, other.name));
   }
   return {};
 }

@@ -14,9 +14,6 @@
 // raised it, so that applications stay away from the keys of an interrupted job.
 namespace rutile::fence {
 
-// The fence of a standby. Other jobs cannot take it over.
-inline constexpr char kStandby[] = "standby";
-
 struct Options {
   std::string name = {};
   std::string description = {};  // It completes "the keys are fenced for".
@@ -40,7 +37,9 @@ Result<std::uint64_t> RaiseIfPossible(job::Cluster& cluster, const Options& opti
                                       const job::WorkOptions& work);
 
 // Removes the fence if it exists. When it returns, the nodes that respond accept writes again.
-Status Lift(job::Cluster& cluster, const std::string& name);
+// `successors` take its place at the same moment.
+Status Lift(job::Cluster& cluster, const std::string& name,
+            const std::vector<codec::Fence>& successors = {});
 // Removes the fences that overlap `ranges`, as a job does that takes them over but raises none.
 Status LiftOverlapping(job::Cluster& cluster, const std::vector<BackupRange>& ranges);
 

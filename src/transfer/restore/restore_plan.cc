@@ -20,7 +20,8 @@ Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog
                                       std::uint64_t id, std::uint64_t log_end,
                                       const RestoreOptions& options) {
   const bool has_gap = catalog.LogEnd() > log_end;
-  const std::string closest = fmt::format("; the closest is --at {}", log_end);
+  const std::string closest =
+      fmt::format("; the closest is {} {}", options.is_rollback ? "--to" : "--at", log_end);
   const std::string gap = "the log backup in " + location + " has a gap after " +
                           FormatTimestamp(log_end) + ", so the commits from then to " +
                           FormatTimestamp(catalog.LogEnd()) + " cannot be restored";
@@ -47,7 +48,8 @@ Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog
   }
   if (options.at->earliest <= log_end) return std::min(options.at->latest, log_end);
   return Status(Code::kOutOfRange, location + " has nothing between " + FormatTimestamp(log_end) +
-                                       " and " + FormatTimestamp(options.at->latest) + closest);
+                                       " and " + FormatTimestamp(options.at->latest) +
+                                       (has_gap ? "" : ", at least yet") + closest);
 }
 
 // Returns the clock errors in the newest manifest that can be read. Each has all earlier ones.

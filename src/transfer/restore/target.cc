@@ -40,6 +40,7 @@ Result<std::uint32_t> RestoreTarget::CreateKeyspace(const BackupKeyspace& keyspa
   CreateKeyspaceRequest request;
   request.set_name(keyspace.name());
   *request.mutable_config() = keyspace.config();
+  request.set_task_id(cluster_.task_id());
   RUTILE_ASSIGN_OR_RETURN(const auto created, cluster_.CallPlacementLeader<CreateKeyspaceResponse>(
                                                   "/rutile.Node/CreateKeyspace", request));
   // An earlier attempt whose response was lost may have created it.

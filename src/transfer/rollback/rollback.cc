@@ -54,7 +54,13 @@ Status CheckVersionsAreIntact(job::Cluster& cluster, const KeyRange& range, std:
                            work.on_note);
   for (std::uint64_t resolved = 0; resolved < now;) {
     RUTILE_RETURN_IF_ERROR(cluster.process().CheckStop());
-    RUTILE_ASSIGN_OR_RETURN(const auto batch, watch.Next(Milliseconds(100)));
+    const auto next = watch.Next(Milliseconds(100));
+    if (next.status().code() == Code::kOutOfRange) {
+      return {Code::kOutOfRange, fmt::format("this cluster's history does not reach back to {}; {}",
+                                             backup::FormatTimestamp(since), kBackupAdvice)};
+    }
+    RUTILE_RETURN_IF_ERROR(next.status());
+    const std::optional<client::WatchBatch>& batch = next.value();
     if (!batch) continue;
     resolved = batch->resolved_ts;
     if (batch->changes.empty()) continue;
@@ -137,6 +143,13 @@ Result<Outcome> ReturnTo(const std::shared_ptr<job::Cluster>& cluster, std::uint
                          const Options& options) {
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster->GetTimestamp());
   const std::string time = backup::FormatTimestamp(timestamp);
+  // A smaller number is a year or a Unix time, and not a timestamp.
+  constexpr std::uint64_t kMinPlausible = std::uint64_t{1} << 52;
+  if (timestamp < kMinPlausible && now >= kMinPlausible) {
+    return Status(Code::kInvalidArgument,
+                  fmt::format("the timestamp {} stands for {}; give a time such as {}", timestamp,
+                              time, backup::FormatTimestamp(now)));
+  }
   if (timestamp == 0 || timestamp > now) {
     return Status(
         Code::kInvalidArgument,
@@ -162,7 +175,7 @@ Result<Outcome> ReturnTo(const std::shared_ptr<job::Cluster>& cluster, std::uint
     return Status(
         Code::kNotFound,
         fmt::format("there were no such transactional keys at {}, so nothing was changed. "
-                    "Raw keys need --from, and `rutile delete-range --txn` deletes all",
+                    "Check the prefix and its --format; raw keys need --from",
                     time));
   };
   const auto change = [&]() -> Result<Outcome> {

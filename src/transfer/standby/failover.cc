@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/printable.h"
 #include "codec/cluster_history.h"
 #include "job/gc_barrier.h"
+#include "job/records.h"
 #include "transfer/backup/cluster_calls.h"
 #include "transfer/cluster_jobs/job_table.h"
 #include "transfer/repository/ranges.h"
@@ -22,7 +24,9 @@ namespace {
 constexpr Duration kMaxSwitchLag = Seconds(10);
 
 Status NotAStandby() {
-  return {Code::kNotFound, "this cluster is not a standby; give the --endpoint of the standby"};
+  return {Code::kNotFound,
+          "the cluster at --endpoint is not a standby. If you have promoted it or switched to it, "
+          "that has finished"};
 }
 
 Status CheckCanFollow(job::Cluster& primary, job::Cluster& standby) {
@@ -104,9 +108,9 @@ Status Settle(const std::shared_ptr<job::Cluster>& cluster, const Standby& stand
 }
 
 // Once the fence is lifted, a repeated call must not settle the keys again.
-Status OpenForWrites(job::Cluster& cluster) {
+Status OpenForWrites(job::Cluster& cluster, const std::vector<codec::Fence>& inherited = {}) {
   RUTILE_RETURN_IF_ERROR(EnterPhase(cluster, Standby::PROMOTED).status());
-  return fence::Lift(cluster, fence::kStandby);
+  return fence::Lift(cluster, codec::kStandbyFence, inherited);
 }
 
 Status RemoveStandbyJob(job::Cluster& cluster) {
@@ -120,21 +124,6 @@ void ReleasePrimary(job::Cluster& primary, std::uint64_t standby) {
   }
 }
 
-// Returns the timestamp up to which the standby has everything, or zero if it is not consistent.
-std::uint64_t CommonCheckpoint(const Standby& standby) {
-  if (!IsConsistent(standby.raw()) || !IsConsistent(standby.transactional())) return 0;
-  return std::min({standby.raw().checkpoint(), standby.transactional().checkpoint(),
-                   standby.state_timestamp()});
-}
-
-Status CheckIsClose(job::Cluster& primary, const Standby& standby) {
-  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, primary.GetTimestamp());
-  const auto margin = static_cast<std::uint64_t>(ToMilliseconds(kMaxSwitchLag));
-  if (CommonCheckpoint(standby) + (margin << client::kTimestampCountBits) >= now) return {};
-  return {Code::kFailedPrecondition,
-          "the standby is more than 10 s behind, so nothing was changed; see `rutile job list`"};
-}
-
 // Stops the primary's writers, and waits until the standby has all that they wrote.
 Status CatchUp(job::Cluster& primary, job::Cluster& standby, const job::WorkOptions& work) {
   RUTILE_RETURN_IF_ERROR(fence::Raise(primary, FenceOf(primary), work).status());
@@ -142,7 +131,9 @@ Status CatchUp(job::Cluster& primary, job::Cluster& standby, const job::WorkOpti
   const auto has_all = [end](const ClusterJob& job) -> Result<bool> {
     return CommonCheckpoint(job.standby()) >= end;
   };
-  return cluster_job::AwaitJob(standby, kJobName, has_all, /*heeds_errors=*/false).status();
+  return cluster_job::AwaitJob(standby, kJobName, has_all, /*heeds_errors=*/false,
+                               2 * kMaxSwitchLag)
+      .status();
 }
 
 // Both clusters have the same keys, so the old primary follows from the present without a copy.
@@ -183,12 +174,16 @@ Status Start(const Site& primary, const std::shared_ptr<job::Cluster>& standby, 
               "the cluster at --endpoint has keys, so nothing was changed; pass --overwrite to "
               "replace all of its keys, users and settings with the primary's"};
     }
-    RUTILE_RETURN_IF_ERROR(fence::Raise(*standby, FenceOf(*standby), work).status());
+    fence::Options fence = FenceOf(*standby);
+    fence.takes_over = overwrites;
+    RUTILE_RETURN_IF_ERROR(fence::Raise(*standby, fence, work).status());
   } else {
     RUTILE_RETURN_IF_ERROR(existing.status());
   }
+  job::WorkOptions there = work;
+  there.on_note = [&work](const std::string& note) { work.on_note("the primary: " + note); };
   RUTILE_RETURN_IF_ERROR(
-      backup::EnableRawHistory(*primary.cluster, work).WithContext("the primary"));
+      backup::EnableRawHistory(*primary.cluster, there).WithContext("the primary"));
   return PutStandbyJob(*standby, primary, Standby());
 }
 
@@ -208,9 +203,40 @@ Result<Promotion> Promote(const std::shared_ptr<job::Cluster>& standby,
                           const job::WorkOptions& work) {
   RUTILE_ASSIGN_OR_RETURN(const Standby record, EnterPhase(*standby, Standby::PROMOTING));
   if (record.phase() != Standby::PROMOTED) RUTILE_RETURN_IF_ERROR(Settle(standby, record, work));
-  RUTILE_RETURN_IF_ERROR(OpenForWrites(*standby));
+  std::vector<codec::Fence> unfinished = FencesIn(record.fences());
+  for (codec::Fence& fence : unfinished) {
+    fence.timestamp = 0;
+    work.on_note(
+        fmt::format("warning: the keys of {} may be half changed, and stay fenced; repeat "
+                    "that here, or run `rutile fence lift {}`",
+                    Printable(fence.description), Printable(fence.name)));
+  }
+  RUTILE_RETURN_IF_ERROR(OpenForWrites(*standby, unfinished));
   RUTILE_RETURN_IF_ERROR(RemoveStandbyJob(*standby));
   return Preview(record);
+}
+
+Status CheckCanSwitch(job::Cluster& primary, job::Cluster& standby) {
+  const auto refuse = [](const std::string& why) {
+    return Status(Code::kFailedPrecondition,
+                  why + ", so nothing was changed; see `rutile job list`");
+  };
+  if (Describe(primary).status().code() != Code::kNotFound) {
+    return refuse("the primary is itself a standby or does not respond");
+  }
+  RUTILE_RETURN_IF_ERROR(job::CheckCanChangeRecords(primary).WithContext("the primary"));
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, primary.GetTimestamp());
+  // Only progress proves that the job works.
+  const auto has_all = [now](const ClusterJob& job) -> Result<bool> {
+    return job.is_paused() || CommonCheckpoint(job.standby()) >= now;
+  };
+  const Result<ClusterJob> job =
+      cluster_job::AwaitJob(standby, kJobName, has_all, /*heeds_errors=*/false, kMaxSwitchLag);
+  if (job.status().code() == Code::kDeadlineExceeded) {
+    return refuse("the standby has not caught up in 10 s");
+  }
+  RUTILE_RETURN_IF_ERROR(job.status());
+  return job.value().is_paused() ? refuse("the standby is paused") : Status();
 }
 
 Result<Promotion> Switch(const Site& primary, const Site& standby, const job::WorkOptions& work) {
@@ -223,14 +249,10 @@ Result<Promotion> Switch(const Site& primary, const Site& standby, const job::Wo
   }
   Instant began = cluster.Now();
   if (record.phase() == Standby::FOLLOWING) {
-    if (Describe(*primary.cluster).status().code() != Code::kNotFound) {
-      return Status(Code::kFailedPrecondition,
-                    "the primary is itself a standby or does not respond; nothing was changed");
-    }
-    RUTILE_RETURN_IF_ERROR(CheckIsClose(*primary.cluster, record));
+    RUTILE_RETURN_IF_ERROR(CheckCanSwitch(*primary.cluster, cluster));
     began = cluster.Now();
     if (const Status error = CatchUp(*primary.cluster, cluster, work); !error.ok()) {
-      const bool is_open = fence::Lift(*primary.cluster, fence::kStandby).ok();
+      const bool is_open = fence::Lift(*primary.cluster, codec::kStandbyFence).ok();
       return error.WithMessage(
           fmt::format("{}; {}", error.message(),
                       is_open ? "the primary accepts writes again, and nothing has changed"

@@ -37,10 +37,12 @@ struct Promotion {
 
 // Returns what a promotion would give, or kFailedPrecondition if the first copy is unfinished.
 Result<Promotion> Preview(const Standby& standby);
-// Ends the job, makes the transactional keys consistent, and lifts the fence. It does not use the
-// primary.
+// Ends the job, makes the transactional keys consistent, and lifts the fence. Keys that a job had
+// fenced in the primary stay so. It does not use the primary.
 Result<Promotion> Promote(const std::shared_ptr<job::Cluster>& standby,
                           const job::WorkOptions& work);
+// Fails unless the standby catches up within seconds. It changes nothing.
+Status CheckCanSwitch(job::Cluster& primary, job::Cluster& standby);
 // Fences the primary, waits until the standby has all its changes, promotes that, and makes the
 // primary follow it. If the standby does not catch up, the primary's fence is lifted again.
 Result<Promotion> Switch(const Site& primary, const Site& standby, const job::WorkOptions& work);

@@ -1,7 +1,10 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "base/time.h"
 #include "job/cluster.h"
@@ -28,8 +31,19 @@ inline bool IsConsistent(const StandbyPosition& position) {
   return position.checkpoint() != 0 && position.checkpoint() >= position.consistent_from();
 }
 
+// Returns the timestamp up to which the standby has everything, or zero if it is not consistent.
+inline std::uint64_t CommonCheckpoint(const Standby& standby) {
+  if (!IsConsistent(standby.raw()) || !IsConsistent(standby.transactional())) return 0;
+  return std::min({standby.raw().checkpoint(), standby.transactional().checkpoint(),
+                   standby.state_timestamp()});
+}
+
+inline std::vector<codec::Fence> FencesIn(std::string_view table) {
+  return codec::DecodeFences(table).value_or(codec::FenceTable()).fences;
+}
+
 inline fence::Options FenceOf(const job::Cluster& cluster) {
-  return {.name = fence::kStandby,
+  return {.name = codec::kStandbyFence,
           .description = "a standby, which only follows its primary",
           .ranges = {backup::AllKeys(cluster.api(), true), backup::AllKeys(cluster.api(), false)}};
 }

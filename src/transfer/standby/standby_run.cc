@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "codec/reserved_keys.h"
+#include "job/records.h"
 #include "job/retry.h"
 #include "transfer/backup/cluster_calls.h"
 #include "transfer/restore/state_restore.h"
@@ -21,14 +23,35 @@ namespace {
 constexpr Duration kMirrorInterval = Milliseconds(300);
 constexpr char kStateActivity[] = "users and settings";
 
+// Updates Standby::fences with the table that the primary had before `now`.
+void TrackFences(const std::string& table, std::uint64_t now, Standby* standby) {
+  std::vector<codec::Fence> fences = FencesIn(table);
+  std::erase_if(fences, [](const codec::Fence& one) { return one.name == codec::kStandbyFence; });
+  for (codec::Fence& fence : fences) fence.timestamp = 0;
+  for (codec::Fence& earlier : FencesIn(standby->fences())) {
+    if (earlier.timestamp == 0) earlier.timestamp = now;
+    const auto overlaps = [&](const codec::Fence& one) { return one.Overlaps(earlier); };
+    if (earlier.timestamp > CommonCheckpoint(*standby) && std::ranges::none_of(fences, overlaps)) {
+      fences.push_back(std::move(earlier));
+    }
+  }
+  standby->set_fences(codec::EncodeFences({.fences = std::move(fences)}));
+}
+
 // Copies all that is not a key. Not thread-safe.
 class StateMirror {
  public:
   StateMirror(cluster_job::Run& run, job::Cluster& primary) : run_(run), primary_(primary) {}
 
   Status Refresh() {
+    RUTILE_ASSIGN_OR_RETURN(const job::Record fences,
+                            job::ReadRecord(primary_, codec::kFencesKey, job::kBriefTimeout));
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, primary_.GetTimestamp(job::kBriefTimeout));
     RUTILE_RETURN_IF_ERROR(CopyKeyspaces());
+    // A change that was made here is undone.
+    RUTILE_ASSIGN_OR_RETURN(const auto own,
+                            backup::ExportClusterState(*run_.cluster(), own_version_));
+    if (std::exchange(own_version_, own.version()) != own.version()) version_.clear();
     RUTILE_ASSIGN_OR_RETURN(const auto exported, backup::ExportClusterState(primary_, version_));
     if (exported.has_state()) {
       RUTILE_RETURN_IF_ERROR(CopyState(exported.state()));
@@ -38,6 +61,7 @@ class StateMirror {
     return run_.Update([&](ClusterJob* job) {
       job->mutable_standby()->set_state_timestamp(now);
       job->mutable_standby()->mutable_members()->Assign(members.begin(), members.end());
+      TrackFences(fences.value_or(""), now, job->mutable_standby());
     });
   }
 
@@ -88,6 +112,7 @@ class StateMirror {
   job::Cluster& primary_;
   const job::WorkOptions work_ = run_.work();
   std::string version_;  // That of the state which was last copied.
+  std::string own_version_;
 };
 
 Result<std::shared_ptr<job::Cluster>> OpenPrimary(cluster_job::Run& run) {
