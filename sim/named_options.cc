@@ -158,9 +158,21 @@ NamedOption ZonesOption() {
           }};
 }
 
+NamedOption ZoneLabelOption() {
+  return {
+      "zone-label", "0 labels the zones `zone`; 1 and 2 use another name and no default rule", 0,
+      [](const Options& o) {
+        return std::ranges::find(kZoneLabels, o.cluster.zone_label) - kZoneLabels.begin();
+      },
+      [](Options* o, std::int64_t value) {
+        o->cluster.zone_label = kZoneLabels[static_cast<std::size_t>(value) % kZoneLabels.size()];
+      }};
+}
+
 std::vector<NamedOption> SiteOptions() {
   return {
       ZonesOption(),
+      ZoneLabelOption(),
       RUTILE_SIM_NUMBER("detours", "nodes route around broken links", 1, cluster.has_detours),
       RUTILE_SIM_NUMBER("cut-links", "number of cut-link faults", 0, faults.cut_links),
       RUTILE_SIM_NUMBER("slow-links", "number of slow-link faults", 0, faults.slow_links),

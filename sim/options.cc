@@ -288,6 +288,9 @@ void DrawSites(std::uint64_t seed, SimulationOptions* options) {
                        .links = random.Below(2),
                        .unsatisfiable_rule = random.OneIn(3)};
   }
+  if (!cluster.labels.empty()) {
+    cluster.zone_label = kZoneLabels[SeededRandom(seed ^ 0x1ABE1u).Below(kZoneLabels.size())];
+  }
   // A large cluster costs as much as many small ones, so only short runs have one.
   if (options->faulty_time > Seconds(20)) return;
   const std::size_t nodes =
@@ -380,7 +383,7 @@ std::string Describe(const SimulationOptions& options) {
       options.sql_clients > 0 && options.cluster.has_import_executors ? ", ingestion" : "",
       options.feeds.clients, options.cluster.keeps_raw_history ? ", raw history" : "",
       options.faults.disk_faults);
-  if (!options.cluster.labels.empty()) text += "; zones:";
+  if (!options.cluster.labels.empty()) text += "; " + options.cluster.zone_label + "s:";
   for (std::size_t i = 0;
        i < std::min(options.cluster.labels.size(), options.cluster.machines.size()); ++i) {
     const std::string zone = ZoneOf(options.cluster.labels[i]);

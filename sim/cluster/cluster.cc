@@ -49,6 +49,11 @@ node::ClusterSpec SpecOf(std::size_t founders, std::size_t replicas, const std::
   return node::ClusterSpec::Parse(list, name, replicas).value();
 }
 
+placement::Labels RenameZone(placement::Labels labels, const std::string& name) {
+  if (const auto zone = labels.extract(placement::kZoneLabel)) labels[name] = zone.mapped();
+  return labels;
+}
+
 }  // namespace
 
 // The RPC services that clients call, registered as on a real server.
@@ -243,7 +248,7 @@ Status Cluster::Open(std::size_t index) {
            .gc = options_.gc,
            .split = options_.split,
            .balance = options_.balance,
-           .labels = labels(index),
+           .labels = RenameZone(labels(index), zone_label()),
            .wal = options_.wal,
            .feed_memory_bytes = options_.feed_memory_bytes},
           {.clock = machine.clock(),

@@ -84,6 +84,9 @@ class Cluster {
         open_engine = {};
     // The labels that each node starts with. Nodes beyond the end of the list have none.
     std::vector<placement::Labels> labels = {};
+    // The nodes and placement know the label `zone` by this name. With another one, Topology
+    // replaces the default rule.
+    std::string zone_label = placement::kZoneLabel;
   };
 
   Cluster(World& world, Options options);
@@ -164,7 +167,8 @@ class Cluster {
   // Map between nodes and their client addresses. NodeAt() requires a known address.
   const std::string& address(std::size_t node) const { return nodes_[node].address; }
   std::size_t NodeAt(std::string_view address) const;
-  // Returns the labels that the node is started with.
+  const std::string& zone_label() const { return options_.zone_label; }
+  // Returns the labels that the node is started with, before the zone's is renamed.
   placement::Labels labels(std::size_t node) const {
     return node < options_.labels.size() ? options_.labels[node] : placement::Labels();
   }

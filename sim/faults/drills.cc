@@ -156,7 +156,7 @@ Status Drills::TestOutages() {
   zones.reserve(by_zone.size());
   for (const auto& [name, zone] : by_zone) zones.push_back(zone);
   RUTILE_RETURN_IF_ERROR(TestClaim("node", nodes));
-  if (zones.size() > 1) RUTILE_RETURN_IF_ERROR(TestClaim("zone", zones));
+  if (zones.size() > 1) RUTILE_RETURN_IF_ERROR(TestClaim(cluster_.zone_label(), zones));
   for (const Nodes& zone : zones) RUTILE_RETURN_IF_ERROR(TestOutage(zone));
   RUTILE_RETURN_IF_ERROR(TestOutage({regions_[random_.Below(regions_.size())].leader}));
   // Placement's voters are the likeliest to be forgotten.

@@ -62,6 +62,19 @@ std::string DescribeRule(const placement::ReplicaRule& rule) {
   return text;
 }
 
+// Without the default rule, there is nothing to inherit the label from.
+placement::ReplicaRule WithZoneLabel(placement::ReplicaRule rule, const std::string& name) {
+  const std::string zone = placement::kZoneLabel;
+  if (name == zone) return rule;
+  if (rule.location_labels.empty()) rule.location_labels = {zone};
+  std::ranges::replace(rule.location_labels, zone, name);
+  if (rule.isolation_level == zone) rule.isolation_level = name;
+  for (placement::LabelConstraint& constraint : rule.constraints) {
+    if (constraint.key == zone) constraint.key = name;
+  }
+  return rule;
+}
+
 }  // namespace
 
 std::string ZoneName(std::uint64_t number) { return fmt::format("z{}", number); }
@@ -88,6 +101,10 @@ std::vector<placement::Labels> DrawLabels(Random& random) {
   }
   for (int i = 0; i < 2 && random.OneIn(4); ++i) labels[random.Below(kUsualNodes)].clear();
   return labels;
+}
+
+Topology::Topology(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {
+  if (replaces_default_rule()) OnChanged();
 }
 
 placement::Labels Topology::labels(std::size_t node) const {
@@ -145,7 +162,7 @@ LayoutChecker::Options Topology::Expectation(const std::set<std::size_t>& absent
 }
 
 std::string Topology::Describe() const {
-  std::string text = "labels:";
+  std::string text = "labels (zone stands for " + cluster_.zone_label() + "):";
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (!cluster_.is_up(i)) continue;
     text += fmt::format(" n{}", i + 1);
@@ -181,11 +198,13 @@ bool Topology::ReconcileLabels(placement::Placement& placement) const {
   bool is_done = true;
   for (const placement::StoreStatus& store : placement.Stores()) {
     const auto wanted = new_zones_.find(store.info.id.value() - 1);
-    if (wanted == new_zones_.end() || ZoneOf(store.labels) == wanted->second) continue;
+    if (wanted == new_zones_.end() ||
+        placement::LabelValue(store.labels, cluster_.zone_label()) == wanted->second)
+      continue;
     is_done = false;
     placement.Execute(
         placement::SetStoreLabels{.store = store.info.id,
-                                  .changes = {{placement::kZoneLabel, wanted->second}}},
+                                  .changes = {{cluster_.zone_label(), wanted->second}}},
         [](const Result<std::string>&) {});
   }
   return is_done;
@@ -199,8 +218,15 @@ bool Topology::ReconcileRules(placement::Placement& placement) const {
       patch.rules.push_back({.group = RuleGroupName(index),
                              .id = fmt::to_string(i),
                              .range = bundle.range,
-                             .replicas = bundle.rules[i]});
+                             .replicas = WithZoneLabel(bundle.rules[i], cluster_.zone_label())});
     }
+  }
+  if (replaces_default_rule()) {
+    patch.cleared_groups.emplace_back(placement::kDefaultRuleGroup);
+    patch.rules.push_back(
+        {.group = std::string(placement::kDefaultRuleGroup),
+         .id = "all",
+         .replicas = WithZoneLabel({.count = cluster_.replicas()}, cluster_.zone_label())});
   }
   const std::shared_ptr<const placement::State> state = placement.View();
   std::vector<placement::Rule> stored;

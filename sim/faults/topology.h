@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -23,12 +24,15 @@ std::vector<placement::Labels> EvenZones(std::size_t zones);
 // no labels.
 std::vector<placement::Labels> DrawLabels(Random& random);
 
+// The names that the label of the zones may have.
+inline constexpr std::array<const char*, 3> kZoneLabels = {placement::kZoneLabel, "dc", "hall"};
+
 // Changes labels and placement rules as an operator would, and remembers them for the checkers. It
 // repeats each request until placement has it. Not thread-safe: used on the simulation thread.
 class Topology {
  public:
   // `world` and `cluster` must outlive it, and no event may run after it is destroyed.
-  Topology(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {}
+  Topology(World& world, Cluster& cluster);
 
   void MoveToZone(std::size_t node, const std::string& zone);
   // Sets or deletes one of three overlapping bundles, as `choice` selects. The rules may be
@@ -47,6 +51,7 @@ class Topology {
   std::string Describe() const;
 
  private:
+  bool replaces_default_rule() const { return cluster_.zone_label() != placement::kZoneLabel; }
   void OnChanged();
   void Reconcile();
   // These return whether there was nothing left to request.

@@ -68,6 +68,12 @@ TEST_F(Zones, PlacementSpreadsToAZoneThatJoinsLater) {
   ExpectSurvival();
 }
 
+TEST_F(Zones, PlacementFollowsTheLabelOfARuleThatReplacesTheDefault) {
+  SetNodes("11123", 3);
+  options_.cluster.zone_label = "dc";
+  ExpectSurvival();
+}
+
 TEST_F(Zones, FiveReplicasLeaveNoMajorityInOneZone) {
   SetNodes("111232323", 7, 5);
   ExpectSurvival();

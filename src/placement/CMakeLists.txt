@@ -32,6 +32,7 @@ rutile_library(placement
     pd_settings.cc
     placement.cc
     reset_timestamp.cc
+    rules/failure_domains.cc
     rules/policy.cc
     rules/policy_map.cc
     rules/rule.cc

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <map>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "base/printable.h"
@@ -507,16 +508,14 @@ void AddSurvival(const HealthInput& input, Health* health) {
   };
   for (const Problem& problem : input.unsatisfiable_rules) warn(problem);
   const NodeDirectory nodes(input);
-  for (const std::string& key : input.location_labels) {
-    const auto level =
-        std::ranges::find(health->survival.levels.begin() + 1, health->survival.levels.end(), key,
-                          &Survival::Level::domain);
-    if (level == health->survival.levels.end()) continue;
+  for (const Survival::Level& level : std::span(health->survival.levels).subspan(1)) {
+    const std::string& key = level.domain;
+    if (key == "node label") continue;
     std::set<StoreId> unlabeled;
     for (const auto& [store, node] : nodes.members()) {
       if (node->status.heartbeat_age && !node->status.labels.contains(key)) unlabeled.insert(store);
     }
-    if (!unlabeled.empty()) {
+    if (!unlabeled.empty() && std::ranges::count(input.domains.constrained_labels, key) == 0) {
       warn({.kind = problem_kind::kLabelMissing,
             .what = fmt::format(
                 "the {0} of {1} is unknown, so replicas there may share a {0} with any others", key,
@@ -524,13 +523,26 @@ void AddSurvival(const HealthInput& input, Health* health) {
             .action = fmt::format("run `rutile node label NODE {}=NAME`", key)});
     }
     // In an unhealthy cluster, the problems say what to do first.
-    if (level->domains == 1 || level->survives || level->losses[0].outage.certain.empty() ||
-        !health->healthy())
+    if (level.survives || !health->healthy()) continue;
+    const auto needless = std::ranges::find_if(level.losses, [](const Survival::Loss& loss) {
+      return loss.outage.stops_only_placement();
+    });
+    if (needless != level.losses.end()) {
+      warn(
+          {.kind = problem_kind::kDomainAtRisk,
+           .what = fmt::format("losing {} stops placement, and so all transactions, although every "
+                               "region would survive it",
+                               needless->name),
+           .action = fmt::format("if placement's voters are moving, wait; otherwise give the nodes "
+                                 "three values of {0}, and name {0} in a rule's location labels",
+                                 key)});
       continue;
+    }
+    if (level.domains == 1 || level.losses[0].outage.certain.empty()) continue;
     warn({.kind = problem_kind::kDomainAtRisk,
-          .what = level->Describe(),
+          .what = level.Describe(),
           .action =
-              level->domains < kMinRedundantVoters
+              level.domains < kMinRedundantVoters
                   ? fmt::format("add nodes in a third {}", key)
                   : fmt::format("if replicas are moving, wait; otherwise look for a rule that has "
                                 "few voters, confines them or is not spread across {} (`rutile "

@@ -79,7 +79,7 @@ struct HealthInput {
   bool is_replicas_default = false;  // The operator has never chosen that number.
   RegionLayout placement = {};
   std::shared_ptr<const SurveyResult> survey = {};  // Null until the first pass has finished.
-  std::vector<std::string> location_labels = {};    // Those of the default rule.
+  placement::FailureDomains domains = {};
   std::vector<Problem> unsatisfiable_rules = {};
 };
 

@@ -267,7 +267,7 @@ HealthInput HealthMonitor::GatherInput(bool checks_rules) const {
       .is_replicas_default = !is_chosen,
       .placement = PlacementLayout(deps_.store.GetLeaseState(store::kPlacementRegion))};
   const auto rules = PoliciesOf(*deps_.placement.View(), input.replicas);
-  input.location_labels = rules->policies.front().front().location_labels;
+  input.domains = rules->domains;
   HealthReport own{.sent = {.process = process_, .uptime = input.uptime}};
   for (placement::StoreStatus& status : deps_.placement.Stores(/*with_tombstones=*/true)) {
     const bool is_other_member =

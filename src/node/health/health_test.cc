@@ -261,7 +261,7 @@ class SurvivalTest : public HealthTest {
 
   void Reset() {
     Build(6, {1, 2, 3});
-    input_.location_labels = {"zone", "rack"};
+    input_.domains = {.hierarchies = {{"zone", "rack"}}};
     for (std::size_t n = 1; n <= 6; ++n) View(n).status.labels["zone"] = "cab"[n % 3];
   }
   Health Survive() {
@@ -291,6 +291,24 @@ TEST_F(SurvivalTest, AZoneWithAMajorityIsNamedAndWarnedAbout) {
   EXPECT_EQ(Claim(1), "losing zone b stops 12 regions and placement");
   EXPECT_TRUE(Survive().healthy());
   EXPECT_TRUE(Survive().Has("domain_at_risk"));
+}
+
+TEST_F(SurvivalTest, EachFailureDomainOfTheRulesHasOneLevel) {
+  input_.domains.hierarchies.push_back({"dc", "zone"});
+  for (std::size_t n = 1; n <= 6; ++n) View(n).status.labels["dc"] = n <= 4 ? "x" : "y";
+  EXPECT_EQ(Claim(1), "survives the loss of any one zone");
+  EXPECT_EQ(Claim(2), "losing dc x stops 1 region and placement");
+  EXPECT_EQ(Survive().survival.levels.size(), 3U);
+}
+
+TEST_F(SurvivalTest, ALabelOfAConstraintCountsOnlyIfALossWouldStopPlacementAlone) {
+  input_.domains.constrained_labels = {"hall"};
+  for (std::size_t n = 1; n <= 6; ++n) View(n).status.labels["hall"] = n <= 3 ? "x" : "y";
+  EXPECT_EQ(Survive().survival.levels.size(), 2U);
+  EXPECT_THAT(Survive().problems, IsEmpty());
+  input_.placement = Layout({1, 5, 6});
+  ASSERT_TRUE(Survive().Has("domain_at_risk"));
+  EXPECT_THAT(Survive().problems[0].problem.what, HasSubstr("losing hall y stops placement, and"));
 }
 
 TEST_F(SurvivalTest, RacksOfOneNameInTwoZonesAreTwoRacks) {

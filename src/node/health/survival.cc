@@ -241,13 +241,25 @@ Survival EvaluateSurvival(const HealthInput& input) {
       survival.unreliable[info.name] = defect;
   }
   survival.levels.push_back(SummarizeLosses("node", std::move(nodes)));
-  for (std::size_t depth = 1; depth <= input.location_labels.size(); ++depth) {
-    const auto keys = std::span(input.location_labels).first(depth);
+  // The names of the levels must differ, because they label a metric.
+  std::set<std::string> added;
+  const auto add_level = [&](std::span<const std::string> keys, bool is_failure_domain) {
+    if (!added.insert(keys.back()).second) return;
     std::vector<Survival::Loss> losses = LoseEachDomain(input, counter, keys);
-    if (losses.empty()) continue;
-    // The names of the levels must differ, because they label a metric.
+    const auto matters = [&](const Survival::Loss& loss) {
+      return is_failure_domain || loss.outage.stops_only_placement();
+    };
+    if (std::ranges::none_of(losses, matters)) return;
     survival.levels.push_back(
         SummarizeLosses(keys.back() == "node" ? "node label" : keys.back(), std::move(losses)));
+  };
+  for (const placement::FailureDomains::Hierarchy& labels : input.domains.hierarchies) {
+    for (std::size_t depth = 1; depth <= labels.size(); ++depth) {
+      add_level(std::span(labels).first(depth), /*is_failure_domain=*/true);
+    }
+  }
+  for (const std::string& key : input.domains.constrained_labels) {
+    add_level({&key, 1}, /*is_failure_domain=*/false);
   }
   return survival;
 }

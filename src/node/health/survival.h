@@ -32,6 +32,9 @@ struct Outage {
   Extent possible = {};     // This includes `certain`.
   bool is_complete = true;  // False if the replicas of some keys are not known.
 
+  bool stops_only_placement() const {
+    return is_complete && certain.placement && possible.regions == 0;
+  }
   bool is_harmless() const { return is_complete && possible.empty(); }
   // Returns a phrase such as "stops 12 regions and placement".
   std::string Describe() const;
@@ -55,7 +58,8 @@ struct Survival {
     friend bool operator==(const Level&, const Level&) = default;
   };
 
-  // The first level is that of nodes. The location labels that any node has follow, widest first.
+  // The first level is that of nodes. The failure domains that any node has follow, widest first.
+  // Another label that the rules use has a level only if a loss would stop placement alone.
   std::vector<Level> levels = {};
   // The names of the nodes that count toward no quorum, each with the reason.
   std::map<std::string, std::string> unreliable = {};

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "placement/rules/failure_domains.h"
 #include "placement/rules/policy.h"
 
 namespace rutile::placement {
@@ -28,6 +29,7 @@ struct PolicyMap {
   // For each rule of each policy, this has the "GROUP/ID" of one rule that it stands for.
   std::vector<std::vector<std::string>> names = {};
   std::vector<Range> ranges = {};  // They are sorted, and the first starts at the empty key.
+  FailureDomains domains = {};
 
   const Range& Find(std::string_view key) const;
 };

@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string_view>
 #include <utility>
 
@@ -217,6 +218,11 @@ PolicyMap CompileRules(const RuleSet& rules, std::uint64_t replicas) {
                           .denies_merge = merging.IsDenied(),
                           .denies_scheduling = scheduling.IsDenied()});
   });
+  map.domains = {.hierarchies = {map.policies.front().front().location_labels},
+                 .general = map.policies[map.ranges.back().policy]};
+  // This comes first, so that its labels are within the limits.
+  map.domains.Add(map.domains.general);
+  for (const Policy& policy : std::span(map.policies).subspan(1)) map.domains.Add(policy);
   return map;
 }
 

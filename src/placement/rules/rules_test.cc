@@ -161,6 +161,38 @@ TEST_F(RulesTest, ASearchByKeysFindsWhatAScanFinds) {
   }
 }
 
+TEST_F(RulesTest, FailureDomainsComeFromAllRulesInUse) {
+  using Hierarchies = std::vector<FailureDomains::Hierarchy>;
+  // Replaces all rules with one for each of `counts`, on nodes with their own value of `key`.
+  const auto divide = [&](const std::string& key, const std::vector<std::size_t>& counts,
+                          const std::vector<std::string>& location_labels) {
+    RulePatch patch{.cleared_groups = {"pd"}};
+    for (const std::size_t count : counts) {
+      const std::string id = std::to_string(patch.rules.size());
+      ReplicaRule& rule = patch.rules.emplace_back(NewRule("pd", id, {}, count)).replicas;
+      rule.constraints = {{.key = key, .values = {id}}};
+      rule.location_labels = location_labels;
+    }
+    RuleSet rules;
+    rules.Apply(patch, nullptr);
+    return rules.Policies(3)->domains;
+  };
+  EXPECT_EQ(divide("dc", {1, 1, 1}, {"DC"}).hierarchies, (Hierarchies{{"zone"}, {"dc"}}));
+  EXPECT_EQ(divide("hall", {2, 2, 1}, {"rack"}).hierarchies,
+            (Hierarchies{{"zone"}, {"hall", "rack"}}));
+  EXPECT_EQ(divide("az", {2, 1}, {"host"}).hierarchies, (Hierarchies{{"zone"}, {"az", "host"}}));
+  const FailureDomains hardware = divide("disk", {2, 1}, {"zone", "host"});
+  EXPECT_EQ(hardware.hierarchies, (Hierarchies{{"zone", "host"}}));
+  EXPECT_THAT(hardware.constrained_labels, ::testing::ElementsAre("disk"));
+
+  Rule table = NewRule("x", "1", {"a", "b"}, 2), learner = NewRule("x", "2", {}, 1, Role::kLearner);
+  table.replicas.location_labels = {"region"};
+  learner.replicas.location_labels = {"shelf"};
+  ASSERT_EQ(Change({.rules = {table, learner}}), "");
+  EXPECT_EQ(PoliciesOf(*machine_.View(), 3)->domains.hierarchies,
+            (Hierarchies{{"zone"}, {"region"}}));
+}
+
 TEST_F(RulesTest, TheDefaultRuleAndTheReplicationFactorAreOneSetting) {
   Rule base = DefaultRule();
   base.replicas = {.count = 5, .location_labels = {"Region", "rack"}};

@@ -355,8 +355,8 @@ void Balancer::CheckPlacementGroup() {
                      .has_missed_heartbeats = HasMissedHeartbeats(store)});
   }
   const auto rules = PoliciesOf(*deps_.placement.View(), deps_.placement.replicas());
-  std::optional<GroupStep> step = NextGroupStep(*replica->region, replica->self, nodes,
-                                                rules->policies.front().front().location_labels);
+  std::optional<GroupStep> step =
+      NextGroupStep(*replica->region, replica->self, nodes, rules->domains);
   if (!step) return;
   if (step->leader != PeerId()) {
     return deps_.transfer_leadership(store::kPlacementRegion, step->leader,

@@ -88,6 +88,12 @@ double BoundPolicy::IsolationOf(std::span<const StoreIndex> stores) const {
   return score;
 }
 
+double BoundPolicy::ScaledIsolationOf(std::span<const StoreIndex> stores) const {
+  double score = IsolationOf(stores);
+  for (std::size_t level = levels_.size(); level < kMaxLevels; ++level) score *= 100;
+  return score;
+}
+
 std::size_t BoundPolicy::CountSurvivedLevels(std::span<const StoreIndex> voters) const {
   return static_cast<std::size_t>(std::ranges::count_if(levels_, [&](const Domains& level) {
     std::map<std::uint32_t, std::size_t> sizes;

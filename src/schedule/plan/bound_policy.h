@@ -34,6 +34,8 @@ class BoundPolicy {
   // the first one in which it differs. Stores that lack a label share one domain. A difference from
   // that domain is uncertain, and counts less.
   double IsolationOf(std::span<const StoreIndex> stores) const;
+  // Returns that score on a scale on which the widest label of every policy has the same weight.
+  double ScaledIsolationOf(std::span<const StoreIndex> stores) const;
   // Returns for how many location labels a majority of `voters` outlasts any one domain.
   std::size_t CountSurvivedLevels(std::span<const StoreIndex> voters) const;
   // Returns whether `voters` depend on one of the widest domains, and several rules compete for the

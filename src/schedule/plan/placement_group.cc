@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <deque>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -23,41 +24,86 @@ bool Stays(const GroupNode& node) {
   return node.state == State::kUp || node.state == State::kDisconnected;
 }
 
-std::size_t WantedVoters(const std::vector<GroupNode>& nodes, const std::string& widest_label) {
-  std::size_t staying = 0;
-  std::set<std::string> domains;
-  for (const GroupNode& node : nodes) {
-    if (!Stays(node)) continue;
-    ++staying;
-    if (node.labels.contains(widest_label)) domains.insert(node.labels.at(widest_label));
-  }
-  if (staying >= 7 || domains.size() >= 5) return 5;
+std::size_t WantedVoters(const std::vector<GroupNode>& nodes,
+                         const placement::FailureDomains& domains) {
+  const auto staying = std::ranges::count_if(nodes, Stays);
+  const auto has_five_domains = [&nodes](const placement::FailureDomains::Hierarchy& labels) {
+    std::set<std::string> values;
+    for (const GroupNode& node : nodes) {
+      if (Stays(node) && node.labels.contains(labels.front()))
+        values.insert(node.labels.at(labels.front()));
+    }
+    return values.size() >= 5;
+  };
+  if (staying >= 7 || std::ranges::any_of(domains.hierarchies, has_five_domains)) return 5;
   return staying >= 3 ? 3 : 1;
 }
 
-ClusterView ViewOfGroup(const std::vector<GroupNode>& nodes,
-                        const std::vector<std::string>& location_labels) {
-  ClusterView view{.policies = {{{.count = ClusterView::Region::kMaxReplicas,
-                                  .location_labels = location_labels}}}};
-  for (const GroupNode& node : nodes) {
-    ClusterView::Store& store = view.stores.emplace_back();
-    if (!Stays(node)) store.state = ClusterView::Store::State::kDown;
-    // A node that is reserved for some data can vote like any other.
-    for (const std::string& key : location_labels) {
-      if (node.labels.contains(key)) store.labels[key] = node.labels.at(key);
+// Rates sets of nodes, given by their indexes, as the voters of placement's group.
+class VoterRating {
+ public:
+  using Voters = std::vector<ClusterView::StoreIndex>;
+  // The isolation over all hierarchies, and then the affinity to the data.
+  using Score = std::pair<double, std::size_t>;
+
+  VoterRating(const std::vector<GroupNode>& nodes, const placement::FailureDomains& domains)
+      : affinity_(nodes.size()), known_labels_(nodes.size()) {
+    for (const placement::FailureDomains::Hierarchy& labels : domains.hierarchies) {
+      std::vector<ClusterView::Store> stores(nodes.size());
+      for (std::size_t i = 0; i < nodes.size(); ++i) {
+        if (!Stays(nodes[i])) stores[i].state = ClusterView::Store::State::kDown;
+        // A node that is reserved for some data can vote like any other.
+        for (const std::string& key : labels) {
+          if (nodes[i].labels.contains(key)) stores[i].labels[key] = nodes[i].labels.at(key);
+        }
+        known_labels_[i] += stores[i].labels.size();
+      }
+      bound_.emplace_back(
+          policies_.emplace_back(placement::Policy{
+              {.count = ClusterView::Region::kMaxReplicas, .location_labels = labels}}),
+          stores);
+    }
+    for (const placement::ReplicaRule& rule : domains.general) {
+      if (rule.role == placement::ReplicaRule::Role::kLearner) continue;
+      for (std::size_t i = 0; i < nodes.size(); ++i) {
+        if (rule.Matches(nodes[i].labels)) affinity_[i] += rule.count;
+      }
     }
   }
-  return view;
-}
+
+  // A single voter has no pair yet, and is most useful if its location is known.
+  Score ScoreAsStart(ClusterView::StoreIndex node) const {
+    return {static_cast<double>(known_labels_[node]), affinity_[node]};
+  }
+  Score ScoreOf(const Voters& voters) const {
+    Score score;
+    for (const BoundPolicy& policy : bound_) score.first += policy.ScaledIsolationOf(voters);
+    for (const ClusterView::StoreIndex node : voters) score.second += affinity_[node];
+    return score;
+  }
+  std::size_t CountSurvivedLevels(const Voters& voters) const {
+    std::size_t levels = 0;
+    for (const BoundPolicy& policy : bound_) levels += policy.CountSurvivedLevels(voters);
+    return levels;
+  }
+
+ private:
+  std::deque<placement::Policy> policies_;  // `bound_` refers to them.
+  std::vector<BoundPolicy> bound_;
+  // For each node, this counts the voters of the general rules that it could hold. Where no layout
+  // survives every loss, as with two sites, placement then survives the same ones as the data.
+  std::vector<std::size_t> affinity_;
+  std::vector<std::size_t> known_labels_;
+};
 
 // Chooses the voters of placement's group among the nodes that stay, by their indexes.
 class VoterChoice {
  public:
-  using Voters = std::vector<ClusterView::StoreIndex>;
+  using Voters = VoterRating::Voters;
 
   VoterChoice(const store::Region& group, PeerId leader, const std::vector<GroupNode>& nodes,
-              const std::vector<std::string>& location_labels)
-      : nodes_(nodes), view_(ViewOfGroup(nodes, location_labels)) {
+              const placement::FailureDomains& domains)
+      : nodes_(nodes), rating_(nodes, domains) {
     for (const store::Peer& peer : group.peers) {
       const GroupNode* const node = Find(nodes, peer.store);
       const auto index = static_cast<ClusterView::StoreIndex>(node - nodes.data());
@@ -89,26 +135,23 @@ class VoterChoice {
     return keeps_size && Score(best) <= Score(voters_) ? voters_ : best;
   }
 
-  std::size_t Survived(const Voters& voters) const { return policy_.CountSurvivedLevels(voters); }
+  std::size_t Survived(const Voters& voters) const { return rating_.CountSurvivedLevels(voters); }
 
  private:
-  // Every node suits the group's one rule, so only this part of the Fit can differ.
-  double Score(const Voters& voters) const { return policy_.IsolationOf(voters); }
+  VoterRating::Score Score(const Voters& voters) const { return rating_.ScoreOf(voters); }
 
   // Adds the best nodes one by one. Among equals, it prefers the leader and then the other voters.
   Voters Extend(Voters chosen, std::size_t count) const {
     while (chosen.size() < count) {
       Voters best;
-      std::tuple<bool, double> best_rank = {false, -1};
+      std::tuple<bool, VoterRating::Score> best_rank = {false, {-1, 0}};
       for (const Voters* candidates : {&voters_, &learners_}) {
         for (const ClusterView::StoreIndex index : *candidates) {
           if (std::ranges::count(chosen, index) > 0) continue;
           Voters next = chosen;
           next.push_back(index);
           const bool is_fit = candidates == &voters_ || !nodes_[index].has_unhealthy_disk;
-          // The first voter has no pair yet, and is most useful if its location is known.
-          const auto known = static_cast<double>(view_.stores[index].labels.size());
-          const std::tuple rank(is_fit, chosen.empty() ? known : Score(next));
+          const std::tuple rank(is_fit, chosen.empty() ? rating_.ScoreAsStart(index) : Score(next));
           if (rank <= best_rank) continue;
           best = std::move(next);
           best_rank = rank;
@@ -120,8 +163,7 @@ class VoterChoice {
   }
 
   const std::vector<GroupNode>& nodes_;
-  const ClusterView view_;
-  const BoundPolicy policy_{view_.policies.front(), view_.stores};
+  const VoterRating rating_;
   Voters voters_;  // The voters that stay, starting with the leader.
   Voters learners_;
   std::size_t down_voters_ = 0;
@@ -168,7 +210,7 @@ GroupStep StepToVoters(const store::Region& group, PeerId leader,
 
 std::optional<GroupStep> NextGroupStep(const store::Region& group, PeerId leader,
                                        const std::vector<GroupNode>& nodes,
-                                       const std::vector<std::string>& location_labels) {
+                                       const placement::FailureDomains& domains) {
   if (group.joint) return std::nullopt;
   for (const store::Peer& peer : group.peers) {
     if (Find(nodes, peer.store) == nullptr)
@@ -178,9 +220,8 @@ std::optional<GroupStep> NextGroupStep(const store::Region& group, PeerId leader
     if (node.state != State::kUp || group.PeerOn(node.store) != nullptr) continue;
     return GroupStep{.changes = {{StepKind::kAddLearner, {.id = {}, .store = node.store}}}};
   }
-  const VoterChoice choice(group, leader, nodes, location_labels);
-  const VoterChoice::Voters chosen =
-      choice.Choose(WantedVoters(nodes, location_labels.empty() ? "" : location_labels.front()));
+  const VoterChoice choice(group, leader, nodes, domains);
+  const VoterChoice::Voters chosen = choice.Choose(WantedVoters(nodes, domains));
   if (chosen.empty()) return std::nullopt;
   // Voters that are down would count against a majority when a domain is lost.
   GroupStep step = StepToVoters(group, leader, nodes, chosen, choice.Survived(chosen) > 0);

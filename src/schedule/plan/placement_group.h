@@ -2,11 +2,11 @@
 
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <vector>
 
 #include "base/ids.h"
 #include "placement/cluster/labels.h"
+#include "placement/rules/failure_domains.h"
 #include "store/admin/member_change.h"
 #include "store/region/region.h"
 
@@ -39,15 +39,14 @@ struct GroupStep {
 // Returns the next change to placement's Raft group, or nullopt if none is needed or possible.
 //
 // Every node has a replica of the group, so that it can serve PD requests. Three replicas are
-// voters, or five if there are at least seven nodes or five failure domains. They have the best Fit
-// under `location_labels`. The group shrinks only if it then survives the loss of a wider domain.
-// Otherwise it keeps surplus voters, such as those that the cluster was bootstrapped with, and a
-// voter that is down stays until another node replaces it.
+// voters, or five if there are at least seven nodes or five failure domains. They are spread over
+// `domains`, and otherwise go where the data has most of its voters. The group shrinks only if it
+// then survives the loss of a wider domain. Otherwise it keeps surplus voters, such as those that
+// the cluster was bootstrapped with, and a voter that is down stays until another node replaces it.
 //
 // `nodes` are all nodes but tombstones, and `leader` is the group's current leader.
 std::optional<GroupStep> NextGroupStep(const store::Region& group, PeerId leader,
                                        const std::vector<GroupNode>& nodes,
-                                       const std::vector<std::string>& location_labels = {
-                                           placement::kZoneLabel});
+                                       const placement::FailureDomains& domains = {});
 
 }  // namespace rutile::schedule

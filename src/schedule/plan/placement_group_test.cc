@@ -33,7 +33,7 @@ class PlacementGroup : public ::testing::Test {
   }
   void Settle() {
     for (int i = 0; i < 100; ++i) {
-      const auto step = NextGroupStep(group_, leader_, nodes_);
+      const auto step = NextGroupStep(group_, leader_, nodes_, domains_);
       if (!step) return;
       if (step->leader != PeerId()) leader_ = step->leader;
       for (const store::MemberStep& one : step->changes) ApplyChange(one);
@@ -56,6 +56,7 @@ class PlacementGroup : public ::testing::Test {
   store::Region group_ = {.id = store::kPlacementRegion};
   std::vector<GroupNode> nodes_;
   PeerId leader_;
+  placement::FailureDomains domains_;
 
  private:
   void ApplyChange(const store::MemberStep& step) {
@@ -194,6 +195,29 @@ TEST_F(PlacementGroup, ShrinksToOne) {
 TEST_F(PlacementGroup, BootstrapVotersAreNotDemoted) {
   Bootstrap(5);
   EXPECT_FALSE(NextGroupStep(group_, leader_, nodes_));
+}
+
+TEST_F(PlacementGroup, SpreadsOverEveryHierarchyThatTheRulesName) {
+  domains_.hierarchies = {{"zone", "host"}, {"dc"}};
+  Bootstrap(3);
+  for (const std::size_t store : {4U, 5U, 6U}) Join(store);
+  for (std::size_t i = 0; i < 6; ++i) {
+    nodes_[i].labels = {
+        {"zone", {"abcabc"[i]}}, {"dc", {"xxxxyz"[i]}}, {"host", std::to_string(i)}};
+  }
+  Settle();
+  EXPECT_EQ(Voters(), (std::vector<std::uint64_t>{1, 5, 6}));
+}
+
+TEST_F(PlacementGroup, HasItsMajorityInTheSameOfTwoSitesAsTheData) {
+  domains_ = {.hierarchies = {{"dc"}},
+              .general = {{.count = 1, .constraints = {{.key = "dc", .values = {"x"}}}},
+                          {.count = 2, .constraints = {{.key = "dc", .values = {"y"}}}}}};
+  Bootstrap(3);
+  for (const std::size_t store : {4U, 5U}) Join(store);
+  for (std::size_t i = 0; i < 5; ++i) nodes_[i].labels = {{"dc", {"xxxyy"[i]}}};
+  Settle();
+  EXPECT_EQ(Voters(), (std::vector<std::uint64_t>{1, 4, 5}));
 }
 
 }  // namespace
