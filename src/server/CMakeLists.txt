@@ -53,6 +53,7 @@ rutile_library(server
     storage/data_directory.cc
     storage/data_encryption.cc
     storage/deleted_files.cc
+    storage/foreign_data.cc
     storage/storage.cc
   DEPS base codec codec_crc env crypto wal engine txn store kv placement schedule transport transport_h2 client
        access monitoring node transport_http api rpc api_admin api_br api_txn_status monitoring_status console config
@@ -75,6 +76,7 @@ rutile_test(server
     settings/settings_test.cc
     sizing_test.cc
     storage/data_directory_test.cc
+    storage/foreign_data_test.cc
     storage/storage_test.cc
   DEPS server)
 # GoogleTest declares a MessageLite that it never defines. clang-tidy mistakes that for an error in

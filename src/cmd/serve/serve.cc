@@ -34,6 +34,7 @@
 #include "server/settings/node_settings.h"
 #include "server/settings/validation.h"
 #include "server/storage/data_encryption.h"
+#include "server/storage/foreign_data.h"
 #include "transport/h2/certificate.h"
 #include "transport/h2/tls.h"
 
@@ -267,6 +268,7 @@ Result<int> Serve(ServeCommand* serve, CLI::App& command) {
     RUTILE_RETURN_IF_ERROR(own.Find(name)->Set(value));
   }
   posix::PosixFileSystem files(own.options().data);
+  RUTILE_RETURN_IF_ERROR(server::CheckNoForeignData(files, own.options().data));
   RUTILE_RETURN_IF_ERROR(node::CheckIsSupported(files));
   RUTILE_ASSIGN_OR_RETURN(const placement::Settings stored, server::LoadClusterSettings(files));
   given.is_stored_access_control_stale = server::LacksSecretForStoredAccessControl(given, stored) &&

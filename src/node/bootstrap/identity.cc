@@ -115,6 +115,11 @@ Result<Identity> LoadIdentity(FileSystem& files) {
   return identity;
 }
 
+bool HasIdentityFile(FileSystem& files, const std::string& directory) {
+  const Result<std::string> bytes = files.ReadAll(directory + "/" + kFileName);
+  return bytes.ok() && bytes.value().starts_with(kMagic);
+}
+
 Status SaveIdentity(FileSystem& files, const Identity& identity) {
   std::string body;
   const std::uint32_t format = FormatOf(identity);

@@ -35,6 +35,9 @@ inline constexpr std::uint32_t kDataFormat = 4;
 // Reads the directory's identity. Fails with kNotFound if the directory is not in use yet, and
 // with kFailedPrecondition if it needs a newer binary.
 Result<Identity> LoadIdentity(FileSystem& files);
+// Returns whether `directory` has a node's IDENTITY, even a damaged one. RocksDB uses that name
+// too.
+bool HasIdentityFile(FileSystem& files, const std::string& directory);
 // Writes the directory's identity atomically and durably.
 Status SaveIdentity(FileSystem& files, const Identity& identity);
 // Fails only if the directory needs a newer binary. Call it before anything there is changed.

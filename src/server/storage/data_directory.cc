@@ -1,6 +1,7 @@
 #include "server/storage/data_directory.h"
 
 #include "server/sizing.h"
+#include "server/storage/foreign_data.h"
 
 namespace rutile::server {
 namespace {
@@ -10,6 +11,8 @@ constexpr const char* kEngineDirectory = "kv";
 }  // namespace
 
 Status DataDirectory::Lock() {
+  // Other databases have a file named LOCK too.
+  RUTILE_RETURN_IF_ERROR(CheckNoForeignData(files_, path()));
   RUTILE_RETURN_IF_ERROR(files_.CreateDirectories("."));
   RUTILE_ASSIGN_OR_RETURN(lock_, files_.Lock("LOCK"));
   return {};

@@ -29,7 +29,8 @@ class DataDirectory {
   // Does not touch the disk. `logger` outlives the object.
   DataDirectory(const std::string& path, Logger& logger) : logger_(logger), files_(path) {}
 
-  // Creates the directory if necessary, and locks it for the lifetime of this object.
+  // Creates the directory if necessary, and locks it for the lifetime of this object. It refuses
+  // another database's.
   Status Lock();
   // Loads the keys, or creates them for a directory without data. An empty `key_file` means no
   // encryption. REQUIRES: the directory is locked, and the engine is not open.
