@@ -14,6 +14,7 @@ rutile_library(transport_h2
   SOURCES
     h2/buffered_socket.cc
     h2/certificate.cc
+    h2/certificate_advice.cc
     h2/connector.cc
     h2/grpc_framing.cc
     h2/h2_channel.cc

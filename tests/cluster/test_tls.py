@@ -97,7 +97,7 @@ class Tls(TlsTest):
         good = self.certificate('node', 'ours')
         absent = self.path('absent.pem')
         for flags, words in [((*good[:2], '--tls-key', absent), (absent, 'No such file', 'name a file in PEM')),
-                             ((*good[:2], '--tls-key', self.path('others.key')), ('others.key', 'mismatch')),
+                             ((*good[:2], '--tls-key', self.path('others.key')), ('others.key', 'does not match')),
                              (good[:2], ('has no key',)),
                              (('--tls-ca', self.path('ours.pem')), ('needs a certificate',))]:
             self.assert_error(self.refused(*flags), 2, 'TLS', *words)

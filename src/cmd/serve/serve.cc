@@ -73,8 +73,9 @@ Status CheckCertificateForPeers(const server::ServerOptions& server, bool is_str
                          server::HasKnownPeers(server.data);
   if (server.tls.cert.empty() || (!has_peers && server.tls.ca.empty())) return {};
   const Status status = transport::CheckPeersAccept(server.tls);
-  if (status.ok() || (!has_peers && status.code() != Code::kInvalidArgument)) return {};
-  if (is_strict) return Status(Code::kInvalidArgument, status.message()).WithContext("TLS");
+  if (status.ok()) return {};
+  if (is_strict && (has_peers || status.code() == Code::kInvalidArgument))
+    return Status(Code::kInvalidArgument, status.message()).WithContext("TLS");
   PrintWarning("TLS: " + std::string(status.message()));
   return {};
 }

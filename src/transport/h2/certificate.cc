@@ -9,6 +9,8 @@
 #include <ctime>
 #include <memory>
 
+#include "transport/h2/certificate_advice.h"
+
 namespace rutile::transport {
 namespace {
 
@@ -23,16 +25,6 @@ std::string BioToString(const Bio& bio) {
 std::string FormatTime(const ASN1_TIME* time) {
   const Bio bio(::BIO_new(::BIO_s_mem()), ::BIO_free);
   ::ASN1_TIME_print(bio.get(), time);
-  return BioToString(bio);
-}
-
-// Returns the subject alternative names, as in "DNS:a.example, IP Address:10.0.0.1", or an empty
-// string.
-std::string NamesOf(X509* certificate) {
-  const int at = ::X509_get_ext_by_NID(certificate, NID_subject_alt_name, -1);
-  if (at < 0) return {};
-  const Bio bio(::BIO_new(::BIO_s_mem()), ::BIO_free);
-  ::X509V3_EXT_print(bio.get(), ::X509_get_ext(certificate, at), 0, 0);
   return BioToString(bio);
 }
 
@@ -57,6 +49,7 @@ std::int64_t ExpiryOf(const X509* certificate) {
 struct Verification {
   int error = X509_V_ERR_UNSPECIFIED;
   std::int64_t expiry = 0;  // The earliest in as much of the chain as was found.
+  std::string advice = {};
 };
 
 int ToleratesOwnDates(int is_ok, X509_STORE_CTX* context) {
@@ -91,6 +84,8 @@ Verification VerifyChain(const TlsFiles& files, const char* role) {
     const bool is_valid = ::X509_verify_cert(context.get()) == 1;
     result = {.error = is_valid ? X509_V_OK : ::X509_STORE_CTX_get_error(context.get()),
               .expiry = ExpiryOf(own)};
+    result.advice =
+        ExplainIncompleteChain(result.error, ::X509_STORE_CTX_get_current_cert(context.get()));
     STACK_OF(X509)* const found = ::X509_STORE_CTX_get0_chain(context.get());
     for (int i = 0; i < sk_X509_num(found); ++i) {
       result.expiry = std::min(result.expiry, ExpiryOf(sk_X509_value(found, i)));
@@ -111,17 +106,22 @@ std::int64_t GetChainExpiry(const TlsFiles& files) {
 }
 
 Status CheckPeersAccept(const TlsFiles& files) {
-  int error = VerifyChain(files, "ssl_server").error;
-  if (error == X509_V_OK && !files.ca.empty()) error = VerifyChain(files, "ssl_client").error;
+  Verification verified = VerifyChain(files, "ssl_server");
+  if (verified.error == X509_V_OK && !files.ca.empty()) verified = VerifyChain(files, "ssl_client");
+  const int error = verified.error;
   if (error == X509_V_OK) return {};
-  const std::string what = "other nodes would reject the certificate " + files.cert + ": " +
-                           ::X509_verify_cert_error_string(error);
+  const std::string what =
+      "other nodes and clients with this CA file would reject the certificate " + files.cert +
+      ": " + ::X509_verify_cert_error_string(error);
   if (error == X509_V_ERR_INVALID_PURPOSE) {
     return Status(Code::kInvalidArgument,
                   what + "; get one whose extended key usage has both serverAuth and clientAuth");
   }
   return Status(Code::kFailedPrecondition,
-                what + "; put any intermediate CAs after it, and a valid root into --tls-ca");
+                what + "; " +
+                    (verified.advice.empty()
+                         ? "put any intermediate CAs after it, and a valid root into --tls-ca"
+                         : verified.advice));
 }
 
 Status CheckCertificate(const std::string& path, const std::string& host,
@@ -144,10 +144,9 @@ Status CheckCertificate(const std::string& path, const std::string& host,
   }
   ::ERR_clear_error();
   if (matches != 1) {
-    const std::string names = NamesOf(certificate.get());
     return Status(Code::kInvalidArgument,
                   what + "is not for " + host + ", which clients and other nodes dial, but for " +
-                      (names.empty() ? "no host" : names) +
+                      ExplainHostMismatch(certificate.get(), host) +
                       "; get a certificate that names this host, or have them dial another name");
   }
   const ASN1_TIME* begin = ::X509_get0_notBefore(certificate.get());

@@ -1,6 +1,7 @@
 #include "transport/h2/tls.h"
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
@@ -17,6 +18,7 @@
 
 #include "base/check.h"
 #include "env/posix/read_file.h"
+#include "transport/h2/certificate_advice.h"
 
 namespace rutile::transport {
 namespace {
@@ -106,12 +108,39 @@ Status LoadCertificateAndKey(SSL_CTX* context, const TlsFiles& files) {
                    "it must be in PEM format, followed by its issuer chain");
   }
   RUTILE_RETURN_IF_ERROR(CheckReadable("the key", files.key));
-  ::SSL_CTX_set_default_passwd_cb(context, NoPassword);
-  if (::SSL_CTX_use_PrivateKey_file(context, files.key.c_str(), SSL_FILETYPE_PEM) != 1) {
+  const std::unique_ptr<BIO, int (*)(BIO*)> file(::BIO_new_file(files.key.c_str(), "r"),
+                                                 ::BIO_free);
+  const std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)> key(
+      file == nullptr ? nullptr
+                      : ::PEM_read_bio_PrivateKey(file.get(), nullptr, NoPassword, nullptr),
+      ::EVP_PKEY_free);
+  // OpenSSL itself compares a key only with a certificate of the same algorithm.
+  if (key != nullptr &&
+      ::X509_check_private_key(::SSL_CTX_get0_certificate(context), key.get()) != 1) {
+    return Status(Code::kInvalidArgument,
+                  "the key " + files.key + ": " + ExplainKeyMismatch(files.cert, key.get()));
+  }
+  if (key == nullptr || ::SSL_CTX_use_PrivateKey(context, key.get()) != 1) {
     return BadFile("the key", files.key, TakeReason(),
                    "it must be the key to " + files.cert + ", in PEM and without a password");
   }
   return {};
+}
+
+// Returns a cause and a remedy for an error in verifying a server, or an empty string.
+std::string AdviseOnServer(SSL* ssl, long error, const std::string& host) {
+  STACK_OF(X509)* const chain = ::SSL_get_peer_cert_chain(ssl);
+  if (host.empty() || sk_X509_num(chain) <= 0) return {};
+  if (error == X509_V_ERR_HOSTNAME_MISMATCH || error == X509_V_ERR_IP_ADDRESS_MISMATCH) {
+    return "; the certificate is for " + ExplainHostMismatch(sk_X509_value(chain, 0), host) +
+           "; dial one of its names, or get one that names " + host;
+  }
+  if (error == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT) {
+    return "; the chain is incomplete: --tls-ca has an intermediate CA, and needs the root too";
+  }
+  const std::string advice =
+      ExplainIncompleteChain(static_cast<int>(error), sk_X509_value(chain, sk_X509_num(chain) - 1));
+  return advice.empty() ? "" : "; " + advice;
 }
 
 Status LoadCa(SSL_CTX* context, const std::string& ca) {
@@ -183,7 +212,7 @@ ssl_st* TlsContext::NewSession() const {
 }
 
 TlsSession::TlsSession(std::shared_ptr<const TlsContext> context, const std::string& host)
-    : context_(std::move(context)), ssl_(context_->NewSession()) {
+    : context_(std::move(context)), ssl_(context_->NewSession()), host_(host) {
   RUTILE_CHECK(ssl_ != nullptr, "OpenSSL: no memory");
   ::SSL_set_bio(ssl_, ::BIO_new(::BIO_s_mem()), ::BIO_new(::BIO_s_mem()));
   if (context_->side() == TlsContext::Side::kServer) {
@@ -223,7 +252,14 @@ Status TlsSession::Fail(int result, const std::string& what) {
   const int error = ::SSL_get_error(ssl_, result);
   const long verified = ::SSL_get_verify_result(ssl_);
   std::string why = TakeReason();
-  if (verified != X509_V_OK) why = ::X509_verify_cert_error_string(verified);
+  if (verified != X509_V_OK) {
+    why = ::X509_verify_cert_error_string(verified) + AdviseOnServer(ssl_, verified, host_);
+  }
+  if (why == "tlsv1 alert unknown ca" && context_->side() == TlsContext::Side::kClient) {
+    why +=
+        "; the other side does not trust --tls-cert: append any intermediate CAs to that file, "
+        "or get a certificate from the cluster's CA";
+  }
   if (error == SSL_ERROR_ZERO_RETURN) why = "the other side ended the connection";
   if (why == "wrong version number" || why == "http request") {
     why += "; the other side does not seem to use TLS";

@@ -75,6 +75,7 @@ class TlsSession {
 
   const std::shared_ptr<const TlsContext> context_;
   ssl_st* const ssl_;
+  const std::string host_;  // The server that a client expects.
   std::string peer_common_name_;
   bool is_ready_ = false;
   bool has_failed_ = false;
