@@ -150,7 +150,8 @@ class Secured(StandbyTest):
         change(f'backup create {self.path("export")} --keyspace shop --keys txn',
                f'backup restore {self.path("export")} --keyspace shop --into-keyspace imported',
                f'backup schedule {self.folder}')
-        wait_until('the import', lambda: 'big149' in run('txn', '--keyspace', 'imported', *second, stdin='scan\n').stdout)
+        scan = ('txn', '--keyspace', 'imported', *second)
+        wait_until('the import', lambda: 'big149' in run(*scan, stdin='scan\n').stdout)
         self.await_following(standby, *second)
 
         node.stop(signal.SIGKILL)
