@@ -45,7 +45,7 @@ LAYERS = {
     'job': {'base', 'codec', 'codec_crc', 'env', 'crypto', 'client', 'client_grpc', 'proto', 'transport'},
     'transfer': {'base', 'codec', 'codec_pairs', 'env', 'crypto', 'client', 'external_storage', 'job',
                  'codec_crc', 'proto', 'transfer_formats', 'transport'},
-    'transfer_formats': {'base', 'env'},
+    'transfer_formats': {'base', 'codec', 'env', 'crypto'},
     'access': {'base', 'codec', 'proto', 'transport'},
     'monitoring': {'base', 'codec', 'codec_crc', 'env', 'proto'},
     'node': BELOW_NODE,
