@@ -6,16 +6,24 @@ find_library(ZSTD zstd REQUIRED)
 rutile_library(transfer_formats
   SOURCES
     formats/csv.cc
+    formats/doubts.cc
+    formats/inspected_reader.cc
+    formats/key_counter.cc
+    formats/odd_pairs.cc
     formats/other_formats.cc
     formats/pair_csv.cc
     formats/pair_json.cc
     formats/pair_lines.cc
+    formats/raw_scan_dump.cc
     formats/text.cc
-  DEPS base env
+  DEPS base codec env crypto
   LIBS nlohmann_json::nlohmann_json ${RE2})
 
 rutile_test(formats
   SOURCES
+    formats/dumps_test.cc
+    formats/inspected_reader_test.cc
+    formats/key_counter_test.cc
     formats/pair_lines_test.cc
   DEPS transfer_formats)
 

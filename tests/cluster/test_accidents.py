@@ -51,7 +51,7 @@ class Accidents(ClusterTest):
     def test_ambiguous_input_is_stored_with_a_warning(self):
         for text, word in (('1,2 wall\n', '--csv'), ('6b\t76\n', '--format hex'), ('a 1\nb 2', 'cut short')):
             self.assert_error(run('batch-put', at=self.at, stdin=text), 0, 'warning', word)
-            self.assertEqual(run('batch-put', '--lines', at=self.at, stdin=text).stderr, '')
+            self.assertNotIn('warning', self.assert_ok(run('batch-put', '--lines', at=self.at, stdin=text)).stderr)
 
     def test_a_value_comes_from_a_file_or_standard_input(self):
         self.ok('put', 'dash', '-', stdin='unread')

@@ -36,6 +36,7 @@ constexpr CatalogEntry kExamples[] = {
     {"backup verify", "/mnt/backups"},
     {"batch-put", "pairs.tsv"},
     {"batch-put", "--csv pairs.csv"},
+    {"batch-put", "--dump tikv-ctl raw-scan.txt"},
     {"bench", "--workload put --duration 30s --value-size 1KiB"},
     {"bench", "--workload get --preload --distribution zipf"},
     {"cas", "lock:job worker-1"},

@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
-#include <algorithm>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -19,7 +19,7 @@
 #include "job/posix/progress_line.h"
 #include "job/posix/signals.h"
 #include "transfer/bulk/load.h"
-#include "transfer/formats/other_formats.h"
+#include "transfer/formats/inspected_reader.h"
 #include "transfer/formats/pair_csv.h"
 #include "transfer/formats/pair_json.h"
 #include "transfer/formats/pair_lines.h"
@@ -49,6 +49,7 @@ struct KeyFlags {
   std::string state_path = {};
   std::optional<std::string> expected = {};
   std::optional<std::string> prefix = {};
+  std::string dump = {};
   bool as_json = false;
   bool as_csv = false;
   bool as_lines = false;
@@ -56,6 +57,15 @@ struct KeyFlags {
   bool has_no_header = false;
   bool is_dry_run = false;
 };
+
+const std::map<std::string, Dump>& DumpsByName() {
+  static const std::map<std::string, Dump> dumps = {{"tikv-ctl", Dump::kTikvCtl},
+                                                    {"tikv-ctl-v1", Dump::kTikvCtlV1},
+                                                    {"tikv-ctl-v1ttl", Dump::kTikvCtlV1Ttl},
+                                                    {"tikv-ctl-v2", Dump::kTikvCtlV2},
+                                                    {"tcli", Dump::kTcli}};
+  return dumps;
+}
 
 PairLayout LayoutOf(const KeyFlags& flags, TextFormat format) {
   using Syntax = PairLayout::Syntax;
@@ -67,7 +77,8 @@ PairLayout LayoutOf(const KeyFlags& flags, TextFormat format) {
           .has_ttl = flags.with_ttl,
           .has_header = !flags.has_no_header,
           .is_literal = flags.as_lines,
-          .is_for_spreadsheet = flags.is_for_spreadsheet};
+          .is_for_spreadsheet = flags.is_for_spreadsheet,
+          .dump = flags.dump.empty() ? Dump::kNone : DumpsByName().at(flags.dump)};
 }
 
 // Returns the keys that --prefix selects, or else START and END in that order.
@@ -158,13 +169,6 @@ std::string FormatPair(const PairLayout& layout, const PairWithTtl& entry) {
   RUTILE_UNREACHABLE();
 }
 
-Result<std::unique_ptr<PairReader>> OpenPairs(const std::string& path, const PairLayout& layout) {
-  if (layout.syntax == PairLayout::Syntax::kCsv) return OpenPairCsv(path, layout);
-  if (layout.syntax == PairLayout::Syntax::kJson) return OpenPairJson(path, layout);
-  RUTILE_ASSIGN_OR_RETURN(auto lines, PairLines::Open(path, layout));
-  return std::unique_ptr<PairReader>(std::move(lines));
-}
-
 Status DoScan(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const KeyRange range, ParseKeyRange(flags, format));
   bulk::ScanRequest scan{range.lower, range.upper, flags.scan.options, flags.with_ttl};
@@ -212,25 +216,33 @@ Status DoBatchPut(const KeyFlags& flags, TextFormat format, ClientSession& sessi
   bulk::BulkJob job(session, [&](const job::Progress& progress) {
     if (flags.progress || ::isatty(STDERR_FILENO) != 0) line.Show(progress);
   });
-  RUTILE_ASSIGN_OR_RETURN(const auto reader, OpenPairs(flags.path, layout));
+  if (!flags.state_path.empty() &&
+      (layout.dump == Dump::kTikvCtlV1Ttl || layout.dump == Dump::kTikvCtlV2)) {
+    return Status(Code::kInvalidArgument,
+                  "--state cannot resume this dump, because its TTLs change between runs; omit "
+                  "--state, and repeat the whole load if it is interrupted");
+  }
+  RUTILE_ASSIGN_OR_RETURN(const auto reader, InspectedReader::Open(flags.path, layout, session));
   bulk::LoadOptions options{flags.state_path, flags.client.keyspace, flags.is_dry_run};
   options.on_note = [&](const std::string& note) { line.PrintNote(note); };
   options.on_validated = [&](std::span<const PairWithTtl> first) {
-    constexpr std::size_t kMaxExamined = 10'000;  // These are examined for a wrong --format.
-    const auto doubt = DescribeDoubt(layout, first.first(std::min(first.size(), kMaxExamined)));
-    if (!doubt.empty()) PrintWarning(doubt);
+    for (const std::string& warning : reader->TakeWarnings(first)) PrintWarning(warning);
     job::CatchSignals();
   };
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t existing, bulk::Load(job, *reader, options));
   line.Clear();
-  if (!reader->Doubt().empty()) PrintWarning(reader->Doubt());
+  for (const std::string& warning : reader->TakeWarnings({})) PrintWarning(warning);
+  // Scripts compare the whole of stdout with the count.
+  if (!flags.as_json || flags.is_dry_run) {
+    for (const std::string& note : reader->Summarize()) PrintNote(note);
+  }
   const std::uint64_t count = job.progress().pairs;
   if (flags.is_dry_run) {
     return PrintDryRun(
         fmt::format("write {} pairs, {} of them over existing keys", count, existing),
         flags.as_json);
   }
-  PrintLine(flags.as_json ? fmt::format(R"({{"written":{}}})", count)
+  PrintLine(flags.as_json ? reader->SummarizeAsJson(count)
                           : fmt::format("{} pairs written", count));
   return {};
 }
@@ -354,6 +366,29 @@ void AddScanOptions(CLI::App* command, KeyFlags& flags) {
   AddProgress(command, flags);
 }
 
+void AddBatchPutOptions(CLI::App* command, KeyFlags& flags) {
+  command->add_option("file", flags.path, "Input file, or - for standard input")
+      ->capture_default_str();
+  command->add_flag(
+      "--ttl", flags.with_ttl,
+      "Read each key's TTL in seconds from a third column, as `scan --ttl` prints it");
+  command->add_option("--state", flags.state_path,
+                      "Keep a checkpoint in this file, and resume from it");
+  AddSyntax(command, flags, "Read");
+  command
+      ->add_flag("--lines", flags.as_lines,
+                 "Read lines without warnings, even if they look like another format")
+      ->excludes("--csv", "--json");
+  command
+      ->add_option("--dump", flags.dump,
+                   "Decode a backup of tcli, or the output of `tikv-ctl raw-scan` in TiKV's API "
+                   "version: tcli, tikv-ctl, tikv-ctl-v1, tikv-ctl-v1ttl or tikv-ctl-v2")
+      ->check(CLI::IsMember(DumpsByName()).description(""))
+      ->excludes("--csv", "--json", "--lines", "--format", "--ttl");
+  AddDryRun(*command, &flags.is_dry_run);
+  AddProgress(command, flags);
+}
+
 }  // namespace
 
 void AddKeyCommands(CLI::App& app, int* exit_code) {
@@ -389,18 +424,7 @@ void AddKeyCommands(CLI::App& app, int* exit_code) {
   command = Add(app, "batch-put",
                 "Write pairs from a file with one key, a tab or space, and a value per line", flags,
                 DoBatchPut, exit_code);
-  command->add_option("file", flags->path, "Input file, or - for standard input")
-      ->capture_default_str();
-  command->add_flag(
-      "--ttl", flags->with_ttl,
-      "Read each key's TTL in seconds from a third column, as `scan --ttl` prints it");
-  command->add_option("--state", flags->state_path,
-                      "Keep a checkpoint in this file, and resume from it");
-  AddSyntax(command, *flags, "Read");
-  command->add_flag("--lines", flags->as_lines, "Read lines even if they look like another format")
-      ->excludes("--csv", "--json");
-  AddDryRun(*command, &flags->is_dry_run);
-  AddProgress(command, *flags);
+  AddBatchPutOptions(command, *flags);
 
   command = Add(app, "cas", "Compare and swap: set a key only if it has the expected value", flags,
                 DoCas, exit_code);

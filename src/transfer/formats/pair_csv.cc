@@ -10,6 +10,7 @@
 
 #include "base/hex.h"
 #include "base/printable.h"
+#include "base/trim.h"
 #include "base/utf8.h"
 #include "transfer/formats/csv.h"
 
@@ -30,6 +31,25 @@ std::string WithoutFormulas(std::string_view bytes) {
   return text;
 }
 
+// Returns what stands between the quotes of `text`, if it is quoted.
+std::optional<std::string_view> Unquote(std::string_view text) {
+  if (text.size() < 2 || text.front() != text.back()) return std::nullopt;
+  if (text.front() != '\'' && text.front() != '"') return std::nullopt;
+  return text.substr(1, text.size() - 2);
+}
+
+bool IsTcliHex(std::string_view text) { return text.starts_with("h'") || text.starts_with("h\""); }
+
+// Decodes a field as tcli's `loadcsv` does. Its `backup` writes every field as h'HEX'. A file that
+// was written by hand may also have bare text, or text in quotes, which has no escapes.
+Result<std::string> ParseTcliLiteral(std::string_view field) {
+  const std::string_view text = Trim(field);
+  if (!IsTcliHex(text)) return std::string(Unquote(text).value_or(field));
+  if (const auto digits = Unquote(text.substr(1))) return ParseBytes(TextFormat::kHex, *digits);
+  return Status(Code::kInvalidArgument,
+                Printable(text, kMaxShownFieldBytes) + " has no closing quote");
+}
+
 // Maps the fields of each CSV record to a pair by the names of their columns. Not thread-safe.
 class PairCsvReader final : public PairReader {
  public:
@@ -43,6 +63,12 @@ class PairCsvReader final : public PairReader {
       return csv_.Error(fmt::format(
           "expected {} fields, found {}; a field that contains the delimiter must be quoted",
           columns_.size(), record->size()));
+    }
+    if (std::exchange(may_be_tcli_, false) &&
+        std::ranges::all_of(*record, IsTcliHex, &CsvReader::Field::text)) {
+      return csv_.Error(
+          "the input looks like a backup of tcli; pass --dump tcli instead of --csv. To store its "
+          "literals as they are, write the header in lower case");
     }
     PairWithTtl entry;
     for (std::size_t i = 0; i < columns_.size(); ++i) {
@@ -81,6 +107,8 @@ class PairCsvReader final : public PairReader {
       if (layout_.has_ttl) columns_.push_back(Column::kTtl);
       return {};
     }
+    may_be_tcli_ = layout_.dump == Dump::kNone && header->size() == 2 &&
+                   header->front().text == "Key" && header->back().text == "Value";
     const std::string expected = "expected the header " + FormatCsvHeader(layout_);
     for (const CsvReader::Field& field : *header) {
       const std::optional<Column> column = ColumnNamed(field.text);
@@ -115,7 +143,8 @@ class PairCsvReader final : public PairReader {
                      "' is not UTF-8; save the file in UTF-8, or quote the field if it is binary");
     }
     std::string& bytes = column == Column::kKey ? entry->pair.first : entry->pair.second;
-    RUTILE_ASSIGN_OR_RETURN(bytes, ParseBytes(layout_.format, text));
+    RUTILE_ASSIGN_OR_RETURN(bytes, layout_.dump == Dump::kTcli ? ParseTcliLiteral(text)
+                                                               : ParseBytes(layout_.format, text));
     return {};
   }
 
@@ -130,6 +159,7 @@ class PairCsvReader final : public PairReader {
   CsvReader csv_;
   const PairLayout layout_;
   std::vector<Column> columns_;  // It is empty until the header has been read.
+  bool may_be_tcli_ = false;     // The last record was the header that tcli writes.
 };
 
 }  // namespace
@@ -151,7 +181,7 @@ std::string FormatPairCsv(const PairLayout& layout, const PairWithTtl& entry) {
 
 Result<std::unique_ptr<PairReader>> OpenPairCsv(const std::string& path, const PairLayout& layout) {
   // Without a header, a semicolon or tab in the first key could be taken for the delimiter.
-  // Quoting can double the length of a line.
+  // Quoting, or the digits of tcli, can double the length of a line.
   RUTILE_ASSIGN_OR_RETURN(CsvReader csv, CsvReader::Open(path, layout.has_header ? ",;\t" : ",",
                                                          2 * MaxLineBytes(layout.format)));
   return std::unique_ptr<PairReader>(std::make_unique<PairCsvReader>(std::move(csv), layout));

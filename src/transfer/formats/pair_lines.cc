@@ -94,12 +94,6 @@ Result<std::optional<PairWithTtl>> PairLines::Next() {
 }
 
 std::string_view PairLines::Doubt() const {
-  const auto has_delimiter_in_key = [](const std::string& line) {
-    return line.find('\t') == std::string::npos && line.find_first_of(",;|=") < line.find(' ');
-  };
-  if (!sample_.empty() && std::ranges::all_of(sample_, has_delimiter_in_key)) {
-    return "each key has a delimiter and ends at a space; if the input is CSV, pass --csv";
-  }
   if (sample_.empty() || !lines_->may_be_truncated()) return {};
   return "the last line has no line ending; if the input was cut short, so is the last value";
 }
@@ -114,6 +108,7 @@ Result<std::optional<PairWithTtl>> PairLines::ReadPair() {
     if (line->find_first_not_of(space) == std::string::npos) continue;
     if (is_sampling_) sample_bytes_ += sample_.emplace_back(*line).size();
     RUTILE_ASSIGN_OR_RETURN(auto fields, SplitLine(*line));
+    was_split_at_space_ = (*line)[fields.first.size()] == ' ';
     PairWithTtl found;
     if (layout_.has_ttl) {
       RUTILE_ASSIGN_OR_RETURN(found.ttl_seconds, ExtractTtl(&fields.second));

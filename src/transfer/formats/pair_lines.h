@@ -33,6 +33,7 @@ class PairLines final : public PairReader {
   Result<std::optional<PairWithTtl>> Next() override;
   bool Rewind() override { return lines_->Rewind(); }
   std::string_view Doubt() const override;
+  bool WasSplitAtSpace() const override { return was_split_at_space_; }
 
  private:
   PairLines(std::string path, std::unique_ptr<posix::TextLines> lines, const PairLayout& layout)
@@ -54,6 +55,7 @@ class PairLines final : public PairReader {
   bool is_sampling_;
   std::vector<std::string> sample_;  // The first lines that are not blank.
   std::size_t sample_bytes_ = 0;
+  bool was_split_at_space_ = false;
 };
 
 // Returns the line for a pair, without a line ending.

@@ -10,8 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "transfer/formats/other_formats.h"
-
 namespace rutile::cmd {
 namespace {
 
@@ -142,18 +140,6 @@ TEST(PairLines, PairsThatResembleOtherFormatsAreRead) {
     EXPECT_THAT(Read(first + "\nz v\n", TextFormat::kText).back(), Pair("z", "v")) << first;
   }
   EXPECT_THAT(Read("key\tvalue\n", TextFormat::kText), ElementsAre(Pair("key", "value")));
-}
-
-TEST(PairLines, PairsThatMayBeMisreadRaiseADoubt) {
-  const auto doubt = [](const char* key, const char* value) {
-    return std::string(DescribeDoubt({}, std::vector<PairWithTtl>{{.pair = {key, value}}}));
-  };
-  EXPECT_THAT(doubt("6b6579", "00ff"), HasSubstr("--format hex"));
-  EXPECT_THAT(doubt("k", "a\\x0ab"), HasSubstr("--format escaped"));
-  EXPECT_THAT(doubt("k", "v\t600"), HasSubstr("--ttl"));
-  EXPECT_THAT(doubt("k", R"("a ""b""")"), HasSubstr("--csv"));
-  EXPECT_THAT(doubt("k", "Z\xfcrich"), HasSubstr("UTF-8"));
-  EXPECT_EQ(doubt("10", "20") + doubt("k", R"(C:\dir\x64)") + doubt("k", "\"json\""), "");
 }
 
 TEST(PairLines, ErrorsNameTheirLine) {
