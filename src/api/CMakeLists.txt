@@ -87,6 +87,7 @@ rutile_library(api_admin
     pd_http/pd_json.cc
     pd_http/pd_keyspace_routes.cc
     pd_http/pd_label_routes.cc
+    pd_http/pd_layout.cc
     pd_http/pd_node_routes.cc
     pd_http/pd_operator_routes.cc
     pd_http/pd_pause_routes.cc
@@ -166,6 +167,7 @@ rutile_test(api
     pd/route_lookup_test.cc
     pd/safe_point_calls_test.cc
     pd/tso_stream_test.cc
+    pd_http/pd_layout_test.cc
     pd_http/pd_region_json_test.cc
     pd_http/pd_requests_test.cc
     pd_http/pd_routes_test.cc

@@ -90,7 +90,7 @@ class BothPorts(ClusterTest):
         version = b'GET /pd/api/v1/version HTTP/1.1\r\nRange: bytes=0-' + b',0-' * 2000 + b'\r\n\r\n'
         for port in self.start():
             status, head, body = exchange(port, version * 50)
-            self.assertEqual((status, body), (200, b'{"version":"v8.5.0"}'))
+            self.assertEqual((status, body), (200, b'{\n  "version": "v8.5.0"\n}\n'))
             self.assertIn(b'Connection: close', head)
             with connect(port) as connection:
                 connection.sendall(RULES + b'Expect: 100-continue\r\nContent-Length: 2\r\n\r\n')

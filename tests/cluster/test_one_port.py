@@ -79,7 +79,7 @@ class OnePort(TlsTest):
             self.assertRegex(ask(version, '-H', 'Authorization: Bearer the-secret-of-this-cluster'), f' {version} 200$')
         self.assert_ok(run('access', 'add-user', 'ada', *root, *ada, '--tls-ca', ca, at=node.address))
         for version in ('1.1', '2'):
-            wait_until('ada to be known', lambda: ask(version) == f'{{"version":"v8.5.0"}} {version} 200')
+            wait_until('ada to be known', lambda: ask(version) == f'{{\n  "version": "v8.5.0"\n}}\n {version} 200')
 
     def test_a_store_reports_its_disk_and_its_transport_load(self):
         address = self.serving().address

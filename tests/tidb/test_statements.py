@@ -287,7 +287,8 @@ class Statements(StatementTest):
                                   'p1': ('1,2,3', 'Stable', '1', '1')})
         self.sql("alter table near affinity = ''")
         self.sql('drop table near_parts')
-        self.assertEqual(harness.page(self.nodes[0].port, '/pd/api/v2/affinity-groups'), b'{"affinity_groups":{}}')
+        self.assertEqual(harness.page(self.nodes[0].port, '/pd/api/v2/affinity-groups'),
+                         b'{\n    "affinity_groups": {}\n}')
 
     def test_the_cluster_is_flashed_back_and_merges_again(self):
         self.fill('undone', 3)
@@ -300,7 +301,7 @@ class Statements(StatementTest):
         # TiDB closes all other connections, so this must use the one that the tests share.
         self.sql(f'flashback cluster to tso {then}')
         self.assertEqual(self.sql.value('select count(*) from undone'), '8')
-        self.assertIn(b'"merge-schedule-limit":256,', harness.page(self.nodes[0].port, '/pd/api/v1/config/schedule'))
+        self.assertIn(b'"merge-schedule-limit": 256,', harness.page(self.nodes[0].port, '/pd/api/v1/config/schedule'))
 
     def test_followers_and_the_past_are_read(self):
         self.fill('past', 5)

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
+#include "api/pd_http/pd_layout.h"
 #include "base/diagnostics/event.h"
 #include "base/json.h"
 #include "base/printable.h"
@@ -85,6 +86,10 @@ void PdApi::Get(std::string_view pattern, HttpHandler handler, RouteCost cost) {
   Add("GET", pattern, cost, std::move(handler));
 }
 
+void PdApi::GetRegions(std::string_view pattern, HttpHandler handler) {
+  Add("GET", pattern, RouteCost::kBlocking, std::move(handler), /*describes_regions=*/true);
+}
+
 void PdApi::ClientChange(std::string method, std::string_view pattern, std::string grpc_method,
                          HttpHandler handler) {
   Add(std::move(method), pattern, RouteCost::kBlocking,
@@ -111,7 +116,8 @@ void PdApi::Reject(std::string method, std::string_view pattern, std::string rea
       [reason = std::move(reason)](const HttpRequest&) { return HttpMessage(400, reason); });
 }
 
-void PdApi::Add(std::string method, std::string_view pattern, RouteCost cost, HttpHandler handler) {
+void PdApi::Add(std::string method, std::string_view pattern, RouteCost cost, HttpHandler handler,
+                bool describes_regions) {
   if (method != "GET") {
     handler = [options = options_, &logger = logger_, cost,
                serve = std::move(handler)](const HttpRequest& request) {
@@ -127,8 +133,15 @@ void PdApi::Add(std::string method, std::string_view pattern, RouteCost cost, Ht
       return result;
     };
   }
+  std::string path = (pattern.starts_with('/') ? "" : "/pd/api/v1/") + std::string(pattern);
+  handler = [layout = describes_regions ? PdLayout::kV1Regions : PdLayoutOf(path),
+             serve = std::move(handler)](const HttpRequest& request) {
+    Result<HttpResponse> result = serve(request);
+    if (!result.ok()) return WithPdLayout(layout, HttpError(result.status()));
+    return WithPdLayout(layout, std::move(result).value());
+  };
   router_.Add({.method = std::move(method),
-               .pattern = (pattern.starts_with('/') ? "" : "/pd/api/v1/") + std::string(pattern),
+               .pattern = std::move(path),
                .cost = cost,
                .handler = std::move(handler),
                .takes_large_body = takes_large_bodies_});

@@ -67,7 +67,8 @@ void ReportFailedChange(const PdApiOptions& options, const HttpRequest& request,
                         const HttpResponse& response, Logger& logger);
 
 // Adds PD's routes to a router, each with the access check that its kind needs. A pattern that does
-// not begin with a slash is relative to /pd/api/v1/.
+// not begin with a slash is relative to /pd/api/v1/. Handlers return compact JSON, which is sent in
+// PD's layout.
 class PdApi {
  public:
   // `router` outlives this object. The routes do not refer to it, but to `logger`.
@@ -86,6 +87,8 @@ class PdApi {
   void GetBlocking(std::string_view pattern, HttpHandler handler) {
     Get(pattern, std::move(handler), RouteCost::kBlocking);
   }
+  // Adds a blocking route that describes regions, which PD does not indent.
+  void GetRegions(std::string_view pattern, HttpHandler handler);
   // Adds a mutating route that clients use in their normal work. On the client port it needs the
   // same rights as `grpc_method`. The status port rejects it under TLS or access control.
   void ClientChange(std::string method, std::string_view pattern, std::string grpc_method,
@@ -96,7 +99,8 @@ class PdApi {
   void Reject(std::string method, std::string_view pattern, std::string reason);
 
  private:
-  void Add(std::string method, std::string_view pattern, RouteCost cost, HttpHandler handler);
+  void Add(std::string method, std::string_view pattern, RouteCost cost, HttpHandler handler,
+           bool describes_regions = false);
 
   HttpRouter& router_;
   const PdApiOptions options_;

@@ -55,6 +55,7 @@ Json MemberJson(const std::string& scheme, const placement::Member& member,
   return json;
 }
 
+// The members are in PD's order, because scripts select lines by their position.
 Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& store,
                std::uint64_t now_ms) {
   metapb::Store meta;
@@ -65,14 +66,11 @@ Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& sto
   Json json = {{"id", store.info.id.value()},
                {"address", store.info.address},
                {"state", static_cast<int>(meta.state())},
-               {"node_state", static_cast<int>(meta.node_state())},
                {"labels", std::move(labels)},
                {"version", store.info.version},
                {"peer_address", store.info.address},
                {"status_address", store.heartbeat.config_address()},
-               {"git_hash", process.commit},
-               {"deploy_path", process.deploy_path},
-               {"state_name", PdStateName(store, cluster_info.max_down_time)}};
+               {"git_hash", process.commit}};
   const auto store_index = cluster_info.store_indexes.find(store.info.id);
   const schedule::ClusterInfo::StoreTotals totals = store_index == cluster_info.store_indexes.end()
                                                         ? schedule::ClusterInfo::StoreTotals()
@@ -103,15 +101,20 @@ Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& sto
   if (process.started_ms != 0) {
     json["start_timestamp"] = process.started_ms / 1000;
     status["start_ts"] = Utc(process.started_ms);
-    const std::uint64_t last_seen_ms = std::max(store.heartbeat.wall_ms, process.started_ms);
-    status["uptime"] = Uptime((last_seen_ms - process.started_ms) / 1000);
   }
+  json["deploy_path"] = process.deploy_path;
   if (store.heartbeat_age) {
     const auto age_ms = std::chrono::duration_cast<std::chrono::milliseconds>(*store.heartbeat_age);
     const std::uint64_t heartbeat_ms = now_ms - static_cast<std::uint64_t>(age_ms.count());
     json["last_heartbeat"] = heartbeat_ms * 1'000'000;
     status["last_heartbeat_ts"] = Utc(heartbeat_ms);
   }
+  if (process.started_ms != 0) {
+    const std::uint64_t last_seen_ms = std::max(store.heartbeat.wall_ms, process.started_ms);
+    status["uptime"] = Uptime((last_seen_ms - process.started_ms) / 1000);
+  }
+  json["node_state"] = static_cast<int>(meta.node_state());
+  json["state_name"] = PdStateName(store, cluster_info.max_down_time);
   return {{"store", std::move(json)}, {"status", std::move(status)}};
 }
 

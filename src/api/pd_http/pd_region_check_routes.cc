@@ -128,7 +128,7 @@ HttpResponse ListRangeHoles(StoreCaller& stores, const HttpRequest& /*request*/)
 
 void AddPdRegionCheckRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   const auto add = [&](std::string_view name, auto serve) {
-    api.GetBlocking("regions/check/" + std::string(name), WithStores(stores, std::move(serve)));
+    api.GetRegions("regions/check/" + std::string(name), WithStores(stores, std::move(serve)));
   };
   for (const RegionCheck& check : kRegionChecks) {
     add(check.name, [check, options = api.options()](StoreCaller& caller, const HttpRequest&) {
@@ -136,8 +136,10 @@ void AddPdRegionCheckRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stor
     });
   }
   add("pending-peer", ListPendingRegions);
-  add("hist-size", std::bind_front(GetRegionHistogram, /*by_keys=*/false));
-  add("hist-keys", std::bind_front(GetRegionHistogram, /*by_keys=*/true));
+  api.GetBlocking("regions/check/hist-size",
+                  WithStores(stores, std::bind_front(GetRegionHistogram, /*by_keys=*/false)));
+  api.GetBlocking("regions/check/hist-keys",
+                  WithStores(stores, std::bind_front(GetRegionHistogram, /*by_keys=*/true)));
   api.Get("regions/range-holes", WithStores(stores, ListRangeHoles));
 }
 

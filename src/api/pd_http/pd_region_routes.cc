@@ -223,7 +223,7 @@ Result<placement::Route> FindRouteInPath(StoreCaller& stores, const HttpRequest&
 
 void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   const auto get = [&](std::string_view pattern, auto handler) {
-    api.GetBlocking(pattern, WithStores(stores, std::move(handler)));
+    api.GetRegions(pattern, WithStores(stores, std::move(handler)));
   };
   get("region/id/{}", GetRegionById);
   get("region/key/{...}", GetRegionByKey);
@@ -231,10 +231,10 @@ void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   api.Get("regions/count", WithStores(stores, CountAllRegions));
   get("regions/key", ListRegionsInRange);
   get("regions/keyspace/id/{}", ListRegionsOfKeyspace);
-  get("regions/replicated", GetReplicationState);
+  api.GetBlocking("regions/replicated", WithStores(stores, GetReplicationState));
   get("regions/sibling/{}", ListSiblings);
   get("regions/store/{}", ListRegionsOfStore);
-  get("stats/region", GetRegionStats);
+  api.GetBlocking("stats/region", WithStores(stores, GetRegionStats));
   for (const RegionRanking& ranking : kRegionRankings) {
     get(ranking.route, std::bind_front(ListTopRegions, ranking));
   }

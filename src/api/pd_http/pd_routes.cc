@@ -1,10 +1,14 @@
 #include "api/pd_http/pd_routes.h"
 
+#include <atomic>
 #include <functional>
+#include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "api/pd_http/pd_layout.h"
 #include "api/pd_http/route_advice.h"
+#include "base/diagnostics/log.h"
 #include "base/json.h"
 #include "node/health/health_monitor.h"
 #include "rpc/dispatch/unsupported_calls.h"
@@ -12,8 +16,28 @@
 namespace rutile::rpc {
 namespace {
 
+// PD serves its metrics on its client port, so existing configurations scrape that one.
+bool IsMetricsScrape(const HttpRequest& request) { return request.path() == "/metrics"; }
+
+std::string AdviceForScrape(const placement::Placement& placement, const PdApiOptions& options) {
+  std::string address = options.settings()["status-listen"];
+  if (address.empty()) {
+    return "metrics are served on the status port, which this node has not opened; start it with "
+           "--status-listen HOST:PORT, and scrape /metrics there";
+  }
+  // Unlike the setting, the published address has no wildcard.
+  for (const placement::StoreStatus& store : placement.Stores()) {
+    const std::string& published = store.heartbeat.status_address;
+    if (store.info.id == placement.self() && !published.empty()) address = published;
+  }
+  return "metrics are served on the status port (--status-listen); scrape http://" + address +
+         "/metrics";
+}
+
 // Handles every request that matches no route, on both ports.
-HttpResponse HandleUnknownRoute(UnsupportedCalls* unsupported, const HttpRequest& request) {
+HttpResponse HandleUnknownRoute(const placement::Placement& placement, const PdApiOptions& options,
+                                const HttpRequest& request) {
+  UnsupportedCalls* const unsupported = options.unsupported;
   const std::string route = request.method + " " + std::string(request.path());
   const bool is_pd = request.path().starts_with("/pd/");
   if (is_pd && unsupported != nullptr)
@@ -23,9 +47,32 @@ HttpResponse HandleUnknownRoute(UnsupportedCalls* unsupported, const HttpRequest
   const bool is_change = is_pd && !request.is_read();
   // pd-ctl hides the message of a 404 for a scheduler's configuration.
   const bool is_scheduler = request.path().starts_with("/pd/api/v1/scheduler-config/");
-  return HttpMessage(
-      is_change || is_scheduler ? 400 : 404,
-      "Rutile does not serve " + route + ": " + std::string(AdviceForRoute(request.path())));
+  const std::string advice = IsMetricsScrape(request) ? AdviceForScrape(placement, options)
+                                                      : std::string(AdviceForRoute(request.path()));
+  return HttpMessage(is_change || is_scheduler ? 400 : 404,
+                     "Rutile does not serve " + route + ": " + advice);
+}
+
+// Checks the requests of the client port.
+auto NewAuthenticator(node::Node& node, const PdApiOptions& options) {
+  return [&node, options,
+          has_warned = std::make_shared<std::atomic<bool>>(false)](const HttpRequest& request) {
+    // The read routes expose the same information as this gRPC method and similar ones, so they
+    // need the same rights.
+    auto denial = AuthorizeHttp(*options.guard, request, "/pdpb.PD/GetAllStores");
+    if (!IsMetricsScrape(request)) return denial;
+    // Prometheus shows only the status of a failed scrape.
+    if (!has_warned->exchange(true)) {
+      RUTILE_LOG(node.regions().logger(), kWarn, "the client port was scraped for metrics",
+                 {"advice", AdviceForScrape(node.placement(), options)});
+    }
+    // A stranger does not learn the address.
+    if (denial) {
+      denial->body = DumpJson(nlohmann::json(
+          "access is denied, and metrics are served only on the status port (--status-listen)"));
+    }
+    return denial;
+  };
 }
 
 void AddClusterRoutes(PdApi& api, node::Node& node) {
@@ -36,6 +83,7 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
   };
   const std::string version = "v" + std::string(node::kReportedVersion);
   constant("ping", "");
+  constant("/pd/ping", "");
   // A node serves requests only after its cluster has been bootstrapped.
   constant("cluster/status", R"({"is_initialized":true,"replication_status":""})");
   constant("version", DumpJson(nlohmann::json{{"version", version}}));
@@ -47,10 +95,10 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
       [&placement, version](const HttpRequest&) {
         const placement::ProcessInfo process = placement.heartbeats().process_info();
         return HttpResponse{
-            .body = DumpJson(nlohmann::json{{"version", version},
-                                            {"git_hash", process.commit},
-                                            {"start_timestamp", process.started_ms / 1000},
-                                            {"kernel_type", "Classic"}})};
+            .body = DumpJson(nlohmann::ordered_json{{"version", version},
+                                                    {"git_hash", process.commit},
+                                                    {"start_timestamp", process.started_ms / 1000},
+                                                    {"kernel_type", "Classic"}})};
       },
       RouteCost::kInstant);
   api.Get("cluster", [&placement](const HttpRequest&) {
@@ -82,18 +130,12 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
 
 HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   HttpService service;
-  if (Guard* guard = options.guard) {
-    // The read routes expose the same information as this gRPC method and similar ones, so they
-    // need the same rights.
-    service.authenticate = [guard](const HttpRequest& request) {
-      return AuthorizeHttp(*guard, request, "/pdpb.PD/GetAllStores");
-    };
-  }
+  if (options.guard != nullptr) service.authenticate = NewAuthenticator(node, options);
   Logger& logger = node.regions().logger();
-  service.fallback = [options, &logger](const HttpRequest& request) {
-    HttpResponse response = HandleUnknownRoute(options.unsupported, request);
+  service.fallback = [options, &node, &logger](const HttpRequest& request) {
+    HttpResponse response = HandleUnknownRoute(node.placement(), options, request);
     ReportFailedChange(options, request, response, logger);
-    return response;
+    return WithPdLayout(PdLayoutOf(request.path()), std::move(response));
   };
   PdApi api(service.router, options, logger);
   AddClusterRoutes(api, node);

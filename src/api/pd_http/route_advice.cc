@@ -55,7 +55,6 @@ constexpr RouteAdvice kRouteAdvice[] = {
     {"debug/pprof/", "", "the status port serves /debug/pprof/profile and /debug/pprof/heap"},
     {"cluster", "cluster", kOnStatusPort},
     {"livez", "livez", kOnStatusPort},
-    {"metrics", "metrics", kOnStatusPort},
     {"readyz", "readyz", kOnStatusPort},
     {"status", "status", kOnStatusPort},
 };

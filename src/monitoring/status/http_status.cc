@@ -61,11 +61,13 @@ void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()>
         {.method = "GET", .pattern = std::move(path), .cost = cost, .handler = std::move(handler)});
   };
   get("/livez", RouteCost::kInstant, [](const HttpRequest&) { return PlainText(200, "ok\n"); });
-  get("/readyz", RouteCost::kInstant, [&node, serving = std::move(serving)](const HttpRequest&) {
+  const auto ready = [&node, serving = std::move(serving)](const HttpRequest&) {
     if (!serving()) return PlainText(503, "not serving\n");
     const std::string reason = node.health().NotReadyReason();
     return reason.empty() ? PlainText(200, "ok\n") : PlainText(503, "not ready: " + reason + "\n");
-  });
+  };
+  get("/readyz", RouteCost::kInstant, ready);
+  get("/ready", RouteCost::kInstant, ready);  // This is TiKV's name for it.
   get("/status", RouteCost::kBlocking, [&node](const HttpRequest& request) {
     return HandleStatus(node, request.Param("brief").has_value());
   });
