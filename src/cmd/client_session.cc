@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/trim.h"
+#include "client/routing/members_request.h"
 #include "cmd/commands.h"
 #include "cmd/credentials.h"
 #include "config/address_url.h"
@@ -87,7 +88,8 @@ Result<ProbedEndpoints> ProbeEndpoints(ClientFlags flags, const std::string& fla
   flags.allows_mixed_clusters = true;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
   const std::vector<Result<std::string>> responses = session->CallAll(
-      endpoints, "/pdpb.PD/GetMembers", {}, std::min(kEndpointTimeout, session->timeout()));
+      endpoints, "/pdpb.PD/GetMembers", client::OwnMembersRequest().SerializeAsString(),
+      std::min(kEndpointTimeout, session->timeout()));
   if (std::ranges::none_of(responses, &Result<std::string>::ok) &&
       !AwaitListener(flags, endpoints)) {
     return CannotConnect(endpoints, responses, flag);
@@ -219,7 +221,8 @@ Result<std::optional<std::uint32_t>> ClientSession::FindGivenKeyspace() {
 }
 
 std::vector<std::uint64_t> ClientSession::ReadClusterIds(Duration limit) {
-  const auto responses = CallAll(flags_.EndpointList(), "/pdpb.PD/GetMembers", {}, limit);
+  const auto responses = CallAll(flags_.EndpointList(), "/pdpb.PD/GetMembers",
+                                 client::OwnMembersRequest().SerializeAsString(), limit);
   std::vector<std::uint64_t> ids(responses.size());
   std::ranges::transform(responses, ids.begin(), ClusterIdIn);
   return ids;

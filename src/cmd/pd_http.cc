@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/json.h"
+#include "client/routing/members_request.h"
 #include "external_storage/cloud/http.h"
 #include "node/status/status_codec.h"
 #include "proto/pdpb.pb.h"
@@ -36,7 +37,8 @@ Result<nlohmann::json> CallPdHttp(ClientSession& session, const std::string& met
                                   const std::string& target, const std::string& body) {
   // This skips nodes that are down, frozen or of another cluster, and explains TLS errors.
   RUTILE_RETURN_IF_ERROR(
-      session.CallAny("/pdpb.PD/GetMembers", pdpb::GetMembersRequest(), "is not a node", Seconds(1))
+      session
+          .CallAny("/pdpb.PD/GetMembers", client::OwnMembersRequest(), "is not a node", Seconds(1))
           .status());
   const ClientFlags& flags = session.flags();
   const std::string& address = session.last_address();

@@ -11,6 +11,7 @@ set(extended_cases
     test_br_log.Bank
     test_br_log.Restores
     test_chart.Validation
+    test_client_panics.Responses.test_a_removed_store
     test_console.Views.test_regions_are_paged_and_found_while_the_view_refreshes
     test_copy_follow.Transactional.test_the_destination_has_whole_transactions_through_kills_of_everything
     test_damaged_ssts.DamagedSsts.test_replicas_that_are_all_damaged_combine_their_parts_and_apply_swaps_and_deletions

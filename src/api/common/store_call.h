@@ -20,6 +20,25 @@ const kvrpcpb::Context& RouteOf(const Request& request) {
   return kvrpcpb::Context::default_instance();
 }
 
+// Returns the gRPC status of a call whose response is complete.
+template <class Request, class Response>
+Status CallStatusOf(const Request& /*request*/, const Response& /*response*/) {
+  return {};
+}
+
+// The Rust client overlooks a raw scan's error pair, and with API V2 panics when it strips the
+// keyspace from the pair's empty key. Unlike Rutile's client, which needs that pair, it sends no
+// cluster id.
+inline Status CallStatusOf(const kvrpcpb::RawScanRequest& request,
+                           const kvrpcpb::RawScanResponse& response) {
+  const kvrpcpb::Context& route = request.context();
+  if (route.api_version() != kvrpcpb::V2 || route.cluster_id() != 0) return {};
+  for (const kvrpcpb::KvPair& pair : response.kvs()) {
+    if (pair.has_error()) return Status(Code::kFailedPrecondition, pair.error().abort());
+  }
+  return {};
+}
+
 // Registers a method of `service` as the unary call `name` of tikvpb.Tikv. The method fills the
 // response and then runs its callback, after which it may take the client's identity. The call
 // checks the cluster id, passes through admission if it is a GatedRequest, and ends in RequestExit.
@@ -40,10 +59,10 @@ void HandleStoreCall(Methods* methods, const char* name, const ServingConfig& co
     if constexpr (!ReadRequest<Request>) context.call = done.interruptible();
     [[maybe_unused]] const std::shared_ptr<const transport::Caller> caller = done.caller();
     [[maybe_unused]] const std::uintptr_t connection = done.connection();
-    Task finish = [exit = RequestExit(regions, RouteOf(request), ReadRequest<Request>), response,
-                   done = std::move(done)]() mutable {
+    Task finish = [exit = RequestExit(regions, RouteOf(request), ReadRequest<Request>), &request,
+                   response, done = std::move(done)]() mutable {
       exit.Apply(response);
-      done();
+      done(CallStatusOf(request, *response));
     };
     if constexpr (GatedRequest<Request>) {
       const AdmissionGate* const gate = config.gate;

@@ -14,7 +14,9 @@
 #include "api/etcd/etcd_service.h"
 #include "api/pd/placement_call.h"
 #include "api/pd/route_lookup.h"
+#include "api/pd/startup_wait.h"
 #include "api/pd/tso_stream.h"
+#include "codec/boundaries.h"
 #include "codec/cluster_history.h"
 #include "placement/pd_settings.h"
 #include "placement/tso/timestamp_lead.h"
@@ -234,8 +236,10 @@ void BatchScanRegions(const RouteLookup& lookup, const pdpb::BatchScanRegionsReq
   done();
 }
 
-void GetMembers(const Placement& placement, const std::string& scheme,
-                pdpb::GetMembersResponse* response) {
+// Fills the response, with an error in its header if there is no leader. Returns whether there is
+// one.
+bool FillMembers(const Placement& placement, const std::string& scheme,
+                 pdpb::GetMembersResponse* response) {
   // Clients find the leader among the members by comparing all fields, so both must be filled
   // identically.
   const std::vector<placement::StoreStatus> stores = placement.Stores();
@@ -244,11 +248,29 @@ void GetMembers(const Placement& placement, const std::string& scheme,
   }
   const std::optional<placement::Member> leader = placement.Leader();
   if (!leader) {
-    // The Rust and Python clients panic if a response has neither a leader nor an error.
-    return SetHeaderError(pdpb::UNKNOWN, std::string(placement.NotLeader().message()), response);
+    SetHeaderError(pdpb::UNKNOWN, std::string(placement.NotLeader().message()), response);
+    return false;
   }
   FillMember(*leader, scheme, stores, response->mutable_leader());
   *response->mutable_etcd_leader() = response->leader();
+  return true;
+}
+
+// The Python client ignores the error in the header, and panics if the leader is missing. So only
+// Rutile's own clients get a response without a leader. All others treat a failed call like such a
+// response, and try the next member. The Rust and Python clients try each only once to connect.
+void RegisterGetMembers(const PlacementCalls& pd, const std::string& scheme, StartupWait startup) {
+  const Placement& placement = pd.placement;
+  pd.Handle<pdpb::GetMembersRequest, pdpb::GetMembersResponse>(
+      "GetMembers", [&placement, scheme, startup](const auto& request, auto* response, Done done) {
+        const bool is_own = request.header().caller_id() == codec::kExactBoundariesCaller;
+        startup.Until([&placement, is_own] { return is_own || placement.Leader(); },
+                      [&placement, scheme, is_own, response, done = std::move(done)]() mutable {
+                        if (FillMembers(placement, scheme, response) || is_own) return done();
+                        done(Status(Code::kUnavailable, Reason::kNotLeader,
+                                    response->header().error().message()));
+                      });
+      });
 }
 
 void AllocateIds(Placement& placement, std::uint32_t count, pdpb::AllocIDResponse* response,
@@ -259,12 +281,8 @@ void AllocateIds(Placement& placement, std::uint32_t count, pdpb::AllocIDRespons
                    }));
 }
 
-void RegisterMembers(const PlacementCalls& pd, const std::string& scheme) {
+void RegisterClusterCalls(const PlacementCalls& pd) {
   const Placement& placement = pd.placement;
-  pd.HandleLocal<pdpb::GetMembersRequest, pdpb::GetMembersResponse>(
-      "GetMembers", [&placement, scheme](const auto&, auto* response) {
-        GetMembers(placement, scheme, response);
-      });
   pd.HandleLocal<pdpb::GetClusterInfoRequest, pdpb::GetClusterInfoResponse>(
       "GetClusterInfo",
       [](const auto&, auto* response) { response->add_servicemodes(pdpb::PD_SVC_MODE); });
@@ -353,25 +371,42 @@ void HandleRouteLookup(const PlacementCalls& pd, const char* name, Serve serve) 
   });
 }
 
-void RegisterRoutes(const PlacementCalls& pd) {
-  HandleRouteLookup<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
-      pd, "GetRegion",
-      [](const RouteLookup& lookup, const auto& request, auto* response, Done done) {
-        FillRouteIfKnown(lookup.Find(request.region_key()), response);
-        done();
+// Registers a call for the one route that `find` returns. The Python client caches a route without
+// a leader for good. It names no caller, unlike Rutile's client and PD's current one.
+template <class Request, class Find>
+void HandleSingleRoute(const PlacementCalls& pd, const char* name, StartupWait startup, Find find) {
+  pd.Handle<Request, pdpb::GetRegionResponse>(
+      name, [&placement = pd.placement, startup, find](const Request& request, auto* response,
+                                                       Done done) {
+        const auto look_up = [&placement, &request, find, flags = ConnectionScope::Flags()] {
+          return find(NewRouteLookup(placement, flags.get(), request.header()), request);
+        };
+        startup.Until(
+            [&request, look_up] {
+              if (!request.header().caller_id().empty()) return true;
+              const std::optional<Route> route = look_up();
+              return !route || route->leader.has_value();
+            },
+            [look_up, response, done = std::move(done)]() mutable {
+              FillRouteIfKnown(look_up(), response);
+              done();
+            });
       });
-  HandleRouteLookup<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
-      pd, "GetPrevRegion",
-      [](const RouteLookup& lookup, const auto& request, auto* response, Done done) {
-        FillRouteIfKnown(lookup.FindBefore(request.region_key()), response);
-        done();
-      });
-  HandleRouteLookup<pdpb::GetRegionByIDRequest, pdpb::GetRegionResponse>(
-      pd, "GetRegionByID",
-      [](const RouteLookup& lookup, const auto& request, auto* response, Done done) {
-        FillRouteIfKnown(lookup.FindById(request.region_id()), response);
-        done();
-      });
+}
+
+void RegisterRoutes(const PlacementCalls& pd, StartupWait startup) {
+  HandleSingleRoute<pdpb::GetRegionRequest>(pd, "GetRegion", startup,
+                                            [](const RouteLookup& lookup, const auto& request) {
+                                              return lookup.Find(request.region_key());
+                                            });
+  HandleSingleRoute<pdpb::GetRegionRequest>(pd, "GetPrevRegion", startup,
+                                            [](const RouteLookup& lookup, const auto& request) {
+                                              return lookup.FindBefore(request.region_key());
+                                            });
+  HandleSingleRoute<pdpb::GetRegionByIDRequest>(pd, "GetRegionByID", startup,
+                                                [](const RouteLookup& lookup, const auto& request) {
+                                                  return lookup.FindById(request.region_id());
+                                                });
   pd.methods->HandleStreamWith<pdpb::QueryRegionRequest, QueryRegionStream>(
       pd.service + "QueryRegion", std::cref(pd.placement));
   HandleRouteLookup<pdpb::ScanRegionsRequest, pdpb::ScanRegionsResponse>(pd, "ScanRegions",
@@ -383,12 +418,14 @@ void RegisterRoutes(const PlacementCalls& pd) {
 }  // namespace
 
 void RegisterPlacementService(Placement& placement, const Clock& clock, Methods* methods,
-                              const std::string& scheme, Histogram* tso_time) {
+                              const std::string& scheme, Histogram* tso_time, TaskPool* timers) {
   const PlacementCalls pd{placement, methods};
-  RegisterMembers(pd, scheme);
+  const StartupWait startup(placement.clock(), timers);
+  RegisterGetMembers(pd, scheme, startup);
+  RegisterClusterCalls(pd);
   RegisterIds(pd, {.clock = &clock, .histogram = tso_time});
   RegisterStores(pd, clock);
-  RegisterRoutes(pd);
+  RegisterRoutes(pd, startup);
   RegisterSafePointCalls(placement, clock, methods);
   RegisterEtcdCalls(placement, clock, scheme, methods);
   RegisterKeyspaceCalls(placement, clock, methods);

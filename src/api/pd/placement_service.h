@@ -19,9 +19,11 @@ namespace rutile::rpc {
 // protocol.
 //
 // `placement`, `clock` and `tso_time`, which may be null, outlive the server. `scheme` is the
-// scheme of the members' URLs, "https" with TLS.
+// scheme of the members' URLs, "https" with TLS. With `timers`, lookups of leaders wait for the
+// first elections.
 void RegisterPlacementService(placement::Placement& placement, const Clock& clock, Methods* methods,
-                              const std::string& scheme = "http", Histogram* tso_time = nullptr);
+                              const std::string& scheme = "http", Histogram* tso_time = nullptr,
+                              TaskPool* timers = nullptr);
 
 // RegisterPlacementService() calls the following functions with its own arguments.
 

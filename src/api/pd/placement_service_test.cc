@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "api/testing/placement_testing.h"
+#include "client/routing/members_request.h"
 #include "proto/etcd.pb.h"
 #include "proto/meta_storagepb.pb.h"
 #include "proto/pdpb.pb.h"
@@ -294,8 +295,9 @@ TEST(PlacementWithoutLeader, AnswersWhatItKnowsAndNamesNoLeader) {
   PlacementServer server(node);
 
   const auto members =
-      server.Call<pdpb::GetMembersResponse>("/pdpb.PD/GetMembers", pdpb::GetMembersRequest());
+      server.Call<pdpb::GetMembersResponse>("/pdpb.PD/GetMembers", client::OwnMembersRequest());
   EXPECT_THAT(members.members(), SizeIs(3));
+  EXPECT_TRUE(members.header().has_error());
   EXPECT_FALSE(members.has_leader());
   EXPECT_FALSE(members.has_etcd_leader());
 
@@ -315,6 +317,9 @@ TEST(PlacementWithoutLeader, AnswersWhatItKnowsAndNamesNoLeader) {
   TsoClient tso(*server.channel);
   tso.Ask(1);
   expect_not_leader(tso.TakeEnd());
+  // The Python client would panic at a response without a leader.
+  expect_not_leader(
+      server.Refusal<pdpb::GetMembersResponse>("/pdpb.PD/GetMembers", pdpb::GetMembersRequest()));
   expect_not_leader(
       server.Refusal<pdpb::AllocIDResponse>("/pdpb.PD/AllocID", pdpb::AllocIDRequest()));
   expect_not_leader(server.Refusal<pdpb::GetGCSafePointResponse>("/pdpb.PD/GetGCSafePoint",

@@ -4,7 +4,9 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <limits>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "api/testing/txn_testing.h"
@@ -95,6 +97,33 @@ TEST_F(ClientRequestsTest, ARollbackMayRepeatAKey) {
   rollback.set_start_version(start);
   EXPECT_FALSE(Call(&TxnService::BatchRollback, rollback).has_error());
   EXPECT_TRUE(Get(key, Now()).not_found());
+}
+
+// The Rust and Python clients panic unless a status has exactly one of these three forms.
+TEST_F(ClientRequestsTest, AStatusHasALockOrACommitTsOrNeither) {
+  const auto check = [](const std::string& key, std::uint64_t start, std::uint64_t now) {
+    kvrpcpb::CheckTxnStatusRequest request;
+    request.set_primary_key(key);
+    request.set_lock_ts(start);
+    request.set_caller_start_ts(Now());
+    request.set_current_ts(now);
+    const auto status = Call(&TxnService::CheckTxnStatus, request);
+    EXPECT_FALSE(status.has_error());
+    return std::tuple(status.commit_version() != 0, status.lock_ttl() != 0, status.has_lock_info());
+  };
+  const std::uint64_t start = Now(), never = std::numeric_limits<std::uint64_t>::max();
+  const std::string committed = Key("c"), expired = Key("e"), pessimistic = Key("p");
+  Lock({committed}, start);
+  Lock({expired}, start);
+  ASSERT_THAT(LockForUpdate({pessimistic}, start).errors(), IsEmpty());
+  for (const std::string& key : {committed, expired, pessimistic}) {
+    EXPECT_EQ(check(key, start, start), std::tuple(false, true, true));
+  }
+  ASSERT_FALSE(Commit({committed}, start, Now()).has_error());
+  EXPECT_EQ(check(committed, start, never), std::tuple(true, false, false));
+  for (const std::string& key : {expired, expired, pessimistic}) {
+    EXPECT_EQ(check(key, start, never), std::tuple(false, false, false));
+  }
 }
 
 }  // namespace

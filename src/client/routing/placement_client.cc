@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/diagnostics/probe.h"
+#include "client/routing/members_request.h"
 #include "proto/pdpb.pb.h"
 #include "transport/received_error.h"
 
@@ -237,7 +238,7 @@ void PlacementClient::GetMembers(const std::string& address,
                                  std::function<void(std::string)> then) {
   members_due_ = clock_.Now() + kMembersInterval;
   connections_.To(address).Call(
-      "/pdpb.PD/GetMembers", {}, options_.attempt_timeout,
+      "/pdpb.PD/GetMembers", OwnMembersRequest().SerializeAsString(), options_.attempt_timeout,
       [weak = weak_from_this(), then = std::move(then)](const Status& status, std::string bytes) {
         const auto self = weak.lock();
         if (self == nullptr) return;

@@ -174,7 +174,7 @@ void ClientPort::CreatePdServices(rpc::Methods* methods) {
   rpc::FollowResourceGroups(node.placement(), node.admission().tenants(), threads_.control());
   rpc::RegisterPlacementService(node.placement(), node.placement().timekeeper().trusted_clock(),
                                 methods, deps_.security.has_tls() ? "https" : "http",
-                                &deps_.telemetry.calls().tso_time());
+                                &deps_.telemetry.calls().tso_time(), &threads_.control());
   rpc::RegisterStatisticsCalls(node, threads_.diagnostics(), methods);
   // To split a region, the node calls its leader as any client would, even if it is that leader.
   const client::RawClientOptions as_client{.endpoints = membership_.Addresses(),
