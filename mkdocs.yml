@@ -37,6 +37,7 @@ nav:
       - develop/keyspaces.md
   - Migrate:
       - migrate/README.md
+      - migrate/configuration.md
       - migrate/keys.md
       - migrate/tidb.md
       - migrate/copy.md

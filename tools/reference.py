@@ -3,6 +3,8 @@
 
     tools/reference.py [--write] [BINARY]
 
+It also generates the table of settings in from-tikv.md.
+
 The pages depend only on the binary. The commands and settings come from its help, and the metrics from a temporary
 node on loopback ports. Without --write, the exit code is 1 if a page is out of date.
 """
@@ -16,6 +18,7 @@ import sys
 
 from reference_pages.binary import ROOT, GenerationError
 from reference_pages.commands import commands_page
+from reference_pages.from_tikv import from_tikv_page
 from reference_pages.metrics import metrics_page
 from reference_pages.settings import settings_page
 
@@ -23,6 +26,7 @@ DEFAULT_BINARY = ROOT / 'build/release/src/cmd/rutile'
 GENERATORS = {
     'docs/reference/commands.md': commands_page,
     'docs/reference/settings.md': settings_page,
+    'docs/reference/from-tikv.md': from_tikv_page,
     'docs/reference/metrics.md': metrics_page,
 }
 

@@ -7,7 +7,9 @@ find_package(nlohmann_json REQUIRED)
 rutile_library(cmd SOURCES
   admin/access_command.cc
   admin/config_command.cc
+  admin/config_import.cc
   admin/gc.cc
+  admin/import_report.cc
   admin/keyspace.cc
   admin/limit_command.cc
   admin/node_settings.cc
@@ -80,6 +82,7 @@ rutile_library(cmd SOURCES
   serve/stale_access_control.cc
   serve/stderr_log.cc
   serve/tidb.cc
+  serve/tikv_file.cc
   sim/sim_command.cc
   sim/sim_jobs.cc
   sim/sim_run.cc

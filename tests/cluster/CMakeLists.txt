@@ -106,7 +106,7 @@ set(extended_with_features combined)
 # Features change nothing for these. Manifests configure the pods, the load of the incidents supports
 # no feature, nor does TiKV's facade,
 # the scenarios start no node, signals do not depend on features, and whole_restore chooses its own.
-set(never_with_features chart from_tikv incidents pods scenarios signals whole_restore)
+set(never_with_features chart config_import from_tikv incidents pods scenarios signals whole_restore)
 
 # These classes are tests of their own, because their files would take too long. None of their cases
 # may be listed above.

@@ -1,5 +1,5 @@
-# Runs the commands of the pages in docs/start, and compares their output with the page.
-foreach(page tutorial go tidb juicefs)
+# Runs the commands of the pages in docs/start and of one in docs/migrate, and compares their output with the page.
+foreach(page tutorial go tidb juicefs configuration)
   add_test(NAME docs_${page} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run $<TARGET_FILE:rutile> ${page})
   set_tests_properties(docs_${page} PROPERTIES SKIP_RETURN_CODE 77)
 endforeach()

@@ -1,7 +1,7 @@
 // Implements `rutile config`, which shows and changes settings. See
 // docs/operate/configuration.md.
 
-#include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -10,11 +10,13 @@
 #include <nlohmann/json.hpp>
 
 #include "base/printable.h"
+#include "cmd/admin/config_import.h"
 #include "cmd/admin/node_settings.h"
 #include "cmd/commands.h"
 #include "cmd/flag_units.h"
 #include "cmd/json_output.h"
 #include "cmd/serve/serve_flags.h"
+#include "config/tikv/equivalents.h"
 #include "proto/rutile/operator.pb.h"
 #include "server/settings/settings.h"
 
@@ -29,6 +31,7 @@ struct ConfigFlags {
   std::string value = {};
   bool as_json = false;
   bool is_dry_run = false;
+  bool is_from_tikv = false;
 };
 
 // Accepts a setting's name with leading dashes, or with underscores as in SQL.
@@ -52,13 +55,14 @@ Result<config::Setting> FindSetting(const std::string& name) {
   const std::string word = ToFlagName(name);
   std::string similar;
   for (const config::Setting& setting : ListSettings()) {
-    CLI::App flags;
-    AddSettingFlag(flags, setting);
-    AddUnits(flags);  // This adds the alias without the unit.
-    if (flags.get_options().back()->check_lname(word)) return setting;
+    if (HasFlagName(setting, word)) return setting;
     if (setting.name.find(word.substr(0, word.find('-'))) == std::string::npos) continue;
     similar.append(similar.empty() ? "; did you mean " : ", ").append(setting.name);
   }
+  // An exact equivalent is a better guess than a similar name.
+  const std::vector<const config::Equivalent*> rows = config::SearchEquivalents(name);
+  if (rows.size() == 1 && !rows.front()->setting.empty()) similar.clear();
+  if (!rows.empty()) similar += "; " + config::AdviceFor(name);
   return Status(Code::kInvalidArgument, "there is no setting '" + name + "'" + similar +
                                             "; `rutile config explain` lists all");
 }
@@ -93,7 +97,24 @@ OrderedJson SettingJson(const config::Setting& setting) {
   return json;
 }
 
-Status Explain(const ConfigFlags& flags) {
+// Prints what becomes of the settings of TiKV and PD in `rows`.
+void ExplainEquivalents(const std::vector<const config::Equivalent*>& rows, bool as_json) {
+  OrderedJson all = OrderedJson::array();
+  for (const config::Equivalent* row : rows) {
+    all.push_back({{"program", ToString(row->program)},
+                   {"names", row->names},
+                   {"outcome", ToString(row->treatment)},
+                   {"setting", row->setting},
+                   {"note", row->note},
+                   {"critical", row->is_critical}});
+    if (as_json) continue;
+    PrintLine(fmt::format("In {}: {}\n    {}", ToString(row->program), fmt::join(row->names, ", "),
+                          row->Advice()));
+  }
+  if (as_json) PrintJson(OrderedJson{{"equivalents", std::move(all)}});
+}
+
+Status ExplainOwn(const ConfigFlags& flags) {
   if (flags.name.empty()) {
     OrderedJson all = OrderedJson::array();
     for (const config::Setting& one : ListSettings()) {
@@ -117,6 +138,32 @@ Status Explain(const ConfigFlags& flags) {
   PrintLine("or for all nodes with `rutile config set " + name + " VALUE`, which takes effect " +
             (one.scope == config::Scope::kLive ? "at once" : "at each node's next start"));
   return {};
+}
+
+// A name that is not one of Rutile's is looked up among those of TiKV and PD.
+Status Explain(const ConfigFlags& flags) {
+  if (!flags.is_from_tikv && (flags.name.empty() || FindSetting(flags.name).ok())) {
+    return ExplainOwn(flags);
+  }
+  std::vector<const config::Equivalent*> rows;
+  if (flags.name.empty()) {
+    for (const config::Equivalent& row : config::Equivalents()) rows.push_back(&row);
+  } else {
+    rows = config::SearchEquivalents(flags.name);
+  }
+  // A word such as "gc" is more likely the start of a setting's name than a section of TiKV.
+  const bool is_start = std::ranges::any_of(ListSettings(), [&flags](const config::Setting& one) {
+    return one.name.starts_with(flags.name + "-");
+  });
+  if (!flags.is_from_tikv && (rows.empty() || is_start)) return FindSetting(flags.name).status();
+  if (rows.empty()) {
+    return Status(Code::kInvalidArgument, "TiKV and PD have no setting '" + Printable(flags.name) +
+                                              "'; `rutile config explain --from-tikv` lists all");
+  }
+  ExplainEquivalents(rows, flags.as_json);
+  const std::string own(rows.front()->setting);
+  if (flags.as_json || rows.size() > 1 || !FindSetting(own).ok()) return {};
+  return ExplainOwn({.name = own});
 }
 
 // Prints one line per setting if all nodes agree, and otherwise one line per distinct value. If
@@ -212,6 +259,7 @@ Status SetForCluster(const ConfigFlags& flags) {
 void AddConfig(CLI::App& app, int* exit_code) {
   CLI::App* config = app.add_subcommand("config", "Inspect and change settings");
   AddConfigCheck(*config, exit_code);
+  AddConfigImport(*config, exit_code);
   const auto flags = std::make_shared<ConfigFlags>();
   const auto add = [&](const char* name, const char* what, Status (*action)(const ConfigFlags&)) {
     CLI::App* command = config->add_subcommand(name, what);
@@ -224,7 +272,9 @@ void AddConfig(CLI::App& app, int* exit_code) {
     OnRun(*command, exit_code, [flags, action] { return action(*flags); });
     return command;
   };
-  add("explain", "Describe a setting and how to change it, or list all settings", Explain);
+  add("explain", "Describe a setting and how to change it, or list all settings", Explain)
+      ->add_flag("--from-tikv", flags->is_from_tikv,
+                 "Look only among the settings of TiKV and PD, or list those");
   add("show", "Show the nodes' effective settings and the source of each value", ShowSettings);
   add("set", "Store a cluster-wide setting; a node's own flag or file overrides it", SetForCluster)
       ->add_option("VALUE", flags->value, "New value, such as 256MiB, 3h or true")

@@ -14,6 +14,7 @@
 #include "cmd/flag_units.h"
 #include "cmd/help/suggest.h"
 #include "cmd/options.h"
+#include "config/tikv/equivalents.h"
 
 namespace rutile::cmd {
 namespace {
@@ -49,7 +50,16 @@ void CollectFlagNames(const CommandInfo& command, std::vector<std::string>* name
   for (const CommandInfo& subcommand : command.subcommands) CollectFlagNames(subcommand, names);
 }
 
+// Returns what a flag of TiKV or PD corresponds to, if `command` takes the flags of a node.
+std::string AdviceForNodeFlag(const CommandInfo& command, const std::string& word) {
+  return command.FindFlag("--advertise") == nullptr ? "" : config::AdviceFor(word);
+}
+
 Status UnknownFlag(const CommandInfo& command, const std::string& word) {
+  if (const std::string advice = AdviceForNodeFlag(command, word); !advice.empty()) {
+    return UnknownWord(command, "flag", word,
+                       "; " + advice + "\n`rutile config import` translates a whole command line.");
+  }
   std::vector<std::string> known;
   CollectFlagNames(command, &known);
   return UnknownWord(command, "flag", word, DidYouMean(word, known));
@@ -127,8 +137,10 @@ Status CheckFlags(const Invocation& invocation) {
   std::set<std::string> given;
   for (std::size_t i = 0; i < words.size() && words[i] != "--"; ++i) {
     if (words[i] == "-h") given.insert("--help");
-    if (!IsLongFlag(words[i])) continue;
     const std::string name = words[i].substr(0, words[i].find('='));
+    const bool is_short_of_tikv = name.size() == 2 && name.starts_with('-') && name != "-h" &&
+                                  !AdviceForNodeFlag(*invocation.command, name).empty();
+    if (!IsLongFlag(words[i]) && !is_short_of_tikv) continue;
     const FlagInfo* flag = invocation.command->FindFlag(name);
     if (flag == nullptr) return UnknownFlag(*invocation.command, name);
     given.insert(flag->names.front());

@@ -4,17 +4,21 @@
 #include <toml++/toml.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <filesystem>
 #include <optional>
 #include <set>
 #include <sstream>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "base/printable.h"
 #include "base/trim.h"
 #include "cmd/flag_units.h"
 #include "cmd/options.h"
 #include "config/setting.h"
+#include "config/tikv/equivalents.h"
 #include "env/posix/read_file.h"
 
 namespace rutile::cmd {
@@ -64,6 +68,32 @@ std::string ExpandHere(const std::string& value, const std::string& config_path)
   return std::filesystem::absolute(config_path, error).parent_path() / value.substr(kHere.size());
 }
 
+struct UnknownKey {
+  toml::source_region where = {};
+  std::string name = {};
+  std::string advice = {};  // It is empty unless the key is one of TiKV's or PD's.
+};
+
+std::string DescribeUnknownKey(const std::string& name, const std::string& advice) {
+  return fmt::format(
+      "unknown key '{}'; {}", Printable(name),
+      advice.empty() ? "the keys are the long options of 'rutile serve --help'" : advice);
+}
+
+// Lists the key `name`, or each key below it if it is a section.
+void ListUnknownKeys(const std::string& name, const toml::key& key, const toml::node& node,
+                     std::vector<UnknownKey>* keys) {
+  const config::Equivalent* row = config::FindEquivalent(config::Program::kBoth, name);
+  const bool is_one_setting = row != nullptr && !row->setting.empty();
+  if (!node.is_table() || node.as_table()->empty() || is_one_setting) {
+    keys->push_back({key.source(), name, config::AdviceFor(name)});
+    return;
+  }
+  for (const auto& [inner, value] : *node.as_table()) {
+    ListUnknownKeys(fmt::format("{}.{}", name, inner.str()), inner, value, keys);
+  }
+}
+
 }  // namespace
 
 Status ApplyConfigFile(const std::string& path, CLI::App& command) {
@@ -89,12 +119,12 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
   }
   const config::Registry registry;
   std::set<const CLI::Option*> seen;
+  std::vector<UnknownKey> unknown;
   for (const auto& [key, node] : table) {
     const std::string name(key.str());
     CLI::Option* option = command.get_option_no_throw("--" + name);
     if (option == nullptr || name == "config" || name == "help") {
-      add_error(key.source(), "unknown key '" + name +
-                                  "'; the keys are the long options of 'rutile serve --help'");
+      ListUnknownKeys(name, key, node, &unknown);
       continue;
     }
     const config::Setting* setting = registry.Find(option->get_single_name());
@@ -125,6 +155,13 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
     }
     const Status valid = setting != nullptr ? setting->Set(option->results().back()) : Status();
     if (!valid.ok()) add_error(node.source(), std::string(valid.message()));
+  }
+  std::ranges::stable_sort(unknown, {}, [](const UnknownKey& key) { return key.where.begin.line; });
+  for (const auto& [where, name, advice] : unknown) {
+    add_error(where, DescribeUnknownKey(name, advice));
+  }
+  if (std::ranges::any_of(unknown, [](const UnknownKey& key) { return !key.advice.empty(); })) {
+    errors += "\n       `rutile config import` translates the files of TiKV and PD";
   }
   if (!errors.empty()) return Status(Code::kInvalidArgument, errors);
   return {};

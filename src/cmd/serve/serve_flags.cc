@@ -4,6 +4,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "cmd/flag_units.h"
+
 namespace rutile::cmd {
 
 void AddSettingFlag(CLI::App& command, const config::Setting& setting) {
@@ -24,6 +26,13 @@ void AddSettingFlag(CLI::App& command, const config::Setting& setting) {
   } else {
     option->type_name(fmt::format("TEXT:{{{}}}", fmt::join(setting.Choices(), ",")));
   }
+}
+
+bool HasFlagName(const config::Setting& setting, const std::string& word) {
+  CLI::App flags;
+  AddSettingFlag(flags, setting);
+  AddUnits(flags);  // This adds the alias without the unit.
+  return flags.get_options().back()->check_lname(word);
 }
 
 }  // namespace rutile::cmd
