@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/txn_error.h"
+
 namespace rutile::backup {
 namespace {
 
