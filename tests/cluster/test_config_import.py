@@ -74,14 +74,14 @@ class Values(ImportTest):
 
     def test_every_input_is_accounted_for(self):
         self.assertEqual(self.outcomes(
-            '--tikv-flags', 'stray -L warn --colour red',
+            '--tikv-flags', '-L warn --colour red',
             tikv='log.level = "info"\nnovel.key = 1\nrocksdb.defaultcf.ttl = "1d"\nraft-engine.memory-limit = "1MB"\n'
                  'storage.block-cache.capacity = "45%"\nslow-log-threshold = "soon"\n',
             pd='log.level = "error"\nschedule.leader-schedule-limit = 8\n[[schedule.schedulers]]\ntype = "a"\n'
                '[[schedule.schedulers]]\ntype = "b"\n'), [
             ('log.level', 'not needed'), ('novel.key', 'unsupported'), ('rocksdb.defaultcf.ttl', 'not needed'),
             ('raft-engine.memory-limit', 'unsupported'), ('storage.block-cache.capacity', 'unsupported'),
-            ('slow-log-threshold', 'unsupported'), ('', 'unsupported'), ('-L', 'translated'), ('--colour', 'unsupported'),
+            ('slow-log-threshold', 'unsupported'), ('-L', 'translated'), ('--colour', 'unsupported'),
             ('log.level', 'not needed'), ('schedule.leader-schedule-limit', 'command'),
             ('schedule.schedulers.type', 'unsupported'), ('schedule.schedulers.type', 'unsupported')])
 
@@ -98,11 +98,22 @@ class Values(ImportTest):
                 'sh -c "exec /tikv-server --addr $${HOST}:1 --labels zone=a,host=b -s ${DIR:-/d}"',
                 '#!/bin/bash\nset -e\nexport D=/d\nexec bin/tikv-server \\\n --addr "{{ HOST }}:1" \\\n'
                 ' --labels zone=a,host=b --data-dir "$D" 2>> log\n',
+                'A="--addr=h:1 -s /d"\necho "starting tikv-server ..."\necho "/tikv-server $A"\n'
+                'exec /tikv-server ${A} --labels zone=a,host=b\n',
                 '[Service]\r\nEnvironment="MORE=-s /d" HOST=other\r\nExecStart=/bin/tikv-server --addr $(HOST):1 \\\r\n'
                 '  --labels zone=a,host=b $MORE\r\nRestart=always\r\n'):
             with self.subTest(text):
                 self.assertEqual(self.imported('--tikv-flags', text, '--env', 'HOST=h'),
                                  {'listen': 'h:1', 'label': 'zone=a,host=b', 'data': '/d'})
+
+    def test_a_command_line_that_is_not_understood_is_refused(self):
+        for text, words in (('[Service]\nExecStart=/bin/bash -c "/deploy/run_tikv.sh"\n', 'the script that runs'),
+                            ('ExecStart=/bin/sh -c "/bin/tikv --addr h:1 --config /tikv.toml"', 'not flags of'),
+                            ('/tikv-server --addr h:1 {% if x %}--config=x.toml{% endif %}', 'rendered'),
+                            ('exec bin/pd-server --name=pd1', 'not flags of tikv-server'),
+                            ('--cacert=ca.pem --cert=c.pem --key=k.pem', '--pd-flags')):
+            with self.subTest(text):
+                self.assert_error(self.run_import('--tikv-flags', text), 2, words)
 
     def test_flags_override_the_file_and_set_overrides_both(self):
         self.assertEqual(self.imported(
@@ -145,7 +156,8 @@ class Safety(ImportTest):
                 (1, (), kms), (0, ('--set', 'encryption-key-file=/k'), kms), (2, ('--set', f'tls-key={KEY}'), ''),
                 (1, (), ENCRYPTED + f'type = "file"\npath = "{KEY}"'), (2, (), f'key = {KEY}'),
                 (1, (), f'security.key-path = """-----BEGIN PRIVATE KEY-----\n{KEY}"""'),
-                (0, ('--tikv-flags', f'SECRET={KEY} --token {KEY}', '--pd', self.file('p', f'x = "{KEY}"')), '')):
+                (2, ('--tikv-flags', f'SECRET={KEY} --token {KEY}'), ''),
+                (0, ('--tikv-flags', f'--token {KEY}', '--pd', self.file('p', f'x = "{KEY}"')), '')):
             for form in ((), ('--json',)):
                 with self.subTest(text=text, flags=flags, form=form):
                     result = self.run_import(*flags, *form, tikv=text)

@@ -10,6 +10,7 @@
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "config/setting.h"
+#include "config/tikv/placeholders.h"
 #include "config/tikv/values.h"
 
 namespace rutile::cmd {
@@ -37,8 +38,10 @@ std::optional<std::string> ShownValue(const config::Registry& registry,
 }
 
 std::string InputLabel(const config::InputSetting& input) {
-  return fmt::format("{}: {}", Printable(input.where),
-                     input.name.empty() ? "a word" : Printable(input.name));
+  // A word without a name has a placeholder, and the rest of it may be a secret.
+  const bool is_placeholder = config::PlaceholderLength(input.value) == input.value.size();
+  const std::string& name = input.name.empty() && is_placeholder ? input.value : input.name;
+  return fmt::format("{}: {}", Printable(input.where), name.empty() ? "a word" : Printable(name));
 }
 
 // Prints the inputs with one treatment. Those with the same reason share a line for it.

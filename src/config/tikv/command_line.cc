@@ -111,6 +111,7 @@ Result<Words> FindArguments(std::string_view binary, std::string_view text, Vari
   std::vector<Words> commands;
   Words all;
   for (const Words& line : lines) {
+    if (!line.empty() && (line[0] == "echo" || line[0] == "printf")) continue;
     const auto start = std::ranges::find_if(line, is_binary);
     const bool has_arguments = start != line.end() && start + 1 != line.end() &&
                                (IsFlagWord(start[1]) || PlaceholderLength(start[1]) > 0);
@@ -208,6 +209,26 @@ Result<std::vector<InputSetting>> ReadFlags(Program program, const Words& words)
   return settings;
 }
 
+// Text that is not understood may hide a setting on which safety depends.
+Status CheckIsUnderstood(const InputSetting& input, std::string_view binary) {
+  if (input.name.empty() && !HasPlaceholder(input.value)) {
+    return Status(
+        Code::kInvalidArgument,
+        fmt::format("it has words that are not flags of {0}; pass the flags alone, or the "
+                    "script that runs {0} itself, with any template rendered",
+                    binary));
+  }
+  const Program other = input.program == Program::kTikv ? Program::kPd : Program::kTikv;
+  if (input.name.empty() || FindEquivalent(input.program, input.name) != nullptr ||
+      FindEquivalent(other, input.name) == nullptr) {
+    return {};
+  }
+  return Status(
+      Code::kInvalidArgument,
+      fmt::format("{} is not a flag of {}; pass this command with {}", Printable(input.name),
+                  binary, other == Program::kPd ? "--pd-flags" : "--tikv-flags"));
+}
+
 Result<std::vector<InputSetting>> ReadCommandText(Program program, std::string_view text,
                                                   Variables variables) {
   const std::string_view binary = program == Program::kTikv ? "tikv-server" : "pd-server";
@@ -215,7 +236,10 @@ Result<std::vector<InputSetting>> ReadCommandText(Program program, std::string_v
   RUTILE_ASSIGN_OR_RETURN(const Words arguments, FindArguments(binary, text, &assigned));
   variables.merge(assigned);
   RUTILE_ASSIGN_OR_RETURN(const Words expanded, ExpandWords(arguments, variables));
-  return ReadFlags(program, expanded);
+  RUTILE_ASSIGN_OR_RETURN(std::vector<InputSetting> settings, ReadFlags(program, expanded));
+  for (const InputSetting& input : settings)
+    RUTILE_RETURN_IF_ERROR(CheckIsUnderstood(input, binary));
+  return settings;
 }
 
 }  // namespace

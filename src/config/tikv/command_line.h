@@ -15,7 +15,8 @@ namespace rutile::config {
 // forms. Nothing is executed. Variables that the text assigns before the command fill placeholders
 // too, unless `variables` has them. `where` names the text in the results and in errors.
 //
-// Returns kInvalidArgument if a quote is not closed, or if the text starts several servers.
+// Returns kInvalidArgument if a quote is not closed, if the text starts several servers, or if it
+// has words that are not the server's flags.
 Result<std::vector<InputSetting>> ReadCommandLine(Program program, const std::string& where,
                                                   std::string_view text, Variables variables);
 
