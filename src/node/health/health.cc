@@ -533,8 +533,8 @@ void AddSurvival(const HealthInput& input, Health* health) {
            .what = fmt::format("losing {} stops placement, and so all transactions, although every "
                                "region would survive it",
                                needless->name),
-           .action = fmt::format("if placement's voters are moving, wait; otherwise give the nodes "
-                                 "three values of {0}, and name {0} in a rule's location labels",
+           .action = fmt::format("if placement's voters are moving, wait; otherwise add nodes with "
+                                 "another {0}, or put {0} first in the location labels of a rule",
                                  key)});
       continue;
     }

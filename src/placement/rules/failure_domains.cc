@@ -15,8 +15,8 @@ constexpr std::size_t kMaxHierarchies = 8;
 constexpr std::size_t kMaxConstrainedLabels = 8;
 
 // Two sites cannot be told from two kinds of hardware by the rules alone.
-constexpr std::array<std::string_view, 7> kSiteLabels = {"az",     "city", "datacenter", "dc",
-                                                         "region", "site", "zone"};
+constexpr std::array<std::string_view, 8> kSiteLabels = {"az",  "city",   "datacenter", "dc",
+                                                         "idc", "region", "site",       "zone"};
 
 bool RuleVotes(const ReplicaRule& rule) { return rule.role != ReplicaRule::Role::kLearner; }
 
@@ -35,7 +35,9 @@ FailureDomains::Hierarchy FindSiteLabels(const Policy& policy) {
   }
   FailureDomains::Hierarchy labels;
   for (const auto& [key, sites] : shares) {
-    const auto is_minority = [voters](const auto& site) { return 2 * site.second < voters; };
+    const auto is_minority = [voters](const auto& site) {
+      return site.first.size() > 1 || 2 * site.second < voters;
+    };
     if (sites.size() > 1 &&
         (std::ranges::all_of(sites, is_minority) || std::ranges::count(kSiteLabels, key) > 0)) {
       labels.push_back(key);

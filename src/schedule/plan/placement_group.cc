@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <deque>
+#include <map>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -39,15 +40,47 @@ std::size_t WantedVoters(const std::vector<GroupNode>& nodes,
   return staying >= 3 ? 3 : 1;
 }
 
+using Site = std::set<std::size_t>;  // The indexes of the nodes that have one value of a label.
+
+// Returns the sites in which the constraints of `policy` allow only a minority of its voters. The
+// data survives the loss of each, so placement should too.
+std::vector<Site> FindExpendableSites(const std::vector<GroupNode>& nodes,
+                                      placement::Policy policy) {
+  std::erase_if(
+      policy, [](const auto& rule) { return rule.role == placement::ReplicaRule::Role::kLearner; });
+  std::size_t voters = 0;
+  std::map<std::pair<std::string, std::string>, Site> sites;
+  for (const placement::ReplicaRule& rule : policy) {
+    voters += rule.count;
+    for (const placement::LabelConstraint& constraint : rule.constraints) {
+      for (std::size_t i = 0; i < nodes.size(); ++i) {
+        const auto label = nodes[i].labels.find(constraint.key);
+        if (label != nodes[i].labels.end()) sites[*label].insert(i);
+      }
+    }
+  }
+  std::vector<Site> expendable;
+  for (auto& [label, site] : sites) {
+    std::size_t allowed = 0;
+    for (const placement::ReplicaRule& rule : policy) {
+      const auto suits = [&](std::size_t node) { return rule.Matches(nodes[node].labels); };
+      if (std::ranges::any_of(site, suits)) allowed += rule.count;
+    }
+    if (2 * std::min(allowed, site.size()) < voters) expendable.push_back(std::move(site));
+  }
+  return expendable;
+}
+
 // Rates sets of nodes, given by their indexes, as the voters of placement's group.
 class VoterRating {
  public:
   using Voters = std::vector<ClusterView::StoreIndex>;
-  // The isolation over all hierarchies, and then the affinity to the data.
-  using Score = std::pair<double, std::size_t>;
+  // Each has a measure of the hierarchies, and then the negated result of CountExcess().
+  using Score = std::pair<double, std::ptrdiff_t>;
+  using Survival = std::pair<std::size_t, std::ptrdiff_t>;
 
   VoterRating(const std::vector<GroupNode>& nodes, const placement::FailureDomains& domains)
-      : affinity_(nodes.size()), known_labels_(nodes.size()) {
+      : expendable_(FindExpendableSites(nodes, domains.general)), known_labels_(nodes.size()) {
     for (const placement::FailureDomains::Hierarchy& labels : domains.hierarchies) {
       std::vector<ClusterView::Store> stores(nodes.size());
       for (std::size_t i = 0; i < nodes.size(); ++i) {
@@ -63,36 +96,37 @@ class VoterRating {
               {.count = ClusterView::Region::kMaxReplicas, .location_labels = labels}}),
           stores);
     }
-    for (const placement::ReplicaRule& rule : domains.general) {
-      if (rule.role == placement::ReplicaRule::Role::kLearner) continue;
-      for (std::size_t i = 0; i < nodes.size(); ++i) {
-        if (rule.Matches(nodes[i].labels)) affinity_[i] += rule.count;
-      }
-    }
   }
 
-  // A single voter has no pair yet, and is most useful if its location is known.
-  Score ScoreAsStart(ClusterView::StoreIndex node) const {
-    return {static_cast<double>(known_labels_[node]), affinity_[node]};
+  // `voters` may be the first ones of a group of `size`.
+  Score ScoreOf(const Voters& voters, std::size_t size) const {
+    // A single voter has no pair yet, and is most useful if its location is known.
+    double isolation =
+        voters.size() == 1 && size > 1 ? static_cast<double>(known_labels_[voters[0]]) : 0;
+    for (const BoundPolicy& policy : bound_) isolation += policy.ScaledIsolationOf(voters);
+    return {isolation, -CountExcess(voters, size)};
   }
-  Score ScoreOf(const Voters& voters) const {
-    Score score;
-    for (const BoundPolicy& policy : bound_) score.first += policy.ScaledIsolationOf(voters);
-    for (const ClusterView::StoreIndex node : voters) score.second += affinity_[node];
-    return score;
-  }
-  std::size_t CountSurvivedLevels(const Voters& voters) const {
+  Survival SurvivalOf(const Voters& voters) const {
     std::size_t levels = 0;
     for (const BoundPolicy& policy : bound_) levels += policy.CountSurvivedLevels(voters);
-    return levels;
+    return {levels, -CountExcess(voters, voters.size())};
   }
 
  private:
+  // Counts the voters by which expendable sites exceed a minority.
+  std::ptrdiff_t CountExcess(const Voters& voters, std::size_t size) const {
+    const auto minority = static_cast<std::ptrdiff_t>((size - 1) / 2);
+    std::ptrdiff_t excess = 0;
+    for (const Site& site : expendable_) {
+      const auto is_there = [&site](std::size_t node) { return site.contains(node); };
+      excess += std::max<std::ptrdiff_t>(std::ranges::count_if(voters, is_there) - minority, 0);
+    }
+    return excess;
+  }
+
   std::deque<placement::Policy> policies_;  // `bound_` refers to them.
   std::vector<BoundPolicy> bound_;
-  // For each node, this counts the voters of the general rules that it could hold. Where no layout
-  // survives every loss, as with two sites, placement then survives the same ones as the data.
-  std::vector<std::size_t> affinity_;
+  std::vector<Site> expendable_;
   std::vector<std::size_t> known_labels_;
 };
 
@@ -135,10 +169,12 @@ class VoterChoice {
     return keeps_size && Score(best) <= Score(voters_) ? voters_ : best;
   }
 
-  std::size_t Survived(const Voters& voters) const { return rating_.CountSurvivedLevels(voters); }
+  VoterRating::Survival Survived(const Voters& voters) const { return rating_.SurvivalOf(voters); }
 
  private:
-  VoterRating::Score Score(const Voters& voters) const { return rating_.ScoreOf(voters); }
+  VoterRating::Score Score(const Voters& voters) const {
+    return rating_.ScoreOf(voters, voters.size());
+  }
 
   // Adds the best nodes one by one. Among equals, it prefers the leader and then the other voters.
   Voters Extend(Voters chosen, std::size_t count) const {
@@ -151,7 +187,7 @@ class VoterChoice {
           Voters next = chosen;
           next.push_back(index);
           const bool is_fit = candidates == &voters_ || !nodes_[index].has_unhealthy_disk;
-          const std::tuple rank(is_fit, chosen.empty() ? rating_.ScoreAsStart(index) : Score(next));
+          const std::tuple rank(is_fit, rating_.ScoreOf(next, count));
           if (rank <= best_rank) continue;
           best = std::move(next);
           best_rank = rank;
@@ -224,7 +260,7 @@ std::optional<GroupStep> NextGroupStep(const store::Region& group, PeerId leader
   const VoterChoice::Voters chosen = choice.Choose(WantedVoters(nodes, domains));
   if (chosen.empty()) return std::nullopt;
   // Voters that are down would count against a majority when a domain is lost.
-  GroupStep step = StepToVoters(group, leader, nodes, chosen, choice.Survived(chosen) > 0);
+  GroupStep step = StepToVoters(group, leader, nodes, chosen, choice.Survived(chosen).first > 0);
   if (step == GroupStep()) return std::nullopt;
   return step;
 }

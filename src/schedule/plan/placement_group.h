@@ -40,9 +40,10 @@ struct GroupStep {
 //
 // Every node has a replica of the group, so that it can serve PD requests. Three replicas are
 // voters, or five if there are at least seven nodes or five failure domains. They are spread over
-// `domains`, and otherwise go where the data has most of its voters. The group shrinks only if it
-// then survives the loss of a wider domain. Otherwise it keeps surplus voters, such as those that
-// the cluster was bootstrapped with, and a voter that is down stays until another node replaces it.
+// `domains`, and otherwise keep a majority out of each site that the data can lose. The group
+// shrinks only if it then survives the loss of a wider domain. Otherwise it keeps surplus voters,
+// such as those that the cluster was bootstrapped with, and a voter that is down stays until
+// another node replaces it.
 //
 // `nodes` are all nodes but tombstones, and `leader` is the group's current leader.
 std::optional<GroupStep> NextGroupStep(const store::Region& group, PeerId leader,

@@ -209,6 +209,18 @@ TEST_F(PlacementGroup, SpreadsOverEveryHierarchyThatTheRulesName) {
   EXPECT_EQ(Voters(), (std::vector<std::uint64_t>{1, 5, 6}));
 }
 
+TEST_F(PlacementGroup, ShrinksToSurviveTheLossOfASiteThatTheDataSurvives) {
+  using Op = placement::LabelConstraint::Op;
+  domains_.general = {{.count = 1, .constraints = {{"hall", Op::kIn, {"x"}}}},
+                      {.count = 2, .constraints = {{"hall", Op::kNotIn, {"x"}}}}};
+  Bootstrap(5);
+  for (std::size_t i = 0; i < 5; ++i) {
+    nodes_[i].labels = {{"hall", {"xxxyz"[i]}}, {"zone", std::to_string(i)}};
+  }
+  Settle();
+  EXPECT_EQ(Voters(), (std::vector<std::uint64_t>{1, 4, 5}));
+}
+
 TEST_F(PlacementGroup, HasItsMajorityInTheSameOfTwoSitesAsTheData) {
   domains_ = {.hierarchies = {{"dc"}},
               .general = {{.count = 1, .constraints = {{.key = "dc", .values = {"x"}}}},
