@@ -42,10 +42,12 @@ constexpr auto kForeignSigns = std::to_array<ForeignSign>({
     {"TiKV", "db", "*.sst", true},
     {"RocksDB or LevelDB", ".", "MANIFEST-[0-9]*", true},
     {"Badger", ".", "*.vlog"},
+    {"Consul, Nomad or Vault", "raft", "raft.db"},
     {"FoundationDB", ".", "*.fdq"},
     {"MongoDB", ".", "WiredTiger*"},
     {"MySQL or MariaDB", ".", "ibdata1"},
     {"PostgreSQL", ".", "PG_VERSION"},
+    {"Prometheus", ".", "chunks_head"},
     {"Redis", ".", "dump.rdb"},
     {"Redis", ".", "appendonly*"},
 });
