@@ -200,7 +200,8 @@ class Nodes(ImportTest):
         if not shutil.which('curl'):
             self.skipTest('there is no curl')
         address = f'127.0.0.1:{free_port()}'
-        report = self.assert_ok(self.run_import('--json', '--tikv-flags', f'-A {address} -s {self.path("data")}', *flags, **files))
+        own = ('--tikv-flags', f'-A {address} -s {self.path("data")}')
+        report = self.assert_ok(self.run_import('--json', *own, *flags, **files))
         self.assert_ok(run('config', 'check', '--config', str(self.out)))
         log = pathlib.Path(self.path('log'))
         with log.open('w') as output, subprocess.Popen([harness.binary, 'serve', '--config', self.out],
@@ -231,7 +232,8 @@ class Nodes(ImportTest):
             self.assertEqual(config['replication'], {
                 'max-replicas': 5, 'location-labels': 'zone,host', 'isolation-level': 'zone',
                 'strictly-match-label': 'true', 'enable-placement-rules': 'true'})
-            self.assertLessEqual({'leader-schedule-limit': 9, 'merge-schedule-limit': 0, 'max-store-down-time': '3600s'}.items(),
+            self.assertLessEqual({'leader-schedule-limit': 9, 'merge-schedule-limit': 0,
+                                  'max-store-down-time': '3600s'}.items(),
                                  config['schedule'].items())
             self.assertEqual([limit['add-peer'] for limit in get('stores/limit').values()], [7.5])
             self.assert_ok(run('put', 'k', 'v', '--keyspace', 'shop', at=address))
@@ -251,8 +253,10 @@ class Nodes(ImportTest):
 
 class Messages(ImportTest):
     def test_errors_name_the_equivalent(self):
-        file = self.file('tikv.toml', '[storage.block-cache]\ncapacity = "1GB"\n[readpool.unified]\nmax-thread-count = 4\n')
-        self.assert_error(run('config', 'check', '--config', file), 2, ":2:1: unknown key 'storage.block-cache.capacity'",
+        file = self.file('tikv.toml',
+                         '[storage.block-cache]\ncapacity = "1GB"\n[readpool.unified]\nmax-thread-count = 4\n')
+        self.assert_error(run('config', 'check', '--config', file), 2,
+                          ":2:1: unknown key 'storage.block-cache.capacity'",
                           'block-cache-bytes', 'not needed', 'rutile config import')
         for command in (('config', 'check'), ('serve',)):
             for flag, word in (('--status-addr', 'status-listen'), ('-A', '`listen`'), ('--pd', '`cluster`'),
@@ -262,7 +266,8 @@ class Messages(ImportTest):
         self.assert_error(run('config', 'set', 'max-store-down-time', '1h'), 2, 'replace-after-seconds')
 
     def test_explain_knows_the_names_of_tikv_and_pd(self):
-        for name, word in (('max-store-down-time', 'replace-after-seconds: Time'), ('storage.reserve_space', 'disk-reserve'),
+        for name, word in (('max-store-down-time', 'replace-after-seconds: Time'),
+                           ('storage.reserve_space', 'disk-reserve'),
                            ('rocksdb.writecf.block-size', 'not needed'), ('security', 'tls-ca'),
                            ('hibernate-regions', 'quiet-groups'), ('location-labels', '/pd/api/v1/config')):
             with self.subTest(name):

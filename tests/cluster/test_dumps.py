@@ -37,7 +37,8 @@ class Dumps(ClusterTest):
         def expiring(seconds):
             return 'v' + ''.join(f'\\{byte:03o}' for byte in int(time.time() + seconds).to_bytes(8, 'big'))
         dump = raw_scan({'gone': expiring(-9000), 'live': expiring(9000)})
-        self.assert_error(self.load('--dump', 'tikv-ctl-v1ttl', '--state', self.path('state'), stdin=dump), 2, '--state')
+        self.assert_error(self.load('--dump', 'tikv-ctl-v1ttl', '--state', self.path('state'), stdin=dump), 2,
+                          '--state')
         self.assert_error(self.load('--dump', 'tikv-ctl-v1ttl', stdin=dump), 0, 'skipped records: 1')
         pair = json.loads(run('scan', '--ttl', '--json', at=self.at).stdout)
         self.assertEqual((pair['key'], pair['value']), ('live', 'v'))
@@ -54,7 +55,8 @@ class Dumps(ClusterTest):
 
     def test_a_log_is_stored_with_one_warning(self):
         loaded = self.assert_ok(self.load(stdin='a 1\na 2\na 3\nb 4\n'), '4 pairs written\n')
-        self.assertRegex(loaded.stderr, r'\Awarning: the keys mostly repeat.*\nfirst pair: .*\nrepeated keys: 1 of 2\n\Z')
+        self.assertRegex(loaded.stderr,
+                         r'\Awarning: the keys mostly repeat.*\nfirst pair: .*\nrepeated keys: 1 of 2\n\Z')
         self.assertEqual(self.stored(), {'a': '3', 'b': '4'})
 
     def test_the_summary_in_json(self):
