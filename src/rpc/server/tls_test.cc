@@ -154,7 +154,7 @@ TEST_F(TlsTest, ErrorsNameTheUnusableFileAndTheFix) {
   expect(LoadError({.cert = nonsense, .key = node_.key}, Side::kServer),
          {nonsense, "must be in PEM"});
   expect(LoadError({.cert = node_.cert, .key = user_.key}, Side::kServer),
-         {user_.key, "key values mismatch", "must be the key to " + node_.cert});
+         {user_.key, "name the key for which", "does not match the certificate " + node_.cert});
   expect(LoadError({.cert = File("empty", ""), .key = node_.key}, Side::kServer),
          {"the file is empty"});
   expect(LoadError({.cert = node_.cert}, Side::kClient), {node_.cert, "has no key"});
