@@ -135,6 +135,8 @@ class Health(ClusterTest):
         node = self.serving('data', '--region-bytes', '65536')
         rows = ''.join(f'row{i:04}\t{os.urandom(500).hex()}\n' for i in range(500))
         self.assert_ok(run('batch-put', '-', at=node.address, stdin=rows))
+        node.stop()  # This flushes the memtable, whose size RocksDB estimates at random.
+        node.start().await_serving()
         wait_until('a size', lambda: json.loads(run('node', 'list', '--json', at=node.address).stdout)
                    ['nodes'][0]['bytes'] > len(rows) / 4)
 
