@@ -18,7 +18,7 @@ namespace {
 
 // Returns the value for the file or the report. `value` has no control characters.
 std::string ToTomlValue(const config::Setting& setting, const std::string& value) {
-  const std::string text = config::WithUnit(setting, value);
+  std::string text = config::WithUnit(setting, value);
   if (setting.is_boolean() || (setting.range && text == value)) return text;
   std::string quoted = "\"";
   for (const char c : text) {
