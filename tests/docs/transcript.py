@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the commands of a page's `console` blocks in one shell, and compares their output with the page.
 
-    tests/docs/transcript.py PAGE [-- SHELL COMMAND...]
+    tests/docs/transcript.py [--setup SCRIPT] PAGE [-- SHELL COMMAND...]
 
 The shell, `sh` by default, starts in a temporary directory. It needs /dev/null and must share this process's network.
 Pages use fixed ports, so tests/docs/run gives each a network namespace.
@@ -23,6 +23,7 @@ import os
 import pathlib
 import re
 import select
+import shlex
 import signal
 import subprocess
 import sys
@@ -165,6 +166,7 @@ def check(steps: list[Command | Link], program: list[str], timeout_seconds: floa
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('--timeout', type=float, default=300, help='seconds for each command (default: 300)')
+    parser.add_argument('--setup', type=pathlib.Path, help='a script that the shell runs before the page')
     parser.add_argument('page', type=pathlib.Path)
     parser.add_argument('shell', nargs=argparse.REMAINDER)
     arguments = parser.parse_args()
@@ -172,6 +174,8 @@ def main() -> None:
         signal.signal(ending, lambda number, _: sys.exit(128 + number))  # Unwinding closes the shell.
     try:
         steps = parse(arguments.page.read_text(encoding='utf-8'))
+        if arguments.setup:
+            steps.insert(0, Command(0, f'set -e; . {shlex.quote(str(arguments.setup.resolve()))}; set +e', '...\n'))
         check(steps, arguments.shell or ['sh'], arguments.timeout)
     except (Failure, OSError) as error:
         sys.exit(f'error: {arguments.page}: {error}')
