@@ -3,16 +3,14 @@
 
 1. published.txt lists every field, value, call and reserved number ever published here. Each must be
    there still, unchanged, or be reserved now. `--publish` adds what is new; run it with each change.
-2. Where the table of facts of TiKV's and PD's protocols is present (default:
-   ../shared/reference/wire/wire.tsv beside the checkout), every message, enum and call of their
-   packages must be in it with the same name, number, label and type. When absent, this says so.
+2. wire.tsv lists the names, numbers, labels and types in TiKV's and PD's protocols (kvproto of
+   August 2026). Every message, enum and call of their packages must agree with it.
    Fields numbered 1000 whose type is Rutile's own are extensions, and must not be in the table.
 
 Uses protoc and the standard library only.
 """
 
 import argparse
-import os
 import pathlib
 import subprocess
 import sys
@@ -195,8 +193,7 @@ def check_published(facts, published):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--protoc", default="protoc")
-    parser.add_argument("--table", type=pathlib.Path,
-                        default=ROOT.parent / "shared/reference/wire/wire.tsv")
+    parser.add_argument("--table", type=pathlib.Path, default=PUBLISHED.with_name("wire.tsv"))
     parser.add_argument("--publish", action="store_true", help="add what is new to published.txt")
     args = parser.parse_args()
 
@@ -212,15 +209,10 @@ def main():
         wrong += [f"new, and not in published.txt (run with --publish): {' '.join(fact)}"
                   for fact in sorted(facts - published)]
 
-    if args.table.exists():
-        wrong += check_table(facts, table(args.table))
-        compared = f"compared with {args.table}"
-    else:
-        print(f"SKIPPED: comparison: {os.path.relpath(args.table, ROOT)} is missing")
-        compared = "not compared with the table of facts"
+    wrong += check_table(facts, table(args.table))
     for line in wrong:
         print(line)
-    print(f"{len(facts)} facts in proto/, {len(wrong)} wrong; {compared}")
+    print(f"{len(facts)} facts in proto/, {len(wrong)} wrong")
     return 1 if wrong else 0
 
 
