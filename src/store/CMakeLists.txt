@@ -1,9 +1,11 @@
 rutile_library(store
   SOURCES
+    admin/admin_proposer.cc
     admin/group_members.cc
     admin/member_change.cc
     admin/membership.cc
     admin/merge.cc
+    admin/merge_handover.cc
     admin/split.cc
     admin/split_merge_state.cc
     apply/admin_applier.cc
@@ -74,6 +76,7 @@ rutile_library(store
     replica/replica.cc
     replica/replica_admin.cc
     replica/replica_inbox.cc
+    replica/replica_lifecycle.cc
     replica/replica_tick.cc
     replica/step_queue.cc
     replica/teardown.cc
@@ -94,6 +97,7 @@ rutile_test(store
     admin/group_members_test.cc
     admin/member_change_test.cc
     admin/membership_test.cc
+    admin/merge_handover_test.cc
     admin/merge_test.cc
     admin/split_merge_state_test.cc
     admin/split_test.cc
@@ -139,6 +143,7 @@ rutile_test(store
     replica/proposals_test.cc
     replica/published_state_test.cc
     replica/replica_inbox_test.cc
+    replica/replica_lifecycle_test.cc
     replica/step_queue_test.cc
     replica/teardown_test.cc
     replica/ticker_test.cc

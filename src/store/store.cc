@@ -118,7 +118,7 @@ PeerAccess PeerAccessOf(const StoreOptions& options, const StoreDeps& deps,
           [&registry](RegionId region, ApplyQueue::ViewCallback done) {
             if (!registry.Inspect(region).has_data) return;
             if (const auto replica = registry.Find(region))
-              replica->RequestView({}, std::move(done));
+              replica->apply_queue().PushViewRequest({}, std::move(done));
           },
       .send = [&deps](StoreId to,
                       const Datagram& datagram) { deps.transport.SendBulk(to, Encode(datagram)); },
@@ -197,7 +197,7 @@ void Store::CreateComponents(std::shared_ptr<RegionBoundaries> boundaries) {
                          .set_state =
                              [this](RegionId region, DataState state) {
                                if (const auto replica = registry_->Find(region))
-                                 replica->OnDamage(state);
+                                 replica->Notify(lifecycle::DataChecked{state});
                              },
                          .on_failure = on_failure,
                          .scrub_executor = &deps_.executors.MaintenanceFor(kPlacementRegion),
@@ -241,7 +241,7 @@ void Store::Start() {
   // Eviction begins only now, because its tasks would outlive a store that fails to open.
   const auto evict = [this](std::uint64_t age, bool for_followers) {
     registry_->ForEach([=](const std::shared_ptr<Replica>& replica) {
-      if (replica->log_hint().cached_bytes > 0) {
+      if (replica->published().log_hint().cached_bytes > 0) {
         replica->EvictLog({.age = age, .for_followers = for_followers});
       }
     });
@@ -344,16 +344,16 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
     header.context.trace->Add(RequestTrace::Counter::kBytesProposed, payload.size());
   }
   const AbortOnException guard("handing a write to the Raft log");
-  replica->Write({.payload = std::move(payload),
-                  .epoch = header.epoch,
-                  .peer = header.peer,
-                  .term = header.term,
-                  .priority = header.context.requester.level,
-                  .done = std::move(done),
-                  .on_step_down = std::move(on_step_down),
-                  .trace = header.context.trace,
-                  .call = header.context.call,
-                  .arrival = header.context.arrival});
+  replica->Propose(WriteRequest{.payload = std::move(payload),
+                                .epoch = header.epoch,
+                                .peer = header.peer,
+                                .term = header.term,
+                                .priority = header.context.requester.level,
+                                .done = std::move(done),
+                                .on_step_down = std::move(on_step_down),
+                                .trace = header.context.trace,
+                                .call = header.context.call,
+                                .arrival = header.context.arrival});
 }
 
 bool Store::HasDiskSpace(RegionId region, bool uses_reserve) const {
@@ -388,10 +388,10 @@ void Store::ChangeMembers(const RequestHeader& header, std::vector<MemberStep> s
   if (auto error = CheckStore(header, options_.id)) return done(*std::move(error));
   const std::shared_ptr<Replica> replica = registry_->Find(header.region);
   if (replica == nullptr) return done(RegionError(RegionNotFound{header.region}));
-  replica->ChangeMembers({.steps = std::move(steps),
-                          .epoch = header.epoch,
-                          .peer = header.peer,
-                          .done = std::move(done)});
+  replica->Propose(ChangeRequest{.steps = std::move(steps),
+                                 .epoch = header.epoch,
+                                 .peer = header.peer,
+                                 .done = std::move(done)});
 }
 
 void Store::Split(const RequestHeader& header, SplitRequest request) {
@@ -408,17 +408,25 @@ void Store::Split(const RequestHeader& header, SplitRequest request) {
   }
   request.epoch = header.epoch;
   request.peer = header.peer;
-  replica->Split(std::move(request));
+  replica->Propose(std::move(request));
+}
+
+void Store::Merge(RegionId region, MergeRequest request) {
+  const std::shared_ptr<Replica> replica = registry_->Find(region);
+  if (replica == nullptr) return request.done(RegionError(RegionNotFound{region}));
+  replica->Propose(std::move(request));
 }
 
 void Store::OnDescriptorLearned(Region region) {
-  if (const auto replica = registry_->Find(region.id)) replica->OnRemoteRegion(std::move(region));
+  if (const auto replica = registry_->Find(region.id))
+    replica->Notify(lifecycle::RemoteRegion{std::move(region)});
 }
 
 void Store::OnConsistencyCheckFailed(RegionId region, PeerId peer, Index at) {
   const std::shared_ptr<Replica> replica = registry_->Find(region);
   if (replica == nullptr || replica->self() != peer || region < kFirstUserRegion) return;
-  if (replica->lease_state().region->IsUninitialized() || replica->installed() >= at) return;
+  if (replica->lease_state().region->IsUninitialized() || replica->apply_queue().installed() >= at)
+    return;
   RUTILE_EVENT(deps_.logger, kError, kRepair,
                "replica failed the consistency check and will be rebuilt",
                "it differs from the majority", {"region", ToString(region)},
@@ -474,7 +482,7 @@ const LongReads& Store::long_reads() const { return reader_->long_reads(); }
 std::optional<std::uint64_t> Store::RecordsChanged(RegionId region) const {
   const std::shared_ptr<Replica> replica = registry_->Find(region);
   if (replica == nullptr) return std::nullopt;
-  return replica->records_changed();
+  return replica->apply_queue().records_changed();
 }
 
 LogTotals Store::log_totals() const { return registry_->SumLogs(); }
@@ -504,7 +512,8 @@ void Store::CollectStatus(RegionId region,
 void Store::InspectAtIndex(RegionId region, PeerId peer, Index at,
                            ApplyQueue::ViewCallback callback) {
   const std::shared_ptr<Replica> replica = registry_->Find(region);
-  if (replica != nullptr && replica->self() == peer) replica->RequestView(at, std::move(callback));
+  if (replica != nullptr && replica->self() == peer)
+    replica->apply_queue().PushViewRequest(at, std::move(callback));
 }
 
 // --- Messages.
@@ -550,19 +559,20 @@ void Store::Receive(StoreId from, std::string_view bytes) {
   } else if (auto* update = std::get_if<MembershipUpdate>(&message)) {
     const std::shared_ptr<Replica> replica = registry_->Find(update->region.id);
     if (replica == nullptr) return creator_->OnDescriptor(std::move(update->region));
-    if (replica->self() == update->to) replica->OnRemoteRegion(std::move(update->region));
+    if (replica->self() == update->to)
+      replica->Notify(lifecycle::RemoteRegion{std::move(update->region)});
   } else if (const auto* damaged = std::get_if<RebuildQuery>(&message)) {
     const std::optional<LeaseState> state = GetLeaseState(damaged->region);
     if (!state || !state->is_leader) return;
     repair_->RunIfIntact(state->region, [this, from, request = *damaged] {
       if (const auto replica = registry_->Find(request.region))
-        replica->OnRebuildQuery(from, request);
+        replica->Notify(lifecycle::Query{.from = from, .query = request});
     });
   } else if (const auto* permit = std::get_if<RebuildPermit>(&message)) {
     const std::shared_ptr<Replica> replica = registry_->Find(permit->region);
     if (replica == nullptr || replica->self() != permit->peer) return;
     if (permit->number == kIntactCopyQuery) return repair_->OnIntactCopy(permit->region);
-    replica->OnRebuildPermit(*permit);
+    replica->Notify(*permit);
   } else if (const auto* datagram = std::get_if<Datagram>(&message)) {
     if (const auto release = LogRelease::From(*datagram)) {
       return ReleaseLog(release->region, release->index);
@@ -628,8 +638,13 @@ std::vector<Region> Store::RegionsSplitSince(const RegionEpoch& known, const Reg
   return registry_->RegionsSplitSince(known, region);
 }
 
-RangeTransfer Store::AcquireRange(const RangeExpansion& expansion) {
-  return registry_->TransferToMergeTarget(expansion);
+void Store::AcquireRange(RangeExpansion expansion, Executor& executor,
+                         UniqueFunction<void(RangeTransfer)> done) {
+  registry_->handover().Begin(std::move(expansion), executor, std::move(done));
+}
+
+void Store::OnMergeSourceStopped(RegionId target, RangeTransfer result) {
+  registry_->handover().OnSourceStopped(target, result);
 }
 
 void Store::OnMergeCommitted(const Region& source) { destroyer_->DestroyMergeSource(source); }

@@ -56,6 +56,7 @@ class WatcherList;
 //   ReplicaCreator       creates replicas for messages, splits and re-replication
 //   ReplicaDestroyer     removes replicas from the disk
 //   MembershipExchange   lets stale and uninitialized peers learn their region's descriptor
+//   MergeHandover        passes the keys of a merge source to its target
 //   LocalReader          serves reads
 //   LogLimiter           bounds the size of the Raft logs
 //   SnapshotManager      sends and receives snapshots
@@ -141,6 +142,8 @@ class Store final : public RegionAccess, private ReplicaHost {
   void ChangeMembers(const RequestHeader& header, std::vector<MemberStep> steps, ChangeDone done);
   // Splits a user region; see SplitRequest.
   void Split(const RequestHeader& header, SplitRequest request);
+  // Proposes one step of a merge to the log of `region`.
+  void Merge(RegionId region, MergeRequest request);
   // Collects the status of every replica. `done` runs on the executor of the last one to reply.
   void CollectStatus(UniqueFunction<void(std::vector<ReplicaStatus>)> done);
   // Like the above, for those of `regions` that have a replica here.
@@ -190,7 +193,9 @@ class Store final : public RegionAccess, private ReplicaHost {
   void OnReplicaStopped(const Replica& replica) override;
   void OnRegionApplied(const Region& region, const std::vector<Region>& children,
                        bool leads) override;
-  RangeTransfer AcquireRange(const RangeExpansion& expansion) override;
+  void AcquireRange(RangeExpansion expansion, Executor& executor,
+                    UniqueFunction<void(RangeTransfer)> done) override;
+  void OnMergeSourceStopped(RegionId target, RangeTransfer result) override;
   void OnMergeCommitted(const Region& source) override;
   bool IsAwaitingMergeSource(const PendingMerge& merge) const override;
   void CampaignInChildren(const std::vector<RegionId>& children) override;

@@ -235,13 +235,13 @@ void RegionMerger::Propose(RegionId region, const store::MergeCommand& command) 
   const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(region);
   if (!replica || !replica->is_leader || replica->region->epoch != command.epoch) return;
   if (!proposing_.insert(region).second) return;
-  deps_.store.WritePayload({.region = region}, EncodeMerge(command),
-                           [this, region, command](const store::WriteOutcome& outcome) {
-                             if (std::holds_alternative<store::CommandResult>(outcome)) {
-                               ReportMergeStep(region, command, deps_.store.logger());
-                             }
-                             deps_.executor.Post([this, region] { proposing_.erase(region); });
-                           });
+  const auto done = [this, region, command](const store::WriteOutcome& outcome) {
+    if (std::holds_alternative<store::CommandResult>(outcome)) {
+      ReportMergeStep(region, command, deps_.store.logger());
+    }
+    deps_.executor.Post([this, region] { proposing_.erase(region); });
+  };
+  deps_.store.Merge(region, {.command = command, .done = done});
 }
 
 }  // namespace rutile::schedule

@@ -6,6 +6,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "base/random.h"
+#include "store/busy_backoff.h"
 #include "store/redirection.h"
 
 namespace rutile::store {
@@ -35,6 +36,13 @@ std::vector<Peer> GroupMembers::RemovedSince(const Region& before) const {
 
 NotLeader GroupMembers::NotLeaderError(PeerId leader) const {
   return NotLeaderIn(*region_, self_, leader);
+}
+
+RegionError GroupMembers::RefusalError(raft::ProposeError refusal, const raft::Raft& raft) const {
+  if (refusal != raft::ProposeError::kBusy) return NotLeaderError(raft.leader());
+  return ServerIsBusy{.reason = "too many bytes are waiting to be committed or applied in region " +
+                                ToString(region_id_),
+                      .backoff = kBusyBackoff};
 }
 
 bool GroupMembers::Accepts(const raft::Message& message) const {

@@ -44,6 +44,8 @@ class GroupMembers {
   // Returns the NotLeader error for a client. It includes `leader` as a hint if that is another
   // known member.
   NotLeader NotLeaderError(PeerId leader) const;
+  // Returns the error for a client whose proposal the Raft core has refused.
+  RegionError RefusalError(raft::ProposeError refusal, const raft::Raft& raft) const;
 
   // --- Messages.
 

@@ -62,8 +62,8 @@ struct RangeExpansion {
   // snapshot brings all the data instead.
   std::optional<Region> source = {};
 };
-// The progress of moving a key range from the source to the target within one store. kSourceLost
+// The result of moving a key range from the source to the target within one store. kSourceLost
 // means that the source's data is not available on this store.
-enum class RangeTransfer : std::uint8_t { kPending, kComplete, kSourceLost };
+enum class RangeTransfer : std::uint8_t { kComplete, kSourceLost };
 
 }  // namespace rutile::store

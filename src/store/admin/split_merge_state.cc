@@ -62,6 +62,11 @@ RegionUpdate SplitMergeState::TakeReport(const raft::LogTail& tail, bool is_stop
   return std::exchange(unreported_, {});
 }
 
+Rare<RangeExpansion> SplitMergeState::TakeExpansion() {
+  if (!unreported_.empty()) return {};
+  return std::exchange(expansion_, {});
+}
+
 void SplitMergeState::RememberLeaderless(const std::vector<Region>& children, Instant now) {
   leaderless_ = Leaderless{.until = now + kChildElectionTime};
   for (const Region& child : children) leaderless_->children.push_back(child.id);
@@ -81,6 +86,17 @@ bool SplitMergeState::MustReplay(const raft::Raft& raft, bool is_apply_stuck) co
 
 bool SplitMergeState::MayHaveUnappliedSplit(const raft::Raft& raft, bool is_apply_stuck) const {
   return raft.tail().applying() > raft.tail().applied() || MustReplay(raft, is_apply_stuck);
+}
+
+void SplitMergeState::DeferSnapshot(DeferredSnapshot snapshot) {
+  if (!deferred_) deferred_ = std::vector<DeferredSnapshot>();
+  deferred_->push_back(std::move(snapshot));
+}
+
+std::vector<SplitMergeState::DeferredSnapshot> SplitMergeState::TakeDeferredSnapshots() {
+  Rare<std::vector<DeferredSnapshot>> taken = std::exchange(deferred_, {});
+  if (!taken) return {};
+  return std::move(*taken);
 }
 
 }  // namespace rutile::store

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
@@ -9,6 +10,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "raft/raft.h"
+#include "store/admin/merge.h"
 #include "store/admin/split.h"
 #include "store/region/region.h"
 
@@ -39,8 +41,7 @@ class SplitMergeState {
   // Returns kUnavailable if a split has to wait for an earlier split or membership change.
   Status CheckSplit(const Region& region, const raft::Raft& raft, Instant now) const;
   void OnSplitProposed(LogId id, Instant now);
-  // `last` is the last entry of the batch that contains the merge step.
-  void OnMergeProposed(LogId last) { merge_ = last; }
+  void OnMergeProposed(LogId id) { merge_ = id; }
   // Returns whether the last proposed split is committed but not applied.
   bool IsSplitting(const raft::LogTail& tail) const {
     return split_.index <= tail.committed() && split_.index > tail.applied();
@@ -60,6 +61,13 @@ class SplitMergeState {
   // Returns the update to report now, which may be empty. A stopped replica holds nothing back.
   RegionUpdate TakeReport(const raft::LogTail& tail, bool is_stopped);
   const RegionUpdate& unreported() const { return unreported_; }
+
+  // Records that apply waits for the key range of a merge source. The store must first learn of all
+  // earlier descriptors, because each of them would shrink the range again.
+  void AwaitRange(RangeExpansion expansion) { expansion_ = std::move(expansion); }
+  bool awaits_range() const { return expansion_.has_value(); }
+  // Returns what AwaitRange() has recorded, once, when no update is left to report.
+  Rare<RangeExpansion> TakeExpansion();
 
   // --- Child regions.
 
@@ -83,6 +91,14 @@ class SplitMergeState {
   bool HasUnflushedSplit(std::uint64_t durable_sequence) const {
     return children_sequence_ > durable_sequence;
   }
+  // Keeps a snapshot while MayHaveUnappliedSplit() holds.
+  struct DeferredSnapshot {
+    StoreId from = {};
+    raft::Message message = {};
+  };
+  void DeferSnapshot(DeferredSnapshot snapshot);
+  bool has_deferred_snapshots() const { return deferred_.has_value(); }
+  std::vector<DeferredSnapshot> TakeDeferredSnapshots();
 
  private:
   struct Leaderless {
@@ -97,11 +113,13 @@ class SplitMergeState {
 
   // Descriptor changes that are applied but not yet reported to the store.
   RegionUpdate unreported_;
-  Index hold_until_ = {};  // See HoldUntilDurable().
+  Index hold_until_ = {};           // See HoldUntilDurable().
+  Rare<RangeExpansion> expansion_;  // See AwaitRange().
 
   std::uint64_t children_sequence_ = 0;  // See OnChildrenStarted().
   Rare<Leaderless> leaderless_;          // See RememberLeaderless().
   Index replay_to_;                      // See RequireReplay(). It never decreases.
+  Rare<std::vector<DeferredSnapshot>> deferred_;
 };
 
 }  // namespace rutile::store

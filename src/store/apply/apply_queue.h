@@ -75,7 +75,7 @@ class ApplyQueue {
   // Makes the queue stuck from its start, because the region's data are not in the engine. Call
   // this before the first Push.
   void FailWithoutData();
-  // Resumes apply after ApplyListener::OnRangeNeeded(). `result` must not be kPending. Any thread.
+  // Resumes apply after ApplyListener::OnRangeNeeded(). Any thread.
   void OnRangeTransfer(RangeTransfer result);
   // Ends the queue. When all earlier work is done, `on_stopped` runs on the apply executor with the
   // applied descriptor. Later work is discarded.

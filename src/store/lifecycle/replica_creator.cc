@@ -56,7 +56,7 @@ void ReplicaCreator::OnMessageForAbsentPeer(StoreId from, Replica* current, Raft
     // A group has one peer on a store at a time, so a sender that knows a later peer has applied
     // the removal of the current one. The sender will repeat its message.
     RUTILE_SOMETIMES(true, "store: a message for a later peer retires the current one");
-    return current->Retire();
+    return current->Notify(lifecycle::Removed{});
   }
   // The peer may have been destroyed, and its tombstone lost with the engine. It would come back
   // without its term and its vote, and could give a stale member or a deposed leader a majority.
@@ -170,7 +170,7 @@ void ReplicaCreator::StartEmpty(const Region& region, PeerId self,
   StartWithHeldMessage(created);
   // The reported descriptor may say that the peer was removed, and then the replica retires.
   if (created.peer && created.peer->recovered) {
-    created.replica->OnRemoteRegion(std::move(created.peer->known));
+    created.replica->Notify(lifecycle::RemoteRegion{std::move(created.peer->known)});
   }
 }
 

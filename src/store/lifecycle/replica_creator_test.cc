@@ -65,7 +65,7 @@ TEST_F(ReplicaCreatorTest, APeerThatADeposedLeaderAddsRetiresNothing) {
 TEST_F(ReplicaCreatorTest, ARecreatedReplicaIsEmptyAndKeepsItsTerm) {
   const Region region = MakeRegion(5, "a", "d");
   Start({region});
-  registry_.Find(region.id)->Retire();
+  registry_.Find(region.id)->Notify(lifecycle::Removed{});
   Settle();
   creator_.Recreate(region, PeerId(51), {.term = Term(9)});
   world_.RunFor(Seconds(1));

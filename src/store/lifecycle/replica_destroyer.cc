@@ -24,7 +24,7 @@ void ReplicaDestroyer::Destroy(const Replica& replica, PeerId self, const Region
   if (!applied.IsUninitialized() || last.HasRemoved(self) || is_removed) {
     job.tombstone = Tombstone{.peer = self, .last = last};
   }
-  if (!applied.IsUninitialized()) job.ranges = replica.machine().Ranges(applied);
+  if (!applied.IsUninitialized()) job.ranges = replica.apply_queue().machine().Ranges(applied);
   background().Post([this, job = std::move(job)] {
     StopDataUsers(job.region);
     if (!job.tombstone) return FinishDestroy(job.region, job.self);
@@ -119,7 +119,7 @@ void ReplicaDestroyer::WipeData(const Region& applied, Task done) {
   const std::shared_ptr<Replica> old = deps_.registry.Find(region);
   if (old == nullptr) return;  // The store has stopped. The next start finishes the work.
   std::vector<DataRange> ranges;
-  if (!applied.IsUninitialized()) ranges = old->machine().Ranges(applied);
+  if (!applied.IsUninitialized()) ranges = old->apply_queue().machine().Ranges(applied);
   deps_.repair.Discard(region, std::move(ranges), [this, region, done = std::move(done)]() mutable {
     if (Status status = DeleteData(region, {}); !status.ok()) return deps_.on_failure(status);
     Executor& maintenance = deps_.store.executors.MaintenanceFor(region);

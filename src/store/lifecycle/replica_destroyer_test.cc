@@ -14,7 +14,7 @@ class ReplicaDestroyerTest : public testing::StoreComponents {
     Start({region_});
     Put(engine::ColumnFamily::kDefault, codec::DataKey("b"), "inside");
     Put(engine::ColumnFamily::kDefault, codec::DataKey("d"), "outside");
-    registry_.Find(region_.id)->Retire();
+    registry_.Find(region_.id)->Notify(lifecycle::Removed{});
     Settle();
   }
   void Destroy(const Region& applied) {

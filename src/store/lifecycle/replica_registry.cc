@@ -34,7 +34,7 @@ ReplicaRegistry::ReplicaRegistry(const StoreOptions& options, const Clock& clock
     : options_(options),
       runtime_(runtime),
       replicas_(&activity_),
-      ranges_(std::move(boundaries)),
+      ranges_(std::move(boundaries), [this] { handover_.OnRegistryChanged(); }),
       uninitialized_(clock) {}
 
 // --- Startup and shutdown.
@@ -55,10 +55,11 @@ void ReplicaRegistry::Start() {
     if (!options_.replica.hibernate_regions || replicas_.size() <= kMaxEagerStarts) {
       replica->Start();
     } else {
-      replica->ResumeInstall();
+      replica->apply_queue().Expedite();  // Resumes a snapshot install that a crash interrupted.
     }
     // The previous process applied the peer's removal, but ended before it destroyed the replica.
-    if (replica->lease_state().region->HasRemoved(replica->self())) replica->Retire();
+    if (replica->lease_state().region->HasRemoved(replica->self()))
+      replica->Notify(lifecycle::Removed{});
   }
   runtime_.WakeAll(replicas_);
 }
@@ -160,7 +161,7 @@ LogTotals ReplicaRegistry::SumLogs() {
   for (auto id = in_log_totals_.begin(); id != in_log_totals_.end();) {
     const auto found = replicas_.find(*id);
     const ReplicaLogHint hint =
-        found == replicas_.end() ? ReplicaLogHint() : found->second->log_hint();
+        found == replicas_.end() ? ReplicaLogHint() : found->second->published().log_hint();
     totals.cached_bytes += hint.cached_bytes;
     totals.max_ahead_entries = std::max(totals.max_ahead_entries, hint.ahead_entries);
     if (hint.poisoned) ++totals.poisoned;
@@ -176,7 +177,7 @@ void ReplicaRegistry::WakeAll() {
 }
 
 void ReplicaRegistry::CountRequest(Replica& replica) {
-  if (replica.requests().fetch_add(1, std::memory_order_relaxed) == 0) {
+  if (replica.published().requests().fetch_add(1, std::memory_order_relaxed) == 0) {
     MutexLock lock(mutex_);
     requested_.push_back(replica.region_id());
   }
@@ -187,13 +188,13 @@ std::map<RegionId, std::uint64_t> ReplicaRegistry::TakeRequests() {
   MutexLock lock(mutex_);
   for (const RegionId id : std::exchange(requested_, {})) {
     const auto found = replicas_.find(id);
-    if (found != replicas_.end()) requests[id] += found->second->requests().exchange(0);
+    if (found != replicas_.end()) requests[id] += found->second->published().requests().exchange(0);
   }
   return requests;
 }
 
 void ReplicaRegistry::CountTraffic(Replica& replica, const Traffic& traffic) {
-  if (!replica.traffic().Add(traffic)) return;
+  if (!replica.published().traffic().Add(traffic)) return;
   MutexLock lock(mutex_);
   with_traffic_.push_back(replica.region_id());
 }
@@ -203,7 +204,7 @@ std::map<RegionId, Traffic> ReplicaRegistry::TakeTraffic() {
   MutexLock lock(mutex_);
   for (const RegionId id : std::exchange(with_traffic_, {})) {
     const auto found = replicas_.find(id);
-    if (found != replicas_.end()) traffic[id] += found->second->traffic().Take();
+    if (found != replicas_.end()) traffic[id] += found->second->published().traffic().Take();
   }
   return traffic;
 }
@@ -283,6 +284,7 @@ Result<ReplicaRegistry::NewReplica> ReplicaRegistry::CreateEmpty(
   created.replaced = replicas_.Take(region.id);
   replicas_.emplace(region.id, created.replica);
   created.peer = uninitialized_.Take(region.id);
+  handover_.OnRegistryChanged();
   return created;
 }
 
@@ -362,32 +364,22 @@ std::vector<Region> ReplicaRegistry::RegionsSplitSince(const RegionEpoch& known,
   return regions;
 }
 
-RangeTransfer ReplicaRegistry::TransferToMergeTarget(const RangeExpansion& expansion) {
-  const RegionId id = expansion.target.last_merge_source;
-  std::shared_ptr<Replica> source;  // Declared before the lock, so that it is freed outside it.
+void ReplicaRegistry::ReplaceMergeSource(const Region& source, const Region& target) {
+  std::shared_ptr<Replica> replica;  // Declared before the lock, so that it is freed outside it.
   MutexLock lock(mutex_);
-  if (stopped_) return RangeTransfer::kPending;
-  if (const auto found = replicas_.find(id); found != replicas_.end()) source = found->second;
-  if (!expansion.source) {
-    // The target gets all its data from a snapshot, so the source is destroyed with its own.
-    if (source == nullptr)
-      return ranges_.Widen(expansion.target) ? RangeTransfer::kComplete : RangeTransfer::kPending;
-    RUTILE_SOMETIMES(true, "store: a snapshot of the merge target destroys the source");
-    ranges_.TransferOnRelease(id, expansion.target);
-    source->Retire();
-    return RangeTransfer::kPending;
-  }
-  const RangeTransfer transfer = source == nullptr
-                                     ? RangeTransfer::kSourceLost
-                                     : source->StopForMerge(*expansion.source->pending_merge);
-  if (transfer != RangeTransfer::kComplete) return transfer;
-  replicas_.Take(id);
-  inconsistent_at_.erase(id);
-  tombstones_[id] = {.peer = expansion.source->LastPeer(),
-                     .last = AsMergedSource(*expansion.source)};
-  ranges_.Release(id);
-  RUTILE_CHECK(ranges_.Claim(expansion.target), ToString(expansion.target));
-  return RangeTransfer::kComplete;
+  replica = replicas_.Take(source.id);
+  inconsistent_at_.erase(source.id);
+  tombstones_[source.id] = {.peer = source.LastPeer(), .last = AsMergedSource(source)};
+  ranges_.Release(source.id);
+  RUTILE_CHECK(ranges_.Claim(target), ToString(target));
+}
+
+bool ReplicaRegistry::ClaimMergedRange(const Region& target) {
+  MutexLock lock(mutex_);
+  if (stopped_) return false;
+  if (!replicas_.contains(target.last_merge_source)) return ranges_.Widen(target);
+  ranges_.TransferOnRelease(target.last_merge_source, target);
+  return false;
 }
 
 bool ReplicaRegistry::MayCommitMerge(const PendingMerge& merge) const {
@@ -450,9 +442,10 @@ DamageRepair::ReplicaInfo ReplicaRegistry::Inspect(RegionId region) const {
                                   .is_leader = state.is_leader,
                                   .region = state.region};
   const auto inconsistent = inconsistent_at_.find(region);
-  if (replica.is_stuck()) {
+  if (replica.apply_queue().is_stuck()) {
     facts.defect = "the replica of region " + ToString(region) + " cannot apply its log";
-  } else if (inconsistent != inconsistent_at_.end() && replica.installed() < inconsistent->second) {
+  } else if (inconsistent != inconsistent_at_.end() &&
+             replica.apply_queue().installed() < inconsistent->second) {
     facts.defect =
         "region " + ToString(region) + " has different data on this node than on the majority";
   }
@@ -462,7 +455,8 @@ DamageRepair::ReplicaInfo ReplicaRegistry::Inspect(RegionId region) const {
 bool ReplicaRegistry::IsRebuilding() const {
   MutexLock lock(mutex_);
   return uninitialized_.AnyHasLog() || std::ranges::any_of(replicas_, [](const auto& one) {
-           return one.second->log_hint().impaired || one.second->is_stuck();
+           return one.second->published().log_hint().impaired ||
+                  one.second->apply_queue().is_stuck();
          });
 }
 

@@ -15,6 +15,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "store/admin/merge.h"
+#include "store/admin/merge_handover.h"
 #include "store/lifecycle/activity_log.h"
 #include "store/lifecycle/replica_map.h"
 #include "store/lifecycle/replica_runtime.h"
@@ -70,6 +71,7 @@ class ReplicaRegistry {
   void Start();
   // From now on, Find() returns null and no replica is created.
   void Stop();
+  bool is_stopped() const { return stopped_; }
 
   // --- Lookup.
 
@@ -161,9 +163,13 @@ class ReplicaRegistry {
   void ReleaseOrphanedRange(RegionId child);
   // Returns `region` and its neighbors here that were split off after the epoch `known`.
   std::vector<Region> RegionsSplitSince(const RegionEpoch& known, const Region& region) const;
-  // Stops the source of a merge and gives its keys to the target. The target calls this until the
-  // result is not kPending.
-  RangeTransfer TransferToMergeTarget(const RangeExpansion& expansion);
+  MergeHandover& handover() { return handover_; }
+  // These two are steps of MergeHandover. The first unregisters a source that has stopped, and
+  // gives its keys to the target. The second is for a target that gets all its data from a
+  // snapshot. It returns false while another region owns some of the keys. Those of the source then
+  // pass to the target as soon as the source is removed.
+  void ReplaceMergeSource(const Region& source, const Region& target);
+  bool ClaimMergedRange(const Region& target);
   // Returns true if the target's replica here may still commit the merge from its own log.
   bool MayCommitMerge(const PendingMerge& merge) const;
 
@@ -189,6 +195,7 @@ class ReplicaRegistry {
 
   const StoreOptions& options_;
   ReplicaRuntime& runtime_;
+  MergeHandover handover_{*this};  // It is told of every change to the ranges and the replicas.
   std::atomic<std::uint64_t> changes_ = 0;
   ActivityLog activity_;
 

@@ -59,14 +59,14 @@ TEST_F(ReplicaRegistryTest, ATombstonedChildKeepsItsKeysUntilTheyAreReleased) {
 
 TEST_F(ReplicaRegistryTest, TheKeysOfADestroyedMergeSourceGoStraightToTheTarget) {
   Start({MakeRegion(5, "a", "b"), MakeRegion(6, "b", "d")});
-  RangeExpansion expansion{.target = MakeRegion(6, "a", "d", /*version=*/2)};
-  EXPECT_FALSE(registry_.ClaimForSnapshot(RegionId(6), expansion.target));
-  expansion.target.last_merge_source = RegionId(5);
-  EXPECT_TRUE(registry_.ClaimForSnapshot(RegionId(6), expansion.target));
-  EXPECT_EQ(registry_.TransferToMergeTarget(expansion), RangeTransfer::kPending);
+  Region target = MakeRegion(6, "a", "d", /*version=*/2);
+  EXPECT_FALSE(registry_.ClaimForSnapshot(RegionId(6), target));
+  target.last_merge_source = RegionId(5);
+  EXPECT_TRUE(registry_.ClaimForSnapshot(RegionId(6), target));
+  EXPECT_FALSE(registry_.ClaimMergedRange(target));
   registry_.Remove(RegionId(5), std::nullopt);
   EXPECT_FALSE(registry_.IsRangeFree(MakeRegion(7, "a", "b")));
-  EXPECT_EQ(registry_.TransferToMergeTarget(expansion), RangeTransfer::kComplete);
+  EXPECT_TRUE(registry_.ClaimMergedRange(target));
 }
 
 TEST_F(ReplicaRegistryTest, RequestsAreReportedOnce) {

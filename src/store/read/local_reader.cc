@@ -107,8 +107,8 @@ void LocalReader::Read(const RequestHeader& header, Reader reader, std::string a
     reader = WithSampling(std::move(reader), deps_.store.clock, deps_.read_time, deps_.samples);
   }
   // This order matters: see ReadDelegate.
-  const Term ready = replica->ready_term();
-  const std::uint64_t metadata_version = replica->metadata_cache().version();
+  const Term ready = replica->published().read_delegate().ready_term();
+  const std::uint64_t metadata_version = replica->apply_queue().metadata_cache().version();
   std::unique_ptr<const engine::Snapshot> snapshot;
   if (ready != Term()) snapshot = SnapshotFor(header, deps_.store.engine);
   const Instant now = deps_.store.clock.Now();
@@ -129,7 +129,7 @@ bool LocalReader::ReadApplied(const RequestHeader& header, Reader& reader) {
       header.region < kFirstUserRegion ? nullptr : deps_.registry.Find(header.region);
   if (replica == nullptr) return false;
   const LeaseState before = replica->lease_state();
-  const std::uint64_t metadata_version = replica->metadata_cache().version();
+  const std::uint64_t metadata_version = replica->apply_queue().metadata_cache().version();
   std::unique_ptr<const engine::Snapshot> snapshot = SnapshotFor(header, deps_.store.engine);
   const LeaseState state = replica->lease_state();
   if (!before.has_consistent_data || !state.has_consistent_data ||
@@ -145,7 +145,7 @@ void LocalReader::Serve(Replica& replica, const RequestHeader& header,
                         std::uint64_t metadata_version, LongReads::Read read) {
   // The replica has completed proposals without applying them, and may still hold a lease. A
   // transactional command that read its data would then undo what those proposals have done.
-  if (replica.is_stuck()) {
+  if (replica.apply_queue().is_stuck()) {
     const RegionError error = BusyError("the replica on this store cannot apply its log");
     return read.reader(nullptr, &error);
   }
@@ -157,8 +157,9 @@ void LocalReader::Serve(Replica& replica, const RequestHeader& header,
                 .region = *read.region,
                 .time_slice = &time_slice,
                 .admission_response = read.admission_response};
-  if (RegionMetadataCache::IsStable(metadata_version, replica.metadata_cache().version())) {
-    view.metadata_cache = &replica.metadata_cache();
+  if (RegionMetadataCache::IsStable(metadata_version,
+                                    replica.apply_queue().metadata_cache().version())) {
+    view.metadata_cache = &replica.apply_queue().metadata_cache();
     view.metadata_version = metadata_version;
   }
   {
@@ -229,7 +230,7 @@ void LocalReader::ServeConfirmed(ConfirmedRead read, Reader reader) {
     const RegionError error = RegionNotFound{header.region};
     return reader(nullptr, &error);
   }
-  const std::uint64_t metadata_version = replica->metadata_cache().version();
+  const std::uint64_t metadata_version = replica->apply_queue().metadata_cache().version();
   std::unique_ptr<const engine::Snapshot> snapshot = SnapshotFor(header, deps_.store.engine);
   const LeaseState state = replica->lease_state();
   // In a new generation the read must be confirmed again. Either this replica may have applied
@@ -250,7 +251,7 @@ void LocalReader::ServeConfirmed(ConfirmedRead read, Reader reader) {
 void LocalReader::CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionError>)> done) {
   const std::shared_ptr<Replica> replica = deps_.registry.Find(region);
   if (replica == nullptr) return done(RegionNotFound{region});
-  const Term ready = replica->ready_term();
+  const Term ready = replica->published().read_delegate().ready_term();
   const Instant now = deps_.store.clock.Now();
   if (ready != Term() && LeaseHolds(replica->lease_state(now), ready, now)) {
     return done(std::nullopt);

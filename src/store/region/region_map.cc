@@ -47,6 +47,7 @@ void RegionMap::Release(RegionId region) {
 }
 
 void RegionMap::Erase(RegionId region) {
+  if (on_change_) on_change_();
   const auto start = starts_.find(region);
   if (start == starts_.end()) return;
   by_start_.erase(start->second);

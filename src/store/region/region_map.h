@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -21,9 +22,11 @@ namespace rutile::store {
 // Not thread-safe: its owner guards it.
 class RegionMap {
  public:
-  // `boundaries` is updated with every change, unless it is null.
-  explicit RegionMap(std::shared_ptr<RegionBoundaries> boundaries = nullptr)
-      : boundaries_(std::move(boundaries)) {}
+  // `boundaries` is updated with every change, unless it is null. `on_change` runs in the middle of
+  // every change that may free keys, unless it is empty.
+  explicit RegionMap(std::shared_ptr<RegionBoundaries> boundaries = nullptr,
+                     std::function<void()> on_change = {})
+      : boundaries_(std::move(boundaries)), on_change_(std::move(on_change)) {}
 
   // Returns whether no other region, apart from `ignored`, owns any key of `region`.
   bool IsFree(const Region& region, RegionId ignored = {}) const;
@@ -60,6 +63,7 @@ class RegionMap {
   Spans::const_iterator FirstEndingAfter(std::string_view key) const;
 
   std::shared_ptr<RegionBoundaries> boundaries_;
+  std::function<void()> on_change_;
   Spans by_start_;
   std::map<RegionId, std::string> starts_;  // Each region's key in `by_start_`.
   std::map<RegionId, Region> successors_;   // See TransferOnRelease().

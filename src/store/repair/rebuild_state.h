@@ -27,7 +27,7 @@ namespace rutile::store {
 //      snapshot. That one keeps the term and the vote, and is impaired (HardState::impaired_until)
 //      until its log is as long as before. So everything that it has acknowledged stays safe.
 //
-// Not thread-safe: owned by Replica and used on its executor.
+// Not thread-safe: owned by ReplicaLifecycle and used on its replica's executor.
 class RebuildState {
  public:
   // --- The damaged replica.

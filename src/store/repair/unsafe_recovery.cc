@@ -111,7 +111,7 @@ Status UnsafeRecovery::Replace(RegionId region, PeerId peer, RegionEpoch epoch,
     }
     entry = {.replica = replica, .successors = std::move(successors)};
   }
-  replica->Retire();
+  replica->Notify(lifecycle::Removed{});
   return {};
 }
 
@@ -211,7 +211,7 @@ Status UnsafeRecovery::Prepare(const Change& change, engine::WriteBatch* batch) 
     deps_.destroyer.StopDataUsers(old);
     // A crash may leave the old region without these ranges. Other stores have newer data for them.
     for (const Region& gap : AbandonedRanges(change.applied, change.successors)) {
-      for (const DataRange& range : change.old->machine().Ranges(gap)) {
+      for (const DataRange& range : change.old->apply_queue().machine().Ranges(gap)) {
         if (range.family == ColumnFamily::kMeta) continue;
         engine::WriteBatch deletion;
         deletion.DeleteRange(range.family, range.begin, range.end);

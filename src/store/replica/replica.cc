@@ -12,7 +12,6 @@
 #include "base/entry_limits.h"
 #include "base/prefetch.h"
 #include "store/admin/membership.h"
-#include "store/busy_backoff.h"
 #include "store/peer_message.h"
 #include "store/read/read_admission.h"
 #include "store/snapshot/snapshot_file.h"
@@ -47,12 +46,6 @@ raft::HardState HardStateOf(const wal::RegionLog& log) {
   // Recovery has verified the checksum, so only a bug can have written a state that is invalid.
   RUTILE_CHECK(state.ok(), state.status().ToString());
   return state.value();
-}
-
-RegionError BacklogFullError(RegionId region) {
-  return ServerIsBusy{.reason = "too many bytes are waiting to be committed or applied in region " +
-                                ToString(region),
-                      .backoff = kBusyBackoff};
 }
 
 // The setting limits what clients write. Placement keeps at least the default, as far as the log's
@@ -212,15 +205,17 @@ void Replica::OnRegionApplied(std::shared_ptr<const Region> changed, std::vector
 }
 
 void Replica::OnRangeNeeded(RangeExpansion expansion) {
-  deps_.executor.Post(
-      WhileAlive([this, expansion = std::move(expansion)] { AcquireRange(expansion); }));
+  deps_.executor.Post(WhileAlive([this, expansion = std::move(expansion)]() mutable {
+    split_merge_.AwaitRange(std::move(expansion));
+    ReportRegion();
+  }));
 }
 
 // --- Client requests.
 
 std::optional<RegionError> Replica::CheckRequest(const std::optional<RegionEpoch>& epoch,
                                                  PeerId peer) const {
-  if (teardown_.is_stopped() || region().IsUninitialized()) return RegionNotFound{region_id()};
+  if (lifecycle_.is_stopped() || region().IsUninitialized()) return RegionNotFound{region_id()};
   if (region().pending_merge) return Merging{region_id()};
   if (!peer.IsZero() && peer != self()) return MismatchPeerId{.requested = peer, .actual = self()};
   if (epoch && *epoch != region().epoch)
@@ -228,17 +223,24 @@ std::optional<RegionError> Replica::CheckRequest(const std::optional<RegionEpoch
   return std::nullopt;
 }
 
-void Replica::Write(WriteRequest request) {
+void Replica::Propose(ProposeRequest request) {
+  auto* write = std::get_if<WriteRequest>(&request);
+  if (write == nullptr) {
+    return deps_.executor.Post(
+        WhileAlive([this, admin = std::get<AdminRequest>(std::move(request))]() mutable {
+          ProposeAdmin(std::move(admin));
+        }));
+  }
   std::string reason;
   std::optional<AdmissionPermit> admitted =
-      admission_.AdmitWrite(request.payload.size(), request.priority, &reason);
+      admission_.AdmitWrite(write->payload.size(), write->priority, &reason);
   if (RUTILE_BUGGIFY("buggify store: a write is refused")) admitted.reset();
-  if (!admitted) return request.done(RegionError(BusyError(std::move(reason))));
-  request.admitted = std::move(*admitted);
-  Enqueue(std::move(request));
+  if (!admitted) return write->done(RegionError(BusyError(std::move(reason))));
+  write->admitted = std::move(*admitted);
+  Enqueue(std::move(*write));
 }
 
-void Replica::Enqueue(WriteRequest request) {
+void Replica::Enqueue(WriteRequest&& request) {
   switch (inbox_.Push(request)) {
     case ReplicaInbox::Pushed::kClosed:
       return request.done(RegionError(RegionNotFound{region_id()}));
@@ -266,16 +268,11 @@ void Replica::FlushWrites() {
   std::vector<WriteRequest> requests = inbox_.TakeWrites();
   std::vector<Bytes> payloads;
   std::vector<Proposal> accepted;
-  bool has_merge = false;
   const std::size_t max_entry_bytes = MaxEntryBytes(options_, region_id());
   const Instant cutoff = options_.write_cutoff ? options_.write_cutoff->load() : Instant::min();
   for (WriteRequest& request : requests) {
     std::optional<RegionError> error = CheckRequest(request.epoch, request.peer);
     if (!error && request.arrival <= cutoff) error = StaleCommand{};
-    if (IsMerge(region_id(), request.payload)) {
-      if (error && std::holds_alternative<Merging>(*error)) error.reset();
-      has_merge = true;
-    }
     if (!error && !raft_.is_leader()) {
       if (parked_.TryPark(request, raft_, deps_.clock, options_)) continue;
       error = members_.NotLeaderError(raft_.leader());
@@ -307,7 +304,6 @@ void Replica::FlushWrites() {
   const Instant now = deps_.clock.Now();
   auto [outcome, effects] = raft_.Propose(now, std::move(payloads));
   if (const auto* proposed = std::get_if<raft::Proposed>(&outcome)) {
-    if (has_merge) split_merge_.OnMergeProposed(raft_.tail().last());
     LogId id = proposed->id;
     for (Proposal& proposal : accepted) {
       proposal.id = id;
@@ -317,10 +313,10 @@ void Replica::FlushWrites() {
       id.index = id.index.Next();
     }
   } else {
-    const bool busy = std::get<raft::ProposeError>(outcome) == raft::ProposeError::kBusy;
-    RUTILE_SOMETIMES(!busy, "store: a write arrives during a leader transfer");
-    const RegionError error =
-        busy ? BacklogFullError(region_id()) : RegionError(members_.NotLeaderError(raft_.leader()));
+    const raft::ProposeError refusal = std::get<raft::ProposeError>(outcome);
+    RUTILE_SOMETIMES(refusal != raft::ProposeError::kBusy,
+                     "store: a write arrives during a leader transfer");
+    const RegionError error = members_.RefusalError(refusal, raft_);
     for (Proposal& proposal : accepted) proposal.done(error);
   }
   Handle(std::move(effects));
@@ -413,7 +409,7 @@ void Replica::OnMessage(StoreId from, raft::Message&& message, std::uint64_t pro
 
 void Replica::Step(StoreId from, raft::Message& message, std::uint64_t promise_epoch) {
   Prefetch();
-  if (teardown_.is_stopped() || !members_.Accepts(message)) return;
+  if (lifecycle_.is_stopped() || !members_.Accepts(message)) return;
   if (message.snapshot && DeferSnapshot(from, message)) return;
   // As the leader, it could serve nothing until the install ends. The transfer times out instead.
   if (message.type == raft::MessageType::kTimeoutNow && is_installing()) return;
@@ -452,7 +448,7 @@ void Replica::Step(StoreId from, raft::Message& message, std::uint64_t promise_e
 // notification of the same file may still be accepted. The apply queue removes the file of the one
 // that it has installed.
 void Replica::RemoveSnapshotOnceUnused(LogId id) {
-  if (teardown_.is_stopped() || installing_ == id || id.index == installed()) return;
+  if (lifecycle_.is_stopped() || installing_ == id || id.index == apply_.installed()) return;
   if (!installing_ && id.index <= raft_.tail().committed()) {
     return deps_.background.Post(
         WhileAlive([this, id] { RemoveUnusedSnapshot(region_id(), id, deps_); }));
@@ -463,7 +459,7 @@ void Replica::RemoveSnapshotOnceUnused(LogId id) {
 
 void Replica::OnPromiseQuery(const LeasePromiseQuery& query) {
   deps_.executor.Post(WhileAlive([this, query] {
-    if (teardown_.is_stopped()) return;
+    if (lifecycle_.is_stopped()) return;
     if (query.is_over) return lease_.OnTermOver(query.term, raft_);
     Handle(raft_.BroadcastHeartbeat(deps_.clock.Now()));
   }));
@@ -471,14 +467,14 @@ void Replica::OnPromiseQuery(const LeasePromiseQuery& query) {
 
 void Replica::OnSnapshotSent(PeerId to, LogId id, bool sent) {
   deps_.executor.Post(WhileAlive([this, to, id, sent] {
-    if (!teardown_.is_stopped()) Handle(raft_.OnSnapshotSent(deps_.clock.Now(), to, id, sent));
+    if (!lifecycle_.is_stopped()) Handle(raft_.OnSnapshotSent(deps_.clock.Now(), to, id, sent));
   }));
 }
 
 void Replica::FlushDurable() {
   Prefetch();
   const raft::Mark mark = inbox_.TakeDurable();
-  if (teardown_.is_stopped()) return MaybeFinishTeardown();
+  if (lifecycle_.is_stopped()) return MaybeFinishTeardown();
   Handle(raft_.OnDurable(deps_.clock.Now(), mark));
   ReportRegion();
 }
@@ -489,7 +485,7 @@ void Replica::FlushApplied() {
   // The index is taken first. In the other order, a descriptor that arrived in between would wait
   // for the next entry.
   const bool changed = split_merge_.AddUpdate(inbox_.TakeRegionUpdate());
-  if (teardown_.is_stopped()) return ReportRegion();
+  if (lifecycle_.is_stopped()) return ReportRegion();
   if (changed) {
     NotifyRemoved(*members_.SetRegion(split_merge_.unreported().region));
     // The descriptor may be newer than `index`.
@@ -512,7 +508,8 @@ void Replica::FlushApplied() {
       Handle(raft_.BroadcastHeartbeat(deps_.clock.Now()));
   }
   ServeReads();
-  if (teardown_.is_retiring() || (changed && region().HasRemoved(self()))) BeginRetirement();
+  if (changed || lifecycle_.is_retiring()) StepLifecycle(lifecycle::Applied{});
+  if (split_merge_.has_deferred_snapshots()) RetryDeferredSnapshots();
 }
 
 // --- Effects of the Raft core.
@@ -547,7 +544,7 @@ void Replica::Handle(raft::Effects effects) {
   }
   for (const raft::ColdRead& read : effects.cold_reads) StartColdRead(read);
   for (const raft::SnapshotWanted& wanted : effects.snapshots) {
-    rebuild_.OnSnapshotWanted(wanted.to_peer, raft_, deps_.clock.Now());
+    lifecycle_.rebuild().OnSnapshotWanted(wanted.to_peer, raft_, deps_.clock.Now());
     if (const std::optional<Peer> peer = members_.Find(wanted.to_peer)) {
       host_.SendSnapshot(region_id(), self(), *peer, raft_.term());
     } else {
@@ -563,6 +560,7 @@ void Replica::Handle(raft::Effects effects) {
     proposals_.Abandon("the replica on this store is poisoned");
     deps_.liveness.RecordReplicaFailure();  // Hibernated followers would not notice otherwise.
     host_.OnReplicaStopped(*this);
+    Notify(lifecycle::Applied{});  // A retirement must not wait for entries that will never come.
   }
   if (effects.state_changed) {
     if (!raft_.is_leader()) proposals_.OnStepDown();
@@ -592,7 +590,7 @@ void Replica::PublishLeaseState() {
   const Term term = raft_.term();
   published_.PublishLeaseState(raft_, members_.shared_region(),
                                {.generation = reads_.Generation(term),
-                                .is_stopped = teardown_.is_stopped(),
+                                .is_stopped = lifecycle_.is_stopped(),
                                 .is_installing = is_installing(),
                                 .is_splitting = split_merge_.IsSplitting(raft_.tail()),
                                 .has_follower_reads = reads_.HasFollowerReads(term)},
@@ -607,7 +605,7 @@ LeadershipEvents::Context Replica::LeadershipContext() const {
           .logger = deps_.logger,
           .now = deps_.clock.Now(),
           .leader_contact = hibernation_.leader_contact(),
-          .ailment = priority_.Ailment(rebuild_.is_damaged())};
+          .ailment = priority_.Ailment(lifecycle_.is_damaged())};
 }
 
 void Replica::SendMessages(const raft::Messages& messages) {
@@ -671,7 +669,7 @@ void Replica::StartColdRead(const raft::ColdRead& read) {
     deps_.executor.Post(WhileAlive(
         [this, read, found = slice.ok() ? std::move(slice).value() : LogSlice{}]() mutable {
           if (!found.empty()) deps_.log_metrics.cold_reads_found.Add();
-          if (teardown_.is_stopped()) return;
+          if (lifecycle_.is_stopped()) return;
           Handle(raft_.OnColdRead(deps_.clock.Now(), read, std::move(found)));
         }));
   }));
@@ -682,7 +680,7 @@ void Replica::StartColdRead(const raft::ColdRead& read) {
 void Replica::CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> done) {
   deps_.executor.Post([this, weak = weak_from_this(), done = std::move(done)]() mutable {
     const auto alive = weak.lock();
-    if (alive == nullptr || teardown_.is_stopped()) return done(std::nullopt);
+    if (alive == nullptr || lifecycle_.is_stopped()) return done(std::nullopt);
     const raft::LogTail& tail = raft_.tail();
     done(ReplicaStatus{.region = region(),
                        .self = self(),

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -22,7 +21,6 @@
 #include "store/options.h"
 #include "store/read/read_delegate.h"
 #include "store/read/read_queue.h"
-#include "store/repair/rebuild_state.h"
 #include "store/replica/admission.h"
 #include "store/replica/parked_requests.h"
 #include "store/replica/proposals.h"
@@ -30,9 +28,9 @@
 #include "store/replica/replica_deps.h"
 #include "store/replica/replica_host.h"
 #include "store/replica/replica_inbox.h"
+#include "store/replica/replica_lifecycle.h"
 #include "store/replica/replica_requests.h"
 #include "store/replica/replica_status.h"
-#include "store/replica/teardown.h"
 
 namespace rutile::store {
 
@@ -44,7 +42,7 @@ namespace rutile::store {
 //
 //   replica.cc        client requests, peer messages and the core's effects
 //   replica_tick.cc   ticks, hibernation, election priority and log compaction
-//   replica_admin.cc  membership changes, splits, merges, rebuilds and teardown
+//   replica_admin.cc  the effects of AdminProposer, SplitMergeState and ReplicaLifecycle
 //
 // All state changes on the replica's executor. The methods marked "any thread" post to it.
 //
@@ -78,11 +76,11 @@ class Replica final : public Ticker::Client,
   // --- Any thread: requests and messages.
 
   // Wakes a new replica. Otherwise it starts with its first request, or when its Ticker wakes it.
+  // It also resumes a snapshot install that a crash has interrupted.
   void Start();
-  // Resumes a snapshot install that a crash has interrupted, if any. Start() does this too.
-  void ResumeInstall() { apply_.Expedite(); }
-  // If too many requests are waiting, `done` runs immediately with ServerIsBusy.
-  void Write(WriteRequest request);
+  // Writes are batched. If too many reads or writes are waiting, their `done` runs immediately with
+  // ServerIsBusy.
+  void Propose(ProposeRequest request);
   void Read(ReadRequest request);
   // `from` is zero for a local message. `promise_epoch` is the support epoch of the lease promise
   // that came with the message, or zero.
@@ -96,29 +94,16 @@ class Replica final : public Ticker::Client,
   // --- Any thread: administration.
 
   void TransferLeadership(PeerId to, TransferReason reason = TransferReason::kRequest);
-  void ChangeMembers(ChangeRequest request);
-  void Split(SplitRequest request);
   // Campaigns immediately in a region that has just been created. With `only_if_successor`, only
   // one peer of the region does so (see GroupMembers::IsSuccessor()), which spreads the leaders of
   // many new regions over the stores.
   void CampaignImmediately(bool only_if_successor = false);
-  // Stops the replica and leaves its data to the target of the pending merge. The caller polls
-  // until the result is not kPending.
-  RangeTransfer StopForMerge(const PendingMerge& merge);
-  // Handles a descriptor that another store has applied. The replica retires if this peer has been
-  // removed.
-  void OnRemoteRegion(Region region);
-  // Shuts down a peer that its group has removed, and fails its requests. Host::OnRetired() follows
-  // when nothing is in flight any more.
-  void Retire();
+  // Passes an event to ReplicaLifecycle. If that stops the replica, its requests fail, and the host
+  // is told once nothing is in flight any more.
+  void Notify(lifecycle::Event event);
   // These two are steps of unsafe recovery. See UnsafeRecovery.
   void ForceLeader(std::vector<std::string> first_commands, UniqueFunction<void(Status)> done);
   void ForceCommit();
-  // Unless `state` says that its data is intact, the replica gives up leadership and asks to be
-  // rebuilt.
-  void OnDamage(DataState state);
-  void OnRebuildQuery(StoreId from, const RebuildQuery& query);
-  void OnRebuildPermit(const RebuildPermit& permit);
   // Stops keeping the entries up to `index` for other peers, and compacts the log as far as the
   // engine has flushed it.
   void ReleaseLog(Index index);
@@ -128,26 +113,17 @@ class Replica final : public Ticker::Client,
 
   // `done` gets nullopt if the replica has stopped by then.
   void CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> done);
-  // See ApplyQueue::PushViewRequest().
-  void RequestView(Index at, ApplyQueue::ViewCallback done) {
-    apply_.PushViewRequest(at, std::move(done));
-  }
   RegionId region_id() const { return members_.region_id(); }
   PeerId self() const { return members_.self(); }
   // See ReadDelegate::Get().
   LeaseState lease_state(Instant needed_at = Instant::max()) const {
     return published_.read_delegate().Get(needed_at);
   }
-  Term ready_term() const { return published_.read_delegate().ready_term(); }
-  Index committed() const { return published_.committed(); }
-  LogHint log_hint() const { return published_.log_hint(); }
-  std::atomic<std::uint64_t>& requests() { return published_.requests(); }
-  TrafficCounter& traffic() { return published_.traffic(); }
-  const StateMachine& machine() const { return apply_.machine(); }
-  RegionMetadataCache& metadata_cache() { return apply_.metadata_cache(); }
-  Index installed() const { return apply_.installed(); }
-  std::uint64_t records_changed() const { return apply_.records_changed(); }
-  bool is_stuck() const { return apply_.is_stuck(); }
+  // Callers may use only those methods of these two that are marked "any thread".
+  PublishedState& published() { return published_; }
+  const PublishedState& published() const { return published_; }
+  ApplyQueue& apply_queue() { return apply_; }
+  const ApplyQueue& apply_queue() const { return apply_; }
 
   // --- Only on the replica's executor.
 
@@ -179,7 +155,7 @@ class Replica final : public Ticker::Client,
   void Step(StoreId from, raft::Message& message, std::uint64_t promise_epoch) override;
 
   // These two queue an admitted request. Any thread.
-  void Enqueue(WriteRequest request);
+  void Enqueue(WriteRequest&& request);
   void Enqueue(ReadRequest request);
   // Each of these four takes one kind of input from the inbox.
   void FlushWrites();
@@ -227,22 +203,20 @@ class Replica final : public Ticker::Client,
 
   // --- replica_admin.cc
 
+  void ProposeAdmin(AdminRequest request);
   // Notifies the peers of `before` that have been removed since. The notice is sent `times` times
   // in total.
   void NotifyRemoved(const Region& before, int times = 5);
-  // Reports an applied descriptor to the store, which starts any child regions.
+  // Reports an applied descriptor to the store, which starts any child regions. Then it begins
+  // the handover of a merge that has waited for that.
   void ReportRegion();
   // Returns true, and moves from `message`, if its snapshot has to wait for a split.
   bool DeferSnapshot(StoreId from, raft::Message& message);
-  // Polls the store for the key range of a merge source, and then resumes apply.
-  void AcquireRange(RangeExpansion expansion);
+  void RetryDeferredSnapshots();
   void OnApplyDamage(const Status& status, bool is_stuck) override;  // See ApplyListener.
-  void SetDataState(DataState state);
-  bool MayRebuild() const;
-  void RepeatRebuildQuery();
-  void SendRebuildQuery();
-  void BeginRetirement();
-  void Stop(Teardown::Disposal disposal);
+  // Steps `lifecycle_`, and carries out its effects.
+  void StepLifecycle(const lifecycle::Event& event);
+  void Stop();
   void MaybeFinishTeardown();
 
   // These belong to the store, and outlive the replica.
@@ -267,8 +241,7 @@ class Replica final : public Ticker::Client,
   LeadershipEvents leadership_events_;
   LogCompactor compactor_;
   SplitMergeState split_merge_;
-  RebuildState rebuild_;
-  Teardown teardown_;
+  ReplicaLifecycle lifecycle_;
 
   // Shared with other threads.
   PublishedState published_;

@@ -1,12 +1,14 @@
-// The parts of Replica that change or end it: membership changes, splits, merges, rebuilds and
-// teardown.
+// The parts of Replica that change or end it. AdminProposer, SplitMergeState and ReplicaLifecycle
+// make the decisions, and this file carries them out.
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
+#include <variant>
 
 #include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
-#include "store/admin/member_change.h"
+#include "store/admin/admin_proposer.h"
 #include "store/repair/log_repair.h"
 #include "store/replica/replica.h"
 
@@ -14,30 +16,7 @@ namespace rutile::store {
 namespace {
 
 constexpr Duration kRemovalNoticeInterval = Seconds(1);
-constexpr Duration kDeferredSnapshotInterval = Milliseconds(5);
-constexpr Duration kAcquireRangeInterval = Milliseconds(2);
 constexpr Duration kRebuildQueryInterval = Seconds(1);
-
-WriteDone WrapChangeDone(ChangeDone done) {
-  return [done = std::move(done)](WriteOutcome outcome) mutable {
-    if (auto* error = std::get_if<RegionError>(&outcome)) return done(std::move(*error));
-    done(Status());
-  };
-}
-
-// A split applies only in the epoch in which it was proposed, so its `regions` are known in
-// advance. The response goes through the replica's executor, so that the store learns of them
-// first.
-WriteDone WrapSplitDone(std::vector<Region> regions, SplitDone done, Executor& executor) {
-  return [&executor, regions = std::move(regions),
-          done = std::move(done)](WriteOutcome outcome) mutable {
-    executor.Post([regions = std::move(regions), done = std::move(done),
-                   outcome = std::move(outcome)]() mutable {
-      if (auto* error = std::get_if<RegionError>(&outcome)) return done(std::move(*error));
-      done(std::move(regions));
-    });
-  };
-}
 
 }  // namespace
 
@@ -45,7 +24,7 @@ WriteDone WrapSplitDone(std::vector<Region> regions, SplitDone done, Executor& e
 
 void Replica::TransferLeadership(PeerId to, TransferReason reason) {
   deps_.executor.Post(WhileAlive([this, to, reason] {
-    if (teardown_.is_stopped()) return;
+    if (lifecycle_.is_stopped()) return;
     // A damaged replica would return leadership at once, and each change cancels the snapshots
     // that its repair depends on.
     const auto is_damaged_target = [to](const raft::PeerStatus& peer) {
@@ -63,7 +42,7 @@ void Replica::CampaignImmediately(bool only_if_successor) {
     if (only_if_successor && !members_.IsSuccessor(deps_.liveness)) return;
     const bool is_new = raft_.tail().last() == kInitialLogId && raft_.leader().IsZero() &&
                         raft_.hard_state().vote.IsZero();
-    if (is_new && !teardown_.is_stopped()) Handle(raft_.Campaign(deps_.clock.Now()));
+    if (is_new && !lifecycle_.is_stopped()) Handle(raft_.Campaign(deps_.clock.Now()));
   }));
 }
 
@@ -72,7 +51,7 @@ void Replica::ForceLeader(std::vector<std::string> first_commands,
   deps_.executor.Post(WhileAlive([this, commands = std::move(first_commands),
                                   done = std::move(done)]() mutable {
     const std::string name = "region " + ToString(region_id());
-    if (teardown_.is_stopped() || region().IsUninitialized()) {
+    if (lifecycle_.is_stopped() || region().IsUninitialized()) {
       return done(Status(Code::kFailedPrecondition, name + " has no data on this store"));
     }
     std::vector<Bytes> entries;
@@ -95,43 +74,40 @@ void Replica::ForceLeader(std::vector<std::string> first_commands,
 
 void Replica::ForceCommit() {
   deps_.executor.Post(WhileAlive([this] {
-    if (teardown_.is_stopped() || region().IsUninitialized()) return;
+    if (lifecycle_.is_stopped() || region().IsUninitialized()) return;
     // A replica that applied its own removal would destroy the data that is being recovered.
     if (!raft_.configuration().IsMember(self())) return;
     Handle(raft_.ForceCommit(deps_.clock.Now()));
   }));
 }
 
-// --- Membership changes.
+// --- Membership changes, splits and merges. SplitMergeState describes their stages.
 
-void Replica::ChangeMembers(ChangeRequest request) {
-  deps_.executor.Post(WhileAlive([this, request = std::move(request)]() mutable {
-    SyncLiveness();
-    std::optional<RegionError> error = CheckRequest(request.epoch, request.peer);
+void Replica::ProposeAdmin(AdminRequest request) {
+  SyncLiveness();
+  const auto propose = [this]<class Request>(Request& one) {
+    std::optional<RegionError> error;
+    if constexpr (std::is_same_v<Request, MergeRequest>) {
+      // A frozen region must still be able to end its own merge, and to abort another's.
+      error = CheckRequest(std::nullopt, PeerId());
+      if (error && std::holds_alternative<Merging>(*error)) error.reset();
+    } else {
+      error = CheckRequest(one.epoch, one.peer);
+    }
     if (!error && !raft_.is_leader()) error = members_.NotLeaderError(raft_.leader());
-    if (error) return request.done(*std::move(error));
-    LeaderView view = MakeLeaderView(raft_);
-    view.is_damaged = rebuild_.is_damaged();
-    Result<raft::ConfigurationChange> change = PlanChange(region(), request.steps, view);
-    if (!change.ok()) return request.done(change.status());
-    if (split_merge_.MayHavePendingMerge(raft_)) {
-      return request.done(Status(Code::kUnavailable, "region " + ToString(region_id()) +
-                                                         " must first apply its pending entries"));
-    }
-    auto [proposed, effects] = raft_.ProposeChange(deps_.clock.Now(), change.value());
-    if (!proposed.ok()) {
-      RUTILE_SOMETIMES(proposed.status().code() == Code::kUnavailable,
-                       "store: a membership change waits for the previous one");
-      return request.done(proposed.status());
-    }
-    for (const MemberStep& step : request.steps) members_.Learn(step.peer);
-    RUTILE_LOG(deps_.logger, kInfo, "membership change proposed", {"region", ToString(region_id())},
-               {"at", ToString(proposed.value().id)}, {"now", ToString(raft_.configuration())});
-    proposals_.Push({.id = proposed.value().id,
-                     .done = WrapChangeDone(std::move(request.done)),
-                     .proposed_at = deps_.clock.Now()});
-    Handle(std::move(effects));
-  }));  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the proposal queue owns the callback.
+    if (error) return one.done(*std::move(error));
+    AdminProposer proposer({.raft = raft_,
+                            .members = members_,
+                            .split_merge = split_merge_,
+                            .proposals = proposals_,
+                            .executor = deps_.executor,
+                            .logger = deps_.logger,
+                            .now = deps_.clock.Now(),
+                            .max_entry_bytes = options_.max_entry_bytes,
+                            .is_damaged = lifecycle_.is_damaged()});
+    Handle(proposer.Propose(std::move(one)));
+  };
+  std::visit(propose, request);
 }
 
 // A removed peer does not receive the entry that removes it. It would query its membership when its
@@ -141,119 +117,61 @@ void Replica::NotifyRemoved(const Region& before, int times) {
   for (const Peer& peer : removed) host_.NotifyRemovedPeer(peer.store, peer.id, region());
   if (removed.empty() || times == 1) return;
   deps_.executor.PostAfter(kRemovalNoticeInterval, WhileAlive([this, before, times] {
-                             if (!teardown_.is_stopped()) NotifyRemoved(before, times - 1);
+                             if (!lifecycle_.is_stopped()) NotifyRemoved(before, times - 1);
                            }));
 }
 
-void Replica::OnRemoteRegion(Region region) {
-  deps_.executor.Post(WhileAlive([this, remote = std::move(region)] {
-    teardown_.OnRemoteRegion(remote);
-    if (teardown_.is_stopped()) return;
-    // A merge source stays while the target on this store may still need its data.
-    const Rare<PendingMerge>& frozen = members_.region().pending_merge;
-    if (remote.IsMergedAway() && frozen && host_.IsAwaitingMergeSource(*frozen)) return;
-    if (members_.OnRemoteRegion(remote, raft_)) BeginRetirement();
-  }));
-}
-
-// --- Splits. SplitMergeState describes their stages.
-
-void Replica::Split(SplitRequest request) {
-  deps_.executor.Post(WhileAlive([this, request = std::move(request)]() mutable {
-    std::optional<RegionError> error = CheckRequest(request.epoch, request.peer);
-    if (!error && !raft_.is_leader()) error = members_.NotLeaderError(raft_.leader());
-    if (error) return request.done(*std::move(error));
-    Result<SplitCommand> split = PlanSplit(region(), request.keys, request.first_id);
-    if (!split.ok()) return request.done(split.status());
-    const Instant now = deps_.clock.Now();
-    if (Status status = split_merge_.CheckSplit(region(), raft_, now); !status.ok()) {
-      return request.done(status);
-    }
-    if (request.ids < IdsForSplit(region(), request.keys.size())) {
-      return request.done(
-          Status(Code::kUnavailable,
-                 "the region has gained peers since the ids for the split were allocated"));
-    }
-    std::vector<Bytes> payloads;
-    payloads.emplace_back(EncodeSplit(split.value()));
-    if (payloads.front().size() > options_.max_entry_bytes) {
-      return request.done(RegionError(RaftEntryTooLarge{.region = region_id(),
-                                                        .entry_bytes = payloads.front().size(),
-                                                        .limit_bytes = options_.max_entry_bytes}));
-    }
-    auto [outcome, effects] = raft_.Propose(now, std::move(payloads));
-    const auto* proposed = std::get_if<raft::Proposed>(&outcome);
-    if (proposed == nullptr) {
-      return request.done(RegionError(members_.NotLeaderError(raft_.leader())));
-    }
-    split_merge_.OnSplitProposed(proposed->id, now);
-    RUTILE_LOG(deps_.logger, kInfo, "region split proposed", {"region", ToString(region_id())},
-               {"at", ToString(proposed->id)}, {"parts", std::to_string(request.keys.size() + 1)});
-    WriteDone done = WrapSplitDone(RegionsAfterSplit(region(), split.value()),
-                                   std::move(request.done), deps_.executor);
-    proposals_.Push({.id = proposed->id, .done = std::move(done), .proposed_at = now});
-    Handle(std::move(effects));
-  }));
-}
-
 void Replica::ReportRegion() {
-  const RegionUpdate update = split_merge_.TakeReport(raft_.tail(), teardown_.is_stopped());
-  if (update.empty()) return;
-  const bool leads = raft_.is_leader() && !teardown_.is_stopped();
-  host_.OnRegionApplied(*update.region, update.children, leads);
-  if (update.children.empty()) return;
-  RUTILE_SOMETIMES(!leads, "store: a follower splits its region");
-  split_merge_.OnChildrenStarted(deps_.engine.WrittenSequence());
-  // A heartbeat tells the followers that the split is committed, so they can vote in the children.
-  if (leads) return Handle(raft_.BroadcastHeartbeat(deps_.clock.Now()));
-  split_merge_.RememberLeaderless(update.children, deps_.clock.Now());
+  const RegionUpdate update = split_merge_.TakeReport(raft_.tail(), lifecycle_.is_stopped());
+  const bool leads = raft_.is_leader() && !lifecycle_.is_stopped();
+  if (!update.empty()) host_.OnRegionApplied(*update.region, update.children, leads);
+  if (!update.children.empty()) {
+    RUTILE_SOMETIMES(!leads, "store: a follower splits its region");
+    split_merge_.OnChildrenStarted(deps_.engine.WrittenSequence());
+    if (leads) {
+      // This tells the followers that the split is committed, so they can vote in the children.
+      Handle(raft_.BroadcastHeartbeat(deps_.clock.Now()));
+    } else {
+      split_merge_.RememberLeaderless(update.children, deps_.clock.Now());
+    }
+  }
+  if (!split_merge_.awaits_range() || inbox_.HasRegionUpdate()) return;
+  if (Rare<RangeExpansion> expansion = split_merge_.TakeExpansion()) {
+    host_.AcquireRange(std::move(*expansion), deps_.executor,
+                       [this, weak = weak_from_this()](RangeTransfer result) {
+                         if (const auto alive = weak.lock()) apply_.OnRangeTransfer(result);
+                       });
+  }
 }
 
 bool Replica::DeferSnapshot(StoreId from, raft::Message& message) {
-  const bool awaits_apply = split_merge_.MayHaveUnappliedSplit(raft_, rebuild_.is_apply_stuck());
-  if (!awaits_apply && !split_merge_.HasUnflushedSplit(deps_.engine.DurableSequence())) {
-    return false;
+  if (split_merge_.MayHaveUnappliedSplit(raft_, lifecycle_.is_apply_stuck())) {
+    split_merge_.DeferSnapshot({.from = from, .message = std::move(message)});
+    return true;
   }
-  auto retry = [this, from, deferred = std::move(message)]() mutable {
+  if (!split_merge_.HasUnflushedSplit(deps_.engine.DurableSequence())) return false;
+  deps_.background.Post(WhileAlive([this, from, deferred = std::move(message)]() mutable {
+    if (Status status = deps_.engine.Flush(); !status.ok()) return host_.OnFailure(status);
     OnMessage(from, std::move(deferred));
-  };
-  if (awaits_apply) {
-    deps_.executor.PostAfter(kDeferredSnapshotInterval, WhileAlive(std::move(retry)));
-  } else {
-    deps_.background.Post(WhileAlive([this, retry = std::move(retry)]() mutable {
-      if (Status status = deps_.engine.Flush(); !status.ok()) return host_.OnFailure(status);
-      retry();
-    }));
-  }
+  }));
   return true;
 }
 
-// --- Merges. The two replicas may run on different executors, so the target waits for the source
-// to stop before it commits the merge. See docs/internals/merge.md.
-
-void Replica::AcquireRange(RangeExpansion expansion) {
-  // An earlier descriptor must be reported first, or it would shrink the key range again.
-  if (teardown_.is_stopped()) ReportRegion();
-  const bool has_unreported = inbox_.HasRegionUpdate() || !split_merge_.unreported().empty();
-  const RangeTransfer result =
-      has_unreported ? RangeTransfer::kPending : host_.AcquireRange(expansion);
-  if (result != RangeTransfer::kPending) return apply_.OnRangeTransfer(result);
-  deps_.executor.PostAfter(
-      kAcquireRangeInterval,
-      WhileAlive([this, expansion = std::move(expansion)] { AcquireRange(expansion); }));
+void Replica::RetryDeferredSnapshots() {
+  for (SplitMergeState::DeferredSnapshot& snapshot : split_merge_.TakeDeferredSnapshots()) {
+    Step(snapshot.from, snapshot.message, /*promise_epoch=*/0);
+  }
 }
 
-RangeTransfer Replica::StopForMerge(const PendingMerge& merge) {
-  deps_.executor.Post(WhileAlive([this, merge] {
-    if (teardown_.AcceptMerge(region(), merge)) Stop(Teardown::Disposal::kMerge);
-  }));
-  return teardown_.merge_result();
-}
+// --- Rebuilds and teardown.
 
-// --- Rebuilds. RebuildState describes the protocol.
-
-void Replica::OnDamage(DataState state) {
-  deps_.executor.Post(WhileAlive([this, state] { SetDataState(state); }));
+void Replica::Notify(lifecycle::Event event) {
+  deps_.executor.Post([this, &host = host_, weak = weak_from_this(), event = std::move(event)] {
+    if (const auto alive = weak.lock()) return StepLifecycle(event);
+    if (const auto* committed = std::get_if<lifecycle::MergeCommitted>(&event)) {
+      host.OnMergeSourceStopped(committed->merge.target, RangeTransfer::kSourceLost);
+    }
+  });
 }
 
 void Replica::OnApplyDamage(const Status& status, bool is_stuck) {
@@ -266,88 +184,40 @@ void Replica::OnApplyDamage(const Status& status, bool is_stuck) {
   // A sole replica has no peer to get its data from.
   if (lease_state().region->peers.size() == 1) return host_.OnFailure(status);
   deps_.executor.Post(WhileAlive([this] {
-    rebuild_.OnApplyStuck();
-    if (!rebuild_.is_damaged()) SetDataState(DataState::kDamaged);
+    StepLifecycle(lifecycle::ApplyStuck{});
     host_.OnStuck(region_id());
+    RetryDeferredSnapshots();
   }));
 }
 
-void Replica::SetDataState(DataState state) {
-  if (teardown_.is_stopped() || !rebuild_.SetDataState(state)) return;
-  UpdatePriority();
-  if (rebuild_.has_query_timer()) return SendRebuildQuery();
-  RepeatRebuildQuery();
-}
-
-bool Replica::MayRebuild() const {
-  return !teardown_.is_stopped() && !raft_.is_leader() &&
-         !split_merge_.MustReplay(raft_, rebuild_.is_apply_stuck()) &&
-         rebuild_.CanDiscardData(region(), is_installing());
-}
-
-void Replica::RepeatRebuildQuery() {
-  if (!rebuild_.RenewQueryTimer(teardown_.is_stopped())) return;
-  deps_.executor.PostAfter(kRebuildQueryInterval, WhileAlive([this] { RepeatRebuildQuery(); }));
-  SendRebuildQuery();
-}
-
-void Replica::SendRebuildQuery() {
-  const std::optional<Peer> leader = members_.Find(raft_.leader());
-  if (!leader || raft_.is_leader()) return;
-  if (const std::optional<std::uint64_t> number = rebuild_.NextQuery(MayRebuild(), random_)) {
-    host_.Send(leader->store,
-               Encode(RebuildQuery{.region = region_id(), .peer = self(), .number = *number}));
+void Replica::StepLifecycle(const lifecycle::Event& event) {
+  ReplicaLifecycle::Effects effects =
+      lifecycle_.Step(event, {.raft = raft_,
+                              .members = members_,
+                              .split_merge = split_merge_,
+                              .liveness = deps_.liveness,
+                              .random = random_,
+                              .logger = deps_.logger,
+                              .now = deps_.clock.Now(),
+                              .is_installing = is_installing(),
+                              .may_commit_merge = [this](const PendingMerge& merge) {
+                                return host_.IsAwaitingMergeSource(merge);
+                              }});
+  if (effects.updates_priority) UpdatePriority();
+  if (effects.starts_query_timer) {
+    deps_.executor.PostAfter(kRebuildQueryInterval,
+                             WhileAlive([this] { StepLifecycle(lifecycle::QueryTimer{}); }));
   }
-}
-
-void Replica::OnRebuildQuery(StoreId from, const RebuildQuery& query) {
-  deps_.executor.Post(WhileAlive([this, from, query] {
-    if (teardown_.is_stopped() || !raft_.is_leader()) return;
-    if (!rebuild_.Permit(query, region(), MakeLeaderView(raft_), deps_.liveness, deps_.clock.Now()))
-      return;
-    host_.Send(from, Encode(RebuildPermit{
-                         .region = region_id(), .peer = query.peer, .number = query.number}));
-  }));
-}
-
-void Replica::OnRebuildPermit(const RebuildPermit& permit) {
-  deps_.executor.Post(WhileAlive([this, permit] {
-    if (!MayRebuild() || !rebuild_.AnswersLastQuery(permit)) return;
-    if (!RebuildState::CanDiscardLog(raft_)) return;
-    RUTILE_SOMETIMES(true, "store: a damaged replica is rebuilt");
-    RUTILE_EVENT(deps_.logger, kWarn, kRepair,
-                 "replica data is damaged: rebuilding the replica from a snapshot",
-                 "another replica is intact", {"region", ToString(region_id())},
-                 {"peer", ToString(self())}, {"last", ToString(raft_.tail().last())});
-    deps_.liveness.WithdrawSupport();  // The new replica will not know of this one's lease promise.
-    Stop(Teardown::Disposal::kRebuild);
-  }));
-}
-
-// --- Teardown.
-
-void Replica::Retire() {
-  deps_.executor.Post(WhileAlive([this] {
-    teardown_.MarkRemoved();
-    BeginRetirement();
-  }));
-}
-
-// FlushApplied() calls this again until the replica has stopped.
-void Replica::BeginRetirement() {
-  if (teardown_.is_stopped()) return;
-  // A committed entry may be a split, and no other store may have the data of the child region.
-  if (teardown_.BeginRetiring() && !region().IsUninitialized()) {
-    split_merge_.RequireReplay(raft_.tail().committed());
+  if (effects.message) host_.Send(effects.message->to, std::move(effects.message->bytes));
+  if (effects.refused_merge_target != RegionId()) {
+    host_.OnMergeSourceStopped(effects.refused_merge_target, RangeTransfer::kSourceLost);
   }
-  if (split_merge_.MustReplay(raft_, rebuild_.is_apply_stuck())) return;
-  RUTILE_LOG(deps_.logger, kInfo, "replica is no longer needed on this store and will be destroyed",
-             {"region", ToString(region_id())}, {"peer", ToString(self())});
-  Stop(Teardown::Disposal::kDestroy);
+  // The replica that replaces this one will not know of its lease promise.
+  if (effects.stop == Teardown::Disposal::kRebuild) deps_.liveness.WithdrawSupport();
+  if (effects.stop) Stop();
 }
 
-void Replica::Stop(Teardown::Disposal disposal) {
-  teardown_.Stop(disposal);
+void Replica::Stop() {
   RUTILE_SOMETIMES(raft_.tail().applying() > raft_.tail().applied(),
                    "store: a replica is retired while entries are being applied");
   RUTILE_SOMETIMES(is_installing(),
@@ -365,28 +235,34 @@ void Replica::Stop(Teardown::Disposal disposal) {
   reads_.FailAll(gone);
 
   host_.OnReplicaStopped(*this);
+  if (split_merge_.awaits_range()) ReportRegion();  // Apply cannot end while it is paused.
   apply_.PushStop([this](const Region& applied) {
     deps_.executor.Post(WhileAlive([this, applied] {
-      teardown_.OnApplyStopped(applied);
+      lifecycle_.teardown().OnApplyStopped(applied);
       MaybeFinishTeardown();
     }));
   });
 }
 
 void Replica::MaybeFinishTeardown() {
-  if (!teardown_.CanFinish() || !inbox_.DrainLogWrites()) return;
-  teardown_.Finish();
+  Teardown& teardown = lifecycle_.teardown();
+  if (!teardown.CanFinish() || !inbox_.DrainLogWrites()) return;
+  teardown.Finish();
   split_merge_.AddUpdate(inbox_.TakeRegionUpdate());
   ReportRegion();
-  const Region& applied = teardown_.applied_region();
-  switch (teardown_.FinalizeDisposal(rebuild_.is_apply_stuck())) {
-    case Teardown::Disposal::kMerge: return;  // The target learns of it through StopForMerge().
-    case Teardown::Disposal::kRebuild:
-      return host_.OnReadyToRebuild(applied, self(),
-                                    HardStateAfterLogLoss(raft_.hard_state(), raft_.tail().last()));
-    case Teardown::Disposal::kDestroy:
-      return host_.OnRetired(self(), applied, teardown_.newest_region(), teardown_.is_removed());
+  const Region& applied = teardown.applied_region();
+  if (teardown.disposal() == Teardown::Disposal::kRebuild) {
+    return host_.OnReadyToRebuild(applied, self(),
+                                  HardStateAfterLogLoss(raft_.hard_state(), raft_.tail().last()));
   }
+  if (teardown.disposal() == Teardown::Disposal::kMerge) {
+    // A source that could not apply its whole log is of no use to the target, and is destroyed.
+    const bool is_lost = lifecycle_.is_apply_stuck();
+    host_.OnMergeSourceStopped(region().pending_merge->target,
+                               is_lost ? RangeTransfer::kSourceLost : RangeTransfer::kComplete);
+    if (!is_lost) return;
+  }
+  host_.OnRetired(self(), applied, teardown.newest_region(), teardown.is_removed());
 }
 
 }  // namespace rutile::store

@@ -7,6 +7,8 @@
 
 #include "base/ids.h"
 #include "base/status.h"
+#include "base/task.h"
+#include "env/env.h"
 #include "raft/types.h"
 #include "store/admin/merge.h"
 #include "store/peer_message.h"
@@ -44,10 +46,10 @@ class ReplicaHost {
   // Starts elections in those `children` of an earlier split that have no leader yet. The parent's
   // new leader calls this.
   virtual void CampaignInChildren(const std::vector<RegionId>& children) = 0;
-  // Moves the key range of a merge source to its target. The target polls until the result is not
-  // kPending. kComplete means that the source has stopped or is gone, and that the target owns its
-  // keys.
-  virtual RangeTransfer AcquireRange(const RangeExpansion& expansion) = 0;
+  // A merge target calls the first of these, and its source the second. See MergeHandover.
+  virtual void AcquireRange(RangeExpansion expansion, Executor& executor,
+                            UniqueFunction<void(RangeTransfer)> done) = 0;
+  virtual void OnMergeSourceStopped(RegionId target, RangeTransfer result) = 0;
   virtual void OnMergeCommitted(const Region& source) = 0;  // See ApplyListener. Any thread.
   // Returns whether the target's replica on this store may still commit `merge` from its log.
   virtual bool IsAwaitingMergeSource(const PendingMerge& merge) const = 0;

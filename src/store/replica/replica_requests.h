@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "admission/requester.h"
@@ -13,6 +14,7 @@
 #include "base/interruptible.h"
 #include "base/task.h"
 #include "store/admin/member_change.h"
+#include "store/admin/merge.h"
 #include "store/admin/split.h"
 #include "store/apply/state_machine.h"
 #include "store/region/region.h"
@@ -96,5 +98,16 @@ struct ChangeRequest {
   PeerId peer = {};
   ChangeDone done = {};
 };
+
+// A request for one step of a merge. Apply checks the command's epoch. `done` runs on an executor
+// of the replica, so it should only post a task.
+struct MergeRequest {
+  MergeCommand command = {};
+  WriteDone done = {};
+};
+
+// Everything that can be proposed to a region's log.
+using AdminRequest = std::variant<SplitRequest, MergeRequest, ChangeRequest>;
+using ProposeRequest = std::variant<WriteRequest, AdminRequest>;
 
 }  // namespace rutile::store

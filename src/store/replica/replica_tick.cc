@@ -73,9 +73,9 @@ Index KeepLogForSnapshots(Index target, RegionId region, raft::Raft& raft, const
 
 bool Replica::Tick() {
   Prefetch();
-  if (teardown_.is_stopped() || raft_.is_hibernated()) {
+  if (lifecycle_.is_stopped() || raft_.is_hibernated()) {
     hibernation_.Hibernate();  // This lasts until Handle() finds the core awake.
-    if (!teardown_.is_stopped()) CompactLog();
+    if (!lifecycle_.is_stopped()) CompactLog();
     return false;
   }
   SyncLiveness();
@@ -114,7 +114,7 @@ bool Replica::Tick() {
 }
 
 void Replica::UpdatePriority() {
-  const std::int32_t priority = priority_.Value(options_.leader_priority, rebuild_.is_damaged());
+  const std::int32_t priority = priority_.Value(options_.leader_priority, lifecycle_.is_damaged());
   Handle(raft_.SetPriority(deps_.clock.Now(), priority));
 }
 
@@ -130,7 +130,7 @@ void Replica::CheckPromise(Instant now) {
 // --- Hibernation.
 
 void Replica::Start() {
-  ResumeInstall();
+  apply_.Expedite();
   deps_.executor.Post(WhileAlive([this] { Wake(); }));
 }
 
@@ -141,7 +141,7 @@ bool Replica::ShouldDefer() const {
 }
 
 void Replica::Wake() {
-  if (teardown_.is_stopped()) return;
+  if (lifecycle_.is_stopped()) return;
   SyncLiveness();
   // A new priority wakes the whole group, so it is set only if it matters.
   const DiskCondition disk = deps_.disk_monitor.condition();
@@ -166,7 +166,7 @@ bool Replica::TryYield() {
 }
 
 void Replica::WakeIfNeeded() {
-  if (hibernation_.is_ticking() || teardown_.is_stopped() || raft_.is_hibernated()) return;
+  if (hibernation_.is_ticking() || lifecycle_.is_stopped() || raft_.is_hibernated()) return;
   hibernation_.Wake(deps_.clock.Now());
   deps_.ticker.Add(shared_from_this());
 }
@@ -179,7 +179,7 @@ void Replica::WakeForRequest() {
 }
 
 void Replica::MaybeCampaignEarly() {
-  if (teardown_.is_stopped()) return;
+  if (lifecycle_.is_stopped()) return;
   // The replica must not campaign with an outdated priority.
   if (hibernation_.is_ticking() && priority_.ObserveDisk(deps_.disk_monitor.condition())) {
     UpdatePriority();
@@ -194,7 +194,7 @@ void Replica::MaybeCampaignEarly() {
 
 void Replica::SyncLiveness(bool force) {
   if (!force && !hibernation_.IsLivenessStale(deps_.liveness)) return;
-  if (!options_.hibernate_regions || teardown_.is_stopped()) return;
+  if (!options_.hibernate_regions || lifecycle_.is_stopped()) return;
   hibernation_.ReportLiveness(region(), self(), deps_.liveness, [this](PeerId peer, bool is_live) {
     Handle(raft_.OnPeerLiveness(deps_.clock.Now(), peer, is_live));
   });
@@ -204,9 +204,9 @@ void Replica::SyncLiveness(bool force) {
 
 // This runs whenever entries arrive, and on every tick. A hibernated replica has no backlog.
 void Replica::CheckLogMemory() {
-  if (teardown_.is_stopped()) return;
+  if (lifecycle_.is_stopped()) return;
   if (const auto limits = compactor_.UpdateThrottle(deps_.log_memory.scarce(),
-                                                    rebuild_.is_apply_stuck(), raft_, options_)) {
+                                                    lifecycle_.is_apply_stuck(), raft_, options_)) {
     Handle(raft_.SetLimits(deps_.clock.Now(), *limits));
   }
 }
@@ -224,7 +224,7 @@ void Replica::EvictLog(const Eviction& eviction) {
 void Replica::ReleaseLog(Index index) {
   deps_.executor.Post(WhileAlive([this, index] {
     compactor_.Release(index);
-    if (!teardown_.is_stopped()) CompactLog();
+    if (!lifecycle_.is_stopped()) CompactLog();
   }));
 }
 
@@ -243,7 +243,7 @@ void Replica::CompactLog() {
   if (target <= tail.base().index) return;
   // A damaged replica may be unable to send a snapshot, so only its log can bring an intact peer up
   // to date.
-  if (rebuild_.is_damaged() && WhyLogCannotBeKept(region_id(), tail.base().index, deps_).empty())
+  if (lifecycle_.is_damaged() && WhyLogCannotBeKept(region_id(), tail.base().index, deps_).empty())
     return;
   target = KeepLogForSnapshots(target, region_id(), raft_, deps_, host_);
   if (target <= tail.base().index) return;

@@ -1,10 +1,8 @@
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 
 #include "base/rare.h"
-#include "store/admin/merge.h"
 #include "store/region/region.h"
 
 namespace rutile::store {
@@ -18,8 +16,7 @@ namespace rutile::store {
 // nothing is in flight, so that the store may reuse its place in the log and the engine. A merge
 // source and a damaged replica stop without retiring first.
 //
-// Not thread-safe: owned by Replica and used on its executor. Only merge_result() may be called
-// from any thread.
+// Not thread-safe: owned by ReplicaLifecycle and used on its replica's executor.
 class Teardown {
  public:
   // The final treatment of the replica's data.
@@ -31,9 +28,6 @@ class Teardown {
 
   // Returns true if the replica was running until now.
   bool BeginRetiring();
-  // Handles a merge target's request for the data. Returns true if the replica must now stop with
-  // kMerge. If it has not prepared that merge, merge_result() reports the source as lost.
-  bool AcceptMerge(const Region& region, const PendingMerge& merge);
   // REQUIRES: !is_stopped().
   void Stop(Disposal disposal);
   // Records the descriptor that the apply queue ended with.
@@ -42,9 +36,6 @@ class Teardown {
   bool CanFinish() const { return phase_ == Phase::kStopped && applied_region_.has_value(); }
   // REQUIRES: CanFinish(), and no log write is in flight.
   void Finish() { phase_ = Phase::kFinished; }
-  // Returns the final disposal, and sets merge_result() for a merge source. A source that could not
-  // apply its whole log is of no use to the target, and is destroyed.
-  Disposal FinalizeDisposal(bool is_apply_stuck);
 
   // Records that the peer was removed, whatever the known descriptors say.
   void MarkRemoved() { is_removed_ = true; }
@@ -54,7 +45,7 @@ class Teardown {
   bool is_retiring() const { return phase_ == Phase::kRetiring; }
   bool is_stopped() const { return phase_ >= Phase::kStopped; }
   bool is_removed() const { return is_removed_; }
-  RangeTransfer merge_result() const { return merge_result_.load(); }
+  Disposal disposal() const { return disposal_; }  // REQUIRES: is_stopped().
   // These two require that OnApplyStopped() was called.
   const Region& applied_region() const { return *applied_region_; }
   const Region& newest_region() const;
@@ -67,7 +58,6 @@ class Teardown {
   Phase phase_ = Phase::kRunning;           // It only advances.
   Disposal disposal_ = Disposal::kDestroy;  // It is set once, by Stop().
   bool is_removed_ = false;
-  std::atomic<RangeTransfer> merge_result_ = RangeTransfer::kPending;
 };
 
 }  // namespace rutile::store

@@ -42,13 +42,15 @@ SnapshotManager::SnapshotManager(const Deps& deps, std::uint64_t first_transfer_
 void SnapshotManager::Send(RegionId region, PeerId from, const Peer& to, Term term) {
   const std::shared_ptr<Replica> replica = deps_.registry.Find(region);
   if (replica == nullptr) return;
-  SnapshotSender::Request request{
-      .region = region,
-      .from = from,
-      .to = to,
-      .term = term,
-      .ranges_of = [replica](const Region& stored) { return replica->machine().Ranges(stored); },
-      .may_send_ssts = deps_.has_sst_snapshots()};
+  SnapshotSender::Request request{.region = region,
+                                  .from = from,
+                                  .to = to,
+                                  .term = term,
+                                  .ranges_of =
+                                      [replica](const Region& stored) {
+                                        return replica->apply_queue().machine().Ranges(stored);
+                                      },
+                                  .may_send_ssts = deps_.has_sst_snapshots()};
   Worker& worker = WorkerOf(region);
   worker.executor.Post([&worker, request = std::move(request)]() mutable {
     worker.sender.Start(std::move(request));
@@ -89,7 +91,7 @@ void SnapshotManager::Receive(StoreId from, const SnapshotChunk& chunk) {
   const std::shared_ptr<Replica> replica = deps_.registry.Find(chunk.region);
   if (replica == nullptr || replica->self() != chunk.to) return;
   if (deps_.disk.RecordWrite(chunk.data.size())) deps_.disk_monitor.MeasureSoon();
-  const bool is_needed = replica->committed() < chunk.meta.id.index;
+  const bool is_needed = replica->published().committed() < chunk.meta.id.index;
   WorkerOf(chunk.region).receiver.OnChunk(from, chunk, is_needed);
   // The replica's reply to an obsolete snapshot tells the leader how far its log reaches.
   if (!is_needed) NotifyReplica(chunk);

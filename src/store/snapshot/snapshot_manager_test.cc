@@ -49,7 +49,7 @@ TEST_F(SnapshotManagerTest, TheFileOfAnIgnoredSnapshotIsRemovedWhenTheLogHasPass
   Settle();
   const std::shared_ptr<Replica> leader = registry_.Find(region.id);
   ASSERT_TRUE(leader->raft().is_leader());
-  const LogId id{leader->raft().term(), leader->committed().Next()};
+  const LogId id{leader->raft().term(), leader->published().committed().Next()};
   ASSERT_TRUE(SnapshotFileWriter::Create(files_, engine_, region.id, id).value()->Finish().ok());
   raft::Message message{
       .type = raft::MessageType::kSnapshot, .from = PeerId(52), .to = PeerId(51), .term = id.term};

@@ -66,7 +66,12 @@ class PassiveHost final : public ReplicaHost {
     return {region};
   }
   void CampaignInChildren(const std::vector<RegionId>&) override {}
-  RangeTransfer AcquireRange(const RangeExpansion&) override { return RangeTransfer::kComplete; }
+  void AcquireRange(RangeExpansion, Executor&, UniqueFunction<void(RangeTransfer)> done) override {
+    done(RangeTransfer::kComplete);
+  }
+  void OnMergeSourceStopped(RegionId target, RangeTransfer result) override {
+    if (on_merge_source_stopped) on_merge_source_stopped(target, result);
+  }
   void OnMergeCommitted(const Region&) override {}
   bool IsAwaitingMergeSource(const PendingMerge&) const override { return false; }
   std::string AdmitRead(RegionId, std::string_view) override { return {}; }
@@ -76,6 +81,8 @@ class PassiveHost final : public ReplicaHost {
   void OnStuck(RegionId) override {}
   void OnReadyToRebuild(const Region&, PeerId, const raft::HardState&) override {}
   void OnRetired(PeerId, const Region&, const Region&, bool) override {}
+
+  std::function<void(RegionId, RangeTransfer)> on_merge_source_stopped;
 
  private:
   Transport& transport_;
