@@ -14,11 +14,11 @@
 #include "admission/fair_queue.h"
 #include "admission/requester.h"
 #include "admission/tenant.h"
-#include "admission/token_bucket.h"
 #include "admission/write_pacer.h"
 #include "base/mutex.h"
 #include "base/task.h"
 #include "base/time.h"
+#include "base/token_bucket.h"
 #include "env/env.h"
 
 namespace rutile::admission {

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "admission/token_bucket.h"
 #include "base/time.h"
+#include "base/token_bucket.h"
 
 namespace rutile::admission {
 

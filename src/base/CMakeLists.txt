@@ -44,6 +44,7 @@ rutile_test(base
     task_test.cc
     text_test.cc
     time_test.cc
+    token_bucket_test.cc
     units_test.cc
   DEPS base)
 

@@ -19,4 +19,5 @@ rutile_library(job
 rutile_test(job
   SOURCES
     stall_detector_test.cc
+    work_test.cc
   DEPS job proto)

@@ -10,8 +10,26 @@ namespace {
 
 constexpr Duration kTickInterval = Milliseconds(200);
 constexpr Duration kCheckpointInterval = Seconds(1);
+// A job that has been held up may catch up by this much, however long the outage was.
+constexpr Duration kRateBurst = Seconds(1);
 
 }  // namespace
+
+WorkRunner::WorkRunner(WorkOptions options, std::uint64_t total, std::string_view phase)
+    : options_(std::move(options)),
+      total_(total),
+      phase_(phase),
+      bucket_(kRateBurst, /*initial=*/0) {
+  bucket_.Refill(began_, static_cast<double>(options_.bytes_per_second));
+}
+
+Instant WorkRunner::Charge(std::uint64_t bytes) {
+  MutexLock lock(mutex_);
+  const Instant now = process_.Now();
+  bucket_.Refill(now, bucket_.rate());
+  bucket_.Take(static_cast<double>(bytes));
+  return now + bucket_.TimeFor(0);
+}
 
 void WorkRunner::Record(Status status) {
   if (!status.ok() && !has_failed_.exchange(true)) error_ = std::move(status);
@@ -53,10 +71,9 @@ Status WorkRunner::Run(std::size_t count, const std::function<Status(std::size_t
 
 Status WorkRunner::ReportProgress(std::uint64_t weight, std::uint64_t bytes) {
   weight_ += weight;
-  const std::uint64_t so_far = bytes_ += bytes;
+  bytes_ += bytes;
   if (options_.bytes_per_second > 0) {
-    const Instant due =
-        began_ + Milliseconds(static_cast<std::int64_t>(so_far * 1000 / options_.bytes_per_second));
+    const Instant due = Charge(bytes);
     while (!has_failed_ && process_.Now() < due) {
       Record(process_.Sleep(std::min(due - process_.Now(), kTickInterval)));
     }

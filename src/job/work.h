@@ -6,7 +6,9 @@
 #include <string_view>
 #include <utility>
 
+#include "base/mutex.h"
 #include "base/status.h"
+#include "base/token_bucket.h"
 #include "job/process.h"
 #include "job/progress.h"
 
@@ -30,8 +32,7 @@ struct WorkOptions {
 class WorkRunner {
  public:
   // `total` is the expected sum of all weights passed to ReportProgress().
-  WorkRunner(WorkOptions options, std::uint64_t total, std::string_view phase = {})
-      : options_(std::move(options)), total_(total), phase_(phase) {}
+  WorkRunner(WorkOptions options, std::uint64_t total, std::string_view phase = {});
 
   // Runs `task` for each index below `count`, starting them in order. After an error it starts no
   // more, and returns that error once all running tasks have ended.
@@ -48,6 +49,8 @@ class WorkRunner {
 
  private:
   void Record(Status status);
+  // Takes `bytes` from the rate limit, and returns when the caller may continue.
+  Instant Charge(std::uint64_t bytes);
 
   const WorkOptions options_;
   Process& process_ = *options_.process;
@@ -58,6 +61,8 @@ class WorkRunner {
   std::atomic<std::uint64_t> bytes_ = 0;
   std::atomic<bool> has_failed_ = false;
   Status error_;  // Only the thread that sets `has_failed_` writes it.
+  Mutex mutex_;
+  TokenBucket bucket_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::job

@@ -4,6 +4,7 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "base/token_bucket.h"
 #include "placement/cluster/move.h"
 #include "schedule/balance/cluster_info.h"
 
@@ -24,11 +25,10 @@ class StoreLimiter {
   bool IsExhausted() const;
 
  private:
-  using Buckets = std::map<StoreId, double>;  // Only limited stores have an entry.
+  using Buckets = std::map<StoreId, TokenBucket>;  // Only limited stores have an entry.
 
   Buckets additions_;
   Buckets removals_;
-  Instant refilled_at_ = {};
 };
 
 }  // namespace rutile::schedule

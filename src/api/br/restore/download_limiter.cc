@@ -3,15 +3,15 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <cmath>
 
 namespace rutile::br {
 
 Status DownloadLimiter::SetLimit(const std::string& task, std::uint64_t bytes_per_second,
                                  std::uint64_t ttl_seconds, Instant now) {
-  Advance(now);
+  Advance(now);  // Expired limits make room.
   if (bytes_per_second == 0) {
     limits_.erase(task);
+    Advance(now);
     return {};
   }
   if (task.size() > kMaxTaskIdBytes) {
@@ -32,21 +32,19 @@ Status DownloadLimiter::SetLimit(const std::string& task, std::uint64_t bytes_pe
     limit.expires = now + Seconds(static_cast<std::int64_t>(seconds));
   }
   limits_[task] = limit;
+  Advance(now);
   return {};
 }
 
 void DownloadLimiter::Charge(std::uint64_t bytes, Instant now) {
-  if (Advance(now) > 0) debt_bytes_ += static_cast<double>(bytes);
+  if (Advance(now)) bucket_.Take(static_cast<double>(bytes));
 }
 
 Duration DownloadLimiter::Delay(Instant now) {
-  const double rate = Advance(now);
-  if (rate == 0) return {};
-  const double seconds = std::min(debt_bytes_ / rate, 3600.0);
-  return Microseconds(std::llround(seconds * 1e6));
+  return Advance(now) ? bucket_.TimeFor(0) : Duration::zero();
 }
 
-double DownloadLimiter::Advance(Instant now) {
+bool DownloadLimiter::Advance(Instant now) {
   std::erase_if(limits_, [now](const auto& entry) {
     return entry.second.expires && *entry.second.expires <= now;
   });
@@ -55,9 +53,9 @@ double DownloadLimiter::Advance(Instant now) {
     const auto own = static_cast<double>(limit.bytes_per_second);
     if (rate == 0 || own < rate) rate = own;
   }
-  debt_bytes_ = rate == 0 ? 0 : std::max(0.0, debt_bytes_ - rate * ToSeconds(now - paid_until_));
-  paid_until_ = now;
-  return rate;
+  if (rate == 0) bucket_ = TokenBucket(Duration::zero());  // The debt ends with the last limit.
+  bucket_.Refill(now, rate);
+  return rate > 0;
 }
 
 }  // namespace rutile::br

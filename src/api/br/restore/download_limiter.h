@@ -8,6 +8,7 @@
 
 #include "base/status.h"
 #include "base/time.h"
+#include "base/token_bucket.h"
 
 namespace rutile::br {
 
@@ -37,12 +38,11 @@ class DownloadLimiter {
     std::optional<Instant> expires = {};
   };
 
-  // Pays off the debt up to `now`. Returns the limit that applies, or zero if there is none.
-  double Advance(Instant now);
+  // Pays off the debt up to `now`. Returns whether a limit applies.
+  bool Advance(Instant now);
 
   std::map<std::string, Limit> limits_;
-  double debt_bytes_ = 0;
-  Instant paid_until_ = {};
+  TokenBucket bucket_{Duration::zero()};
 };
 
 }  // namespace rutile::br
