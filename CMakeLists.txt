@@ -51,7 +51,8 @@ include(cmake/proto.cmake)
 # The modules are in dependency order: each may use only earlier ones. A module's own CMakeLists.txt lists its
 # dependencies, and tools/tidy.py checks them against its includes.
 foreach(module base codec env crypto raft wal engine mvcc txn cop admission store kv feed placement schedule
-        transport client external_storage job transfer access node admin rpc config api monitoring console recovery server cmd)
+        transport client external_storage job transfer access node admin rpc config monitoring api status_port
+        console recovery server cmd)
   add_subdirectory(src/${module})
 endforeach()
 add_subdirectory(src/testing)

@@ -60,7 +60,7 @@ function(rutile_optimization module variable)
   elseif(module MATCHES "^(${RUTILE_UNOPTIMIZED})(_|$)")
     set(${variable} -O0 PARENT_SCOPE)
   elseif(CMAKE_BUILD_TYPE STREQUAL "Release" AND
-         module MATCHES "^(api_admin|cmd|config|console|external_storage|monitoring_status|node)$|\
+         module MATCHES "^(api_admin|cmd|config|console|external_storage|status_port|node)$|\
 ^(raft_testing|recovery|schedule|server|sim(_.*)?|transfer_formats)$")
     set(${variable} -O1 PARENT_SCOPE)
   endif()

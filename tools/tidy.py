@@ -57,17 +57,17 @@ LAYERS = {
     'api_admin': SERVICES | PORTS | {'client', 'config', 'monitoring'},
     'api_br': SERVICES | {'external_storage'},
     'api_txn_status': SERVICES | {'client'},
-    'monitoring_status': SERVICES | PORTS | {'api_admin', 'client'},
-    'console': SERVICES | PORTS | {'api_admin', 'client', 'monitoring', 'monitoring_status'},
+    'status_port': SERVICES | PORTS | {'api_admin', 'client'},
+    'console': SERVICES | PORTS | {'api_admin', 'client', 'monitoring', 'status_port'},
     'admin': BELOW_NODE | {'client', 'job', 'node', 'proto', 'transport'},
     'recovery': SERVICES | {'client'},
     'config': BELOW_NODE | {'client', 'rpc'},
     'server': SERVICES | PORTS | {'api_admin', 'api_br', 'api_txn_status', 'client', 'config', 'console', 'monitoring',
-                                  'external_storage', 'job', 'monitoring_status', 'recovery', 'transfer'},
+                                  'external_storage', 'job', 'status_port', 'recovery', 'transfer'},
     'cmd': SERVICES | PORTS | {'admin', 'api_admin', 'api_br', 'bench', 'client', 'client_grpc', 'config', 'cop',
                                'external_storage', 'job', 'monitoring', 'recovery', 'server', 'sim', 'transfer',
                                'transfer_formats'},
-    'sim': SERVICES | {'api_txn_status', 'client', 'cop', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture',
+    'sim': SERVICES | {'api_txn_status', 'client', 'cop', 'env_sim', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture',
                        'recovery'},
     'bench': SERVICES | {'client', 'client_grpc', 'cop', 'rpc', 'testing', 'transport_h2'},
     'testing': set(),
@@ -89,7 +89,7 @@ DOUBLE = re.compile(r'env/sim/.*|.*testing[/.].*')
 # Where the machine is touched for real, or another's library is wrapped that touches it. All else
 # runs in the simulated world too, where one seed must give one run.
 REAL = ('src/env/posix/', 'src/rpc/', 'src/transport/h2/', 'src/transport/http/', 'src/server/', 'src/cmd/',
-        'src/engine/rocks/', 'src/api/admin/', 'src/api/br/', 'src/api/pd_http/', 'src/monitoring/status/',
+        'src/engine/rocks/', 'src/api/admin/', 'src/api/br/', 'src/api/pd_http/', 'src/status_port/',
         'src/console/', 'src/external_storage/', 'src/job/posix/', 'src/transfer/formats/', 'bench/',
         'tests/', 'fuzz/')
 MACHINE = re.compile(r'thread|future|condition_variable|semaphore|latch|barrier|stop_token|random|ctime|time\.h'
@@ -103,7 +103,7 @@ INNER_ROOMS = {'src/client/client.': 'client_grpc', 'src/client/grpc/': 'client_
                'src/codec/sst_block.': 'codec_sst', 'src/codec/zstd_frames.': 'codec_sst',
                'src/api/admin/': 'api_admin', 'src/api/pd_http/': 'api_admin', 'src/api/br/': 'api_br',
                'src/api/txn/status_source.': 'api_txn_status',
-               'src/monitoring/status/': 'monitoring_status', 'src/transfer/formats/': 'transfer_formats'}
+               'src/transfer/formats/': 'transfer_formats'}
 
 
 class Rule(NamedTuple):

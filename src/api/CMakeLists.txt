@@ -189,7 +189,7 @@ rutile_test(api
     txn/txn_old_reads_test.cc
     txn/txn_service_test.cc
     txn/txn_store_calls_test.cc
-  DEPS api_admin api_txn_status monitoring_status node proto)
+  DEPS api_admin api_txn_status status_port node proto)
 
 # Coprocessor queries, run in the simulator.
 rutile_test(queries

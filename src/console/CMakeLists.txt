@@ -23,7 +23,7 @@ rutile_library(console
     login.cc
     sessions.cc
     ${page_files}
-  DEPS api_admin monitoring_status node proto
+  DEPS api_admin status_port node proto
   LIBS nlohmann_json::nlohmann_json)
 
 rutile_test(console

@@ -56,7 +56,7 @@ rutile_library(server
     storage/foreign_data.cc
     storage/storage.cc
   DEPS base codec codec_crc env crypto wal engine txn store kv placement schedule transport transport_h2 client
-       access monitoring node transport_http api rpc api_admin api_br api_txn_status monitoring_status console config
+       access monitoring node transport_http api rpc api_admin api_br api_txn_status status_port console config
        recovery proto external_storage job transfer
   LIBS nlohmann_json::nlohmann_json ${PROFILER} ${RE2})
 

@@ -22,7 +22,6 @@
 #include "env/posix/memory_limit.h"
 #include "env/posix/posix_clock.h"
 #include "feed/feeds.h"
-#include "monitoring/status/node_metrics.h"
 #include "node/health/health_monitor.h"
 #include "node/node.h"
 #include "node/status/restorable.h"
@@ -55,6 +54,7 @@
 #include "server/storage/data_directory.h"
 #include "server/storage/storage.h"
 #include "server/telemetry.h"
+#include "status_port/node_metrics.h"
 #include "transport/h2/h2_channel.h"
 
 namespace rutile::server {

@@ -6,14 +6,14 @@
 #include "base/diagnostics/log.h"
 #include "base/diagnostics/metrics.h"
 #include "env/env.h"
-#include "monitoring/status/gc_reporter.h"
-#include "monitoring/status/node_metrics.h"
 #include "rpc/dispatch/call_metrics.h"
 #include "rpc/dispatch/slow_requests.h"
 #include "rpc/dispatch/unsupported_calls.h"
 #include "rpc/server/connection_limit.h"
 #include "server/events/event_log.h"
 #include "server/security/security.h"
+#include "status_port/gc_reporter.h"
+#include "status_port/node_metrics.h"
 
 namespace rutile::server {
 

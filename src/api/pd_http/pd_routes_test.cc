@@ -11,9 +11,9 @@
 #include "api/pd_http/pd_api.h"
 #include "api/pd_http/store_progress.h"
 #include "api/testing/node_testing.h"
-#include "monitoring/status/http_status.h"
 #include "schedule/plan/affinity_groups.h"
 #include "schedule/plan/scheduling_rules.h"
+#include "status_port/http_status.h"
 #include "transport/http/testing.h"
 
 namespace rutile::rpc {

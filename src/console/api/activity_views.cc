@@ -15,11 +15,11 @@
 #include "codec/reserved_keys.h"
 #include "console/api/local_parts.h"
 #include "console/api/views.h"
-#include "monitoring/status/backup_metrics.h"
 #include "node/feeds_json.h"
 #include "node/status/listed_fences.h"
 #include "node/status/restorable.h"
 #include "node/status/status_codec.h"
+#include "status_port/backup_metrics.h"
 
 namespace rutile::rpc::console {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "console/api/api.h"
-#include "monitoring/status/node_metrics.h"
+#include "status_port/node_metrics.h"
 #include "store/store.h"
 
 namespace rutile::server {

@@ -7,9 +7,9 @@
 #include "base/version.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/read_file.h"
-#include "monitoring/status/node_metrics.h"
 #include "server/diagnostics/host_facts.h"
 #include "server/ports/profiles.h"
+#include "status_port/node_metrics.h"
 #include "transport/h2/certificate.h"
 
 namespace rutile::server {

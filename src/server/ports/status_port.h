@@ -5,8 +5,8 @@
 #include <string>
 
 #include "base/status.h"
-#include "monitoring/status/http_status.h"
 #include "server/ports/port_deps.h"
+#include "status_port/http_status.h"
 
 namespace rutile::server {
 

@@ -1,4 +1,4 @@
-#include "monitoring/status/node_metrics.h"
+#include "status_port/node_metrics.h"
 
 #include <sys/resource.h>
 #include <unistd.h>
@@ -13,10 +13,10 @@
 #include "env/posix/allocator.h"
 #include "env/posix/cpu_limit.h"
 #include "feed/feeds.h"
-#include "monitoring/status/backup_metrics.h"
-#include "monitoring/status/feed_metrics.h"
 #include "node/admission_control.h"
 #include "node/health/health_monitor.h"
+#include "status_port/backup_metrics.h"
+#include "status_port/feed_metrics.h"
 #include "store/store.h"
 
 namespace rutile::rpc {

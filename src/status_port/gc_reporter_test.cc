@@ -1,5 +1,5 @@
 // Tests how a node logs and counts its GC rounds.
-#include "monitoring/status/gc_reporter.h"
+#include "status_port/gc_reporter.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

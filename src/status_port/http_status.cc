@@ -1,4 +1,4 @@
-#include "monitoring/status/http_status.h"
+#include "status_port/http_status.h"
 
 #include <fmt/core.h>
 
@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "api/pd_http/pd_routes.h"
-#include "monitoring/status/node_metrics.h"
 #include "node/health/health_monitor.h"
+#include "status_port/node_metrics.h"
 #include "transport/http/server.h"
 
 namespace rutile::rpc {

@@ -1,4 +1,4 @@
-#include "monitoring/status/feed_metrics.h"
+#include "status_port/feed_metrics.h"
 
 #include <algorithm>
 #include <cstddef>

@@ -1,4 +1,4 @@
-#include "monitoring/status/gc_reporter.h"
+#include "status_port/gc_reporter.h"
 
 #include <string_view>
 

@@ -1,4 +1,4 @@
-#include "monitoring/status/http_status.h"
+#include "status_port/http_status.h"
 
 #include <arpa/inet.h>
 #include <gmock/gmock.h>
@@ -14,8 +14,8 @@
 #include "api/admin/services.h"
 #include "api/testing/node_testing.h"
 #include "console/assets.h"
-#include "monitoring/status/node_metrics.h"
 #include "proto/rutile/node.pb.h"
+#include "status_port/node_metrics.h"
 #include "transport/http/testing.h"
 
 namespace rutile::rpc {

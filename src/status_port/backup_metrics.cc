@@ -1,4 +1,4 @@
-#include "monitoring/status/backup_metrics.h"
+#include "status_port/backup_metrics.h"
 
 #include <cstdint>
 #include <map>
