@@ -23,7 +23,7 @@ target_link_libraries(rutile_core_driver PRIVATE rutile_raft rutile_options ruti
 
 # Whole requests on three nodes, for bench/count-instructions.
 add_executable(rutile_request_driver request/request_driver.cc)
-target_link_libraries(rutile_request_driver PRIVATE rutile_node rutile_api rutile_engine rutile_env
+target_link_libraries(rutile_request_driver PRIVATE rutile_node rutile_api rutile_engine rutile_env_sim
                       rutile_proto fmt::fmt rutile_options rutile_warnings)
 rutile_allocator(rutile_request_driver)
 

@@ -27,7 +27,7 @@ const char* const kBuildType = "@BUILD_TYPE@";
 endif()
 
 function(rutile_record_commit target)
-  set(output "${CMAKE_CURRENT_BINARY_DIR}/commit.cc")
+  set(output "${CMAKE_CURRENT_BINARY_DIR}/${target}_commit.cc")
   add_custom_target(${target}_commit
     COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${output}" "-DSOURCE=${PROJECT_SOURCE_DIR}"
             "-DBUILD_TYPE=${CMAKE_BUILD_TYPE}"

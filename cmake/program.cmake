@@ -1,4 +1,4 @@
-# Installs and packages the `rutile` binary.
+# Installs and packages the `rutile` binary and its simulator.
 #
 #   cmake --install <tree> --component program --prefix <directory>  <directory>/bin/rutile
 #   scripts/package                                                  all files of a release
@@ -6,11 +6,13 @@
 # The tar archive bundles libraries and their dependencies. Use RPATH, because RUNPATH does not apply to
 # indirect dependencies. The build uses the same path: CMake would otherwise reserve its space with empty entries,
 # which make the binary load libraries from the current directory.
-set_target_properties(rutile PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/rutile" BUILD_WITH_INSTALL_RPATH ON
-                      INSTALL_RPATH_USE_LINK_PATH ON)
-set_property(TARGET rutile APPEND PROPERTY INSTALL_RPATH ${CMAKE_BUILD_RPATH})
-target_link_options(rutile PRIVATE -Wl,--disable-new-dtags)
+set_target_properties(rutile rutile-sim PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH_USE_LINK_PATH ON)
+set_property(TARGET rutile PROPERTY INSTALL_RPATH "$ORIGIN/../lib/rutile" ${CMAKE_BUILD_RPATH})
+set_property(TARGET rutile-sim PROPERTY INSTALL_RPATH "$ORIGIN" ${CMAKE_BUILD_RPATH})
+set_property(TARGET rutile rutile-sim APPEND PROPERTY LINK_OPTIONS -Wl,--disable-new-dtags)
 install(TARGETS rutile RUNTIME COMPONENT program)
+# It is optional because the demo does not build it. scripts/package does.
+install(TARGETS rutile-sim RUNTIME DESTINATION lib/rutile COMPONENT program OPTIONAL)
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 install(DIRECTORY ${packaging}/monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/rutile COMPONENT program)
 install(PROGRAMS ${packaging}/scheduled-backup DESTINATION ${CMAKE_INSTALL_DATADIR}/rutile COMPONENT program)

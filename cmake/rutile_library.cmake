@@ -141,7 +141,7 @@ function(rutile_test module)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LIBS" ${ARGN})
   list(TRANSFORM ARG_DEPS PREPEND rutile_ OUTPUT_VARIABLE deps)
   add_executable(${module}_test ${ARG_SOURCES})
-  target_link_libraries(${module}_test PRIVATE ${deps} ${ARG_LIBS} rutile_options rutile_warnings
+  target_link_libraries(${module}_test PRIVATE ${deps} ${ARG_LIBS} rutile_env_sim rutile_options rutile_warnings
                         fmt::fmt GTest::gmock GTest::gtest_main)
   # Optimizing test code costs far more compile time than it saves when the tests run.
   rutile_compile(${module}_test OPTIMIZATION -O0 USES gtest ${ARG_DEPS})

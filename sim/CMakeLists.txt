@@ -114,7 +114,7 @@ rutile_library(sim
     workloads/timestamp_workload.cc
     workloads/transaction_records.cc
     workloads/transaction_workload.cc
-  DEPS base codec env raft raft_testing wal engine mvcc cop store kv feed placement client node proto
+  DEPS base codec env env_sim raft raft_testing wal engine mvcc cop store kv feed placement client node proto
        api api_txn_status transport sim_oracle sim_picture recovery)
 
 rutile_test(sim

@@ -84,25 +84,32 @@ rutile_library(cmd SOURCES
   serve/tidb.cc
   serve/tikv_file.cc
   sim/sim_command.cc
-  sim/sim_jobs.cc
-  sim/sim_run.cc
-  sim/sim_scenarios.cc
-  sim/sim_totals.cc
   wal/wal_command.cc
   wal/wal_dump.cc
   wal/wal_stats.cc
   wal/wal_transfer.cc
-  DEPS admin client client_grpc cop node proto server sim transfer transfer_formats
+  DEPS admin client client_grpc cop node proto server transfer transfer_formats
   LIBS rutile_load CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT} ${RE2} OpenSSL::Crypto)
 
 # The first copy of a template instantiation wins, so the modules on the data path precede the less optimized ones.
-add_executable(rutile)
 set(modules base codec env crypto raft wal engine mvcc txn cop store kv feed placement proto transport
             transport_h2 access api rpc rpc_dispatch client client_grpc job transfer api_br load cmd)
 list(TRANSFORM modules PREPEND rutile_)
-target_link_libraries(rutile PRIVATE ${modules})
+add_executable(rutile sim/sim_launcher.cc)
+target_link_libraries(rutile PRIVATE ${modules} rutile_warnings)
 rutile_allocator(rutile)
 rutile_record_commit(rutile)
+
+# `rutile sim` executes this binary, which is the same program with the simulator in it.
+add_executable(rutile-sim sim/sim_dispatch.cc sim/sim_jobs.cc sim/sim_run.cc sim/sim_scenarios.cc sim/sim_totals.cc)
+target_link_libraries(rutile-sim PRIVATE ${modules} rutile_sim rutile_warnings nlohmann_json::nlohmann_json)
+rutile_optimization(cmd optimization)
+rutile_compile(rutile-sim OPTIMIZATION ${optimization} USES sim)
+rutile_allocator(rutile-sim)
+rutile_record_commit(rutile-sim)
+# `rutile sim` rebuilds it if it is the older of the two.
+add_dependencies(rutile-sim rutile)
+set_property(TARGET rutile-sim PROPERTY LINK_DEPENDS $<TARGET_FILE:rutile>)
 
 # These tests need no cluster. The commands are tested end to end in tests/cluster.
 rutile_test(cmd

@@ -98,7 +98,7 @@ rutile_library(engine_testing
 # A simulated disk for RocksDB, and a model of what may survive its faults.
 rutile_library(engine_faults
   SOURCES testing/crash_model.cc testing/rocks_disk.cc
-  DEPS base codec crypto engine env
+  DEPS base codec crypto engine env env_sim
   LIBS ${rocksdb})
 
 rutile_test(rocks_faults

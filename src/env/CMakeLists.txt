@@ -18,6 +18,12 @@ rutile_library(env
     posix/thread_executor.cc
     posix/thread_pool.cc
     posix/thread_priority.cc
+  DEPS base)
+rutile_install(env IN client CLIENT env.h)
+
+# The simulated machine. Only tests and the simulator link it.
+rutile_library(env_sim
+  SOURCES
     sim/disk_faults.cc
     sim/machine.cc
     sim/sim_clock.cc
@@ -27,8 +33,7 @@ rutile_library(env
     sim/sim_log.cc
     sim/sim_network.cc
     sim/world.cc
-  DEPS base)
-rutile_install(env IN client CLIENT env.h)
+  DEPS base env)
 
 rutile_test(env
   SOURCES

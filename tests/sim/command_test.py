@@ -5,6 +5,7 @@
 import json
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -28,6 +29,20 @@ class SimCommand(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.folder = pathlib.Path(folder.name)
+
+    def test_the_production_binary_has_no_simulator_and_says_where_it_looks_for_one(self):
+        for name in (b'N6rutile3sim', b'N6rutile4raft7testing'):  # Classes in these namespaces.
+            self.assertIn(name, RUTILE.with_name('rutile-sim').read_bytes())
+            self.assertFalse(name in RUTILE.read_bytes(), name)
+        alone = shutil.copy(RUTILE, self.folder)
+        done = subprocess.run([alone, 'sim', '--verbs'], capture_output=True, text=True)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn(f'{self.folder}/rutile-sim: install a whole package', done.stderr)
+
+    def test_out_without_minimize_is_accepted_with_a_warning(self):
+        code, text, errors = sim('--seed', '5', '--print-script', '--out', 'unused.sim', cwd=self.folder)
+        self.assertEqual((code, errors), (0, 'warning: --out has no effect without --minimize\n'))
+        self.assertIn('seed 5', text)
 
     def test_bad_input_is_named(self):
         bad = self.folder / 'bad.sim'

@@ -214,7 +214,7 @@ class Page(unittest.TestCase):
         old = '  if (!tail.Append(std::move(message.slice))) {'
         edits = [('src/raft/core/core_follower.cc', old, f'  RUTILE_CHECK(verified.index < Index(20));\n{old}')]
         with tempfile.TemporaryDirectory() as folder:
-            planter = planting.Planter(ARGUMENTS.rutile.resolve().parents[2], 'rutile')
+            planter = planting.Planter(ARGUMENTS.rutile.resolve().parents[2], 'rutile-sim')
             rutile, misfit = planter.plant(edits, pathlib.Path(folder))
             self.assertIsNone(misfit)
             data = self.show('check', '--seed', '3', code=-signal.SIGABRT, rutile=rutile)

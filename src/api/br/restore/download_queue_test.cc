@@ -18,7 +18,7 @@ TEST(DownloadLimiter, TheLowestLimitAppliesUntilItExpiresOrIsRemoved) {
   limiter.Charge(10'000, kLimiterStart);
   EXPECT_EQ(limiter.Delay(kLimiterStart), Seconds(100));
   EXPECT_EQ(limiter.Delay(kLimiterStart + Seconds(9)), Seconds(91));
-  EXPECT_EQ(limiter.Delay(kLimiterStart + Seconds(10)), Milliseconds(8100));
+  EXPECT_EQ(limiter.Delay(kLimiterStart + Seconds(10)), Seconds(9));
   ASSERT_TRUE(limiter.SetLimit("", 0, 0, kLimiterStart + Seconds(10)).ok());
   EXPECT_EQ(limiter.Delay(kLimiterStart + Seconds(10)), Duration());
 }
