@@ -26,7 +26,8 @@ class Arguments(unittest.TestCase):
 
     def test_mistakes_are_refused(self):
         for command in ('test extnded', 'test all codec', 'test all -R codec wal', 'test all -r codec', 'test all -R',
-                        'test all --bogus', 'test all -V codec', 'demo --onec', 'build', 'build relase'):
+                        'test all --bogus', 'test all -V codec', 'demo --onec', 'demo /none', 'demo /bin/true',
+                        'demo /bin/true /bin/true', 'build', 'build relase'):
             with self.subTest(command):
                 self.assertEqual(self.exit_code(command), 2)
 
