@@ -21,18 +21,13 @@ TRUE, FALSE = {'1', 'selected'}, {'0', 'no row'}
 
 @dataclasses.dataclass
 class Case:
-    """One difference, in the words of the tool that has made the recording."""
+    """One difference, as query_differences.py describes it."""
     harm: str
     signatures: str  # Those of the expression, outermost first and separated by spaces.
     title: str  # The expression, followed by its constants and unusual settings in brackets.
     inputs: str  # The rows as `NAME = VALUE, ...; ...`, or for statistics the table's schema.
     theirs: str
     ours: str
-
-    @classmethod
-    def of(cls, query, difference):
-        texts = re.fullmatch(r'\d+: (.*)\n    with: (.*)\n    TiKV: (.*)\n    here: (.*)', difference.text, re.DOTALL)
-        return cls(difference.harm, ' '.join(query.subjects), *texts.groups())
 
     def calls(self, pattern):
         return re.fullmatch(pattern, self.signatures)

@@ -10,6 +10,8 @@ A rule's docstring has its title and its reason. The rule gets a Case, and retur
 import copy
 import re
 
+from sequences import classify, parts
+
 REWRITTEN, SAME_STATE, DIVERGED = object(), object(), object()
 RULES = []
 
@@ -23,26 +25,20 @@ SKIP_PESSIMISTIC_CHECK, FORCE_LOCK, SELF_ROLLED_BACK = 0, 1, 3
 class Case:
     """A request whose two answers differ, with the recorded steps before it."""
 
-    def __init__(self, recording, types, history, step, ours):
-        self.recording, self.types, self.history, self.step, self.ours = recording, types, history, step, ours
+    def __init__(self, types, history, step, ours):
+        self.types, self.history, self.step, self.ours = types, history, step, ours
         self.method, self.request, self.theirs = step
 
     @property
     def kinds(self):
-        return self.recording.classify(self.step, self.ours)
+        return classify(self.step, self.ours)
 
     def is_only(self, pattern):
         return all(re.search(pattern, kind) for kind in self.kinds)
 
-    def parts(self, answer, name):
-        """Returns the messages of this type in the answer, at any depth."""
-        return [part for _, field, value in self.recording.fields(answer)
-                if field.message_type and field.message_type.name == name
-                for part in (value if field.label == field.LABEL_REPEATED else [value])]
-
     def earlier(self, method, start_ts):
         """Returns the transaction's earlier steps with this method that have succeeded on TiKV."""
-        return [step for step in self.history if step.method == method and not self.recording.key_errors(step.answer)
+        return [step for step in self.history if step.method == method and not parts(step.answer, 'KeyError')
                 and start_ts in transactions_of(step.request)]
 
     def was_rolled_back(self, start_ts):
@@ -111,13 +107,13 @@ def errors_have_more_details(case):
     Programs that were written for Rutile may read them, and TiKV's clients ignore them.
     """
     before = copy.deepcopy(case.ours)
-    for pair in case.parts(case.ours, 'KvPair'):
+    for pair in parts(case.ours, 'KvPair'):
         if pair.key == pair.error.locked.key:
             pair.ClearField('key')
-    for lock in case.parts(case.ours, 'LockInfo'):
+    for lock in parts(case.ours, 'LockInfo'):
         if lock.shared_lock_infos:
             lock.CopyFrom(type(lock)(key=lock.key, lock_type=lock.lock_type, shared_lock_infos=lock.shared_lock_infos))
-    for theirs, ours in zip(*(case.parts(answer, 'AssertionFailed') for answer in (case.theirs, case.ours))):
+    for theirs, ours in zip(*(parts(answer, 'AssertionFailed') for answer in (case.theirs, case.ours))):
         if theirs.assertion == EXIST and not theirs.existing_commit_ts:
             ours.existing_start_ts = ours.existing_commit_ts = 0
     return REWRITTEN if case.ours != before else None
@@ -227,7 +223,7 @@ def locks_keep_their_bounds(case):
     A reader may have passed the lock because of that timestamp.
     """
     before = copy.deepcopy(case.ours)
-    for theirs, ours in zip(*(case.parts(answer, 'LockInfo') for answer in (case.theirs, case.ours))):
+    for theirs, ours in zip(*(parts(answer, 'LockInfo') for answer in (case.theirs, case.ours))):
         if sum(mutation.key == ours.key for step in case.earlier('KvPessimisticLock', ours.lock_version)
                for mutation in step.request.mutations) > 1:
             ours.min_commit_ts = min(ours.min_commit_ts, theirs.min_commit_ts)
@@ -241,8 +237,8 @@ def memory_locks_are_resolved(case):
 
     The next client is spared resolving them.
     """
-    for lock in case.parts(case.theirs, 'LockInfo'):
-        if lock.lock_type == PESSIMISTIC_LOCK and lock not in case.parts(case.ours, 'LockInfo') and any(
+    for lock in parts(case.theirs, 'LockInfo'):
+        if lock.lock_type == PESSIMISTIC_LOCK and lock not in parts(case.ours, 'LockInfo') and any(
                 not step.request.keys for step in case.earlier('KvResolveLock', lock.lock_version)):
             return case.without_effect() if case.method in ('KvPrewrite', 'KvPessimisticLock') else SAME_STATE
     return None
