@@ -15,6 +15,7 @@ set(extended_cases
     test_console.Views.test_regions_are_paged_and_found_while_the_view_refreshes
     test_copy_follow.Transactional.test_the_destination_has_whole_transactions_through_kills_of_everything
     test_damaged_ssts.DamagedSsts.test_replicas_that_are_all_damaged_combine_their_parts_and_apply_swaps_and_deletions
+    test_earlier.Fixtures.test_the_data_of_older_releases_is_read
     test_encryption.Encryption.test_a_cluster_is_encrypted_by_a_node_that_takes_the_place_of_another
     test_encryption.Encryption.test_a_node_without_a_key_joins_only_when_allowed_and_can_decrypt_the_cluster
     test_from_tikv.Keyspaces.test_ttls_are_kept_through_a_restart_of_pd_and_a_tso_that_is_ahead
@@ -68,6 +69,7 @@ set(soak_cases
     test_cold_reads
     test_copy_command.DeletedRanges
     test_divergence.Divergence.test_writes_and_splits_cause_no_difference_and_a_stopped_node_is_named
+    test_earlier.Fixtures.test_the_archived_data_is_read
     test_from_tikv.BrokenPromise
     test_from_tikv.Keyspaces.test_transactional_keys_have_a_safe_feed
     test_from_tikv.Passes
@@ -105,15 +107,17 @@ set(default_with_features drill)
 set(extended_with_features combined)
 # Features change nothing for these. Manifests configure the pods, the load of the incidents supports
 # no feature, nor does TiKV's facade,
-# the scenarios start no node, signals do not depend on features, and whole_restore chooses its own.
-set(never_with_features chart config_import from_tikv incidents pods scenarios signals whole_restore)
+# the scenarios and releases start no node, signals do not depend on features, and whole_restore and
+# the earlier fixtures choose their own.
+set(never_with_features chart config_import earlier from_tikv incidents pods releases scenarios signals
+    whole_restore)
 
 # These classes are tests of their own, because their files would take too long. None of their cases
 # may be listed above.
 set(separate_classes test_backup.Bucket test_copy_command.Clusters test_copy_command.Transactional
     test_copy_follow.Raw)
 # These files take longest, so they start first.
-set(long_files backup backup_safety change_feed combined console copy_command copy_follow encryption health
+set(long_files backup backup_safety change_feed combined console copy_command copy_follow earlier encryption health
     identity incidents job_contract job_safety join log_backup pd_ctl pitr pods regions replace statistics
     upgrade watch)
 # These files open fixtures that record their ports, so two runs of one must not overlap.
@@ -188,8 +192,3 @@ set_property(TEST cluster_cold_reads_soak cluster_combined APPEND PROPERTY LABEL
 # The demo's cluster holds this repository on a JuiceFS volume while it loses a node.
 add_test(NAME cluster_juicefs_demo COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/juicefs_demo.py $<TARGET_FILE:rutile>)
 set_tests_properties(cluster_juicefs_demo PROPERTIES SKIP_RETURN_CODE 77 LABELS soak)
-
-# Data directories that earlier releases wrote.
-add_test(NAME earlier_versions
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/earlier_versions $<TARGET_FILE:rutile>)
-set_tests_properties(earlier_versions PROPERTIES SKIP_RETURN_CODE 77 COST 100 LABELS extended)

@@ -36,7 +36,7 @@ KEY_COMMANDS = ('put', 'get', 'delete', 'delete-range', 'scan', 'batch-put', 'ca
 # Where tests create their directories. None means the system's temporary directory.
 scratch_root = None
 
-# The default ports and those of the fixtures in ../shared/compat lie between these ranges.
+# The default ports and those of the fixtures in earlier/ lie between these ranges.
 _PORTS = (*range(15000, 20000), *range(25000, 31000))
 
 # Under nohup, or in a script's background, children would inherit that these are ignored. Handlers are not inherited.

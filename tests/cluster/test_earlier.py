@@ -1,85 +1,68 @@
-"""Directories and backups that earlier versions wrote open, whole: those of tests/cluster/earlier, named for the
-commit of the program that wrote them.
+"""The data directories, backups and state files that earlier releases wrote can be read completely.
 
-    RUTILE=PROGRAM tests/cluster/test_earlier.py COMMIT      writes those of another version
+tests/cluster/earlier/make writes these fixtures and describes their files.
 """
+import contextlib
+import os
 import pathlib
-import sys
-import tarfile
+import subprocess
+import tempfile
 
-from features import without
-from harness import ClusterTest, run
+import features
+import harness
+import releases
+from harness import ClusterTest, Node, run, wait_until
 
-EARLIER = pathlib.Path(__file__).parent / 'earlier'
-PORT = 14171  # A cluster is known by its address.
-KINDS = {'plain': [], 'keyspace': ['--api-version', 'v2']}
-
-ROWS = [f'row{i:03}' for i in range(200)]
-GONE = set(ROWS[50:80]) | {ROWS[7]}
+FIXTURES = pathlib.Path(__file__).resolve().parent / 'earlier'
+FIRST_PORT = 24160
 
 
-def write(at, flags, backups=None):
-    def ok(*command, stdin=''):
-        result = run(*command, *flags, at=at, stdin=stdin)
-        if result.returncode:
-            raise AssertionError(f'{command}: {result.stderr}')
+class FixtureNode(Node):
+    """A node with only the fixture's flags, whose paths are relative to the unpacked fixture."""
 
-    if flags:
-        result = run('keyspace', 'create', flags[1], at=at)
-        assert result.returncode == 0, result.stderr
-    ok('batch-put', '-', stdin=''.join(f'{row}\tfirst\n' for row in ROWS))
-    ok('batch-put', '-', stdin=''.join(f'{row}\tvalue of {row}\n' for row in ROWS))
-    if backups:
-        ok('backup', 'create', backups)
-    ok('delete', ROWS[7])
-    ok('delete-range', ROWS[50], ROWS[80])
-    ok('put', 'lives', 'long', '--ttl', '4000000000')
-    ok('txn', stdin='put t-account 1\nput t-gone 1\n')
-    if backups:
-        ok('backup', 'create', backups)
-    ok('txn', stdin='begin pessimistic\nlock t-account\nput t-account 2\ndelete t-gone\ncommit\n')
-    if backups:
-        ok('backup', 'archive', backups, '--once')
+    def command(self):
+        return ['env', '-C', os.path.dirname(self.directory), harness.binary, 'serve', *self.flags]
 
 
-@without('keyspaces', 'encryption')  # The old directories decide these.
-class Earlier(ClusterTest):
-    def test_directories_open_whole(self):
-        found = sorted(EARLIER.glob('*/*.tar.xz'))
-        self.assertTrue(found)
-        for packed in found:
-            kind, name = packed.name.removesuffix('.tar.xz'), f'{packed.parent.name}-{packed.name}'
-            flags = ['--keyspace', 'shop'] if kind == 'keyspace' else []
-            with self.subTest(name):
-                with tarfile.open(packed) as tar:
-                    tar.extractall(self.path(name))
-                if kind == 'backup':
-                    node = self.serving(f'{name}/restored')
-                    self.assert_ok(run('backup', 'restore', self.path(f'{name}/data'), '--at', 'latest', at=node.address))
-                else:
-                    node = self.serving(f'{name}/data', *KINDS[kind], port=PORT)
-                rows = ''.join(f'{row}\tvalue of {row}\n' for row in ROWS if row not in GONE)
-                self.assert_ok(run('scan', 'row', 'rox', '--limit', '1000', *flags, at=node.address), rows)
-                self.assert_ok(run('get', 'lives', *flags, at=node.address), 'long\n')
-                self.assert_ok(run('txn', *flags, at=node.address, stdin='scan t- t.\n'), 't-account\t2\n')
-                node.kill()
+@features.without(*features.NAMES)  # Each fixture has its own flags.
+class Fixtures(ClusterTest):
+    def check(self, archives):
+        self.assertTrue(archives)
+        for archive in sorted(archives):
+            name = archive.name.removesuffix('.tar.xz')
+            with self.subTest(f'{archive.parent.name}/{name}'):
+                self.check_one(archive, *(archive.with_name(f'{name}.{suffix}').read_text()
+                                          for suffix in ('serve', 'read', 'expect')))
 
+    def check_one(self, archive, serve, read, expected):
+        with tempfile.TemporaryDirectory(dir=self.scratch) as directory, contextlib.ExitStack() as cleanup:
+            subprocess.run(['tar', '-xJf', archive], cwd=directory, check=True)
+            nodes = [FixtureNode(f'{directory}/n{index + 1}', *flags.split(), name=f'n{index + 1}',
+                                 port=FIRST_PORT + index) for index, flags in enumerate(serve.strip().splitlines())]
+            for node in nodes:
+                cleanup.callback(node.start().kill)
+            for node in nodes:
+                node.await_serving()
+                wait_until(f'the status of {node.name}', lambda: run('status', at=node.address).returncode == 0)
+            environment = dict(os.environ, RUTILE=harness.binary, RUTILE_ENDPOINTS=harness.endpoints(nodes),
+                               RUTILE_TIMEOUT_MS=str(1000 * harness.PATIENCE_SECONDS))
+            # At the limit, timeout also ends the commands that run in the background.
+            result = subprocess.run(['timeout', '-s', 'KILL', str(4 * harness.PATIENCE_SECONDS),
+                                     'bash', '-euo', 'pipefail', '-c', read], cwd=directory, env=environment, text=True,
+                                    stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+            reports = '\n'.join(line for node in nodes for line in node.report())
+            self.assertEqual(result.stdout, expected, reports)
+            self.assertEqual(result.returncode, 0, reports)
 
-def main(commit):
-    """A killed node's directories, so that the log has to be read."""
-    test = Earlier()
-    test.setUp()
-    (EARLIER / commit).mkdir(parents=True)
-    for kind, serve in KINDS.items():
-        node = test.node(kind, *serve, port=PORT).start().await_listening()
-        write(node.address, ['--keyspace', 'shop'] if kind == 'keyspace' else [],
-              backups=test.path('backup') if kind == 'plain' else None)
-        node.kill()
-    for kind in (*KINDS, 'backup'):
-        with tarfile.open(EARLIER / commit / f'{kind}.tar.xz', 'w:xz') as tar:
-            tar.add(test.path(kind), 'data')
-    test.doCleanups()
+    def test_the_data_of_the_last_release_is_read(self):
+        self.check(list(FIXTURES.glob(f'{releases.LAST}/*.tar.xz')))
 
+    def test_the_data_of_older_releases_is_read(self):
+        self.assertLessEqual(set(releases.ALL), {path.name for path in FIXTURES.iterdir()})
+        self.check([archive for archive in FIXTURES.glob('*/*.tar.xz') if archive.parent.name != releases.LAST])
 
-if __name__ == '__main__':
-    main(*sys.argv[1:])
+    def test_the_archived_data_is_read(self):
+        """These fixtures have random values and whole encrypted segments, which are too large for the repository."""
+        if not releases.ARCHIVE.exists():
+            self.skipTest('../shared/compat is missing')
+        self.check(list(releases.ARCHIVE.glob('*/*.tar.xz')))
