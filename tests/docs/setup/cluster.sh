@@ -20,8 +20,14 @@ for host in 10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.4 10.0.0.5 10.0.0.6; do
   printf '%s:x:0:0::/:/bin/sh\n' root rutile >"$machine/etc/passwd"
   printf '%s:x:0:\n' root rutile >"$machine/etc/group"
   cp "$REPOSITORY/packaging/rutile.toml" "$machine/etc/rutile"
-  ln -s "$(command -v rutile)" "$machine/bin/rutile"
+  ln -s "$(realpath "$(command -v rutile)")" "$machine/bin/rutile"
 done
+
+# A cluster is healthy slightly before all of its voters are known to work.
+await_cluster() {
+  rutile status --wait 4m
+  until rutile status | grep 'survives the loss of any one node'; do sleep 1; done
+}
 
 # start_cluster [LINE...]: starts n1 to n3 on the first three machines, with these further lines in their configuration files.
 start_cluster() {
@@ -31,7 +37,7 @@ start_cluster() {
     ssh 10.0.0.$n systemctl start rutile
   done
   export RUTILE_ENDPOINTS=10.0.0.1:20160,10.0.0.2:20160,10.0.0.3:20160
-  rutile status --wait 4m
+  await_cluster
 }
 
 # Starts the same nodes as docs/operate/secure.md does.
@@ -43,5 +49,5 @@ start_secured_cluster() {
     ssh 10.0.0.$n systemctl start rutile
   done
   export RUTILE_CREDENTIALS="$PWD/cluster/users/admin/credentials.toml"
-  rutile status --wait 4m
+  await_cluster
 }
