@@ -48,6 +48,7 @@ nav:
           - operate/kubernetes.md
           - operate/configuration.md
           - operate/upgrade.md
+          - operate/older-versions.md
       - Manage:
           - operate/nodes.md
           - operate/regions.md
