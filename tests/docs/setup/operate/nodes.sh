@@ -1,0 +1,3 @@
+. "$REPOSITORY/tests/docs/setup/cluster.sh"
+start_cluster
+rutile put greeting hello

@@ -1,0 +1,3 @@
+. "$REPOSITORY/tests/docs/setup/cluster.sh"
+start_secured_cluster
+rutile cert issue cluster batch --prefix batch/

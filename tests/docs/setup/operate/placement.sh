@@ -1,0 +1,2 @@
+. "$REPOSITORY/tests/docs/setup/cluster.sh"
+start_cluster

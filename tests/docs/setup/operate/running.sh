@@ -1,0 +1,1 @@
+. "$REPOSITORY/tests/docs/setup/cluster.sh"
