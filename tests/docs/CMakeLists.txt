@@ -12,5 +12,10 @@ function(rutile_page_test page)
   set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 LABELS "${ARGN}")
 endfunction()
 rutile_page_test(migrate/configuration)
+rutile_page_test(operate/secure extended)
+foreach(page access certificates clocks configuration disaster-recovery encryption log-tools nodes overload
+             placement regions running status upgrade)
+  rutile_page_test(operate/${page} soak)
+endforeach()
 
 add_test(NAME docs_transcript COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/transcript_test.py)
