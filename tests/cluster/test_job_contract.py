@@ -29,6 +29,7 @@ def under(prefix, pairs):
 
 
 def pid_of(running, prefix):
+    """The command must not end by itself meanwhile."""
     pid = running.process.pid
     return int(wait_until('process 1', pathlib.Path(f'/proc/{pid}/task/{pid}/children').read_text)) if prefix else pid
 
@@ -66,7 +67,6 @@ class Job:
         """A job with an end is slowed down to take about `seconds`."""
         rate = ('--rate-mib', f'{0.06 / seconds:.4f}') if seconds and not self.is_endless else ()
         self.running = Background(self.test, *self.arguments(), *rate, prefix=prefix)
-        self.pid = pid_of(self.running, prefix)
 
     def release(self):
         """Lets a job continue that is held up by a pipe instead of a rate."""
@@ -179,7 +179,6 @@ class Scan(Job):
         with end:
             self.running = Background(self.test, 'scan', '--prefix', self.name, '--endpoint', self.test.source,
                                       prefix=prefix, stdout=end.fileno())
-        self.pid = pid_of(self.running, prefix)
 
     def has_begun(self):
         return select.select([self.output], [], [], 0)[0]
@@ -202,7 +201,6 @@ class BatchPut(Job):
         with end:
             self.running = Background(self.test, 'batch-put', '--state', self.path, '--endpoint',
                                       self.test.destination, prefix=prefix, stdin=end.fileno())
-        self.pid = pid_of(self.running, prefix)
         self.input.write(b''.join(b'%s\t%s\n' % pair for pair in self.pairs.items()))
 
     def has_begun(self):
@@ -253,7 +251,7 @@ class Signals(ContractTest):
             self.start_jobs(60, prefix)
             for job in self.jobs:
                 cuts_over = isinstance(job, Follow) and number in (signal.SIGINT, signal.SIGTERM)
-                os.kill(job.pid, signal.SIGUSR1 if cuts_over else number)
+                os.kill(pid_of(job.running, prefix), signal.SIGUSR1 if cuts_over else number)
             for job in self.jobs:
                 result = job.finish()
                 if not job.is_endless:
@@ -266,7 +264,7 @@ class Signals(ContractTest):
             if not isinstance(job, (LogBackup, Watch, Scan, BatchPut)):
                 self.assertIn('resuming', job.running.errors())
             if job.is_endless:
-                os.kill(job.pid, signal.SIGTERM)
+                os.kill(pid_of(job.running, prefix), signal.SIGTERM)
                 self.assert_ok(job.running.finish())
 
     def test_each_signal_stops_a_job_and_the_same_command_resumes_it(self):
