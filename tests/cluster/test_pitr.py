@@ -3,6 +3,7 @@ import datetime
 import json
 import os
 import pathlib
+import re
 import subprocess
 import time
 
@@ -71,6 +72,23 @@ class Transactions(PitrTest):
         self.assertIn('3 segments', self.ok('verify').stdout)
         self.assertEqual(self.txn_keys(self.restored('--at', 'latest')), self.txn_keys(self.at))
 
+    def test_a_restore_says_that_it_leaves_out_newer_changes(self):
+        def restore(*flags):
+            return self.ok('restore', '--to-prefix', 'x', *flags)
+
+        self.start()
+        self.commit(self.at, 'put k old\n')
+        backup = json.loads(self.ok('create', '--json').stdout)
+        self.assertNotIn('leaves out', restore('--dry-run').stderr)
+        self.commit(self.at, 'put k new\n')
+        end = json.loads(self.ok('archive', '--once', '--json').stdout)['time']
+        advice = f"changes after {backup['time']}; to restore up to {end}, pass --at latest"
+        self.assertNotIn('leaves out', restore('--dry-run', '--at', 'latest').stderr)
+        self.assertIn(advice, restore('--dry-run', '--at', backup['id']).stderr)
+        for result in (restore('--dry-run', '--json'), restore('--json')):
+            self.assertIn(f"warning: this restore leaves out the log backup's {advice}", result.stderr)
+            self.assertEqual(json.loads(result.stdout)['timestamp'], backup['id'])
+
     def test_a_range_deletion_is_replayed(self):
         self.start()
         self.commit(self.at, 'put a 0\nput m1 0\nput z 0\n')
@@ -98,6 +116,10 @@ class Transactions(PitrTest):
         self.assert_error(self.backup('verify'), 70, 'gap', 'an import')
         self.assert_error(self.backup('restore', '--at', 'latest', '--to-prefix', 'y', at=self.at), 1,
                           'an import', 'the closest is --at')
+        dry_run = ('restore', '--dry-run', '--to-prefix', 'y')
+        warnings = self.ok(*dry_run).stderr
+        self.assertIn('has a gap after', warnings)
+        self.ok(*dry_run, '--at', re.search(r'pass --at (\d+)', warnings)[1])
         self.assertEqual(len(self.txn_keys(self.restored('--at', before)).splitlines()), 200)
 
         self.ok('create')

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "base/mutex.h"
@@ -14,6 +15,13 @@
 namespace rutile::backup {
 namespace {
 
+std::string DescribeLostLog(const std::string& location, const Catalog& catalog,
+                            std::uint64_t gap_after) {
+  return "the log backup in " + location + " has a gap after " + FormatTimestamp(gap_after) +
+         ", so the commits from then to " + FormatTimestamp(catalog.LogEnd()) +
+         " cannot be restored";
+}
+
 // Returns the timestamp to restore, given that backup `id` and the log backup cover everything up
 // to `log_end` without a gap.
 Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog& catalog,
@@ -22,18 +30,8 @@ Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog
   const bool has_gap = catalog.LogEnd() > log_end;
   const std::string closest =
       fmt::format("; the closest is {} {}", options.is_rollback ? "--to" : "--at", log_end);
-  const std::string gap = "the log backup in " + location + " has a gap after " +
-                          FormatTimestamp(log_end) + ", so the commits from then to " +
-                          FormatTimestamp(catalog.LogEnd()) + " cannot be restored";
-  if (!options.at) {
-    if (has_gap) {
-      options.work.on_note("warning: " + gap);
-    } else if (log_end > id) {
-      options.work.on_note("the log backup continues to " + FormatTimestamp(log_end) +
-                           "; give --at latest to restore up to there");
-    }
-    return id;
-  }
+  const std::string gap = DescribeLostLog(location, catalog, log_end);
+  if (!options.at) return id;
   if (*options.at == RestorePoint::End()) {
     if (has_gap) return Status(Code::kOutOfRange, gap + closest);
     if (!catalog.checkpoint_damage.ok()) {
@@ -221,6 +219,46 @@ Status PlanBulkChanges(const std::string& location, const RestoreOptions& option
   return {};
 }
 
+// Returns the newest timestamp to which the selected keys can be restored. Returns nothing if the
+// log backup has no changes of such keys, because they are raw and have no history.
+std::optional<std::uint64_t> FindLatestRestorable(Repository& repository, const Catalog& catalog,
+                                                  const std::vector<RewriteRule>& selected) {
+  const std::uint64_t backup = catalog.backups.back();
+  const std::vector<Segment> chain = ContiguousSegmentsFrom(backup, catalog.AllSegments());
+  if (chain.empty()) return backup;
+  // The result is only advice, so a failure to read the gaps must not prevent the restore.
+  const Result<BulkChanges> gaps = SummarizeGaps(repository, catalog);
+  if (!gaps.ok()) return chain.back().until;
+  const LogCoverage coverage = CoverageOf(SelectedBulkChanges({.selected = selected}, gaps.value()),
+                                          backup, chain.back().until);
+  if (!coverage.has_raw_history && std::ranges::all_of(selected, &RewriteRule::is_raw))
+    return std::nullopt;
+  if (!coverage.first_gap) return chain.back().until;
+  return std::max(backup, coverage.first_gap->first_ts() - 1);
+}
+
+// Says so if the log backup has changes that `plan` leaves out, and how to restore them. That is a
+// warning unless the user has chosen the time.
+void ReportNewerLog(Repository& repository, const Catalog& catalog, const RestorePlan& plan,
+                    const RestoreOptions& options) {
+  if (options.is_rollback || catalog.LogEnd() <= plan.at) return;
+  const std::optional<std::uint64_t> latest =
+      FindLatestRestorable(repository, catalog, plan.selected);
+  if (!latest) return;
+  const bool has_gap = *latest < catalog.LogEnd();
+  if (*latest > plan.at) {
+    options.work.on_note(fmt::format(
+        "{}: this restore leaves out the log backup's changes after {}; to restore up to {}, pass "
+        "--at {}{}",
+        options.at ? "note" : "warning", FormatTimestamp(plan.at), FormatTimestamp(*latest),
+        has_gap ? std::to_string(*latest) : "latest", options.at ? " instead" : ""));
+  }
+  if (has_gap && !options.at) {
+    options.work.on_note("warning: " +
+                         DescribeLostLog(repository.storage().location(), catalog, *latest));
+  }
+}
+
 }  // namespace
 
 Result<RestorePlan> PlanRestore(Repository& repository, codec::ApiVersion target,
@@ -255,6 +293,7 @@ Result<RestorePlan> PlanRestore(Repository& repository, codec::ApiVersion target
   RUTILE_ASSIGN_OR_RETURN(plan.selected, BuildRewriteRules(plan.backup, options.selection, target,
                                                            &BackupKeyspace::id));
   if (plan.at != id) RUTILE_RETURN_IF_ERROR(PlanBulkChanges(location, options, following, &plan));
+  ReportNewerLog(repository, catalog, plan, options);
   return plan;
 }
 
