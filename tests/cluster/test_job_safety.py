@@ -163,7 +163,7 @@ class Restores(BackupTest):
         running.await_line('archived')
         for dry_run in (('--dry-run',), ()):
             self.assert_ok(self.backup('archive', '--end', *dry_run, at=at))
-        self.assert_error(running.finish(), 1, 'has ended this log backup')
+        self.assertIn('has ended this log backup', self.assert_ok(running.finish()).stderr)  # Or systemd restarts it.
         self.assert_error(self.backup('archive', '--end', at=at), 1, 'already ended')
 
     def test_a_restore_is_verified_and_does_not_resume_over_other_writes(self):

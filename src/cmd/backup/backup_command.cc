@@ -151,13 +151,18 @@ Status RunLogBackup(BackupJob& job) {
     job.Print("archived up to " + until + ": " + FormatBackupSize(segment), std::move(json));
     return FlushOutput();
   };
-  return backup::LogBackupLoop(log_backup, *job.cluster, job.repository,
-                               {.interval = Seconds(job.flags.every_seconds),
-                                .checkpoint_interval = Seconds(job.flags.checkpoint_seconds),
-                                .once = job.flags.once,
-                                .on_segment = print,
-                                .on_note = job.work.on_note})
-      .Run();
+  backup::LogBackupLoop loop(log_backup, *job.cluster, job.repository,
+                             {.interval = Seconds(job.flags.every_seconds),
+                              .checkpoint_interval = Seconds(job.flags.checkpoint_seconds),
+                              .once = job.flags.once,
+                              .on_segment = print,
+                              .on_note = job.work.on_note});
+  Status status = loop.Run();
+  if (!loop.was_ended()) return status;
+  // After a failure, a service manager would start the log backup again.
+  job.result = status.message();
+  job.progress.PrintNote(job.result);
+  return {};
 }
 
 Status RestoreBackup(BackupJob& job) {

@@ -114,7 +114,10 @@ Status LogBackupLoop::CheckIsWanted() {
   if (has_record && !is_ended_) return {};
   // The error below names the time that it has reached, also if this last segment fails.
   if (CheckLocationIsPresent().ok()) static_cast<void>(log_backup_.Advance(/*must_seal=*/true));
-  RUTILE_RETURN_IF_ERROR(log_backup_.End(/*is_dry_run=*/false));
+  // The other process may have removed the barrier after this one last renewed it.
+  if (Status ended = log_backup_.End(/*is_dry_run=*/false); ended.code() != Code::kNotFound)
+    RUTILE_RETURN_IF_ERROR(ended);
+  was_ended_ = true;
   return Status(Code::kOutOfRange, "`rutile backup archive --end` has ended this log backup at " +
                                        FormatTimestamp(log_backup_.checkpoint()));
 }

@@ -45,6 +45,8 @@ class LogBackupLoop {
 
   // Returns an error that is not retried. An interruption is an error only with Options::once.
   Status Run();
+  // Returns whether the error of Run() only says that another process has ended the log backup.
+  bool was_ended() const { return was_ended_; }
 
  private:
   // Advances the checkpoint. Returns the segment that it has sealed, if any.
@@ -66,6 +68,7 @@ class LogBackupLoop {
   Instant next_segment_at_ = {};
   bool has_recorded_ = false;
   bool is_ended_ = false;  // The checkpoint that this process recorded has been removed.
+  bool was_ended_ = false;
   std::optional<Segment> last_segment_;  // The last segment that this process wrote.
   // The resource that the current step of Attempt() needs, for the warning if it fails.
   std::string waiting_for_;
