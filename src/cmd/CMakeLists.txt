@@ -23,6 +23,7 @@ rutile_library(cmd SOURCES
   backup/location_flags.cc
   backup/migrate_command.cc
   backup/migration_plan.cc
+  backup/migration_status.cc
   client_session.cc
   cluster/comparison_report.cc
   cluster/debug_bundle.cc

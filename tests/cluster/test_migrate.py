@@ -33,6 +33,11 @@ class MigrateTest(test_copy_follow.FollowTest):
         migration.await_line(f'"{phase}"')
         return migration
 
+    def progress(self):
+        """Returns the step, whether a command runs, whether it has switched, and the application's endpoints."""
+        status = json.loads(self.assert_ok(self.migrate('status', '--json')).stdout)
+        return status['step'], status['running'], status['switched'], status['application']['endpoints']
+
     def edit_plan(self, pattern, replacement):
         plan = pathlib.Path(self.path('migration/plan'))
         saved = plan.read_text()
@@ -101,6 +106,31 @@ class FromRutile(MigrateTest):
         self.assertEqual(self.read(self.source), self.read(self.destination))
         self.assertIn(b'new', self.read(self.source))
         self.assertNotIn('the destination has keys', result.stdout)
+
+    def test_status_says_where_the_application_belongs_and_what_to_run(self):
+        def assert_says(*words):
+            text = self.assert_ok(self.migrate('status')).stdout
+            for word in words:
+                self.assertIn(word, text)
+
+        self.start_pair()
+        self.assert_error(self.migrate('status'), 1, 'does not exist')
+        self.write(self.source, {b'a': b'1'})
+        migration = self.started()
+        wait_until('the first copy', lambda: self.progress() == ('following', True, False, self.source))
+        assert_says(f'belongs on the old cluster, {self.source}', 'next: run `rutile migrate cutover --dir')
+        migration.stop(signal.SIGKILL)
+        assert_says('running: no', 'the same `rutile migrate start`')
+        self.switch(lambda: self.assertEqual(self.progress(), ('cutover', True, False, self.source)))
+        self.assertEqual(self.progress(), ('switched', False, True, self.destination))
+        assert_says('cutover: succeeded', f'belongs on the new cluster, {self.destination}', '`rutile migrate back')
+
+        self.assert_error(self.migrate('back', '--stop-writers', 'false'), 1, 'do not switch')
+        assert_says('none has succeeded', f'belongs on the new cluster, {self.destination}', 'run `rutile migrate back')
+        self.assert_ok(self.migrate('cutover', '--writers-stopped'))
+        for node in self.nodes:
+            node.kill()
+        assert_says('cutover: succeeded', f'belongs on the old cluster, {self.source}', 'a new --dir')
 
     def test_a_cutover_that_fails_does_not_go_on_asking_to_stop_the_writers(self):
         self.start_pair()
@@ -240,6 +270,7 @@ class FromTikv(MigrateTest, test_from_tikv.TikvTest):
         self.write(self.source, {b'a': b'1', b'b': b'2'})
         migration = self.started(phase='pass')
         self.assertFalse(json.loads(migration.lines()[0])['has_feed'])
+        self.assertEqual(self.progress(), ('passes', True, False, self.source))
         self.assertGreater(json.loads(migration.lines()[1])['predicted_pause_ms'], 0)
         self.switch(lambda: self.write(self.source, {b'a': None, b'c': b'3'}))
         self.assert_ok(migration.finish())

@@ -2,7 +2,7 @@
 //
 // The subcommands share a directory with three locks. `start` and `back` hold "plan" while they
 // run, and `cutover` holds "cutover". Whichever is copying holds "turn", which the first two give
-// up for as long as a cutover runs.
+// up for as long as a cutover runs. `status` only tests whether the first two locks are held.
 
 #include <fmt/core.h>
 #include <poll.h>
@@ -20,6 +20,7 @@
 #include "base/printable.h"
 #include "cmd/backup/copy_follow.h"
 #include "cmd/backup/migration_plan.h"
+#include "cmd/backup/migration_status.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
 #include "external_storage/cloud/system.h"
@@ -43,10 +44,6 @@ struct MigrateFlags {
   std::optional<std::int64_t> timeout_ms = {};
 };
 
-std::string NameOfSide(const ClientFlags& side) {
-  return side.endpoints + (side.keyspace.empty() ? "" : ", keyspace " + Printable(side.keyspace));
-}
-
 // One run of a subcommand. Not thread-safe.
 class MigrateCommand {
  public:
@@ -62,7 +59,7 @@ class MigrateCommand {
     if (flags_.copy.options.is_dry_run) return {};
     std::error_code ignored;  // Locking reports the error.
     std::filesystem::create_directories(directory_, ignored);
-    RUTILE_ASSIGN_OR_RETURN(const Lock running, AwaitLock("plan", Duration()));
+    RUTILE_ASSIGN_OR_RETURN(const Lock running, AwaitLock("plan", 3 * kLockPollInterval));
     {
       RUTILE_ASSIGN_OR_RETURN(const Lock turn, AwaitLock("turn", Duration()));
       RUTILE_ASSIGN_OR_RETURN(const auto earlier, MigrationPlan::Load(directory_));
@@ -150,18 +147,14 @@ class MigrateCommand {
   }
 
   Status LoadPlan() {
-    RUTILE_ASSIGN_OR_RETURN(const std::optional<MigrationPlan> plan,
-                            MigrationPlan::Load(directory_));
-    if (!plan) return Refuse("does not exist; give the --dir of `rutile migrate start`");
-    plan_ = *plan;
+    RUTILE_ASSIGN_OR_RETURN(plan_, MigrationPlan::LoadExisting(directory_));
     plan_.flags.buffer_bytes = flags_.buffer_bytes.value_or(plan_.flags.buffer_bytes);
     plan_.flags.timeout_ms = flags_.timeout_ms.value_or(plan_.flags.timeout_ms);
     return {};
   }
 
-  const char* StateName() const { return plan_.is_way_back ? "back.state" : "copy.state"; }
-  std::string StatePath() const { return directory_ + "/" + StateName(); }
-  bool HasState() const { return files_->Exists(StateName()); }
+  std::string StatePath() const { return directory_ + "/" + plan_.StateName(); }
+  bool HasState() const { return files_->Exists(plan_.StateName()); }
 
   Result<std::string> IdentityOfClusters() const {
     RUTILE_ASSIGN_OR_RETURN(copy::Options options, CopyOptionsOf(plan_.flags));
@@ -269,8 +262,7 @@ class MigrateCommand {
       if (plan_.has_switched) break;
       std::atomic<bool> has_yielded = false;
       job::Process::Thread poller = process_.Every(2 * kLockPollInterval, [&] {
-        if (files_->Lock("cutover.lock").status().code() == Code::kAlreadyExists)
-          has_yielded = true;
+        if (IsMigrationLockHeld(directory_, "cutover")) has_yielded = true;
         job::SetSuspended(has_yielded);
       });
       const Result<migration::Options> options = NextOptions();
@@ -341,11 +333,15 @@ void AddMigrate(CLI::App& app, int* exit_code) {
       "migrate", "Move a running application's keys from TiKV or Rutile, with a short pause");
   parent->require_subcommand(1);
   const auto flags = std::make_shared<MigrateFlags>();
-  const auto add = [&](const char* name, const char* what, Status (MigrateCommand::*action)()) {
+  const auto add_plain = [&](const char* name, const char* what) {
     CLI::App* command = parent->add_subcommand(name, what);
     command->add_option("--dir", flags->directory, "Directory for the migration's plan and state")
         ->capture_default_str();
     command->add_flag("--json", flags->copy.as_json, "Print JSON");
+    return command;
+  };
+  const auto add = [&](const char* name, const char* what, Status (MigrateCommand::*action)()) {
+    CLI::App* command = add_plain(name, what);
     OnRun(*command, exit_code, [flags, action] { return (MigrateCommand(*flags).*action)(); });
     return command;
   };
@@ -354,6 +350,9 @@ void AddMigrate(CLI::App& app, int* exit_code) {
   AddCopyOptions(*start, flags->copy);
   start->add_flag("--dry-run", flags->copy.options.is_dry_run,
                   "Only list what would not carry over");
+  OnRun(
+      *add_plain("status", "Show the step reached, where the application belongs, and what to do"),
+      exit_code, [flags] { return PrintMigrationStatus(flags->directory, flags->copy.as_json); });
   for (CLI::App* command :
        {add("cutover", "Stop the writers, verify the copy, and say when to switch",
             &MigrateCommand::CutOver),

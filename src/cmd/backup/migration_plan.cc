@@ -79,6 +79,14 @@ Result<std::optional<MigrationPlan>> MigrationPlan::Load(const std::string& dire
       file.path() + " is not the plan of a migration, or a newer version of rutile wrote it");
 }
 
+Result<MigrationPlan> MigrationPlan::LoadExisting(const std::string& directory) {
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<MigrationPlan> plan, Load(directory));
+  if (plan) return *plan;
+  return Status(Code::kFailedPrecondition,
+                "the migration in " + directory +
+                    " does not exist; give the --dir of `rutile migrate start`");
+}
+
 Status MigrationPlan::Save(const std::string& directory) const {
   MigrationPlan plan = *this;
   // The cutover may have another working directory.

@@ -13,7 +13,11 @@ namespace rutile::cmd {
 struct MigrationPlan {
   // Returns nullopt if the directory has no plan.
   static Result<std::optional<MigrationPlan>> Load(const std::string& directory);
+  // Fails if the directory has no plan.
+  static Result<MigrationPlan> LoadExisting(const std::string& directory);
   Status Save(const std::string& directory) const;
+  // Returns the name of the copy's state file for the current direction.
+  const char* StateName() const { return is_way_back ? "back.state" : "copy.state"; }
 
   CopyFlags flags = {};  // They describe the current direction. Its overrides are not saved.
   // These three come from the migration::Survey.

@@ -62,6 +62,7 @@ constexpr CatalogEntry kExamples[] = {
      "--from a1:20160,a2:20160 --to b1:20160,b2:20160 --keys txn --follow --state shop.state"},
     {"copy", "--status shop.state"},
     {"migrate start", "--from pd1:2379,pd2:2379 --to n1:20160,n2:20160 --keys txn"},
+    {"migrate status", "--dir rutile-migration"},
     {"migrate cutover", "--stop-writers 'systemctl stop shop'"},
     {"migrate back", "--dir rutile-migration"},
     {"debug-bundle", "--out incident.tar.gz --profile 10s"},
