@@ -63,6 +63,7 @@ rutile_library(cmd SOURCES
   kv/key_commands.cc
   kv/line_editor.cc
   kv/lock_wait_reporter.cc
+  kv/pair_limits.cc
   kv/shell_history.cc
   kv/txn_shell.cc
   kv/watch_command.cc

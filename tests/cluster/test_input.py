@@ -35,6 +35,15 @@ class KeysAndValues(ClusterTest):
                           'too large', 'limit is 2000')
         self.assert_ok(run('get', 'kept', at=node.address), 'before\n')
 
+    def test_a_file_with_an_oversized_pair_is_rejected_before_any_write(self):
+        at = self.serving('data').address
+        for line, option in (('big\t' + 'v' * 9_000_000, 'max-entry-bytes'), ('k' * 9000 + '\tv', 'max-key-bytes')):
+            path = self.file('pairs', f'first\t1\n{line}\n')
+            for flags in ((), ('--dry-run',)):
+                self.assert_error(run('batch-put', path, *flags, at=at), 2, 'pair 2 of the input', 'too large', option)
+        self.assert_ok(run('scan', at=at), '')
+        self.assert_ok(run('batch-put', self.file('pairs', 'big\t' + 'v' * 2_000_000), at=at))
+
     def test_empty_keys_and_values_are_like_others(self):
         at = self.serving('data').address
         self.assert_ok(run('put', 'k', '', at=at))

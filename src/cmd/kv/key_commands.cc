@@ -15,6 +15,7 @@
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/jobs/rollback_command.h"
+#include "cmd/kv/pair_limits.h"
 #include "env/posix/read_file.h"
 #include "job/posix/progress_line.h"
 #include "job/posix/signals.h"
@@ -225,6 +226,10 @@ Status DoBatchPut(const KeyFlags& flags, TextFormat format, ClientSession& sessi
   RUTILE_ASSIGN_OR_RETURN(const auto reader, InspectedReader::Open(flags.path, layout, session));
   bulk::LoadOptions options{flags.state_path, flags.client.keyspace, flags.is_dry_run};
   options.on_note = [&](const std::string& note) { line.PrintNote(note); };
+  PairLimits limits(session);
+  options.check_pair = [&](const RawClient::Pair& pair) {
+    return limits.Check(pair.first, pair.second);
+  };
   options.on_validated = [&](std::span<const PairWithTtl> first) {
     for (const std::string& warning : reader->TakeWarnings(first)) PrintWarning(warning);
     job::CatchSignals();

@@ -7,6 +7,7 @@
 #include <sstream>
 #include <utility>
 
+#include "client/routing/key_codec.h"
 #include "codec/crc64.h"
 #include "job/state_file.h"
 
@@ -24,6 +25,38 @@ constexpr std::size_t kPairOverheadBytes = 64;
 std::size_t SizeOf(const client::RawClient::Pair& pair) {
   return pair.first.size() + pair.second.size() + kPairOverheadBytes;
 }
+
+// Passes on the pairs of another reader, and treats one that fails LoadOptions::check_pair as
+// malformed input.
+//
+// Not thread-safe.
+class CheckedPairReader final : public PairReader {
+ public:
+  CheckedPairReader(PairReader& reader, const LoadOptions& options)
+      : reader_(reader), options_(options) {}
+
+  Result<std::optional<PairWithTtl>> Next() override {
+    Result<std::optional<PairWithTtl>> entry = reader_.Next();
+    if (!entry.ok() || !entry.value()) return entry;
+    ++position_;
+    Status status = options_.check_pair(entry.value()->pair);
+    if (status.ok()) return entry;
+    return std::move(status).WithContext(
+        fmt::format("pair {} of the input, with the key {}", position_,
+                    client::DisplayKey(entry.value()->pair.first)));
+  }
+
+  bool Rewind() override {
+    if (!reader_.Rewind()) return false;
+    position_ = 0;
+    return true;
+  }
+
+ private:
+  PairReader& reader_;
+  const LoadOptions& options_;
+  std::uint64_t position_ = 0;  // The number of pairs since the last Rewind().
+};
 
 // Writes pairs in batches. With a state file, it saves a checkpoint after each
 // batch: the number of pairs so far, and a checksum of them and the destination. A later run skips
@@ -172,7 +205,8 @@ Result<bool> ValidateAndRewind(PairReader& reader) {
 
 }  // namespace
 
-Result<std::uint64_t> Load(BulkJob& job, PairReader& reader, const LoadOptions& options) {
+Result<std::uint64_t> Load(BulkJob& job, PairReader& input, const LoadOptions& options) {
+  CheckedPairReader reader(input, options);
   Entries buffered;
   RUTILE_ASSIGN_OR_RETURN(const bool is_whole, BufferPairs(reader, options, &buffered));
   RUTILE_ASSIGN_OR_RETURN(const bool is_rewound, is_whole ? false : ValidateAndRewind(reader));
@@ -185,9 +219,11 @@ Result<std::uint64_t> Load(BulkJob& job, PairReader& reader, const LoadOptions& 
   if (writer.written() == 0 && job.cluster().process().CheckStop().ok()) return status;
   const char* const effect =
       options.state_path.empty() ? "safely repeats them (see --state)" : "skips them";
+  const bool would_fail_again =
+      status.code() == Code::kInvalidArgument || status.reason() == Reason::kEntryTooLarge;
   return status.WithMessage(fmt::format(
-      "{}; the first {} pairs were written. To resume, run the same command again, which {}",
-      status.message(), writer.written(), effect));
+      "{}; the first {} pairs were written. To resume, {}run the same command again, which {}",
+      status.message(), writer.written(), would_fail_again ? "correct that and " : "", effect));
 }
 
 }  // namespace rutile::bulk
