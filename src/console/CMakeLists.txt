@@ -11,6 +11,7 @@ rutile_library(console
   SOURCES
     api/activity_views.cc
     api/api.cc
+    api/catalog_views.cc
     api/cluster_views.cc
     api/findings.cc
     api/gatherer.cc

@@ -80,9 +80,16 @@ class ConsoleLogin {
       sessions_.Close(request.Cookie(cookie_name_));
       return rejection;
     }
-    // Settings need the same right here as everywhere else.
-    if (request.path() != "/console/api/settings") return std::nullopt;
-    return AuthorizeHttp(guard_, credentials, "/rutile.Operator/GetSettings");
+    // Settings and users need the same rights here as everywhere else.
+    if (request.path() == "/console/api/settings")
+      return AuthorizeHttp(guard_, credentials, "/rutile.Operator/GetSettings");
+    if (request.path() != "/console/api/users") return std::nullopt;
+    if (guard_.mode() == AccessControl::kAudit) {
+      return HttpMessage(403,
+                         "the console has no login until access control is on; list the users with "
+                         "`rutile access show`");
+    }
+    return AuthorizeHttp(guard_, credentials, "/rutile.Operator/GetAccess");
   }
 
   HttpResponse Show(const HttpRequest& request) {

@@ -1,4 +1,5 @@
 """The views of the web console, in a real browser and with real nodes."""
+import os
 import pathlib
 import subprocess
 import threading
@@ -6,6 +7,7 @@ import threading
 import harness
 from console import Console
 from features import without
+from followers import Background
 from harness import ClusterTest, endpoints, free_port, run, wait_until
 
 MARKUP = '<img>'
@@ -104,6 +106,44 @@ class Views(ClusterTest):
         nodes[0].kill()
         window.await_text('[role=alert]', 'is not responding', 'stale')
         self.assertEqual(window.errors(), [])
+
+    @without('keyspaces', 'tiny-regions')  # It needs the regions to be split at keyspaces, and nowhere else.
+    def test_keyspaces_are_named_and_rules_users_and_units_are_shown(self):
+        window = self.enterContext(Console())
+        status_address = f'127.0.0.1:{free_port()}'
+        at = self.serving('data', '--status-listen', status_address, '--api-version', 'v2',
+                          '--block-cache-bytes', '100000000', '--slow-request-ms', '1500').address
+        window.connect(status_address)
+        window.log_in()
+        shop = ('--keyspace', 'shop')
+        for command in (('keyspace', 'create', 'shop'), ('keyspace', 'create', 'spare'), ('put', MARKUP, 'v', *shop),
+                        ('rule', 'set', MARKUP, '--prefix', MARKUP, '--replicas', '1', '--on', 'disk!=hdd', *shop),
+                        ('access', 'grant', 'clerk', 'write', '--prefix', MARKUP, *shop),
+                        ('access', 'add-user', 'ada', '--token'), ('access', 'assign', 'ada', 'clerk')):
+            self.assert_ok(run(*command, at=at))
+        credentials = {flag: os.environ.get('RUTILE_' + flag.upper().replace('-', '_'))
+                       for flag in ('tls-ca', 'tls-cert', 'tls-key', 'token-file')}
+        Background(  # It fences its destination.
+            self, 'migrate', 'start', '--keys', 'raw', '--prefix', MARKUP, '--dir', self.path('migration'),
+            '--from', at, '--from-keyspace', 'shop', '--to', at, '--to-keyspace', 'spare',
+            *(f'--{side}-{flag}={value}' for side in ('from', 'to') for flag, value in credentials.items() if value))
+        for view, selector, *words in (
+                ('keyspaces', 'tbody tr', '1', 'shop', 'enabled'),
+                ('regions?keyspace=shop', 'tbody tr', 'shop txn all keys'),
+                (f'regions?keyspace=shop&q={MARKUP}1', 'tbody tr', f'shop raw {MARKUP}'),
+                ('node', 'tbody tr', f'shop raw {MARKUP}'),
+                ('rules', 'tbody tr', f'shop raw {MARKUP}', '1 voter', 'disk!=hdd', 'earlier groups'),
+                ('backups', 'tbody tr', f'spare raw {MARKUP}'),
+                ('users', 'tbody tr', 'ada', 'token', 'clerk'),
+                ('users', 'tbody tr', f'write on the prefix {MARKUP} in shop'),
+                ('settings', 'tbody tr', 'block-cache-bytes', '95.4 MiB'),
+                ('settings', 'tbody tr', 'slow-request-ms', '1.5 s')):
+            with self.subTest(view=view):
+                window.show(view)
+                window.await_text(selector, *words)
+                self.assertNotIn(r'\x00', window.texts('.view')[0])
+                self.assertEqual((window.texts('.view img'), window.overflowing(), window.errors()), ([], [], []))
+                window.save_picture('keyspaces-' + view.partition('?')[0])
 
     def test_regions_are_paged_and_found_while_the_view_refreshes(self):
         window = self.enterContext(Console())

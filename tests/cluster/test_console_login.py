@@ -12,6 +12,7 @@ from harness import PATIENCE_SECONDS, free_port, run, wait_until
 
 SESSION = '/console/api/session'
 DATA = '/console/api/nodes'
+USERS = '/console/api/users'
 
 
 def bearer(token):
@@ -47,7 +48,7 @@ class ConsoleLogin(TlsTest):
             self.secret = os.urandom(32).hex()
             path = self.file('secret', self.secret + '\n')
             os.chmod(path, 0o600)
-            flags += ['--access-control', 'on', '--secret-file', path]
+            flags += ['--access-control', 'on' if access is True else access, '--secret-file', path]
             self.client_flags += ['--token-file', path]
         self.server = self.serving('data', *flags)
 
@@ -130,6 +131,21 @@ class ConsoleLogin(TlsTest):
         wait_until('a certificate to identify its user',
                    lambda: '"user":"operator"' in fetch(port, SESSION, self.browser('operator')).text)
 
+    def test_only_administrators_see_the_users(self):
+        self.start(tls=True, access=True)
+        browser, token = self.browser(), self.add_reader('ada')
+        for port in (self.server.port, self.status_port):
+            self.assertEqual(fetch(port, USERS, browser).status, 401)
+            self.assertEqual(fetch(port, USERS, browser, headers=self.log_in(port, token)).status, 403)
+            self.assertEqual(json.loads(fetch(port, USERS, browser, headers=bearer(self.secret)).text), {
+                'users': [{'name': 'ada', 'authentication': 'token', 'roles': ['ada']}],
+                'roles': [{'name': 'ada', 'grants': [{'right': 'read', 'keyspace': None, 'prefix': ''}]}]})
+        self.assertEqual(fetch(self.status_port, USERS).status, 307)
+
+    def test_nobody_sees_the_users_while_access_control_only_audits(self):
+        self.start(access='audit')
+        self.assertEqual([fetch(self.status_port, path).status for path in (DATA, USERS)], [200, 403])
+
     def test_the_client_port_keeps_a_session_over_http2_for_the_console_only(self):
         self.start(tls=True, access=True)
         port = self.server.port
@@ -159,7 +175,7 @@ class ConsoleLogin(TlsTest):
 
     def test_access_control_without_tls_has_no_login(self):
         self.start(access=True)
-        for response in (fetch(self.status_port, DATA),
+        for response in (fetch(self.status_port, DATA), fetch(self.status_port, USERS),
                          fetch(self.status_port, SESSION, None, 'POST', bearer(self.secret))):
             self.assertEqual(response.status, 403)
             self.assertIn('needs TLS', response.text)

@@ -9,9 +9,11 @@
 #include <utility>
 
 #include "api/admin/job_status.h"
+#include "base/hex.h"
 #include "base/json.h"
 #include "base/printable.h"
 #include "codec/backup_progress.h"
+#include "codec/fences.h"
 #include "codec/reserved_keys.h"
 #include "console/api/local_parts.h"
 #include "console/api/views.h"
@@ -166,6 +168,16 @@ class OperationList {
   Json list_ = Json::array();
 };
 
+Json FencedRangesJson(const codec::Fence& fence) {
+  Json ranges = Json::array();
+  for (const auto& [is_raw, keys] : fence.ranges) {
+    ranges.push_back({{"is_raw", is_raw},
+                      {"start", EscapeBytes(keys.lower.substr(0, kMaxShownKeyBytes))},
+                      {"end", EscapeBytes(keys.upper.substr(0, kMaxShownKeyBytes))}});
+  }
+  return ranges;
+}
+
 }  // namespace
 
 Result<Json> SlowRequestsView(Gatherer& cluster, const HttpRequest&) {
@@ -292,10 +304,16 @@ Result<Json> BackupsView(Gatherer& cluster, const HttpRequest&) {
     for (const auto& item : items) all.push_back(ParseJson<Json>(ToJson(item)));
     return all;
   };
+  // Both lists of fences are in the order of the stored table.
+  const std::string encoded_fences(state->etcd.Get(codec::kFencesKey).value_or(""));
+  Json fences = list(node::ListFences(encoded_fences));
+  const codec::FenceTable table = codec::DecodeFences(encoded_fences).value_or(codec::FenceTable());
+  for (std::size_t i = 0; i < table.fences.size(); ++i)
+    fences[i]["ranges"] = FencedRangesJson(table.fences[i]);
   return Json{{"now_ms", cluster.now_ms()},
               {"restorable", std::move(restorable)},
               {"jobs", list(DescribeJobs(state->etcd, cluster.now_ms()))},
-              {"fences", list(node::ListFences(state->etcd.Get(codec::kFencesKey).value_or("")))},
+              {"fences", std::move(fences)},
               {"backups", BackupTimesJson(*state, codec::kLastBackupPrefix)},
               {"log_backups", BackupTimesJson(*state, codec::kLogCheckpointPrefix)},
               {"running", std::move(running)},

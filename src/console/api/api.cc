@@ -38,6 +38,9 @@ void AddApiRoutes(const Sources& sources, HttpRouter& router) {
   add("settings", RouteCost::kBlocking, SettingsView);
   add("feeds", RouteCost::kBlocking, FeedsView);
   add("backups", RouteCost::kCompute, BackupsView);
+  add("keyspaces", RouteCost::kCompute, KeyspacesView);
+  add("rules", RouteCost::kCompute, RulesView);
+  add("users", RouteCost::kCompute, UsersView);
 }
 
 void RegisterGatherCall(const Sources& sources, Executor& executor, Methods* methods) {

@@ -29,6 +29,18 @@ Json FindingsJson(Gatherer& cluster, const Gathered& recent) {
   return list;
 }
 
+// A status has region boundaries as they are stored. This adds the forms that the other views have.
+Json WithDecodedBoundaries(Json status) {
+  if (!status.contains("replicas")) return status;
+  for (Json& replica : status.at("replicas")) {
+    for (const std::string side : {"start", "end"}) {
+      const Result<std::string> stored = ParseKeyText(replica.value(side + "_key", ""));
+      replica[side] = KeyJson(stored.ok() ? stored.value() : "");
+    }
+  }
+  return status;
+}
+
 }  // namespace
 
 Result<Json> OverviewView(Gatherer& cluster, const HttpRequest&) {
@@ -37,6 +49,7 @@ Result<Json> OverviewView(Gatherer& cluster, const HttpRequest&) {
   const node::Health health = node.health().Evaluate();
   const Json problems = ParseJson<Json>(node::ToJson(node::ToHealthStatus(health)));
   const Json state = cluster.DescribeCluster();
+  const bool has_keyspaces = node.identity().api == codec::ApiVersion::kV2;
   std::uint64_t up = 0, bytes = 0, requests = 0;
   for (const Json& one : state.at("nodes")) {
     bytes += one.at("bytes").get<std::uint64_t>();
@@ -59,6 +72,7 @@ Result<Json> OverviewView(Gatherer& cluster, const HttpRequest&) {
                 {"unavailable", health.unavailable_regions},
                 {"under_replicated", health.under_replicated_regions}}},
               {"replicas", state.at("replicas")},
+              {"keyspaces", has_keyspaces ? node.placement().View()->keyspaces.size() : 0},
               {"bytes", bytes},
               {"requests_per_second", requests},
               {"moves", state.at("moves_under_way")},
@@ -87,7 +101,8 @@ Result<Json> NodeView(Gatherer& cluster, const HttpRequest& request) {
   RUTILE_ASSIGN_OR_RETURN(const StoreId store, NodeParam(request, "name", cluster.node()));
   const Gathered gathered = cluster.Gather(
       GatherRequest::STATUS, {store.IsZero() ? cluster.node().identity().store : store});
-  if (!gathered.parts.empty()) return ParseJson<Json>(gathered.parts.begin()->second.json());
+  if (!gathered.parts.empty())
+    return WithDecodedBoundaries(ParseJson<Json>(gathered.parts.begin()->second.json()));
   return Status(Code::kUnavailable,
                 "the node did not report its status; it is down, its disk is stalled, or it runs "
                 "an earlier release");

@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "base/hex.h"
+#include "base/printable.h"
+#include "codec/api_version.h"
 #include "codec/memcomparable.h"
 #include "console/api/views.h"
 #include "node/health/health.h"
@@ -94,10 +96,14 @@ struct RegionFilter {
   bool Matches(const Route& route, RegionState its_state) const {
     const store::Region& region = route.region;
     const auto holds = [&region](const std::string& key) { return region.Contains(key); };
+    const auto overlaps = [&region](const KeyRange& range) {
+      return !range.Intersect({region.start_key, region.end_key}).empty();
+    };
     return (id.IsZero() || id == region.id) && (!state || state == its_state) &&
            (store.IsZero() || region.PeerOn(store) != nullptr) &&
            (leader.IsZero() || (route.leader && route.leader->store == leader)) &&
            (stored_key.empty() || holds(stored_key)) &&
+           (keyspace.empty() || std::ranges::any_of(keyspace, overlaps)) &&
            (key_forms.empty() || std::ranges::any_of(key_forms, holds));
   }
 
@@ -107,6 +113,7 @@ struct RegionFilter {
   std::optional<RegionState> state = {};
   std::string stored_key = {};
   std::vector<std::string> key_forms = {};  // The forms in which a client's key may be stored.
+  std::vector<KeyRange> keyspace = {};  // The stored ranges of its raw and its transactional keys.
 };
 
 // Returns the enumerator whose name in `names` is the value of a query parameter, if it has one.
@@ -123,6 +130,24 @@ Result<std::optional<Enum>> EnumParam(const HttpRequest& request, const std::str
   return Status(Code::kInvalidArgument, name + " must be one of " + all);
 }
 
+// Selects the regions of the keyspace `name`. Unless `key` is empty, they must hold it as a raw or
+// as a transactional key of that keyspace.
+Status RestrictToKeyspace(node::Node& node, const std::string& name, const std::string& key,
+                          RegionFilter* filter) {
+  const std::shared_ptr<const placement::State> state = node.placement().View();
+  const placement::Keyspace* keyspace = placement::FindKeyspace(state->keyspaces, name);
+  if (keyspace == nullptr || node.identity().api != codec::ApiVersion::kV2)
+    return Status(Code::kNotFound, "the cluster has no keyspace named " + Printable(name));
+  for (const codec::KeyMode mode : {codec::KeyMode::kRaw, codec::KeyMode::kTransactional}) {
+    const std::string prefix = codec::KeyspacePrefix(mode, keyspace->id);
+    filter->keyspace.push_back(
+        {codec::EncodeMemcomparable(prefix),
+         codec::EncodeMemcomparable(codec::KeyspaceEnd(mode, keyspace->id))});
+    if (!key.empty()) filter->key_forms.push_back(codec::EncodeMemcomparable(prefix + key));
+  }
+  return {};
+}
+
 Result<RegionFilter> RegionFilterParams(const HttpRequest& request, node::Node& node) {
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id, NumberParam(request, "id", 0, 1));
   RegionFilter filter{.id = RegionId(id)};
@@ -134,6 +159,10 @@ Result<RegionFilter> RegionFilterParams(const HttpRequest& request, node::Node& 
   if (!stored) return Status(Code::kInvalidArgument, "hex must be pairs of hexadecimal digits");
   filter.stored_key = *std::move(stored);
   RUTILE_ASSIGN_OR_RETURN(const std::string key, ParseKeyText(request.Param("key").value_or("")));
+  if (const std::string name = request.Param("keyspace").value_or(""); !name.empty()) {
+    RUTILE_RETURN_IF_ERROR(RestrictToKeyspace(node, name, key, &filter));
+    return filter;
+  }
   if (key.empty()) return filter;
   filter.key_forms.push_back(codec::EncodeMemcomparable(key));
   if (node.identity().api == codec::ApiVersion::kV1) filter.key_forms.push_back(key);

@@ -29,6 +29,10 @@ Result<Json> NodesView(Gatherer& cluster, const HttpRequest& request);
 Result<Json> NodeView(Gatherer& cluster, const HttpRequest& request);
 Result<Json> SettingsView(Gatherer& cluster, const HttpRequest& request);
 
+Result<Json> KeyspacesView(Gatherer& cluster, const HttpRequest& request);
+Result<Json> RulesView(Gatherer& cluster, const HttpRequest& request);
+Result<Json> UsersView(Gatherer& cluster, const HttpRequest& request);
+
 Result<Json> HistoryView(Gatherer& cluster, const HttpRequest& request);
 Result<Json> HeatMapView(Gatherer& cluster, const HttpRequest& request);
 

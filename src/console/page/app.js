@@ -9,6 +9,7 @@
 import { api } from "./lib/api.js";
 import { h, patch } from "./lib/dom.js";
 import * as format from "./lib/format.js";
+import { loadKeyspaceNames } from "./lib/keys.js";
 import { badge, empty, link, notice } from "./lib/parts.js";
 import { currentRoute, href } from "./lib/route.js";
 import { currentTheme, onSystemThemeChange, otherTheme, switchTheme } from "./lib/theme.js";
@@ -18,6 +19,7 @@ import * as charts from "./views/charts.js";
 import * as events from "./views/events.js";
 import * as feeds from "./views/feeds.js";
 import * as heatmap from "./views/heatmap.js";
+import * as keyspaces from "./views/keyspaces.js";
 import * as locks from "./views/lock_waits.js";
 import { loginForm } from "./views/login.js";
 import * as node from "./views/node.js";
@@ -26,13 +28,15 @@ import * as operations from "./views/operations.js";
 import * as overview from "./views/overview.js";
 import * as region from "./views/region.js";
 import * as regions from "./views/regions.js";
+import * as rules from "./views/rules.js";
 import * as settings from "./views/settings.js";
 import * as slow from "./views/slow_requests.js";
 import * as tenants from "./views/tenants.js";
+import * as users from "./views/users.js";
 
 const VIEWS = new Map(Object.entries({
   overview, nodes, node, charts, regions, region, heatmap, tenants, slow, locks, events, operations, feeds, backups,
-  settings,
+  keyspaces, rules, users, settings,
 }));
 const REFRESH_MS = 3000;
 // The pause after a change of parameters, so that typing does not send a request for each letter.
@@ -64,7 +68,7 @@ async function load({ keepsCluster = false } = {}) {
     state.session ??= await api("session");
     const cluster = (keepsCluster && state.cluster) || await api("overview");
     update({ cluster });
-    const data = await view.load(params, cluster);
+    const [data] = await Promise.all([view.load(params, cluster), loadKeyspaceNames(cluster.keyspaces)]);
     update({ loaded: { view, hash: location.hash, data, time: Date.now() }, error: null });
   } catch (error) {
     if (error.status === undefined) reportError(error);

@@ -1,6 +1,7 @@
 // Shows what is wrong, what to do about it, and where the evidence is.
 import { h } from "./dom.js";
 import * as format from "./format.js";
+import { wholeKey } from "./keys.js";
 import { badge, dim, joined, link, notice, prose } from "./parts.js";
 
 function evidence({ kind, node, region, series }) {
@@ -16,9 +17,12 @@ const kindName = ({ kind }) => kind.replaceAll("_", " ");
 // A flapping node's text has a time span of its own.
 const findingSpan = ({ kind }) => kind !== "flapping_node" && dim(" in the last 30 s");
 
+// A finding quotes its key, which is then shown as in the other views.
+const description = ({ what, key }) => (key ? joined(what.split(`"${key.text}"`), wholeKey(key.text)) : what);
+
 const entry = (tone, label, span) => (item) => notice(tone,
   h("span.links", null, joined(evidence(item), " · ")),
-  h("b", null, h("span", { className: tone }, `${label(item)}: `), item.what), span?.(item),
+  h("b", null, h("span", { className: tone }, `${label(item)}: `), description(item)), span?.(item),
   item.do && h("p", null, prose(format.sentence(item.do))));
 
 // Findings come first, because they are the likely causes of the problems.

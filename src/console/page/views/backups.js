@@ -2,7 +2,8 @@
 import { api } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
-import { badge, column, numberColumn, prose, section, table } from "../lib/parts.js";
+import { keyRange } from "../lib/keys.js";
+import { badge, column, dim, numberColumn, prose, section, table } from "../lib/parts.js";
 import { eventTable } from "./events.js";
 
 export const title = "Backups";
@@ -35,12 +36,15 @@ function jobTable(rows) {
   });
 }
 
+const fencedRange = ({ is_raw: isRaw, start, end }) =>
+  h("div", null, dim(isRaw ? "Raw: " : "Transactional: "), keyRange(start, end));
+
 function fenceTable(rows) {
   return table({
     rows, whenEmpty: prose("No keys are fenced."),
     columns: [
       column("Fence", (fence) => h("code", null, fence.name)),
-      column("Keys", (fence) => fence.keys, "wrap"),
+      column("Keys", (fence) => fence.ranges.map(fencedRange), "wrap"),
       column("For", (fence) => fence.description, "wrap"),
     ],
   });

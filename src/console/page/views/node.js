@@ -72,7 +72,7 @@ const replicaTable = (rows) => table({
   rows, rowKey: (replica) => replica.region, whenEmpty: "No replica matches or needs attention.",
   columns: [
     column("Region", (replica) => regionLink(replica.region)),
-    column("Keys", (r) => r.kind !== "placement" && keyRange(r.start_key, r.end_key), "wrap"),
+    column("Keys", (r) => r.kind !== "placement" && keyRange(r.start.text, r.end.text), "wrap"),
     column("Role", role, "wrap"),
     ...["term", "applied", "committed", "durable", "last"].map(indexColumn),
     column("Log in memory", logUsage),

@@ -2,7 +2,7 @@
 import { api, tolerate } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
-import { wholeKey } from "../lib/keys.js";
+import { wholeEndKey, wholeKey } from "../lib/keys.js";
 import {
   badge, column, dim, nodeLink, notice, numberColumn, section, table, tile, tiles, unreachable,
 } from "../lib/parts.js";
@@ -21,10 +21,10 @@ export async function load({ id }) {
 }
 
 const boundaries = ({ start, end }) => table({
-  rows: [["Start", start], ["End (excluded)", end]],
+  rows: [["Start", start, wholeKey], ["End (excluded)", end, wholeEndKey]],
   columns: [
     column("Boundary", ([name]) => name),
-    column("Key", ([, { text }]) => (text ? wholeKey(text) : dim("unbounded")), "wrap"),
+    column("Key", ([, { text }, show]) => (text ? show(text) : dim("unbounded")), "wrap"),
     column("As stored, in hex", ([, { hex }]) => h("code", null, hex), "wrap"),
   ],
 });

@@ -2,7 +2,7 @@
 import { api } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
-import { keyRange } from "../lib/keys.js";
+import { keyRange, keyspaceNames } from "../lib/keys.js";
 import {
   badge, column, dim, dropdown, joined, nodeDropdown, nodeLink, numberColumn, regionLink,
   searchBox, table, toolbar,
@@ -25,11 +25,11 @@ export async function searchRegions(text, filters = {}) {
   return { ...answers[0], matched: byId.size, regions: [...byId.values()] };
 }
 
-export async function load({ q, node, leader, state, sort, offset }) {
+export async function load({ q, keyspace, node, leader, state, sort, offset }) {
   const order = sort === "bytes" || sort === "requests" ? "desc" : "asc";
   const [page, { nodes }] = await Promise.all([
-    q ? searchRegions(q, { node, leader, state })
-      : api("regions", { node, leader, state, sort, order, offset, limit: PAGE }),
+    q ? searchRegions(q, { keyspace, node, leader, state })
+      : api("regions", { keyspace, node, leader, state, sort, order, offset, limit: PAGE }),
     api("nodes")]);
   return { ...page, names: nodes.map(({ name }) => name) };
 }
@@ -51,6 +51,8 @@ function pager({ offset, matched, regions }) {
 export const render = (page, params) => [
   toolbar(
     searchBox(params, "q", "Find a key or a region id"),
+    keyspaceNames().length > 0 && dropdown(params, "keyspace", "Keyspace",
+      [["", "Any keyspace"], ...keyspaceNames().sort(format.byName).map((name) => [name, name])]),
     dropdown(params, "state", "State", [["", "Any state"], ...Object.entries(page.states).map(
       ([state, regions]) => [state, `${format.words(state)} (${format.count(regions)})`])]),
     nodeDropdown(params, page.names, "node", "Any node"),

@@ -1,6 +1,7 @@
 // The settings that the nodes run with, and where each value comes from.
 import { api } from "../lib/api.js";
 import { h } from "../lib/dom.js";
+import * as format from "../lib/format.js";
 import { badge, column, dim, prose, searchBox, table, tabs, toolbar, unreachable } from "../lib/parts.js";
 
 export const title = "Settings";
@@ -23,9 +24,22 @@ const FILTERS = new Map([
   ["differing", (setting) => new Set(variants(setting).map(({ value }) => value)).size > 1],
 ]);
 
+// The end of a setting's name gives the unit of its value.
+const UNITS = [
+  { suffix: "-bytes", plural: "bytes", show: format.bytes },
+  { suffix: "-ms", plural: "milliseconds", show: (ms) => format.duration(ms / 1000) },
+  { suffix: "-seconds", plural: "seconds", show: format.duration },
+];
+
+// Shows a number with its unit. That may round it, so the exact value is the tooltip.
+function withUnit(name, value) {
+  const unit = /^\d+$/.test(value) && UNITS.find(({ suffix }) => name.endsWith(suffix));
+  return unit ? h("code", { title: `${value} ${unit.plural}` }, unit.show(Number(value))) : h("code", null, value);
+}
+
 const values = (setting) => variants(setting).map(({ value, origin, names }, _, all) => h("div", null,
   all.length > 1 && dim(`${names.join(", ")}: `),
-  value === "" ? dim("unset") : h("code", null, value), " ", origin !== "default" && badge(origin)));
+  value === "" ? dim("unset") : withUnit(setting.name, value), " ", origin !== "default" && badge(origin)));
 
 export function render(answer, params) {
   const text = (params.q ?? "").toLowerCase();
