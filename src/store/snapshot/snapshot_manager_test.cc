@@ -59,7 +59,8 @@ TEST_F(SnapshotManagerTest, TheFileOfAnIgnoredSnapshotIsRemovedWhenTheLogHasPass
   const SnapshotFile file(files_, region.id, id);
   EXPECT_TRUE(files_.Exists(file.path()));
 
-  leader->Write({.payload = EncodeCommand({.epoch = region.epoch}), .done = [](const auto&) {}});
+  leader->Propose(
+      WriteRequest{.payload = EncodeCommand({.epoch = region.epoch}), .done = [](const auto&) {}});
   world_.RunFor(Seconds(3));
   EXPECT_FALSE(files_.Exists(file.path()));
 }
