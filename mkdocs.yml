@@ -41,6 +41,7 @@ nav:
       - migrate/keys.md
       - migrate/tidb.md
       - migrate/copy.md
+      - migrate/follow.md
   - Operate:
       - Deploy:
           - operate/production.md
@@ -62,13 +63,19 @@ nav:
           - operate/encryption.md
       - Back up:
           - operate/backup.md
-          - operate/restore.md
-          - operate/rollback.md
-          - operate/standby.md
+          - operate/backup-commands.md
           - operate/buckets.md
-          - operate/br.md
+          - operate/backup-encryption.md
+          - operate/log-backup.md
           - operate/raw-history.md
+          - operate/standby.md
+          - operate/br.md
           - operate/jobs.md
+      - Recover:
+          - operate/recover-keys.md
+          - operate/rollback.md
+          - operate/restore.md
+          - operate/failover.md
           - operate/fences.md
       - Diagnose:
           - operate/status.md

@@ -17,5 +17,12 @@ foreach(page access certificates clocks configuration disaster-recovery encrypti
              placement regions running status upgrade)
   rutile_page_test(operate/${page} soak)
 endforeach()
+rutile_page_test(operate/rollback extended)
+foreach(page operate/backup operate/backup-commands operate/backup-encryption operate/buckets
+             operate/failover operate/fences operate/jobs operate/log-backup operate/raw-history
+             operate/recover-keys operate/restore operate/standby
+             migrate/copy migrate/follow migrate/keys)
+  rutile_page_test(${page} soak)
+endforeach()
 
 add_test(NAME docs_transcript COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/transcript_test.py)
