@@ -41,6 +41,7 @@ class Net:
         self.names = names
         self.tag = f'rc{os.getpid() % 100000}'
         self.subnet = f'10.{64 + os.getpid() % 64}.{os.getpid() // 64 % 256}'
+        self.bridge_address = f'{self.subnet}.254'  # The nodes reach this process there.
         self.namespaces = {name: f'{self.tag}{name}' for name in names}
 
     def address(self, name):
@@ -52,7 +53,7 @@ class Net:
     def open(self):
         try:
             sh('ip', 'link', 'add', self.tag, 'type', 'bridge')
-            sh('ip', 'addr', 'add', f'{self.subnet}.254/24', 'dev', self.tag)
+            sh('ip', 'addr', 'add', f'{self.bridge_address}/24', 'dev', self.tag)
             sh('ip', 'link', 'set', self.tag, 'up')
             for name, namespace in self.namespaces.items():
                 inside, outside = f'{namespace}i', f'{namespace}o'
@@ -166,7 +167,8 @@ class Cluster:
     def __init__(self, arguments, net, scratch, flags=()):
         self.binary, self.client, self.net = str(arguments.binary), str(arguments.client), net
         os.environ['RUTILE_TEST_FEATURES'] = arguments.features
-        self.features = features.Features(features.selected(), scratch, map(net.address, net.names))
+        self.features = features.Features(features.selected(), scratch,
+                                          [*map(net.address, net.names), net.bridge_address])
         os.environ.update(self.features.environment)
         self.keyspace = features.keyspace_flags(self.features.names)
         harness.binary = self.binary
