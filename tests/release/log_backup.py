@@ -1,11 +1,6 @@
 """A backup by the previous release and a log backup from then on, which must restore to the final state."""
-import harness
+import contents
 from workload import Command, succeed
-
-
-def contents(cluster, endpoints):
-    return {'raw': succeed(cluster, 'scan', '', '', '--format', 'hex', '--limit', '10000000', at=endpoints),
-            'transactional': succeed(cluster, 'txn', '--format', 'hex', stdin='scan\n', at=endpoints)}
 
 
 class LogBackup:
@@ -25,22 +20,9 @@ class LogBackup:
     def _start(self, binary):
         self.command = Command(self._cluster, 'log-backup', 'backup', 'archive', *self._location, binary=binary)
 
-    def check_restore(self):
-        """Restores into a new node, and returns how it differs from the cluster. All writers must have stopped."""
-        cluster = self._cluster
-        source = contents(cluster, cluster.net.endpoints())
+    def check_restore(self, expected):
+        """Returns how a restore differs from the cluster's contents. All writers must have stopped."""
         self.command.check_running()
         self.command.stop()
-        succeed(cluster, 'backup', 'archive', '--once', *self._location)
-        succeed(cluster, 'backup', 'verify', *self._location)
-        target = harness.Node(f'{cluster.launcher.directory}/restored', *cluster.features.node_flags)
-        target.host = 'localhost'  # The certificate has this name.
-        target.flags += ('--advertise', target.address)
-        try:
-            target.start().await_serving()
-            succeed(cluster, 'backup', 'restore', *self._location, '--at', 'latest', at=target.address)
-            restored = contents(cluster, target.address)
-        finally:
-            target.kill()
-        print('restore: ' + ', '.join(f'{len(rows.splitlines())} {kind} keys' for kind, rows in restored.items()))
-        return [f'the restored {kind} keys differ from the source' for kind in source if source[kind] != restored[kind]]
+        succeed(self._cluster, 'backup', 'archive', '--once', *self._location)
+        return contents.check_restore(self._cluster, 'log-backup', self._location, 'latest', expected)

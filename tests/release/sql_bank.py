@@ -6,14 +6,13 @@ import random
 
 import pymysql
 import tidb
-from workload import Loops, succeed
+from workload import Loops, grant
 
 ACCOUNTS = 200
 
 
 def start_tidb(cluster):
-    for words in (('add-user', 'rutile-test'), ('grant', 'sql', 'admin'), ('assign', 'rutile-test', 'sql')):
-        succeed(cluster, 'access', *words)
+    grant(cluster, 'sql', 'admin')
     config = '[security]\n' + ''.join(f'cluster-ssl-{name} = "{os.environ["RUTILE_TLS_" + name.upper()]}"\n'
                                       for name in ('ca', 'cert', 'key'))
     return tidb.Server(f'{cluster.launcher.directory}/tidb', cluster.net.endpoints(), config)

@@ -1,4 +1,5 @@
 """The common parts of the release test's workloads."""
+import functools
 import subprocess
 import threading
 import traceback
@@ -11,6 +12,31 @@ def succeed(cluster, *words, stdin='', at=None):
     result = harness.run(*words, at=at or cluster.net.endpoints(), stdin=stdin, timeout=1800)
     assert result.returncode == 0, f'rutile {" ".join(words)}: {result.stdout[-500:]}{result.stderr[-2000:]}'
     return result.stdout
+
+
+def await_commit(writer):
+    before = writer.commits()
+    harness.wait_until(f'a commit of the {type(writer).__name__}', lambda: writer.commits() > before)
+
+
+@functools.cache
+def _add_user(cluster):
+    succeed(cluster, 'access', 'add-user', 'rutile-test')
+
+
+def grant(cluster, role, *rights):
+    """Gives a new role to the user whom the clients' certificate names."""
+    _add_user(cluster)
+    succeed(cluster, 'access', 'grant', role, *rights)
+    succeed(cluster, 'access', 'assign', 'rutile-test', role)
+
+
+def outside_node(cluster, name, *flags):
+    """Returns a node that forms a cluster of its own, with the same CA and secret. It is not started yet."""
+    node = harness.Node(f'{cluster.launcher.directory}/{name}', *flags, *cluster.features.node_flags,
+                        name=name, host=cluster.net.bridge_address)
+    node.host = cluster.net.bridge_address
+    return node
 
 
 class Command:
