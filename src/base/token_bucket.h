@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
-#include <optional>
+#include <utility>
 
 #include "base/time.h"
 
@@ -16,27 +16,27 @@ class TokenBucket {
   explicit TokenBucket(Duration burst) : burst_seconds_(ToSeconds(burst)) {}
   // This bucket starts with `initial` tokens, and holds that many more.
   TokenBucket(Duration burst, double initial)
-      : burst_seconds_(ToSeconds(burst)), extra_(initial), balance_(initial) {}
+      : burst_seconds_(ToSeconds(burst)), extra_(initial), balance_(initial), awaits_fill_(false) {}
 
   // Adds the tokens that have accrued since the last call, and sets the rate per second from `now`.
   void Refill(Instant now, double rate) {
     const double capacity = extra_ + rate * burst_seconds_;
-    const double accrued = rate_ * ToSeconds(now - refilled_at_);
-    balance_ = balance_ ? std::min(capacity, *balance_ + accrued) : capacity;
+    const double accrued =
+        std::exchange(awaits_fill_, false) ? capacity : rate_ * ToSeconds(now - refilled_at_);
+    balance_ = std::min(capacity, balance_ + accrued);
     refilled_at_ = now;
     rate_ = rate;
   }
-  // REQUIRES: Refill() has been called.
-  void Take(double tokens) { balance_ = balance() - tokens; }
+  void Take(double tokens) { balance_ -= tokens; }
 
-  double balance() const { return balance_.value_or(0); }  // It is negative during a debt.
-  bool has_tokens() const { return balance() > 0; }
+  double balance() const { return balance_; }  // It is negative during a debt.
+  bool has_tokens() const { return balance_ > 0; }
   double rate() const { return rate_; }
   // Returns how long it takes until the debt is paid and `tokens` more have accrued, but at most an
   // hour.
   Duration TimeFor(double tokens) const {
     constexpr double kMaxSeconds = 3600;
-    const double seconds = rate_ > 0 ? (tokens - balance()) / rate_ : kMaxSeconds;
+    const double seconds = rate_ > 0 ? (tokens - balance_) / rate_ : kMaxSeconds;
     return Microseconds(std::llround(1e6 * std::clamp(seconds, 0.0, kMaxSeconds)));
   }
 
@@ -44,7 +44,8 @@ class TokenBucket {
   double burst_seconds_;
   double extra_ = 0;
   double rate_ = 0;
-  std::optional<double> balance_ = {};  // Without a value, the next Refill() fills the bucket.
+  double balance_ = 0;
+  bool awaits_fill_ = true;  // The capacity is not known before the first Refill().
   Instant refilled_at_ = {};
 };
 

@@ -15,6 +15,13 @@ TEST(TokenBucket, StartsFullAndEarnsNoMoreThanItsBurst) {
   EXPECT_EQ(bucket.balance(), 20);
 }
 
+TEST(TokenBucket, ACallerMayPayBeforeTheFirstRefill) {
+  TokenBucket bucket(Seconds(2));
+  bucket.Take(5);
+  bucket.Refill(Instant(Seconds(5)), 10);
+  EXPECT_EQ(bucket.balance(), 15);
+}
+
 TEST(TokenBucket, ANewRateAppliesOnlyToLaterTime) {
   TokenBucket bucket(Seconds(100), /*initial=*/1);
   bucket.Refill(Instant(Seconds(5)), 10);
