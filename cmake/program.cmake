@@ -23,7 +23,8 @@ install(DIRECTORY ${PROJECT_BINARY_DIR}/generated-share/ DESTINATION ${CMAKE_INS
 # The manual and what it links to keep the layout of the repository, so that the links work.
 install(DIRECTORY docs examples DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
 foreach(file LICENSE README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md
-        bench/README.md proto/rutile/feed.proto tests/clients/README.md tests/tidb/README.md)
+        bench/README.md proto/rutile/feed.proto tests/clients/README.md tests/tidb/README.md
+        tests/tikv/README.md)
   cmake_path(GET file PARENT_PATH directory)
   install(FILES ${file} DESTINATION ${CMAKE_INSTALL_DOCDIR}/${directory} COMPONENT program)
 endforeach()

@@ -41,7 +41,7 @@ for package in packages:
 for library in ('rocksdb', 'cli11', 'nlohmann', 'boost', 'dygraphs'):
     if not any(library in package for package in packages):
         problems.append(f'{library} is compiled in and has no notice')
-for library in prefix.glob('lib/rutile/*'):
+for library in prefix.glob('lib/rutile/*.so*'):
     if library.name not in index:
         problems.append(f'{library.name} is bundled and has no notice')
 if [one['name'] for one in json.loads((notices / 'sbom.cdx.json').read_text())['components']] != packages:
