@@ -10,6 +10,9 @@ from unittest import mock
 from features import without
 from harness import PATIENCE_SECONDS, ClusterTest, command, run
 
+# The second pair passes the command's check and starts another batch, whose framing makes the entry too large.
+FAILS_AFTER_ONE_PAIR = f'a 1\nb {"v" * ((8 << 20) - 1)}\n'
+
 
 class Accidents(ClusterTest):
     def setUp(self):
@@ -100,8 +103,7 @@ class Accidents(ClusterTest):
 
     def test_batch_put_resumes_only_with_the_same_input_and_cluster(self):
         batch_put = ('batch-put', '--state', self.path('state'))
-        # The second pair starts another batch, and exceeds the limit on entries.
-        self.assert_error(run(*batch_put, at=self.at, stdin=f'a 1\nb {"v" * (9 << 20)}\n'), 2, 'first 1 pairs')
+        self.assert_error(run(*batch_put, at=self.at, stdin=FAILS_AFTER_ONE_PAIR), 2, 'first 1 pairs')
         self.ok('put', 'a', 'newer')
         for at, text in ((self.at, 'a 9\nb 2\n'), (self.at, ''), (self.serving('other').address, 'a 1\nb 2\n')):
             self.assert_error(run(*batch_put, at=at, stdin=text), 1, 'nothing was written')
@@ -111,7 +113,7 @@ class Accidents(ClusterTest):
 
     def test_batch_put_does_not_skip_keys_that_are_gone(self):
         batch_put = ('batch-put', '--state', self.path('state'))
-        self.assert_error(run(*batch_put, at=self.at, stdin=f'a 1\nb {"v" * (9 << 20)}\n'), 2, 'first 1 pairs')
+        self.assert_error(run(*batch_put, at=self.at, stdin=FAILS_AFTER_ONE_PAIR), 2, 'first 1 pairs')
         self.ok('delete', 'a')
         self.assert_error(run(*batch_put, at=self.at, stdin='a 1\nb 2\n'), 1, 'are gone')
         self.ok(*batch_put, stdin='a 1\nb 2\n')
