@@ -164,5 +164,6 @@ class Rollback(ClusterTest):
             run('region', 'transfer-leader', '1', str(peer), at=leader.address)
             return leader.status()['cluster_version'] == NEWEST_VERSION
         wait_until('the version to rise', has_risen)
-        self.assert_refuses(absent, 'unknown kind 17|required-cluster-version')
+        # The release stops at whatever it cannot read first, which may be an entry of any region.
+        self.assert_refuses(absent, 'unknown kind 17|unknown mutation|required-cluster-version')
         self.await_version(absent.start())
