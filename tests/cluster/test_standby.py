@@ -32,7 +32,8 @@ class Failover(StandbyTest):
         self.put(primary, rows('row', 500))
         commit_enough_for_an_sst(primary, 'big')
         self.assert_error(run('standby', 'start', '--primary', standby, at=standby), 2, 'same cluster')
-        self.assert_error(run('standby', 'start', '--primary', standby, at=primary), 1, '--overwrite')
+        for flags in ((), ('--overwrite',)):
+            self.assert_error(run('standby', 'start', '--primary', standby, *flags, at=primary), 1, 'has none')
         self.assert_error(run('standby', 'promote', at=standby), 1, 'not a standby')
         self.assert_ok(run('standby', 'start', '--primary', primary, at=standby))
         self.assertIn('fenced for a standby', run('put', 'key', '1', at=standby).stderr)
@@ -84,6 +85,7 @@ class Failover(StandbyTest):
         node.start().await_serving()
         bank.stop()
         commit(node.address, 'put diverged 1')
+        self.assert_error(run('standby', 'start', '--primary', standby, at=node.address), 1, '--overwrite')
         self.assert_ok(run('standby', 'start', '--primary', standby, '--overwrite', at=node.address))
         self.await_equal(standby, node.address)
 
@@ -97,6 +99,7 @@ class Failover(StandbyTest):
                                '--prefix', 'app/', *keyspaces, '--dir', self.path('migration'))
         wait_until('the copy', lambda: self.txn_keys(standby))
         migration.stop(signal.SIGKILL)
+        self.assert_error(run('standby', 'switch', '--dry-run', at=standby), 1, 'fenced for the migration')
         marker = commit(node.address, 'put marker 1') >> 18
         wait_until('a later checkpoint', lambda: self.checkpoint_ms(standby) > marker + 1000)
         node.kill()

@@ -51,6 +51,24 @@ Status CheckCanFollow(job::Cluster& primary, job::Cluster& standby) {
   return refuse("that cluster follows this one; use `rutile standby switch` to reverse them");
 }
 
+Status CheckMayReplaceKeys(const std::shared_ptr<job::Cluster>& primary,
+                           const std::shared_ptr<job::Cluster>& standby, bool overwrites,
+                           const job::WorkOptions& work) {
+  RUTILE_ASSIGN_OR_RETURN(const bool is_empty, backup::RestoreTarget(standby, work).IsEmpty());
+  if (is_empty) return {};
+  const Result<bool> is_primary_empty = backup::RestoreTarget(primary, work).IsEmpty();
+  RUTILE_RETURN_IF_ERROR(is_primary_empty.status().WithContext("the primary"));
+  if (is_primary_empty.value()) {
+    return {Code::kFailedPrecondition,
+            "this cluster has keys and the one at --primary has none, so nothing was changed. Run "
+            "the command on the empty cluster, with --primary naming this one"};
+  }
+  if (overwrites) return {};
+  return {Code::kAlreadyExists,
+          "the cluster at --endpoint has keys, so nothing was changed; pass --overwrite to "
+          "replace all of its keys, users and settings with the primary's"};
+}
+
 // Creates the job, or gives an existing one for the same primary its current addresses.
 Status PutStandbyJob(job::Cluster& cluster, const Site& primary, const Standby& initial) {
   const std::uint64_t generation = cluster.process().NewSeed();
@@ -168,12 +186,7 @@ Status Start(const Site& primary, const std::shared_ptr<job::Cluster>& standby, 
   RUTILE_RETURN_IF_ERROR(CheckCanFollow(*primary.cluster, *standby));
   const Result<Standby> existing = Describe(*standby);
   if (existing.status().code() == Code::kNotFound) {
-    RUTILE_ASSIGN_OR_RETURN(const bool is_empty, backup::RestoreTarget(standby, work).IsEmpty());
-    if (!is_empty && !overwrites) {
-      return {Code::kAlreadyExists,
-              "the cluster at --endpoint has keys, so nothing was changed; pass --overwrite to "
-              "replace all of its keys, users and settings with the primary's"};
-    }
+    RUTILE_RETURN_IF_ERROR(CheckMayReplaceKeys(primary.cluster, standby, overwrites, work));
     fence::Options fence = FenceOf(*standby);
     fence.takes_over = overwrites;
     RUTILE_RETURN_IF_ERROR(fence::Raise(*standby, fence, work).status());
@@ -225,6 +238,14 @@ Status CheckCanSwitch(job::Cluster& primary, job::Cluster& standby) {
     return refuse("the primary is itself a standby or does not respond");
   }
   RUTILE_RETURN_IF_ERROR(job::CheckCanChangeRecords(primary).WithContext("the primary"));
+  RUTILE_ASSIGN_OR_RETURN(const job::Record fences, job::ReadRecord(primary, codec::kFencesKey));
+  for (const codec::Fence& fence : FencesIn(fences.value_or(""))) {
+    if (fence.name == codec::kStandbyFence) continue;  // An interrupted switch has left it.
+    return {Code::kFailedPrecondition,
+            fmt::format("the primary has keys that are fenced for {}, so nothing was changed. "
+                        "Finish that, or run `rutile fence lift {}` there",
+                        Printable(fence.description), Printable(fence.name))};
+  }
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, primary.GetTimestamp());
   // Only progress proves that the job works.
   const auto has_all = [now](const ClusterJob& job) -> Result<bool> {

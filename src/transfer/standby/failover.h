@@ -20,7 +20,7 @@ struct Site {
 };
 
 // Fences `standby`, and gives it the job of following `primary`. Unless it `overwrites`, it fails
-// with kAlreadyExists if `standby` has keys.
+// with kAlreadyExists if `standby` has keys. It never replaces keys by those of an empty primary.
 Status Start(const Site& primary, const std::shared_ptr<job::Cluster>& standby, bool overwrites,
              const job::WorkOptions& work);
 
@@ -41,7 +41,8 @@ Result<Promotion> Preview(const Standby& standby);
 // fenced in the primary stay so. It does not use the primary.
 Result<Promotion> Promote(const std::shared_ptr<job::Cluster>& standby,
                           const job::WorkOptions& work);
-// Fails unless the standby catches up within seconds. It changes nothing.
+// Fails if a job has fenced the primary, or the standby needs over 10 s to catch up. It changes
+// nothing.
 Status CheckCanSwitch(job::Cluster& primary, job::Cluster& standby);
 // Fences the primary, waits until the standby has all its changes, promotes that, and makes the
 // primary follow it. If the standby does not catch up, the primary's fence is lifted again.
