@@ -120,7 +120,7 @@ class FromRutile(MigrateTest):
         wait_until('the first copy', lambda: self.progress() == ('following', True, False, self.source))
         assert_says(f'belongs on the old cluster, {self.source}', 'next: run `rutile migrate cutover --dir')
         migration.stop(signal.SIGKILL)
-        assert_says('running: no', 'the same `rutile migrate start`')
+        assert_says('step: stopped', 'running: no', 'the same `rutile migrate start`')
         self.switch(lambda: self.assertEqual(self.progress(), ('cutover', True, False, self.source)))
         self.assertEqual(self.progress(), ('switched', False, True, self.destination))
         assert_says('cutover: succeeded', f'belongs on the new cluster, {self.destination}', '`rutile migrate back')

@@ -69,9 +69,11 @@ MigrationStep StepBeforeCutover(const MigrationPlan& plan, const std::string& di
             .next = "wait for the step `following`, and then " + cut_over};
   }
   if (is_running) return step;
-  step.next = plan.is_way_back ? "to resume, run " + MigrateCommandLine("back", directory)
-                               : "to resume, run the same `rutile migrate start` command again";
-  return step;
+  return {.name = "stopped",
+          .description = "no command is running; the last step was `" + step.name + "`",
+          .next = plan.is_way_back
+                      ? "to resume, run " + MigrateCommandLine("back", directory)
+                      : "to resume, run the same `rutile migrate start` command again"};
 }
 
 nlohmann::ordered_json MigrationSideJson(const ClientFlags& side, bool is_new) {
