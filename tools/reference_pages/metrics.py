@@ -103,6 +103,7 @@ def collect_metrics(binary: pathlib.Path) -> dict[str, Metric]:
 
         # Some metrics exist only after a backup, a log backup, a job, a coprocessor task or an unsupported call.
         run(binary, 'put', 'key', 'value', '--endpoint', address)
+        run(binary, 'put', 'key', 'value', '--endpoint', primary)  # An empty primary may not replace keys.
         run(binary, 'backup', 'create', f'{directory}/backup', '--endpoint', address)
         run(binary, 'backup', 'archive', f'{directory}/backup', '--once', '--endpoint', address)
         run(binary, 'backup', 'schedule', f'{directory}/scheduled', '--segment', '1s', '--endpoint', address)
