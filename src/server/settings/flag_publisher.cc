@@ -55,6 +55,8 @@ void FlagPublisher::Publish(const Flags& flags, placement::Placement& placement)
   // After a failure, the next call tries again.
   const auto done = [this](const auto& /*outcome*/) { is_proposing_ = false; };
   const std::shared_ptr<const placement::State> state = placement.View();
+  // A removed node runs for a moment longer, and must not renew a hold that has been ended since.
+  if (state->StateOf(placement.self()) == placement::StoreState::kTombstone) return done(Status());
   placement::PutValue hold{.key =
                                std::string(codec::kUpgradeHoldPrefix) + ToString(placement.self())};
   // Below kMoves, only a recovery removes a node, and it must be able to raise the version.
