@@ -279,9 +279,9 @@ bool Leadership::HandleHeartbeatReply(LocalPeer& self, const Message& message) {
     replicator_.Retransmit(self, message.from, *peer, message.impaired);
   }
   MaybeSendTimeoutNow(self);
-  const bool agrees =
-      message.quiet && replicator_.hibernation_requested() && message.round == rounds_.sent();
-  if (agrees) peer->set_agreed_to_hibernate(true);
+  // A follower that wakes by itself withdraws its agreement with a reply that has no round.
+  const bool agrees = message.quiet && replicator_.IsHibernationRound(message.round);
+  if (agrees || !message.quiet) peer->set_agreed_to_hibernate(agrees);
   return agrees;
 }
 

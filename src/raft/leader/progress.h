@@ -132,7 +132,7 @@ class Progress {
     applied_ = applied;
     capacity_ = capacity;
   }
-  // Whether the follower has agreed to the latest request to hibernate.
+  // Whether the follower has agreed to the current request to hibernate.
   bool agreed_to_hibernate() const { return agreed_to_hibernate_; }
   void set_agreed_to_hibernate(bool agreed) { agreed_to_hibernate_ = agreed; }
   // The priority that the follower last reported. See Raft::SetPriority().

@@ -112,7 +112,12 @@ void Replicator::OnQuorumCheck(LocalPeer& self) {
 
 void Replicator::BroadcastHeartbeat(LocalPeer& self, const Heartbeat& heartbeat) {
   const PeerIds* const hibernate = heartbeat.hibernate;
-  hibernation_requested_ = hibernate != nullptr;
+  if (hibernate == nullptr) {
+    CancelHibernationRequest();
+  } else if (!hibernation_requested()) {
+    first_hibernation_round_ = heartbeat.round;
+    for (auto& [id, peer] : followers_) peer.set_agreed_to_hibernate(false);
+  }
   Messages& out = self.effects().messages;
   out.reserve(out.size() + followers_.size());
   const Index kept_from = followers_.KeptFrom();
@@ -127,7 +132,6 @@ void Replicator::BroadcastHeartbeat(LocalPeer& self, const Heartbeat& heartbeat)
     message.priority = heartbeat.preferred_priority;
     if (hibernate != nullptr) {
       message.quiet = std::binary_search(hibernate->begin(), hibernate->end(), to);
-      peer.set_agreed_to_hibernate(false);
     }
   }
 }
@@ -227,7 +231,7 @@ void Replicator::SendSlice(LocalPeer& self, PeerId to, Progress& peer, LogSlice&
   if (is_probe && bytes > kMaxProbeBytes) return SendEmptyAppend(self, to, peer);
   if (is_probe || !slice.empty()) peer.OnSent(slice.last().index, bytes);
   peer.RestartRetransmitTimer();
-  hibernation_requested_ = false;
+  CancelHibernationRequest();
   Message& message = self.Send(MessageType::kAppend, to);
   message.slice = std::move(slice);
   message.commit = self.tail().committed();

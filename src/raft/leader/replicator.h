@@ -53,8 +53,13 @@ class Replicator {
   void BroadcastHeartbeat(LocalPeer& self, const Heartbeat& heartbeat);
   // Returns whether the last message to the followers was a request to hibernate. Any append or
   // other heartbeat wakes the followers that have agreed, and so ends the request.
-  bool hibernation_requested() const { return hibernation_requested_; }
-  void CancelHibernationRequest() { hibernation_requested_ = false; }
+  bool hibernation_requested() const { return !first_hibernation_round_.IsZero(); }
+  // Returns whether `round` has carried the current request. Each periodic heartbeat repeats it,
+  // and on a slow link or a busy host, no reply would ever be for the newest round.
+  bool IsHibernationRound(Round round) const {
+    return hibernation_requested() && round >= first_hibernation_round_;
+  }
+  void CancelHibernationRequest() { first_hibernation_round_ = Round(); }
 
   // These handle the completions of the same names in Raft.
   void OnColdRead(LocalPeer& self, const ColdRead& read, LogSlice slice);
@@ -79,7 +84,7 @@ class Replicator {
   ProgressTracker followers_;
   // No full voter replied in the last quorum check interval. Always false without witnesses.
   bool only_witnesses_active_ = false;
-  bool hibernation_requested_ = false;
+  Round first_hibernation_round_ = {};  // It is zero unless hibernation is requested.
 };
 
 }  // namespace rutile::raft

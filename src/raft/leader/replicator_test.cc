@@ -24,7 +24,8 @@ TEST_F(ReplicatorTest, AppendEndsARequestToHibernate) {
   Replicator replicator;
   replicator.followers().Sync(self_);
   const PeerIds live = {PeerId(2)};
-  const Effects effects = Call([&] { replicator.BroadcastHeartbeat(self_, {.hibernate = &live}); });
+  const Effects effects =
+      Call([&] { replicator.BroadcastHeartbeat(self_, {.round = Round(1), .hibernate = &live}); });
   EXPECT_TRUE(effects.messages[0].quiet);
   EXPECT_FALSE(effects.messages[1].quiet);
   EXPECT_TRUE(replicator.hibernation_requested());

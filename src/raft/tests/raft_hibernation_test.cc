@@ -297,5 +297,40 @@ TEST(RaftHibernation, HibernationRequestIsRepeatedIfItsReplyIsLost) {
   EXPECT_TRUE(AllHibernated(cluster));
 }
 
+TEST(RaftHibernation, GroupHibernatesAlthoughRepliesTakeSeveralHeartbeatIntervals) {
+  TestCluster cluster(HibernationSetup());
+  for (std::size_t id = 1; id <= 3; ++id) BroadcastLiveness(cluster, id, true);
+  cluster.Elect(1);
+  cluster.hold = [](const Message& m) { return m.type == MessageType::kHeartbeatReply; };
+  for (int tick = 0; tick < 3 * kElectionTicks; ++tick) {
+    cluster.TickAll();
+    // Both followers' replies to the three newest rounds stay in the network.
+    while (cluster.network().size() > 6) cluster.Deliver(0);
+  }
+  EXPECT_TRUE(AllHibernated(cluster));
+  cluster.hold = {};
+  cluster.Settle();
+  EXPECT_TRUE(AllHibernated(cluster));
+  EXPECT_EQ("", cluster.violation());
+}
+
+TEST(RaftHibernation, AgreementToAnEarlierRequestDoesNotCount) {
+  TestCluster cluster(HibernationSetup());
+  for (std::size_t id = 1; id <= 3; ++id) BroadcastLiveness(cluster, id, true);
+  cluster.Elect(1);
+  cluster.hold = [](const Message& m) {
+    return m.type == MessageType::kHeartbeatReply && m.quiet && m.from == PeerId(3);
+  };
+  cluster.TickAll(2 * kElectionTicks);
+  ASSERT_FALSE(cluster.network().empty());
+  const Message earlier = cluster.network().back();
+  cluster.ReadIndex(1);
+  cluster.TickAll(2 * kElectionTicks);
+  cluster.Inject(earlier);
+  EXPECT_FALSE(cluster.raft(1).is_hibernated());
+  cluster.Deliver(cluster.network().size() - 1);
+  EXPECT_TRUE(cluster.raft(1).is_hibernated());
+}
+
 }  // namespace
 }  // namespace rutile::raft
