@@ -25,8 +25,9 @@ ReplicaRuntime::ReplicaRuntime(const Deps& deps)
   const Ticker::Options ticks{.tick = options.tick,
                               .slice_ticks = kElectionTimeoutsPerSlice * options.election_ticks};
   for (Executor* executor : deps.store.executors.regions) {
-    tickers_.push_back(std::make_unique<Ticker>(ticks, *executor));
     step_queues_.push_back(std::make_unique<StepQueue>(*executor));
+    tickers_.push_back(
+        std::make_unique<Ticker>(ticks, deps.store.clock, *executor, *step_queues_.back()));
   }
   apply_executors_ = deps.store.executors.apply;
   if (Executor* system = deps.store.executors.system_apply) apply_executors_.push_back(system);

@@ -68,8 +68,8 @@ class ReplicaRuntime {
 
   const Deps deps_;
   PoolShare apply_reads_;  // All regions together alternate with the clients' reads.
-  std::vector<std::unique_ptr<Ticker>> tickers_;
   std::vector<std::unique_ptr<StepQueue>> step_queues_;
+  std::vector<std::unique_ptr<Ticker>> tickers_;
   std::vector<Executor*> apply_executors_;  // The system executor, if any, is the last.
   std::vector<std::unique_ptr<ApplyGroup>> apply_groups_;
   std::vector<std::unique_ptr<CoarseTimer>> apply_timers_;

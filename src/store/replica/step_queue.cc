@@ -26,6 +26,15 @@ void StepQueue::Push(std::shared_ptr<Client> client, StoreId from, raft::Message
   executor_.Dispatch([this] { Run(); });
 }
 
+void StepQueue::AfterBacklog(Task task) {
+  {
+    MutexLock lock(mutex_);
+    backlog_ = running_.size() + waiting_.size();
+  }
+  if (backlog_ == 0) return task();
+  after_backlog_ = std::move(task);
+}
+
 // One task is pending for each of the two buffers that is not empty. Whichever runs first continues
 // with `running_`, which holds the older messages, with the oldest at its end.
 void StepQueue::Run() {
@@ -42,6 +51,7 @@ void StepQueue::Run() {
     Input& input = running_.back();
     input.client->Step(input.from, input.message, input.promise_epoch);
     running_.pop_back();
+    if (backlog_ > 0 && --backlog_ == 0) executor_.Post(std::move(after_backlog_));
   }
   if (running_.capacity() > kMaxRetainedInputs) running_ = std::vector<Input>();
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <vector>
@@ -18,7 +19,7 @@ namespace rutile::store {
 // reused buffer. Messages keep their order. They are not ordered with other tasks of the executor,
 // as if the network had delivered them sooner or later.
 //
-// Thread-safe.
+// Push() is thread-safe.
 class StepQueue {
  public:
   // A replica as the queue sees it.
@@ -35,6 +36,9 @@ class StepQueue {
   // Keeps `client` alive until its step. Like Executor::Dispatch(), it may run that step itself.
   void Push(std::shared_ptr<Client> client, StoreId from, raft::Message&& message,
             std::uint64_t promise_epoch);
+  // Runs `task` on the executor once the messages that are queued now have been stepped, which may
+  // be immediately. REQUIRES: the caller is on the executor, and no earlier task is still waiting.
+  void AfterBacklog(Task task);
 
  private:
   struct Input {
@@ -47,7 +51,10 @@ class StepQueue {
   void Run();
 
   Executor& executor_;
-  std::vector<Input> running_;  // Only Run() uses it.
+  // Only the executor uses the next three fields.
+  std::vector<Input> running_;
+  std::size_t backlog_ = 0;  // The number of steps that `after_backlog_` still waits for.
+  Task after_backlog_;
   Mutex mutex_;
   // Invariant: unless it is empty, one Run() is yet to take it.
   std::vector<Input> waiting_ GUARDED_BY(mutex_);

@@ -66,6 +66,18 @@ TEST_F(StepQueueTest, ABacklogTakesSeveralTasksAndKeepsItsOrder) {
   EXPECT_EQ(senders, client_->senders);
 }
 
+TEST_F(StepQueueTest, ATaskWaitsForTheBacklogButNotForLaterMessages) {
+  std::size_t steps_before = 0;
+  for (std::uint64_t from = 1; from <= 600; ++from) Push(from);
+  queue_.AfterBacklog([&] { steps_before = client_->senders.size(); });
+  for (std::uint64_t from = 1; from <= 6000; ++from) Push(from);
+  RunTasks();
+  EXPECT_GE(steps_before, 600u);
+  EXPECT_LT(steps_before, 2000u);
+  queue_.AfterBacklog([&] { steps_before = 0; });
+  EXPECT_EQ(steps_before, 0u);
+}
+
 TEST_F(StepQueueTest, AnInputIsReleasedBeforeTheNextStep) {
   const auto first = std::make_shared<Recorder>();
   queue_.Push(first, StoreId(1), {}, 0);

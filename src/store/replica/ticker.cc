@@ -9,6 +9,9 @@ namespace {
 // Most clients in the queue quickly find that they have nothing to do, so more are visited than may
 // become active.
 constexpr std::size_t kMaxVisitsPerWakeup = 8;
+// A late tick wakes this many times fewer clients. It wakes some, because other work may keep the
+// executor busy forever.
+constexpr std::size_t kSlowdownWhenLate = 16;
 
 }  // namespace
 
@@ -26,11 +29,14 @@ void Ticker::WakeAll(std::deque<std::weak_ptr<Client>> clients) {
 }
 
 void Ticker::Schedule() {
-  if (!std::exchange(is_scheduled_, true)) executor_.PostAfter(options_.tick, [this] { Run(); });
+  if (due_) return;
+  due_ = clock_.Now() + options_.tick;
+  executor_.PostAfter(options_.tick, [this] { steps_.AfterBacklog([this] { Run(); }); });
 }
 
 void Ticker::Run() {
-  is_scheduled_ = false;
+  const bool is_late = clock_.Now() - *due_ > options_.tick / 2;
+  due_.reset();
   if (awake_.empty() && queue_.empty()) return;
   Schedule();
   const bool is_crowded = !queue_.empty() || awake_.size() > options_.max_active;
@@ -52,8 +58,9 @@ void Ticker::Run() {
     if (entry.holds_slot) ++used_slots;
     awake_.push_back(std::move(entry));
   }
-  Admit(std::min(options_.max_wakeups_per_tick,
-                 options_.max_active - std::min(used_slots, options_.max_active)));
+  std::size_t wakeups = options_.max_wakeups_per_tick;
+  if (is_late) wakeups = std::max<std::size_t>(1, wakeups / kSlowdownWhenLate);
+  Admit(std::min(wakeups, options_.max_active - std::min(used_slots, options_.max_active)));
 }
 
 void Ticker::Admit(std::size_t limit) {

@@ -3,10 +3,12 @@
 #include <cstddef>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/time.h"
 #include "env/env.h"
+#include "store/replica/step_queue.h"
 
 namespace rutile::store {
 
@@ -16,6 +18,10 @@ namespace rutile::store {
 // all started at once, they would delay each other until their elections time out. So they wait in
 // a wake-up queue, and only a limited number is active at a time. A replica that gets a request or
 // a message wakes by itself and skips the queue.
+//
+// Ticks make messages, so they must not outrun them. A tick waits for the messages that arrived
+// before it was due, which stretches all timeouts on an overloaded executor. While ticks are late,
+// few replicas leave the queue.
 //
 // WakeAll() is thread-safe. Everything else runs on the executor.
 class Ticker {
@@ -47,7 +53,9 @@ class Ticker {
   };
 
   // `executor` must be shut down before the Ticker is destroyed.
-  Ticker(const Options& options, Executor& executor) : options_(options), executor_(executor) {}
+  // `steps` is its queue of messages.
+  Ticker(const Options& options, const Clock& clock, Executor& executor, StepQueue& steps)
+      : options_(options), clock_(clock), executor_(executor), steps_(steps) {}
 
   // Starts ticking `client`, which must not be on the list yet.
   void Add(std::shared_ptr<Client> client);
@@ -73,10 +81,12 @@ class Ticker {
   void Admit(std::size_t limit);
 
   const Options options_;
+  const Clock& clock_;
   Executor& executor_;
+  StepQueue& steps_;
   std::vector<Awake> awake_;
   std::deque<Queued> queue_;
-  bool is_scheduled_ = false;
+  std::optional<Instant> due_;  // When the next tick should run, if one is scheduled.
 };
 
 }  // namespace rutile::store

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <memory>
 #include <vector>
 
@@ -47,8 +48,11 @@ class TickerTest : public ::testing::Test {
   sim::World world_{1};
   sim::SimClock clock_{world_};
   sim::SimExecutor executor_{world_, clock_, "region"};
+  StepQueue steps_{executor_};
   Ticker ticker_{{.slice_ticks = 10, .max_active = kMaxActive, .max_wakeups_per_tick = 2},
-                 executor_};
+                 clock_,
+                 executor_,
+                 steps_};
   std::vector<std::shared_ptr<FakeClient>> all_;
 };
 
@@ -83,6 +87,35 @@ TEST_F(TickerTest, AClientFreesItsSlotWhenItGetsALeader) {
   world_.RunFor(Milliseconds(50));
   EXPECT_TRUE(all_.front()->is_awake);
   EXPECT_TRUE(all_.back()->is_awake);
+}
+
+TEST_F(TickerTest, ATickWaitsForTheMessagesThatArrivedBeforeIt) {
+  struct Receiver final : StepQueue::Client {
+    void Step(StoreId, raft::Message&, std::uint64_t) override { ++steps; }
+    int steps = 0;
+  };
+  constexpr int kMessages = 5000;
+  const auto receiver = std::make_shared<Receiver>();
+  const auto client = std::make_shared<FakeClient>(ticker_, 100);
+  client->Wake();
+  executor_.SetTaskDelay(Milliseconds(20));
+  for (int i = 0; i < kMessages; ++i) steps_.Push(receiver, StoreId(2), {}, 0);
+  while (client->ticks == 0) world_.RunFor(Milliseconds(10));
+  EXPECT_EQ(receiver->steps, kMessages);
+}
+
+TEST_F(TickerTest, ALateTickWakesFewerClients) {
+  const auto awake = [this] { return std::ranges::count(all_, true, &FakeClient::is_awake); };
+  for (int i = 0; i < 4; ++i) all_.push_back(std::make_shared<FakeClient>(ticker_, 100));
+  ticker_.WakeAll({all_.begin(), all_.end()});
+  world_.RunFor(Milliseconds(10));
+  executor_.Pause();
+  world_.RunFor(Milliseconds(100));
+  executor_.Resume();
+  world_.RunFor(Milliseconds(10));
+  EXPECT_EQ(awake(), 1);
+  world_.RunFor(Milliseconds(50));
+  EXPECT_EQ(awake(), 3);
 }
 
 TEST_F(TickerTest, ClientsWithoutProgressShareTheSlots) {
