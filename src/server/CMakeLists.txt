@@ -73,6 +73,7 @@ rutile_test(server
     ports/cpu_usage_test.cc
     ports/status_port_test.cc
     security/security_test.cc
+    settings/flag_publisher_test.cc
     settings/settings_test.cc
     sizing_test.cc
     storage/data_directory_test.cc

@@ -50,21 +50,27 @@ Result<std::string> WithAdministrator(std::string policy, const std::string& nam
   return policy;
 }
 
+std::optional<placement::PutValue> ChangeOfUpgradeHold(const placement::State& state, StoreId self,
+                                                       std::uint64_t flag) {
+  // A removed node runs for a moment longer, and must not renew a hold that has been ended since.
+  if (state.StateOf(self) == placement::StoreState::kTombstone) return std::nullopt;
+  placement::PutValue hold{.key = std::string(codec::kUpgradeHoldPrefix) + ToString(self)};
+  // Below kMoves, only a recovery removes a node, and it must be able to raise the version.
+  if (flag >= placement::cluster_version::kMoves && flag < placement::cluster_version::kNewest) {
+    hold.value = std::to_string(flag);
+  }
+  if (state.etcd.Get(hold.key) == hold.value) return std::nullopt;
+  return hold;
+}
+
 void FlagPublisher::Publish(const Flags& flags, placement::Placement& placement) {
   if (!placement.Leader() || is_proposing_.exchange(true)) return;
   // After a failure, the next call tries again.
   const auto done = [this](const auto& /*outcome*/) { is_proposing_ = false; };
   const std::shared_ptr<const placement::State> state = placement.View();
-  // A removed node runs for a moment longer, and must not renew a hold that has been ended since.
-  if (state->StateOf(placement.self()) == placement::StoreState::kTombstone) return done(Status());
-  placement::PutValue hold{.key =
-                               std::string(codec::kUpgradeHoldPrefix) + ToString(placement.self())};
-  // Below kMoves, only a recovery removes a node, and it must be able to raise the version.
-  if (flags.cluster_version >= placement::cluster_version::kMoves &&
-      flags.cluster_version < placement::cluster_version::kNewest) {
-    hold.value = std::to_string(flags.cluster_version);
+  if (const auto hold = ChangeOfUpgradeHold(*state, placement.self(), flags.cluster_version)) {
+    return placement.Execute(*hold, done);
   }
-  if (state->etcd.Get(hold.key) != hold.value) return placement.Execute(hold, done);
   if (state->cluster_version < placement::cluster_version::kSettings) return done(Status());
   const std::string mode = NameInCluster("access-control");
   if (flags.enforces_access && state->settings->Find(mode) != "on") {

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "base/status.h"
@@ -14,6 +15,11 @@ inline constexpr char kFirstAdminSetting[] = "first-admin";
 
 // Returns the serialized `policy` with a user `name` who has the admin right on all keys.
 Result<std::string> WithAdministrator(std::string policy, const std::string& name);
+
+// Returns the change that makes the upgrade hold of node `self` in `state` match its
+// --cluster-version `flag`, if one is needed.
+std::optional<placement::PutValue> ChangeOfUpgradeHold(const placement::State& state, StoreId self,
+                                                       std::uint64_t flag);
 
 // Stores those of a node's flags in placement that must hold for the whole cluster, so that they
 // bind the other nodes and outlast this one.
