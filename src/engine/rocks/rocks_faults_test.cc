@@ -509,9 +509,7 @@ TEST(RocksWithMissingSyncs, ViolatesTheModel) {
   }
 }
 
-// RocksDB opens such a database only without paranoid_checks, and then tolerates failed flushes.
-TEST(RocksWithAMissingSst, DoesNotRetryAFailedSync) {
-  RocksDisk disk({});
+void WriteAndLoseAnSst(RocksDisk& disk) {
   WriteBatch batch;
   batch.Put(ColumnFamily::kDefault, "key", "value");
   std::unique_ptr<KvEngine> engine = disk.OpenEngine({}).value();
@@ -523,11 +521,31 @@ TEST(RocksWithAMissingSst, DoesNotRetryAFailedSync) {
   const auto sst =
       std::ranges::find_if(names, [](const auto& name) { return name.ends_with(".sst"); });
   ASSERT_TRUE(disk.raw_env().DeleteFile(fmt::format("{}/{}", RocksDisk::kDirectory, *sst)).ok());
+}
 
-  engine = disk.OpenEngine({}).value();
+// RocksDB opens such a database only without paranoid_checks, and then tolerates failed flushes.
+TEST(RocksWithAMissingSst, DoesNotRetryAFailedSync) {
+  RocksDisk disk({});
+  ASSERT_NO_FATAL_FAILURE(WriteAndLoseAnSst(disk));
+  std::unique_ptr<KvEngine> engine = disk.OpenEngine({}).value();
+  WriteBatch batch;
+  batch.Put(ColumnFamily::kDefault, "key", "value");
   ASSERT_TRUE(engine->Write(batch).ok());
   disk.Inject(Fault::kFailedSync, 1, ".sst");
   EXPECT_EQ(engine->Flush().code(), Code::kIoError);
+}
+
+// Otherwise its keys would seem deleted.
+TEST(ADroppedSst, IsStillALostRangeAfterAPowerFailure) {
+  RocksDisk disk({});
+  ASSERT_NO_FATAL_FAILURE(WriteAndLoseAnSst(disk));
+  std::unique_ptr<KvEngine> engine = disk.OpenEngine({}).value();
+  const std::vector<Damage> found = engine->FindDamage();
+  ASSERT_EQ(found.size(), 1u);
+  ASSERT_TRUE(engine->DropDamaged(found.front()).ok());
+  engine = nullptr;
+  disk.Restart(/*cuts_power=*/true);
+  EXPECT_EQ(disk.OpenEngine({}).value()->LostRanges().size(), 1u);
 }
 
 TEST(MetaCopies, AreNotTornByAPowerFailure) {
