@@ -6,15 +6,25 @@ namespace rutile::engine {
 
 DeletionTracker::Ticket DeletionTracker::Begin(std::vector<UnreadableRange> ranges,
                                                bool has_files) {
+  MutexLock lock(mutex_);
+  return Add(std::move(ranges), has_files && lasting_snapshots_ == 0);
+}
+
+DeletionTracker::Ticket DeletionTracker::BeginRepair(UnreadableRange range) {
+  MutexLock lock(mutex_);
+  return Add({std::move(range)}, /*drops_files=*/true);
+}
+
+DeletionTracker::Ticket DeletionTracker::Add(std::vector<UnreadableRange> ranges,
+                                             bool drops_files) {
   for (UnreadableRange& range : ranges) {
     range.code = Code::kOutOfRange;
-    range.what = "a key range was deleted or imported during the read; try again";
+    range.what = "a key range was deleted, imported or repaired during the read; try again";
   }
-  MutexLock lock(mutex_);
   ++in_progress_;
   readable_since_ = kNever;
-  const Ticket ticket{.begin = ++now_, .drops_files = has_files && lasting_snapshots_ == 0};
-  by_begin_[ticket.begin] = {.ranges = std::move(ranges), .drops_files = ticket.drops_files};
+  const Ticket ticket{.begin = ++now_, .drops_files = drops_files};
+  by_begin_[ticket.begin] = {.ranges = std::move(ranges), .drops_files = drops_files};
   return ticket;
 }
 

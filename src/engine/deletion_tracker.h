@@ -40,6 +40,9 @@ class DeletionTracker {
   // Call this before any data in `ranges` changes. The deletion may drop SSTs only if the ticket
   // says so, which requires `has_files` and that no lasting snapshot is open.
   Ticket Begin(std::vector<UnreadableRange> ranges, bool has_files);
+  // Like Begin(), for the repair of damage. Its ticket always drops files, because a lasting
+  // snapshot may stay open for hours, and a replica must not stay damaged for that long.
+  Ticket BeginRepair(UnreadableRange range);
   // Call this after the deletion's last write, whose sequence number is at most `sequence`.
   void End(const Ticket& ticket, std::uint64_t sequence);
   // Forgets the deletions that ended before every open snapshot of `engine`.
@@ -64,6 +67,7 @@ class DeletionTracker {
     std::uint64_t end_sequence = kNever;
   };
 
+  Ticket Add(std::vector<UnreadableRange> ranges, bool drops_files) REQUIRES(mutex_);
   std::vector<UnreadableRange> Collect(Time taken) const;
 
   // These two change only under the mutex.

@@ -257,8 +257,9 @@ class KvEngine {
   // be lost ranges afterwards.
   virtual Status DeleteAroundDamage(const WriteBatch& batch) { return DeleteRanges(batch); }
   virtual std::unique_ptr<const Snapshot> GetSnapshot() const = 0;
-  // Returns a snapshot that later range deletions and ingestions leave intact, for a reader that
-  // cannot retry. While it is open, they take time in proportion to the number of keys.
+  // Returns a snapshot that later range deletions and ingestions leave intact, for a reader whose
+  // retry is expensive. While it is open, they take time in proportion to the number of keys. Only
+  // the repair of damage can make a range unreadable for it.
   virtual std::unique_ptr<const Snapshot> GetLastingSnapshot() const { return GetSnapshot(); }
   // Returns a snapshot whose reads do not fill the block cache, except in kMeta.
   virtual std::unique_ptr<const Snapshot> GetBulkSnapshot() const { return GetSnapshot(); }
@@ -344,8 +345,8 @@ class KvEngine {
   virtual Status FinishRefill(const std::string& end, WriteBatch records);
   // Deletes [begin, end), which is then no longer lost; an empty `end` means the end of the column
   // family. Fails with kCorruption if a damaged SST has to be dropped first. It is not atomic: a
-  // crash or a concurrent reader may find the range partly deleted. Older snapshots must not read
-  // the range any more: see HasSnapshotBefore(). Blocking.
+  // crash may leave the range partly deleted. Reads of it in older snapshots, even in lasting ones,
+  // may fail with kOutOfRange, and must not happen if `end` is empty. Blocking.
   virtual Status Discard(ColumnFamily family, const std::string& begin, const std::string& end);
   // Deletes the SSTs that lie entirely within [begin, end) without reading them, like RocksDB's
   // DeleteFilesInRange. This is durable immediately, and older snapshots lose the data too. Older

@@ -203,9 +203,8 @@ class LostRangeEngine final : public ForwardingEngine {
     const std::optional<UnreadableRange> range = refill_.Finish(end, &records);
     if (!range) return {Code::kUnavailable, "the range has changed too much during its refill"};
     // Older snapshots have wrong data in the range, which no record will hide any more.
-    const DeletionTracker::Ticket ticket = deletions_.Begin({*range}, /*has_files=*/true);
-    Status status = ticket.drops_files ? DeleteEachKey(base(), range->family, range->begin, end)
-                                       : Status(Code::kUnavailable, "a lasting snapshot is open");
+    const DeletionTracker::Ticket ticket = deletions_.BeginRepair(*range);
+    Status status = DeleteEachKey(base(), range->family, range->begin, end);
     RangeGuard::Ranges next =
         SubtractLostRange(records_, range->family, range->begin, end, &records);
     if (status.ok()) status = base().Write(records);
@@ -217,7 +216,11 @@ class LostRangeEngine final : public ForwardingEngine {
   // The data are deleted before the lost range's record is updated, so that a crash cannot leave
   // stale data readable.
   Status Discard(ColumnFamily family, const std::string& begin, const std::string& end) override {
-    RUTILE_RETURN_IF_ERROR(ForwardingEngine::Discard(family, begin, end));
+    const DeletionTracker::Ticket ticket = deletions_.BeginRepair({family, begin, end});
+    const Status discarded = ForwardingEngine::Discard(family, begin, end);
+    // Dropping SSTs uses no sequence number, so older snapshots may have the latest one.
+    deletions_.End(ticket, WrittenSequence() + 1);
+    RUTILE_RETURN_IF_ERROR(discarded);
     MutexLock changing(records_mutex_);
     CancelRefill();
     WriteBatch batch;
@@ -307,10 +310,11 @@ class LostRangeEngine final : public ForwardingEngine {
 
   // Returns the guard for a snapshot that was taken at `taken`, unless it can read everything.
   std::optional<RangeGuard> GuardFor(DeletionTracker::Time taken) const {
+    // A repair tracks its deletion before it ends a lost range, so this order misses neither.
+    const std::shared_ptr<const RangeGuard::Ranges> lost_ranges = has_lost_ ? lost() : nullptr;
     RangeGuard::Ranges ranges = deletions_.UnreadableFor(taken);
-    if (ranges.empty()) return has_lost_ ? std::optional(RangeGuard(lost())) : std::nullopt;
-    const std::shared_ptr<const RangeGuard::Ranges> lost_ranges = lost();
-    ranges.insert(ranges.begin(), lost_ranges->begin(), lost_ranges->end());
+    if (ranges.empty()) return lost_ranges ? std::optional(RangeGuard(lost_ranges)) : std::nullopt;
+    if (lost_ranges) ranges.insert(ranges.begin(), lost_ranges->begin(), lost_ranges->end());
     return RangeGuard(std::make_shared<const RangeGuard::Ranges>(std::move(ranges)));
   }
 

@@ -113,11 +113,6 @@ TEST_F(LostRangesTest, ARefillKeepsTheWritesSinceItsBeginning) {
 
 TEST_F(LostRangesTest, ARefillFailsIfItCouldExposeWrongData) {
   EXPECT_EQ(engine_->BeginRefill(ColumnFamily::kDefault, "b", "g").code(), Code::kUnavailable);
-  {
-    const auto lasting = engine_->GetLastingSnapshot();
-    ASSERT_TRUE(engine_->BeginRefill(ColumnFamily::kDefault, "c", "g").ok());
-    EXPECT_EQ(engine_->FinishRefill("g", {}).code(), Code::kUnavailable);
-  }
   ASSERT_TRUE(engine_->BeginRefill(ColumnFamily::kDefault, "c", "g").ok());
   ASSERT_TRUE(engine_->Discard(ColumnFamily::kDefault, "c", "d").ok());
   EXPECT_EQ(engine_->FinishRefill("g", {}).code(), Code::kUnavailable);
@@ -127,6 +122,20 @@ TEST_F(LostRangesTest, ARefillFailsIfItCouldExposeWrongData) {
   ASSERT_TRUE(engine_->MarkLost({ColumnFamily::kDefault, "e", "f", "a swap"}).ok());
   EXPECT_EQ(engine_->FinishRefill("g", {}).code(), Code::kUnavailable);
   EXPECT_EQ(Lost(), "[d,g)");
+}
+
+TEST_F(LostRangesTest, ARepairMakesOnlyItsRangeUnreadableForALastingSnapshot) {
+  const auto lasting = engine_->GetLastingSnapshot();
+  const auto read = [&](const char* key) {
+    return lasting->Get(ColumnFamily::kDefault, key).status().code();
+  };
+  ASSERT_TRUE(engine_->BeginRefill(ColumnFamily::kDefault, "e", "g").ok());
+  ASSERT_TRUE(engine_->FinishRefill("g", {}).ok());
+  ASSERT_TRUE(engine_->Discard(ColumnFamily::kDefault, "b", "e").ok());
+  engine_->FindDamage();  // This forgets the deletions that no snapshot depends on.
+  EXPECT_EQ(Scan({}), "ah");
+  for (const char* key : {"b", "c", "e"}) EXPECT_EQ(read(key), Code::kOutOfRange) << key;
+  for (const char* key : {"a", "h"}) EXPECT_EQ(read(key), Code::kOk) << key;
 }
 
 TEST_F(LostRangesTest, ADeletionRepairsThemUnlessALastingSnapshotIsOpen) {

@@ -124,12 +124,11 @@ std::vector<engine::UnreadableRange> DamageRepair::Unreadable() const {
 }
 
 void DamageRepair::Discard(RegionId region, std::vector<DataRange> ranges, Task done) {
-  // This write separates the snapshots that may read the replica from later ones.
+  // What remains of the replica during the deletion is not the state of any applied index.
   engine::WriteBatch batch;
   batch.Delete(engine::ColumnFamily::kMeta, codec::AppliedKey(region));
   if (Status status = deps_.engine.Write(batch); !status.ok()) return deps_.on_failure(status);
   deletions_.push_back({.ranges = std::move(ranges),
-                        .since = deps_.engine.WrittenSequence(),
                         .what = "the replica of region " + ToString(region) + " is being rebuilt",
                         .done = std::move(done)});
   if (Status status = RunDeletions(); !status.ok()) return deps_.on_failure(status);
@@ -276,9 +275,7 @@ void DamageRepair::ReserveUnownedRanges() {
   });
   for (const Region& gap : reserved) {
     RUTILE_SOMETIMES(true, "store: a lost range has keys that belong to no replica");
-    deletions_.push_back({.ranges = UserDataOf(gap),
-                          .since = deps_.engine.WrittenSequence(),
-                          .done = [this, id = gap.id] {
+    deletions_.push_back({.ranges = UserDataOf(gap), .done = [this, id = gap.id] {
                             deps_.with_regions([id](RegionMap& regions) { regions.Release(id); });
                           }});
   }
@@ -286,11 +283,6 @@ void DamageRepair::ReserveUnownedRanges() {
 
 Status DamageRepair::RunDeletions() {
   for (auto deletion = deletions_.begin(); deletion != deletions_.end();) {
-    if (deps_.engine.HasSnapshotBefore(deletion->since)) {
-      ScheduleAdvance();
-      ++deletion;
-      continue;
-    }
     Status status = Delete(deletion->ranges);
     if (status.code() == Code::kCorruption) {
       // The next scrub step reports the SST that blocks the deletion, and tries again.

@@ -82,8 +82,8 @@ class DamageRepair {
   // Called on any thread.
   void OnPieceMessage(StoreId from, PieceMessage message);
 
-  // Deletes the data of a stopped replica, then runs `done`. Waits for current readers, and until
-  // the damaged SSTs that block the deletion are dropped.
+  // Deletes the data of a stopped replica, then runs `done`. Waits until the damaged SSTs that
+  // block the deletion are dropped, but not for readers, whose reads then fail.
   void Discard(RegionId region, std::vector<DataRange> ranges, Task done);
   // Takes over data that cannot be deleted now because of damage. The caller may forget them once
   // it has flushed the engine. May also be called before Start().
@@ -95,8 +95,6 @@ class DamageRepair {
  private:
   struct Deletion {
     std::vector<DataRange> ranges = {};
-    // Snapshots from before this sequence number may still read the ranges.
-    std::uint64_t since = 0;
     // The line for Describe(), if any.
     std::string what = {};
     Task done = {};

@@ -98,6 +98,17 @@ TEST_F(Rebuild, ADamagedFollowerIsRebuilt) {
   EXPECT_TRUE(BecomesIntact(follower));
 }
 
+TEST_F(Rebuild, TheSnapshotOfABackupDoesNotDelayIt) {
+  Begin(1);
+  PutSome(5);
+  const std::size_t follower = (AwaitLeaderOf(0) + 1) % kStores;
+  const auto backup = processes_[follower].engine->GetLastingSnapshot();
+  Damage(follower, 3);
+  EXPECT_TRUE(BecomesIntact(follower));
+  const std::string key = codec::DataKey(KeyOf(0) + "3");
+  EXPECT_EQ(backup->Get(engine::ColumnFamily::kDefault, key).status().code(), Code::kOutOfRange);
+}
+
 TEST_F(Rebuild, ARebuiltReplicaKeepsItsVote) {
   Begin(1);
   PutSome(5);
