@@ -7,6 +7,7 @@
 
 #include "base/printable.h"
 #include "codec/cluster_history.h"
+#include "codec/reserved_keys.h"
 #include "job/gc_barrier.h"
 #include "job/records.h"
 #include "transfer/backup/cluster_calls.h"
