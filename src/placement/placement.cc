@@ -60,7 +60,10 @@ class Placement::StoreAdapter final : public RaftGroup,
   void DescribeDisk(StoreHeartbeat* heartbeat) const override {
     heartbeat->free_mib = store_.disk().free_bytes() >> 20;
     heartbeat->is_slow = store_.LongestLogWait() > kSlowLogWait;
-    heartbeat->was_slow = store_.disk_monitor().WasLogSlow();
+    // A node without placement's state serves no client, so it should get no leaders either.
+    const std::optional<store::LeaseState> own = store_.GetLeaseState(store::kPlacementRegion);
+    const bool is_joining = !own || own->region->IsUninitialized();
+    heartbeat->was_slow = is_joining || store_.disk_monitor().WasLogSlow();
     heartbeat->disk = store_.disk_monitor().condition();
     heartbeat->disk_blocked_seconds =
         static_cast<std::uint64_t>(store_.disk_monitor().stall().duration / Seconds(1));

@@ -36,6 +36,7 @@ rutile_test(rpc
     dispatch/slow_requests_test.cc
     dispatch/unsupported_calls_test.cc
     server/connection_limit_test.cc
+    server/guard_test.cc
   DEPS base env proto rpc)
 
 if(NOT RUTILE_GRPC_TESTS)

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <atomic>
 #include <filesystem>
+#include <future>
+#include <memory>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -145,7 +147,9 @@ class Server::Impl {
   Status OpenPorts(const Process& process, std::size_t max_connections);
   void AnnounceProcess(const Process& process);
   void StartChecks();
+  // Waits for placement's state, and applies its settings before clients are served.
   Status AwaitJoined(const Process& process);
+  bool HasPlacement() const;
 
   ClusterFinder NewFinder(const Process& process);
   // Returns a factory of the channels over which this node calls the cluster as a client.
@@ -225,6 +229,7 @@ Status Server::Impl::Start(const Process& process) {
 
   CreateGcRunner();  // As soon as the port is open, a call can reschedule it.
   CreateJobs(process);
+  security_->guard().SetHasClusterState(HasPlacement());
   RUTILE_RETURN_IF_ERROR(OpenPorts(process, open_files.connections));
   AnnounceProcess(process);
   StartChecks();
@@ -487,14 +492,24 @@ void Server::Impl::StartChecks() {
 }
 
 Status Server::Impl::AwaitJoined(const Process& process) {
-  const auto has_placement = [this] {
-    const auto lease = node_->regions().GetLeaseState(store::kPlacementRegion);
-    return lease && !lease->region->IsUninitialized();
-  };
-  Status status = AwaitPlacement(has_placement, name(), logger_, process.pause);
+  Status status = AwaitPlacement([this] { return HasPlacement(); }, name(), logger_, process.pause);
   // A removal asks the process to stop, which interrupts the wait.
   if (!status.ok() && membership_->is_removed()) return RemovedNodeError(membership_->identity());
-  return status;
+  RUTILE_RETURN_IF_ERROR(status);
+  if (security_->guard().has_cluster_state()) return {};
+  const auto adopted = std::make_shared<std::promise<void>>();
+  threads_.operations().Post([this, adopted] {
+    settings_->Update(*node_->placement().View()->settings);
+    adopted->set_value();
+  });
+  adopted->get_future().wait();
+  security_->guard().SetHasClusterState(true);
+  return {};
+}
+
+bool Server::Impl::HasPlacement() const {
+  const auto lease = node_->regions().GetLeaseState(store::kPlacementRegion);
+  return lease && !lease->region->IsUninitialized();
 }
 
 ClusterFinder Server::Impl::NewFinder(const Process& process) {

@@ -1,6 +1,7 @@
 """Nodes join a cluster that runs, are drained and removed, and restart one after the other under load."""
 import json
 import os
+import pathlib
 import signal
 import socket
 import subprocess
@@ -113,6 +114,22 @@ class Join(ClusterTest):
         self.serving('data', '--join', first.address, name='n2').kill()
         os.remove(self.path('data/IDENTITY'))
         self.assert_error(self.refused('--name', 'n2', '--restore-identity'), 1, 'one of several nodes', 'node remove')
+
+    @without('encryption')
+    def test_a_node_without_the_state_of_placement_serves_no_keys(self):
+        self.start()
+        for node in self.nodes:
+            node.kill()
+        # A reset engine lacks that state for as long as the other nodes are down, unlike a node that joins.
+        reset = self.nodes[2]
+        for manifest in pathlib.Path(reset.directory).glob('kv/MANIFEST-*'):
+            manifest.write_bytes(b'damaged' * 100)
+        reset.start().await_log('waiting for the placement snapshot')
+        self.assertEqual(call(reset.address, '/tikvpb.Tikv/RawGet', b''), b'')
+        for node in self.nodes[:2]:
+            node.start()
+        wait_until('a response', lambda: call(reset.address, '/tikvpb.Tikv/RawGet', b''))
+        self.assert_all_there(self.at)
 
     def test_a_clock_that_is_off_is_told(self):
         self.start()

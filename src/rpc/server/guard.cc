@@ -3,6 +3,8 @@
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
 
+#include <algorithm>
+#include <array>
 #include <utility>
 
 #include "access/audit_text.h"
@@ -15,6 +17,9 @@ namespace rutile::rpc {
 namespace {
 
 constexpr std::size_t kMaxAuditedBytes = 4096;
+// The services that read or write the keys of regions.
+constexpr std::array<std::string_view, 5> kServicesForKeys = {
+    "/tikvpb.", "/import_sstpb.", "/cdcpb.", "/backup.", "/rutile.Backup/"};
 
 // The method and request that are authorized. A command in BatchCommands counts as the equivalent
 // unary call.
@@ -197,6 +202,20 @@ std::string Guard::own_secret() const {
 bool Guard::IsSecret(const std::string& token_hash) const {
   MutexLock lock(mutex_);
   return secret_hashes_.contains(token_hash);
+}
+
+Status Guard::CheckWithoutClusterState(std::string_view method, Credentials credentials) {
+  const bool is_for_keys = std::ranges::any_of(
+      kServicesForKeys, [method](std::string_view prefix) { return method.starts_with(prefix); });
+  const GuardedCaller caller(*this, std::move(credentials));
+  const auto needs = access::RequirementFor(method, nullptr).kind;
+  const bool needs_user = mode() == AccessControl::kOn && !caller.is_node() &&
+                          needs != access::Requirement::Kind::kNothing &&
+                          needs != access::Requirement::Kind::kNode;
+  if (!is_for_keys && (!needs_user || caller.FindUser(*policy()) != nullptr)) return {};
+  return Status(Code::kUnavailable,
+                "this node is still waiting for the cluster's state from placement; retry, or use "
+                "another node");
 }
 
 void Guard::Audit(Credentials credentials, const Change& change) {

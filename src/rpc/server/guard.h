@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "access/policy.h"
@@ -13,6 +14,7 @@
 #include "base/diagnostics/log_rate_limiter.h"
 #include "base/diagnostics/metrics.h"
 #include "base/mutex.h"
+#include "base/status.h"
 #include "env/env.h"
 #include "transport/caller.h"
 #include "transport/h2/metadata.h"
@@ -55,6 +57,15 @@ class Guard {
   // Returns the secret that this node presents, or an empty string if it has none.
   std::string own_secret() const;
 
+  // Says whether the node has the cluster's state, which a node that joins lacks for a while. It is
+  // true by default.
+  void SetHasClusterState(bool has_state) { has_cluster_state_ = has_state; }
+  bool has_cluster_state() const { return has_cluster_state_.load(std::memory_order_acquire); }
+  // For a node without that state, returns kUnavailable if `method` depends on it, so that the
+  // client retries. Calls for keys need the cluster version and the fences, and an unknown caller
+  // may be one of the cluster's users.
+  Status CheckWithoutClusterState(std::string_view method, Credentials credentials);
+
   // Describes a change for the audit log.
   struct Change {
     std::string call = {};
@@ -89,6 +100,7 @@ class Guard {
   Logger& audit_;
   const Clock& clock_;
   std::atomic<AccessControl> mode_ = AccessControl::kOff;
+  std::atomic<bool> has_cluster_state_ = true;
   std::atomic<std::uint64_t> policy_version_ = 0;  // It rises after the mode or policy changes.
   LogRateLimiter denials_logged_{100};
   MetricRegistry registry_;

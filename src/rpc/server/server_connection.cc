@@ -174,6 +174,12 @@ class ServerStream final : public transport::H2Stream {
       return connection_.Close(Status());
     }
     if (!header_error_.ok()) return Reject(header_error_);
+    if (Guard* const guard = shared_.options.guard;
+        guard != nullptr && !guard->has_cluster_state()) {
+      credentials_.certificate = connection_.peer_common_name();
+      const Status checked = guard->CheckWithoutClusterState(path_, credentials_);
+      if (!checked.ok()) return Reject(checked);
+    }
     if (!forwarded_host_.empty()) {
       const auto node = FindForwardTarget(shared_.options.forward, forwarded_host_);
       if (!node.ok()) return Reject(node.status());
