@@ -101,6 +101,22 @@ class RandomAccessDiskFile final : public rocksdb::FSRandomAccessFile {
   const DiskFile file_;
 };
 
+// An external SST, which is read completely when it is opened. An ingestion of RocksDB 7 aborts the
+// process if its read of the last block fails, which a node survives like any crash, but no test.
+class PreloadedDiskFile final : public rocksdb::FSRandomAccessFile {
+ public:
+  explicit PreloadedDiskFile(std::string bytes) : bytes_(std::move(bytes)) {}
+
+  IOStatus Read(std::uint64_t offset, std::size_t size, const IOOptions&, Slice* result,
+                char* scratch, IODebugContext*) const override {
+    *result = {scratch, offset < bytes_.size() ? bytes_.copy(scratch, size, offset) : 0};
+    return {};
+  }
+
+ private:
+  const std::string bytes_;
+};
+
 // It inherits a RangeSync() that does nothing, because sync_file_range() guarantees nothing.
 class WritableDiskFile final : public rocksdb::FSWritableFile {
  public:
@@ -212,7 +228,15 @@ class RocksDisk::Adapter final : public rocksdb::FileSystem {
   IOStatus NewRandomAccessFile(const std::string& path, const FileOptions&,
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                IODebugContext*) override {
-    return Open<RandomAccessDiskFile>(path, file);
+    if (path.starts_with(kDirectory)) return Open<RandomAccessDiskFile>(path, file);
+    return Call([&]() -> Status {
+      RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<File> external, FilesOf(path).Open(path));
+      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t size, external->Size());
+      std::string bytes;
+      RUTILE_RETURN_IF_ERROR(external->ReadInto(0, size, &bytes));
+      *file = std::make_unique<PreloadedDiskFile>(std::move(bytes));
+      return {};
+    });
   }
   IOStatus NewWritableFile(const std::string& path, const FileOptions& options,
                            std::unique_ptr<rocksdb::FSWritableFile>* file,
