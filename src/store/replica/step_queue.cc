@@ -51,7 +51,8 @@ void StepQueue::Run() {
     Input& input = running_.back();
     input.client->Step(input.from, input.message, input.promise_epoch);
     running_.pop_back();
-    if (backlog_ > 0 && --backlog_ == 0) executor_.Post(std::move(after_backlog_));
+    if (backlog_ == 0) continue;
+    if (--backlog_ == 0) executor_.Post(std::move(after_backlog_));
   }
   if (running_.capacity() > kMaxRetainedInputs) running_ = std::vector<Input>();
 }
