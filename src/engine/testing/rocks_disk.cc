@@ -228,7 +228,8 @@ class RocksDisk::Adapter final : public rocksdb::FileSystem {
   IOStatus NewRandomAccessFile(const std::string& path, const FileOptions&,
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                IODebugContext*) override {
-    if (path.starts_with(kDirectory)) return Open<RandomAccessDiskFile>(path, file);
+    const bool is_preloaded = owner_.options_.outside == nullptr && !path.starts_with(kDirectory);
+    if (!is_preloaded) return Open<RandomAccessDiskFile>(path, file);
     return Call([&]() -> Status {
       RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<File> external, FilesOf(path).Open(path));
       RUTILE_ASSIGN_OR_RETURN(const std::uint64_t size, external->Size());
