@@ -145,15 +145,22 @@ void ClusterLevel::AddClientVerbs() {
             });
           });
   AddSwapVerb();
-  AddVerb("propose", "NODE N entries", "writes N keys, one after another",
+  AddVerb("propose", "NODE N entries [of N bytes]", "writes N keys, one after another",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             RUTILE_ASSIGN_OR_RETURN(const std::uint64_t count, words.Number());
             RUTILE_RETURN_IF_ERROR(words.Require("entries"));
+            std::size_t bytes = 0;
+            if (words.Accept("of")) {
+              RUTILE_RETURN_IF_ERROR(ReadNumber(words, 1, &bytes));
+              RUTILE_RETURN_IF_ERROR(words.Require("bytes"));
+            }
             return MakeAction([=, this]() -> Status {
               for (std::uint64_t i = 0; i < count; ++i) {
                 const std::string number = std::to_string(calls_.size());
-                RUTILE_RETURN_IF_ERROR(Put(node, "key-" + number, "value-" + number));
+                std::string value = "value-" + number;
+                value.resize(std::max(value.size(), bytes), '.');
+                RUTILE_RETURN_IF_ERROR(Put(node, "key-" + number, value));
               }
               return {};
             });

@@ -1,5 +1,6 @@
 // The periodic work of a replica: Raft ticks, hibernation, election priority and log compaction.
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -28,13 +29,36 @@ void LogSlowLogChange(const Replica& leader, bool is_slow, Duration wait, Logger
       {"waits_ms", std::to_string(ToMilliseconds(wait))});
 }
 
-// Returns why the store cannot keep the region's log from `kept_from` on, or "" if it can.
-std::string WhyLogCannotBeKept(RegionId region, Index kept_from, const ReplicaDeps& deps) {
-  if (deps.disk.rejects_growth()) return deps.disk.reason();
+// The part of a region's log that the store has no space for.
+struct LogExcess {
+  Index up_to = {};  // It is zero if the whole log can be kept.
+  std::string reason = {};
+};
+
+LogExcess ExcessOfLog(RegionId region, const raft::LogTail& tail, const ReplicaDeps& deps) {
+  if (deps.disk.rejects_growth()) return {tail.last().index, deps.disk.reason()};
   const std::map<RegionId, Index> pinning = deps.wal.PinningRegions();
   const auto pinned = pinning.find(region);
-  if (pinned == pinning.end() || pinned->second <= kept_from) return {};
-  return "the log has exceeded its size limit";
+  if (pinned == pinning.end()) return {};
+  return {pinned->second, "the log has exceeded its size limit"};
+}
+
+// Lowers the compaction `target` of a damaged replica to what the store has no space for. Such a
+// replica may be unable to send a snapshot, so only its log can bring an intact peer up to date.
+Index KeepLogForIntactPeers(Index target, RegionId region, const raft::Raft& raft,
+                            const ReplicaDeps& deps) {
+  const LogExcess excess = ExcessOfLog(region, raft.tail(), deps);
+  target = std::min(target, excess.up_to);
+  if (target <= raft.tail().base().index) return target;
+  for (const raft::PeerStatus& peer : raft.Peers()) {
+    if (peer.match >= target) continue;
+    RUTILE_LOG(deps.logger, kWarn,
+               "no space to keep the log for a lagging peer, and this damaged replica may be "
+               "unable to send it a snapshot; start the nodes that are down",
+               {"region", ToString(region)}, {"peer", ToString(peer.id)},
+               {"reason", excess.reason});
+  }
+  return target;
 }
 
 void ReleaseOnFollowers(const Replica& leader, ReplicaHost& host) {
@@ -53,8 +77,8 @@ Index KeepLogForSnapshots(Index target, RegionId region, raft::Raft& raft, const
                           ReplicaHost& host) {
   const Index kept_from = raft.KeptFrom();
   if (kept_from.IsZero() || kept_from >= target) return target;
-  const std::string reason = WhyLogCannotBeKept(region, kept_from, deps);
-  if (reason.empty()) return kept_from;
+  const LogExcess excess = ExcessOfLog(region, raft.tail(), deps);
+  if (excess.up_to <= kept_from) return kept_from;
   RUTILE_SOMETIMES(!raft.is_leader(),
                    "store: a follower has no space to keep the log for a snapshot");
   for (const PeerId peer : raft.StopKeeping(target)) {
@@ -62,7 +86,7 @@ Index KeepLogForSnapshots(Index target, RegionId region, raft::Raft& raft, const
     RUTILE_LOG(deps.logger, kWarn,
                "snapshot canceled: no space to keep the log entries that follow it, so the peer "
                "needs another snapshot",
-               {"region", ToString(region)}, {"peer", ToString(peer)}, {"reason", reason},
+               {"region", ToString(region)}, {"peer", ToString(peer)}, {"reason", excess.reason},
                {"kept_from", ToString(kept_from)}, {"last", ToString(raft.tail().last())});
     host.DropSnapshot(region, peer);
   }
@@ -241,10 +265,7 @@ void Replica::CompactLog() {
   const bool no_peer_lags = raft_.is_hibernated() && members_.AreAllUp(deps_.liveness);
   Index target = compactor_.Target(raft_, no_peer_lags ? 0 : options_.kept_log_entries);
   if (target <= tail.base().index) return;
-  // A damaged replica may be unable to send a snapshot, so only its log can bring an intact peer up
-  // to date.
-  if (lifecycle_.is_damaged() && WhyLogCannotBeKept(region_id(), tail.base().index, deps_).empty())
-    return;
+  if (lifecycle_.is_damaged()) target = KeepLogForIntactPeers(target, region_id(), raft_, deps_);
   target = KeepLogForSnapshots(target, region_id(), raft_, deps_, host_);
   if (target <= tail.base().index) return;
 
