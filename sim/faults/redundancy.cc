@@ -97,9 +97,22 @@ bool Redundancy::HasCopyOfEachKey(const Replicas& replicas) const {
   return missing.empty();
 }
 
-bool Redundancy::IsLastCopy(std::size_t node, engine::ColumnFamily family,
-                            std::string_view key) const {
+bool Redundancy::MustKeep(std::size_t node, engine::ColumnFamily family, std::string_view key) {
   const engine::UnreadableRange wanted{family, std::string(key), std::string(key) + '\0'};
+  for (std::size_t i = 0; i < cluster_.size(); ++i) {
+    if (cluster_.is_up(i)) lost_[i] = cluster_.node(i)->engine().LostRanges();
+  }
+  // A loss cannot be undone. After a second one, a quorum could go on without any copy, until the
+  // log's size limit leaves no way for the last copy to catch up.
+  for (const auto& [other, lost] : lost_) {
+    if (other != node && !engine::Partition({wanted}, lost).inside.empty()) return true;
+  }
+  if (protects_last_copies_ && IsLastCopy(node, wanted)) return true;
+  lost_[node].push_back(wanted);
+  return false;
+}
+
+bool Redundancy::IsLastCopy(std::size_t node, const engine::UnreadableRange& wanted) const {
   const store::Region* region = nullptr;
   for (const auto& [id, one] : regions_) {
     const bool has_key =
@@ -123,10 +136,15 @@ bool Redundancy::IsLastCopy(std::size_t node, engine::ColumnFamily family,
   return true;
 }
 
+void Redundancy::LimitLossesInApply() {
+  cluster_.RestoreSstsForApply(std::bind_front(&Redundancy::MustKeep, this));
+}
+
 void Redundancy::ProtectLastCopies(std::set<std::size_t> expendable) {
   expendable_ = std::move(expendable);
+  protects_last_copies_ = true;
   // Apply gives up a key that it cannot read, so a later poll would be too late.
-  cluster_.RestoreSstsForApply(std::bind_front(&Redundancy::IsLastCopy, this));
+  LimitLossesInApply();
   PollCopies();
 }
 

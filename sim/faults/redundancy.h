@@ -26,7 +26,10 @@ class Redundancy {
 
   // Returns whether every region keeps a majority if all of `nodes` are lost.
   bool SurvivesLossOf(const std::set<std::size_t>& nodes) const;
-  // From now on, makes damaged SSTs readable again if they hold the last copy of a key. SSTs
+  // From now on, makes damaged SSTs readable again if apply would otherwise give up a key that
+  // another node has already lost.
+  void LimitLossesInApply();
+  // From now on, also makes damaged SSTs readable again if they hold the last copy of a key. SSTs
   // that a node has dropped stay lost. Copies on `expendable` nodes may be lost at any time.
   void ProtectLastCopies(std::set<std::size_t> expendable);
 
@@ -35,15 +38,20 @@ class Redundancy {
 
   void OnWrite(const engine::WriteBatch& batch);
   void PollCopies();
+  // Returns whether apply on `node` must not give up the damaged key.
+  bool MustKeep(std::size_t node, engine::ColumnFamily family, std::string_view key);
   // Returns whether no other node is sure to have applied as much and to be able to read the key.
-  bool IsLastCopy(std::size_t node, engine::ColumnFamily family, std::string_view key) const;
+  bool IsLastCopy(std::size_t node, const engine::UnreadableRange& wanted) const;
   bool HasCopyOfEachKey(const Replicas& replicas) const;
 
   World& world_;
   Cluster& cluster_;
+  bool protects_last_copies_ = false;
   std::set<std::size_t> expendable_;
   // The newest descriptor that any node has written, even if that node is down now.
   std::map<RegionId, store::Region> regions_;
+  // The lost ranges of each node when it was last seen running.
+  std::map<std::size_t, std::vector<engine::UnreadableRange>> lost_;
   // The responses to the last PollCopies().
   std::map<RegionId, Replicas> polled_;
   // The regions that had a key without a copy at the poll before that.
