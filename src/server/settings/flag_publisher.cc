@@ -14,6 +14,11 @@ namespace {
 
 using SettingValue = Result<std::optional<std::string>>;
 
+// A removed node runs for a moment longer, and must not undo what has been changed since.
+bool IsRemoved(const placement::State& state, StoreId self) {
+  return state.StateOf(self) == placement::StoreState::kTombstone;
+}
+
 void CreateFirstAdmin(placement::Placement& placement, const std::string& name,
                       UniqueFunction<void(Status)> done) {
   const auto add = [name](const placement::Settings& now) -> SettingValue {
@@ -52,8 +57,7 @@ Result<std::string> WithAdministrator(std::string policy, const std::string& nam
 
 std::optional<placement::PutValue> ChangeOfUpgradeHold(const placement::State& state, StoreId self,
                                                        std::uint64_t flag) {
-  // A removed node runs for a moment longer, and must not renew a hold that has been ended since.
-  if (state.StateOf(self) == placement::StoreState::kTombstone) return std::nullopt;
+  if (IsRemoved(state, self)) return std::nullopt;
   placement::PutValue hold{.key = std::string(codec::kUpgradeHoldPrefix) + ToString(self)};
   // Below kMoves, only a recovery removes a node, and it must be able to raise the version.
   if (flag >= placement::cluster_version::kMoves && flag < placement::cluster_version::kNewest) {
@@ -71,7 +75,10 @@ void FlagPublisher::Publish(const Flags& flags, placement::Placement& placement)
   if (const auto hold = ChangeOfUpgradeHold(*state, placement.self(), flags.cluster_version)) {
     return placement.Execute(*hold, done);
   }
-  if (state->cluster_version < placement::cluster_version::kSettings) return done(Status());
+  if (state->cluster_version < placement::cluster_version::kSettings ||
+      IsRemoved(*state, placement.self())) {
+    return done(Status());
+  }
   const std::string mode = NameInCluster("access-control");
   if (flags.enforces_access && state->settings->Find(mode) != "on") {
     const auto on = [](const placement::Settings&) {
