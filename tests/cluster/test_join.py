@@ -126,6 +126,7 @@ class Join(ClusterTest):
             manifest.write_bytes(b'damaged' * 100)
         reset.start().await_log('waiting for the placement snapshot')
         self.assertEqual(call(reset.address, '/tikvpb.Tikv/RawGet', b''), b'')
+        self.assertNotEqual(request(reset, 'GET', '/pd/api/v1/stores')[0], 401)
         for node in self.nodes[:2]:
             node.start()
         wait_until('a response', lambda: call(reset.address, '/tikvpb.Tikv/RawGet', b''))

@@ -51,6 +51,10 @@ std::string ErrorTextOf(const HttpResponse& response) {
 
 std::optional<HttpResponse> AuthorizeHttp(Guard& guard, const HttpRequest& request,
                                           std::string_view method) {
+  if (!guard.has_cluster_state()) {
+    const Status checked = guard.CheckWithoutClusterState(method, CredentialsOf(request));
+    if (!checked.ok()) return HttpMessage(503, checked.message());
+  }
   transport::Caller::Audit unused;
   const std::optional<transport::Caller::Denial> denial =
       guard.CallerOf(CredentialsOf(request))->AdmitUnary(method, nullptr, &unused);

@@ -104,7 +104,7 @@ struct StoreHeartbeat {
   Labels labels = {};          // The configured ones. StoreStatus has those in effect.
   NodeLoad load = {};
   bool is_slow = false;      // Writes wait unusually long for its Raft log.
-  bool was_slow = false;     // Its Raft log was slow recently; see store::SlowLogProbation.
+  bool was_slow = false;     // It is joining, or its log was slow; see store::SlowLogProbation.
   bool is_stopping = false;  // It is shutting down, so it evicts its leaders and accepts none.
   // The number of its voters and learners in user regions. It is absent if the sender does not
   // report it.
