@@ -7,6 +7,8 @@ import time
 from nodes import STATUS_PORT, both_ways, sh
 
 HEALTHY_WITHIN_SECONDS = 240
+SCRUBBED_WITHIN_SECONDS = 900  # A node that has restarted scrubs 4 MiB per second, and less under load.
+NOT_SCRUBBED = 'a node has not scrubbed its data yet'
 MAX_FAULT_SECONDS = 30  # Some faults outlast a short --replace-after-seconds.
 MAX_FAULTY_NODES = 2
 
@@ -85,9 +87,9 @@ def is_scrubbed_and_healthy(cluster):
 
 
 def why_not_well(cluster):
-    """Returns an empty string if all five nodes serve, and are healthy and ready."""
+    """Returns an empty string if all five nodes serve, and are healthy, ready and scrubbed."""
     listed = ask(cluster, 'node', 'list', '--json')
-    if listed.returncode != 0 or not is_scrubbed_and_healthy(cluster):
+    if listed.returncode != 0 or ask(cluster, 'status').returncode != 0:
         return 'it is not healthy:\n' + ask(cluster, 'node', 'list').stdout + ask(cluster, 'status').stderr
     states = [node['state'] for node in json.loads(listed.stdout)['nodes']]
     if states != ['serving'] * len(cluster.net.names):
@@ -96,16 +98,20 @@ def why_not_well(cluster):
         url = f'http://{cluster.net.address(name)}:{STATUS_PORT}/readyz'
         if sh('curl', '-sf', '--noproxy', '*', '-m', '5', url, check=False).returncode != 0:
             return f'{name} is not ready'
-    return ''
+    return '' if is_scrubbed_and_healthy(cluster) else NOT_SCRUBBED
 
 
 def await_well(cluster, after):
-    begin = time.monotonic()
+    """The scrub may find damage, so the time to heal counts from when the cluster was last healthy."""
+    begin = healthy_at = time.monotonic()
     while why := why_not_well(cluster):
-        if cluster.dead() or time.monotonic() - begin > HEALTHY_WITHIN_SECONDS:
-            return [f'{time.monotonic() - begin:.0f} s after {after}, {why}']
+        now = time.monotonic()
+        if why == NOT_SCRUBBED:
+            healthy_at = now
+        if cluster.dead() or now - healthy_at > HEALTHY_WITHIN_SECONDS or now - begin > SCRUBBED_WITHIN_SECONDS:
+            return [f'{now - begin:.0f} s after {after}, {why}']
         time.sleep(1)
-    print(f'healthy {time.monotonic() - begin:.0f} s after {after}', flush=True)
+    print(f'healthy and scrubbed {time.monotonic() - begin:.0f} s after {after}', flush=True)
     return []
 
 
