@@ -7,6 +7,7 @@ from features import NAMES, without
 from followers import ACCOUNTS, Background, Bank, commit, commit_enough_for_an_sst, destroy_range, total
 from harness import endpoints, free_port, run, wait_until
 from test_backup import BackupTest, rows
+from test_statistics import pd
 
 
 class StandbyTest(BackupTest):
@@ -63,6 +64,10 @@ class Failover(StandbyTest):
         self.await_equal(standby, primary)
         self.assert_ok(run('standby', 'switch', at=primary))
         commit(primary, 'put back 1')
+        self.await_equal(primary, standby)
+        self.assertIn('standby-', str(pd(node, 'gc/safepoint')))
+        self.assertEqual(self.assert_ok(run('job', 'cancel', 'standby', at=standby)).stderr, '')
+        self.assertNotIn('standby-', str(pd(node, 'gc/safepoint')))
 
     def test_a_promotion_without_the_primary_has_whole_transactions_up_to_the_time_that_it_names(self):
         node, nodes = self.serving('primary'), self.serving_cluster()

@@ -47,6 +47,15 @@ Status PauseClusterJob(const JobCommandFlags& flags, ClientSession& session) {
   return {};
 }
 
+// Lets the GC of a canceled standby's primary advance again.
+Status ReleaseFormerPrimary(ClientFlags flags, const Standby& record, ClientSession& session) {
+  // The runner could renew its barriers until it notices the end of its job.
+  RUTILE_RETURN_IF_ERROR(session.process().Sleep(Seconds(1)));
+  flags.endpoints = standby::PrimaryEndpoints(record);
+  RUTILE_ASSIGN_OR_RETURN(const auto primary, ConnectForJob(flags, "the primary"));
+  return standby::ReleasePrimary(*primary, session.id());
+}
+
 Status CancelClusterJob(const JobCommandFlags& flags, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const ClusterJob job, cluster_job::GetJob(session, flags.name));
   const std::string rest =
@@ -59,6 +68,11 @@ Status CancelClusterJob(const JobCommandFlags& flags, ClientSession& session) {
     RUTILE_RETURN_IF_ERROR(cluster_job::CancelBackups(session, job));
   } else {
     RUTILE_RETURN_IF_ERROR(standby::Cancel(session));
+    if (const Status error = ReleaseFormerPrimary(flags.client, job.standby(), session);
+        !error.ok()) {
+      PrintWarning("the primary's GC stays held back for up to a day: " +
+                   std::string(error.message()));
+    }
   }
   flags.as_json ? PrintJson(nlohmann::ordered_json{{"canceled", job.name()}})
                 : PrintLine("canceled the job " + job.name() + "; " + rest);

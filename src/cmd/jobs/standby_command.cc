@@ -89,11 +89,8 @@ Status PromoteStandby(const StandbyFlags& flags) {
 Status SwitchStandby(const StandbyFlags& flags) {
   RUTILE_ASSIGN_OR_RETURN(const auto cluster, ConnectForJob(flags.client));
   RUTILE_ASSIGN_OR_RETURN(const Standby record, standby::Describe(*cluster));
-  std::string endpoints = flags.primary;
-  for (const std::string& address :
-       record.members().empty() ? record.endpoints() : record.members()) {
-    if (flags.primary.empty()) endpoints += (endpoints.empty() ? "" : ",") + address;
-  }
+  const std::string endpoints =
+      flags.primary.empty() ? standby::PrimaryEndpoints(record) : flags.primary;
   const Result<standby::Site> primary = ConnectToPrimary(flags.client, endpoints);
   RUTILE_RETURN_IF_ERROR(primary.status().WithContext(
       "a switch needs both clusters; without the primary, run `rutile standby promote`"));

@@ -1,6 +1,6 @@
 #include "transfer/standby/failover.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
@@ -23,11 +23,12 @@ namespace {
 
 // A switch does not stop the writers for a standby that is further behind.
 constexpr Duration kMaxSwitchLag = Seconds(10);
+constexpr Duration kReleaseTimeout = Seconds(3);
 
 Status NotAStandby() {
   return {Code::kNotFound,
-          "the cluster at --endpoint is not a standby. If you have promoted it or switched to it, "
-          "that has finished"};
+          "this cluster is not a standby. If you have promoted it or switched to it, that has "
+          "finished"};
 }
 
 Status CheckCanFollow(job::Cluster& primary, job::Cluster& standby) {
@@ -66,7 +67,7 @@ Status CheckMayReplaceKeys(const std::shared_ptr<job::Cluster>& primary,
   }
   if (overwrites) return {};
   return {Code::kAlreadyExists,
-          "the cluster at --endpoint has keys, so nothing was changed; pass --overwrite to "
+          "this cluster has keys, so nothing was changed; pass --overwrite to "
           "replace all of its keys, users and settings with the primary's"};
 }
 
@@ -137,12 +138,6 @@ Status RemoveStandbyJob(job::Cluster& cluster) {
   return cluster_job::DeleteJob(cluster, kJobName);
 }
 
-void ReleasePrimary(job::Cluster& primary, std::uint64_t standby) {
-  for (const bool is_raw : {true, false}) {
-    job::GcBarrier(primary, BarrierOf(standby, is_raw), Duration(), job::IgnoreNote).Release();
-  }
-}
-
 // Stops the primary's writers, and waits until the standby has all that they wrote.
 Status CatchUp(job::Cluster& primary, job::Cluster& standby, const job::WorkOptions& work) {
   RUTILE_RETURN_IF_ERROR(fence::Raise(primary, FenceOf(primary), work).status());
@@ -198,6 +193,8 @@ Status Start(const Site& primary, const std::shared_ptr<job::Cluster>& standby, 
   there.on_note = [&work](const std::string& note) { work.on_note("the primary: " + note); };
   RUTILE_RETURN_IF_ERROR(
       backup::EnableRawHistory(*primary.cluster, there).WithContext("the primary"));
+  // The new primary may have been promoted from a standby of this cluster.
+  static_cast<void>(ReleasePrimary(*standby, primary.cluster->id()));
   return PutStandbyJob(*standby, primary, Standby());
 }
 
@@ -290,9 +287,23 @@ Result<Promotion> Switch(const Site& primary, const Site& standby, const job::Wo
   RUTILE_RETURN_IF_ERROR(OpenForWrites(cluster));
   RUTILE_ASSIGN_OR_RETURN(Promotion promotion, Preview(record));
   promotion.pause = cluster.Now() - began;
-  ReleasePrimary(*primary.cluster, cluster.id());
+  static_cast<void>(ReleasePrimary(*primary.cluster, cluster.id()));  // The barriers also expire.
   RUTILE_RETURN_IF_ERROR(RemoveStandbyJob(cluster));
   return promotion;
+}
+
+Status ReleasePrimary(job::Cluster& primary, std::uint64_t standby) {
+  for (const bool is_raw : {true, false}) {
+    RUTILE_RETURN_IF_ERROR(
+        job::GcBarrier(primary, BarrierOf(standby, is_raw), Duration(), job::IgnoreNote)
+            .Remove(kReleaseTimeout));
+  }
+  return {};
+}
+
+std::string PrimaryEndpoints(const Standby& record) {
+  const auto& addresses = record.members().empty() ? record.endpoints() : record.members();
+  return fmt::format("{}", fmt::join(addresses, ","));
 }
 
 Status Cancel(job::Cluster& standby) {

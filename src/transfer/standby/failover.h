@@ -48,7 +48,11 @@ Status CheckCanSwitch(job::Cluster& primary, job::Cluster& standby);
 // primary follow it. If the standby does not catch up, the primary's fence is lifted again.
 Result<Promotion> Switch(const Site& primary, const Site& standby, const job::WorkOptions& work);
 
-// Ends the job and leaves the fence. The GC barriers in the primary expire by themselves.
+// Ends the job, and leaves the fence and the GC barriers in the primary.
 Status Cancel(job::Cluster& standby);
+// Removes the GC barriers of the cluster with the id `standby`, which otherwise expire after a day.
+Status ReleasePrimary(job::Cluster& primary, std::uint64_t standby);
+// Returns the addresses of the primary that the standby knows, separated by commas.
+std::string PrimaryEndpoints(const Standby& record);
 
 }  // namespace rutile::standby
