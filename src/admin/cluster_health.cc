@@ -10,6 +10,7 @@
 #include "admin/earlier_health.h"
 #include "client/routing/placement_client.h"
 #include "node/bootstrap/cluster_conflicts.h"
+#include "placement/cluster/cluster_version.h"
 #include "proto/rutile/node.pb.h"
 
 namespace rutile::admin {
@@ -95,6 +96,15 @@ bool IsAboutToBeReady(const ClusterHealth& cluster) {
          std::ranges::any_of(cluster.members, has_just_started);
 }
 
+// A new cluster is healthy a moment before it raises its version. A hold that is set in between
+// would keep it at the first one.
+bool IsAboutToRaiseVersion(const ClusterHealth& cluster) {
+  return std::ranges::any_of(cluster.members, [](const Member& member) {
+    return member.status.ok() && member.status.value().uptime_seconds < ToSeconds(kJustStarted) &&
+           member.status.value().cluster_version == placement::cluster_version::kFirst;
+  });
+}
+
 node::HealthStatus OwnHealthOf(const Member& member) {
   return member.status.ok() ? member.status.value().health.value_or(node::HealthStatus())
                             : node::HealthStatus();
@@ -120,7 +130,8 @@ Result<ClusterHealth> AwaitHealth(const Members& members, node::StatusScope scop
   job::Process& process = members.cluster().process();
   const Instant deadline = process.Now() + wait;
   const auto is_final = [](const Result<ClusterHealth>& cluster) {
-    return cluster.ok() ? cluster.value().health.healthy() : client::IsDenial(cluster.status());
+    if (!cluster.ok()) return client::IsDenial(cluster.status());
+    return cluster.value().health.healthy() && !IsAboutToRaiseVersion(cluster.value());
   };
   while (true) {
     // Listing all replicas is too expensive to repeat.
