@@ -34,6 +34,7 @@ class Prepared(TlsTest):
         self.assert_ok(self.init(['n1', 'n2', 'n3']))
         status_port = [self.serve(name) for name in self.ports][0]
         self.assert_ok(run('status', '--wait', '1m', *self.admin))
+        self.assertIn(f'version {NEWEST_VERSION}', run('upgrade', 'show', *self.admin).stdout)
         findings = json.loads(run('doctor', '--json', *self.admin).stdout)['findings']
         self.assertEqual([f['level'] for f in findings if f['check'] in ('tls', 'access_control', 'encryption')],
                          ['ok'] * 9)
@@ -68,6 +69,13 @@ class Prepared(TlsTest):
                      '-addext', 'extendedKeyUsage=serverAuth', '-out', 'n1/cert.pem')
         wait_until('the certificate to be refused', lambda: 'clientAuth' in self.problems())
         self.assert_error(run('config', 'check', '--config', self.path('n1/rutile.toml')), 2, 'clientAuth')
+
+        self.assertEqual(self.assert_ok(run('access', 'remove-user', 'shop', *self.admin)).stderr, '')
+        self.assertIn('valid again', run('cert', 'issue', self.directory, 'shop', '--prefix', 'shop/').stderr)
+        self.assertIn('no administrator is left', run('access', 'unassign', 'admin', 'admin', *self.admin).stderr)
+        secret = ('--token-file', f'{self.directory}/secret')
+        self.assert_ok(run('access', 'assign', 'admin', 'admin', *self.admin, *secret))
+        self.assert_ok(run('access', 'show', *self.admin))
 
     def test_a_node_that_its_peers_would_no_longer_accept_makes_other_stops_unsafe(self):
         self.assert_ok(self.init(['n1', 'n2', 'n3']))

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "access/policy.h"
+#include "access/policy_change.h"
 #include "base/hex.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
@@ -150,6 +151,25 @@ bool ChangesAuthentication(const AccessFlags& flags, ClientSession& session) {
          user->second.token_sha256().empty() == flags.wants_token;
 }
 
+bool HasAdministrator(const std::string& encoded) {
+  const Result<access::Policy> policy = access::Policy::Decode(encoded);
+  AccessPolicy stored;
+  if (!policy.ok() || !stored.ParseFromString(encoded)) return false;
+  return std::ranges::any_of(stored.users(), [&](const auto& user) {
+    return policy.value().FindByName(user.first)->HasRight(access::Right::kAdmin, KeyRange());
+  });
+}
+
+// The change itself reports any error.
+bool RemovesLastAdministrator(const ChangeAccessRequest& request, ClientSession& session) {
+  const Result<AccessPolicy> policy = FetchPolicy(session);
+  if (!policy.ok()) return false;
+  const std::string before = policy.value().SerializeAsString();
+  // A grant on all keys is the same in both API versions.
+  const auto after = access::ApplyPolicyChange(before, request, codec::ApiVersion::kV1);
+  return after.ok() && HasAdministrator(before) && !HasAdministrator(after.value());
+}
+
 Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
                     ChangeAccessRequest::Kind kind) {
   if (flags.is_dry_run) return PreviewAccessRemoval(flags, session);
@@ -162,6 +182,7 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
   }
   const bool locks_out =
       kind == ChangeAccessRequest::ADD_USER && ChangesAuthentication(flags, session);
+  const bool removes_last_admin = RemovesLastAdministrator(request, session);
   // Only the hash of the token is sent to the cluster.
   const std::string token = ToHex(crypto::SecureRandomBytes(32));
   if (flags.wants_token) request.set_token_sha256(crypto::Sha256(token));
@@ -172,6 +193,11 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
   if (locks_out) {
     PrintWarning(fmt::format("user {} exists already, and can no longer authenticate by {}",
                              flags.user, flags.wants_token ? "certificate" : "token"));
+  }
+  if (removes_last_admin) {
+    PrintWarning(
+        "no administrator is left; to add one while access control is on, pass a node's secret "
+        "file to `rutile access` as --token-file");
   }
   if (flags.as_json) {
     PrintJson(OrderedJson{{"user", flags.user},
@@ -203,7 +229,7 @@ bool HasOtherRights(const AccessPolicy& policy, const std::string& name,
 
 }  // namespace
 
-Status AddUserWithGrant(ClientSession& session, const UserGrant& grant) {
+Result<bool> AddUserWithGrant(ClientSession& session, const UserGrant& grant) {
   const AccessFlags flags{.user = grant.user,
                           .role = grant.user,
                           .right = grant.right,
@@ -222,7 +248,7 @@ Status AddUserWithGrant(ClientSession& session, const UserGrant& grant) {
        {ChangeAccessRequest::GRANT, ChangeAccessRequest::ADD_USER, ChangeAccessRequest::ASSIGN}) {
     RUTILE_RETURN_IF_ERROR(ChangeAccess(flags, session, kind));
   }
-  return {};
+  return !policy.users().contains(grant.user);
 }
 
 void AddAccess(CLI::App& app, int* exit_code) {

@@ -17,6 +17,7 @@ struct UserGrant {
 
 // Adds a user that a certificate identifies, with a role of the same name that has the grant, in
 // the session's keyspace. It can be repeated, but fails if either exists with other permissions.
-Status AddUserWithGrant(ClientSession& session, const UserGrant& grant);
+// Returns whether the user is new.
+Result<bool> AddUserWithGrant(ClientSession& session, const UserGrant& grant);
 
 }  // namespace rutile::cmd

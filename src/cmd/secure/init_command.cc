@@ -89,9 +89,15 @@ Status IssueToUser(const SetupFlags& flags) {
         LoadCredentials(directory.CredentialsOf(ClusterDirectory::kAdmin), &admin));
   }
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(admin));
-  RUTILE_RETURN_IF_ERROR(AddUserWithGrant(
-      *session,
-      {.user = flags.name, .right = flags.right, .prefix = flags.prefix, .format = flags.format}));
+  const UserGrant grant{
+      .user = flags.name, .right = flags.right, .prefix = flags.prefix, .format = flags.format};
+  RUTILE_ASSIGN_OR_RETURN(const bool is_new, AddUserWithGrant(*session, grant));
+  if (is_new && posix::IsRegularFile(directory.CredentialsOf(flags.name))) {
+    PrintWarning(fmt::format(
+        "the earlier certificate of {0} is valid again. If it has leaked, run `rutile access "
+        "remove-user {0}`, and choose another name",
+        flags.name));
+  }
   RUTILE_RETURN_IF_ERROR(directory.AddUser(flags.name));
   PrintLine(directory.CredentialsOf(flags.name));
   return {};
