@@ -78,7 +78,7 @@ class Tls(TlsTest):
         stranger = self.certificate('stranger', 'others')
         assert_refused('unknown ca', *stranger, *ca)
         assert_refused('unable to get local issuer certificate', *user[:4], '--tls-ca', self.path('others.pem'))
-        assert_refused('closed the connection')
+        assert_refused('it may require TLS')
 
         # A node that is not one of them has no say.
         nodes[2].stop()

@@ -372,10 +372,14 @@ void H2Connection::OnEvents(std::uint32_t events) {
 }
 
 Status H2Connection::DisconnectError(const Status& why) const {
+  if (is_server_) return why;
+  if (tls_ == nullptr && peer_kind_ == PeerKind::kUnknown && why.reason() == Reason::kHungUp) {
+    return why.WithMessage(std::string(why.message()) +
+                           " without a response: it may require TLS, or has stopped");
+  }
   // A server without TLS closes the connection before it sends anything that TLS could report as
   // invalid.
-  const bool is_handshaking = tls_ != nullptr && !tls_->is_ready() && !is_server_;
-  if (!is_handshaking) return why;
+  if (tls_ == nullptr || tls_->is_ready()) return why;
   return why.WithMessage(std::string(why.message()) +
                          " during the TLS handshake: it does not seem to use TLS, or has stopped");
 }
