@@ -164,7 +164,8 @@ Status NodeAdmin::Replace(const std::string& node, const std::string& replacemen
     }
     if (is_first) {
       options_.on_progress(fmt::format(
-          "waiting for node {0} to join: start it with `rutile serve --name {0} --join {1}`",
+          "waiting for node {0} to join: start it with `rutile serve --name {0} --join {1}`, "
+          "or in a secured cluster with the files from `rutile cert add-node`",
           replacement, members_.endpoints().front()));
     }
     RUTILE_RETURN_IF_ERROR(process.Sleep(kNodePollInterval));

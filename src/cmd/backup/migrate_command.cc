@@ -99,9 +99,12 @@ class MigrateCommand {
     RUTILE_ASSIGN_OR_RETURN(const Lock request, AwaitLock("cutover", Seconds(1)));
     RUTILE_ASSIGN_OR_RETURN(const Lock turn, AwaitLock("turn", Seconds(600)));
     RUTILE_RETURN_IF_ERROR(LoadPlan());
-    if (plan_.has_switched)
+    if (plan_.has_switched) {
       return Refuse("has already been cut over, so the application belongs on " +
-                    NameOfSide(plan_.flags.to) + ". To return, run `rutile migrate back` first");
+                    NameOfSide(plan_.flags.to) +
+                    (plan_.is_way_back ? ". Another migration needs a new --dir"
+                                       : ". To return, run `rutile migrate back` first"));
+    }
     progress_.PrintNote(fmt::format("cutting over from {} to {}", NameOfSide(plan_.flags.from),
                                     NameOfSide(plan_.flags.to)));
     std::function<Status()> stop_writers;

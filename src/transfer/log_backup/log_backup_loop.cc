@@ -83,7 +83,8 @@ Status LogBackupLoop::CheckLocationIsPresent() {
   if (!backups.empty() && backups.back() >= last_segment_->until) return {};
   return Status(Code::kUnavailable,
                 "the last segment is no longer there; mount the volume again, or if the files are "
-                "lost, run `rutile backup create --start-over` for this location");
+                "lost, run `rutile backup create` or `rutile backup schedule` with "
+                "--start-over for this location");
 }
 
 void LogBackupLoop::RecordCheckpoint() {
