@@ -72,6 +72,7 @@ class Prepared(TlsTest):
 
         self.assertEqual(self.assert_ok(run('access', 'remove-user', 'shop', *self.admin)).stderr, '')
         self.assertIn('valid again', run('cert', 'issue', self.directory, 'shop', '--prefix', 'shop/').stderr)
+        self.assertIn('no administrator would', run('access', 'remove-user', 'admin', '--dry-run', *self.admin).stderr)
         self.assertIn('no administrator is left', run('access', 'unassign', 'admin', 'admin', *self.admin).stderr)
         secret = ('--token-file', f'{self.directory}/secret')
         self.assert_ok(run('access', 'assign', 'admin', 'admin', *self.admin, *secret))

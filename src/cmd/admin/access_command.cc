@@ -128,8 +128,7 @@ Status FillGrant(const AccessFlags& flags, ClientSession& session, AccessGrant* 
 }
 
 // Describes the removal of the user or the role that `flags` name.
-Status PreviewAccessRemoval(const AccessFlags& flags, ClientSession& session) {
-  RUTILE_ASSIGN_OR_RETURN(const auto policy, FetchPolicy(session));
+Status PreviewAccessRemoval(const AccessFlags& flags, const AccessPolicy& policy) {
   if (const auto user = policy.users().find(flags.user); user != policy.users().end()) {
     return PrintDryRun(
         fmt::format("remove user {} with {} roles", flags.user, user->second.roles_size()));
@@ -143,12 +142,9 @@ Status PreviewAccessRemoval(const AccessFlags& flags, ClientSession& session) {
 }
 
 // Adding a user again changes how that user authenticates, which locks out the current credentials.
-bool ChangesAuthentication(const AccessFlags& flags, ClientSession& session) {
-  const Result<AccessPolicy> policy = FetchPolicy(session);
-  if (!policy.ok()) return false;  // The change itself reports the error.
-  const auto user = policy.value().users().find(flags.user);
-  return user != policy.value().users().end() &&
-         user->second.token_sha256().empty() == flags.wants_token;
+bool ChangesAuthentication(const AccessFlags& flags, const AccessPolicy& policy) {
+  const auto user = policy.users().find(flags.user);
+  return user != policy.users().end() && user->second.token_sha256().empty() == flags.wants_token;
 }
 
 bool HasAdministrator(const std::string& encoded) {
@@ -160,11 +156,8 @@ bool HasAdministrator(const std::string& encoded) {
   });
 }
 
-// The change itself reports any error.
-bool RemovesLastAdministrator(const ChangeAccessRequest& request, ClientSession& session) {
-  const Result<AccessPolicy> policy = FetchPolicy(session);
-  if (!policy.ok()) return false;
-  const std::string before = policy.value().SerializeAsString();
+bool RemovesLastAdministrator(const ChangeAccessRequest& request, const AccessPolicy& policy) {
+  const std::string before = policy.SerializeAsString();
   // A grant on all keys is the same in both API versions.
   const auto after = access::ApplyPolicyChange(before, request, codec::ApiVersion::kV1);
   return after.ok() && HasAdministrator(before) && !HasAdministrator(after.value());
@@ -172,7 +165,10 @@ bool RemovesLastAdministrator(const ChangeAccessRequest& request, ClientSession&
 
 Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
                     ChangeAccessRequest::Kind kind) {
-  if (flags.is_dry_run) return PreviewAccessRemoval(flags, session);
+  // A change is sent even if this fails, so that the audit log shows what was denied.
+  const Result<AccessPolicy> fetched = FetchPolicy(session);
+  if (flags.is_dry_run) RUTILE_RETURN_IF_ERROR(fetched.status());
+  const AccessPolicy policy = fetched.ok() ? fetched.value() : AccessPolicy();
   ChangeAccessRequest request;
   request.set_kind(kind);
   request.set_user(flags.user);
@@ -180,9 +176,11 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
   if (kind == ChangeAccessRequest::GRANT || kind == ChangeAccessRequest::REVOKE) {
     RUTILE_RETURN_IF_ERROR(FillGrant(flags, session, request.mutable_grant()));
   }
-  const bool locks_out =
-      kind == ChangeAccessRequest::ADD_USER && ChangesAuthentication(flags, session);
-  const bool removes_last_admin = RemovesLastAdministrator(request, session);
+  const bool removes_last_admin = RemovesLastAdministrator(request, policy);
+  if (flags.is_dry_run) {
+    if (removes_last_admin) PrintWarning("no administrator would be left");
+    return PreviewAccessRemoval(flags, policy);
+  }
   // Only the hash of the token is sent to the cluster.
   const std::string token = ToHex(crypto::SecureRandomBytes(32));
   if (flags.wants_token) request.set_token_sha256(crypto::Sha256(token));
@@ -190,7 +188,7 @@ Status ChangeAccess(const AccessFlags& flags, ClientSession& session,
       session
           .CallPlacement<OperatorDone>("/rutile.Operator/ChangeAccess", request, /*is_once=*/true)
           .status());
-  if (locks_out) {
+  if (kind == ChangeAccessRequest::ADD_USER && ChangesAuthentication(flags, policy)) {
     PrintWarning(fmt::format("user {} exists already, and can no longer authenticate by {}",
                              flags.user, flags.wants_token ? "certificate" : "token"));
   }
