@@ -91,8 +91,17 @@ class Failover(StandbyTest):
         bank.stop()
         commit(node.address, 'put diverged 1')
         self.assert_error(run('standby', 'start', '--primary', standby, at=node.address), 1, '--overwrite')
-        self.assert_ok(run('standby', 'start', '--primary', standby, '--overwrite', at=node.address))
+        overwrite = ('standby', 'start', '--primary', standby, '--overwrite')
+        self.assertIn('replace its keys', self.assert_ok(run(*overwrite, '--dry-run', at=node.address)).stdout)
+        self.assert_ok(run('put', 'unfenced', '1', at=node.address))
+        self.assertIn('standby-', str(pd(node, 'gc/safepoint')))
+        self.assert_ok(run(*overwrite, at=node.address))
+        self.assertNotIn('standby-', str(pd(node, 'gc/safepoint')))
         self.await_equal(standby, node.address)
+        for one in nodes:
+            one.kill()
+        canceled = self.assert_ok(run('job', 'cancel', 'standby', '--timeout', '2s', at=node.address))
+        self.assertIn("the primary's GC stays held back", canceled.stderr)
 
     def test_the_keys_of_an_unfinished_job_stay_fenced_after_a_promotion(self):
         node, standby, source = self.serving('primary'), self.serving('standby').address, self.serving('source').address

@@ -18,9 +18,9 @@ def page(title: str, *blocks: str) -> str:
 
 def sentence(text: str) -> str:
     """Returns a help text as Markdown, with its flags as code and a final period."""
-    parts = text.rstrip('.').split('`')
+    parts = text.split('`')
     parts[::2] = [re.sub(r'--[a-z][a-z-]*[a-z]', r'`\g<0>`', part) for part in parts[::2]]
-    return '`'.join(parts) + '.'
+    return '`'.join(parts) + ('' if text.endswith('.') else '.')
 
 
 def wrap(text: str, indent: str = '') -> str:

@@ -49,8 +49,6 @@ Status PauseClusterJob(const JobCommandFlags& flags, ClientSession& session) {
 
 // Lets the GC of a canceled standby's primary advance again.
 Status ReleaseFormerPrimary(ClientFlags flags, const Standby& record, ClientSession& session) {
-  // The runner could renew its barriers until it notices the end of its job.
-  RUTILE_RETURN_IF_ERROR(session.process().Sleep(Seconds(1)));
   flags.endpoints = standby::PrimaryEndpoints(record);
   RUTILE_ASSIGN_OR_RETURN(const auto primary, ConnectForJob(flags, "the primary"));
   return standby::ReleasePrimary(*primary, session.id());

@@ -1,6 +1,6 @@
 // Implements `rutile standby`. See docs/operate/standby.md.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
 #include <memory>
@@ -36,11 +36,29 @@ Result<standby::Site> ConnectToPrimary(ClientFlags flags, const std::string& end
   return standby::Site{cluster.value(), flags.EndpointList()};
 }
 
+std::string DescribeStart(standby::Beginning beginning, const std::string& standby,
+                          const std::string& primary) {
+  if (beginning == standby::Beginning::kResumed) {
+    return fmt::format("let {} go on following {}", standby, primary);
+  }
+  return fmt::format("fence {}, and replace its {}users and settings with those of {}", standby,
+                     beginning == standby::Beginning::kOverwritten ? "keys, " : "", primary);
+}
+
 Status StartStandby(const StandbyFlags& flags) {
   RUTILE_ASSIGN_OR_RETURN(const auto cluster, ConnectForJob(flags.client));
   RUTILE_ASSIGN_OR_RETURN(const standby::Site primary,
                           ConnectToPrimary(flags.client, flags.primary));
   ReportedWork work;
+  if (flags.is_dry_run) {
+    RUTILE_ASSIGN_OR_RETURN(
+        const standby::Beginning beginning,
+        standby::CheckCanStart(primary, cluster, flags.overwrites, work.options()));
+    RUTILE_ASSIGN_OR_RETURN(const auto own, backup::StoreAddresses(*cluster));
+    return PrintDryRun(
+        DescribeStart(beginning, fmt::format("{}", fmt::join(own, ",")), flags.primary),
+        flags.as_json);
+  }
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t began, primary.cluster->GetTimestamp());
   RUTILE_RETURN_IF_ERROR(standby::Start(primary, cluster, flags.overwrites, work.options()));
   const auto has_connected = [began](const ClusterJob& job) -> Result<bool> {
@@ -135,6 +153,7 @@ void AddStandby(CLI::App& app, int* exit_code) {
       ->required();
   start->add_flag("--overwrite", flags->overwrites,
                   "Replace this cluster's keys with the primary's; only differences are written");
+  AddDryRun(*start, &flags->is_dry_run);
   AddDryRun(*add("promote", "Make the standby accept writes, without the primary", PromoteStandby),
             &flags->is_dry_run);
   CLI::App* swap =

@@ -23,7 +23,6 @@ namespace {
 
 // A switch does not stop the writers for a standby that is further behind.
 constexpr Duration kMaxSwitchLag = Seconds(10);
-constexpr Duration kReleaseTimeout = Seconds(3);
 
 Status NotAStandby() {
   return {Code::kNotFound,
@@ -53,22 +52,29 @@ Status CheckCanFollow(job::Cluster& primary, job::Cluster& standby) {
   return refuse("that cluster follows this one; use `rutile standby switch` to reverse them");
 }
 
-Status CheckMayReplaceKeys(const std::shared_ptr<job::Cluster>& primary,
-                           const std::shared_ptr<job::Cluster>& standby, bool overwrites,
-                           const job::WorkOptions& work) {
+Result<Beginning> CheckMayReplaceKeys(const std::shared_ptr<job::Cluster>& primary,
+                                      const std::shared_ptr<job::Cluster>& standby, bool overwrites,
+                                      const job::WorkOptions& work) {
   RUTILE_ASSIGN_OR_RETURN(const bool is_empty, backup::RestoreTarget(standby, work).IsEmpty());
-  if (is_empty) return {};
+  if (is_empty) return Beginning::kEmpty;
   const Result<bool> is_primary_empty = backup::RestoreTarget(primary, work).IsEmpty();
   RUTILE_RETURN_IF_ERROR(is_primary_empty.status().WithContext("the primary"));
   if (is_primary_empty.value()) {
-    return {Code::kFailedPrecondition,
-            "this cluster has keys and the one at --primary has none, so nothing was changed. Run "
-            "the command on the empty cluster, with --primary naming this one"};
+    return Status(
+        Code::kFailedPrecondition,
+        "this cluster has keys and the one at --primary has none, so nothing was changed. Run "
+        "the command on the empty cluster, with --primary naming this one");
   }
-  if (overwrites) return {};
+  if (overwrites) return Beginning::kOverwritten;
+  return Status(Code::kAlreadyExists,
+                "this cluster has keys, so nothing was changed; pass --overwrite to "
+                "replace all of its keys, users and settings with the primary's");
+}
+
+Status CheckFollows(const Standby& standby, job::Cluster& primary) {
+  if (standby.primary_cluster() == primary.id() && standby.phase() == Standby::FOLLOWING) return {};
   return {Code::kAlreadyExists,
-          "this cluster has keys, so nothing was changed; pass --overwrite to "
-          "replace all of its keys, users and settings with the primary's"};
+          "this cluster follows another one, or is being promoted; see `rutile job list`"};
 }
 
 // Creates the job, or gives an existing one for the same primary its current addresses.
@@ -81,12 +87,7 @@ Status PutStandbyJob(job::Cluster& cluster, const Site& primary, const Standby& 
       job->mutable_standby()->set_primary_cluster(primary.cluster->id());
     }
     Standby& standby = *job->mutable_standby();
-    if (standby.primary_cluster() != primary.cluster->id() ||
-        standby.phase() != Standby::FOLLOWING) {
-      return Status(
-          Code::kAlreadyExists,
-          "this cluster follows another one, or is being promoted; see `rutile job list`");
-    }
+    RUTILE_RETURN_IF_ERROR(CheckFollows(standby, *primary.cluster));
     standby.mutable_endpoints()->Assign(primary.endpoints.begin(), primary.endpoints.end());
     job->set_generation(generation);
     job->set_is_paused(false);
@@ -177,17 +178,26 @@ Result<Standby> Describe(job::Cluster& standby) {
   return job.value().standby();
 }
 
-Status Start(const Site& primary, const std::shared_ptr<job::Cluster>& standby, bool overwrites,
-             const job::WorkOptions& work) {
+Result<Beginning> CheckCanStart(const Site& primary, const std::shared_ptr<job::Cluster>& standby,
+                                bool overwrites, const job::WorkOptions& work) {
   RUTILE_RETURN_IF_ERROR(CheckCanFollow(*primary.cluster, *standby));
   const Result<Standby> existing = Describe(*standby);
   if (existing.status().code() == Code::kNotFound) {
-    RUTILE_RETURN_IF_ERROR(CheckMayReplaceKeys(primary.cluster, standby, overwrites, work));
+    return CheckMayReplaceKeys(primary.cluster, standby, overwrites, work);
+  }
+  RUTILE_RETURN_IF_ERROR(existing.status());
+  RUTILE_RETURN_IF_ERROR(CheckFollows(existing.value(), *primary.cluster));
+  return Beginning::kResumed;
+}
+
+Status Start(const Site& primary, const std::shared_ptr<job::Cluster>& standby, bool overwrites,
+             const job::WorkOptions& work) {
+  RUTILE_ASSIGN_OR_RETURN(const Beginning beginning,
+                          CheckCanStart(primary, standby, overwrites, work));
+  if (beginning != Beginning::kResumed) {
     fence::Options fence = FenceOf(*standby);
     fence.takes_over = overwrites;
     RUTILE_RETURN_IF_ERROR(fence::Raise(*standby, fence, work).status());
-  } else {
-    RUTILE_RETURN_IF_ERROR(existing.status());
   }
   job::WorkOptions there = work;
   there.on_note = [&work](const std::string& note) { work.on_note("the primary: " + note); };
@@ -293,12 +303,13 @@ Result<Promotion> Switch(const Site& primary, const Site& standby, const job::Wo
 }
 
 Status ReleasePrimary(job::Cluster& primary, std::uint64_t standby) {
-  for (const bool is_raw : {true, false}) {
-    RUTILE_RETURN_IF_ERROR(
-        job::GcBarrier(primary, BarrierOf(standby, is_raw), Duration(), job::IgnoreNote)
-            .Remove(kReleaseTimeout));
-  }
-  return {};
+  const auto remove = [&](bool is_raw) {
+    return job::GcBarrier(primary, BarrierOf(standby, is_raw), Duration(), job::IgnoreNote)
+        .Remove(job::kBriefTimeout);
+  };
+  const Status raw = remove(/*is_raw=*/true);
+  const Status transactional = remove(/*is_raw=*/false);
+  return raw.ok() ? transactional : raw;
 }
 
 std::string PrimaryEndpoints(const Standby& record) {

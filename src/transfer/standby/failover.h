@@ -19,8 +19,18 @@ struct Site {
   std::vector<std::string> endpoints = {};
 };
 
-// Fences `standby`, and gives it the job of following `primary`. Unless it `overwrites`, it fails
-// with kAlreadyExists if `standby` has keys. It never replaces keys by those of an empty primary.
+// How a cluster begins to follow a primary.
+enum class Beginning : std::uint8_t {
+  kEmpty,
+  kOverwritten,  // Its keys are replaced.
+  kResumed,      // It already follows that primary.
+};
+
+// Fails with kAlreadyExists if `standby` has keys, unless it `overwrites`. Keys are never replaced
+// by those of an empty primary. It changes nothing.
+Result<Beginning> CheckCanStart(const Site& primary, const std::shared_ptr<job::Cluster>& standby,
+                                bool overwrites, const job::WorkOptions& work);
+// If CheckCanStart() passes, fences `standby`, and gives it the job of following `primary`.
 Status Start(const Site& primary, const std::shared_ptr<job::Cluster>& standby, bool overwrites,
              const job::WorkOptions& work);
 
@@ -48,7 +58,8 @@ Status CheckCanSwitch(job::Cluster& primary, job::Cluster& standby);
 // primary follow it. If the standby does not catch up, the primary's fence is lifted again.
 Result<Promotion> Switch(const Site& primary, const Site& standby, const job::WorkOptions& work);
 
-// Ends the job, and leaves the fence and the GC barriers in the primary.
+// Ends the job, and returns once no node renews its GC barriers in the primary. These and the fence
+// stay.
 Status Cancel(job::Cluster& standby);
 // Removes the GC barriers of the cluster with the id `standby`, which otherwise expire after a day.
 Status ReleasePrimary(job::Cluster& primary, std::uint64_t standby);
