@@ -221,11 +221,12 @@ void Raft::Core::HandleVote(const Message& message) {
     self_.Vote(message.from);
     timer_.Reset(self_.options());
   }
-  // Two candidates may split the vote. The better one retries soon, and so campaigns alone.
-  const bool beats_rival =
-      self_.role() == Role::kCandidate &&
-      std::pair(self_.tail().last(), self_.id()) > std::pair(message.last_log, message.from);
-  if (beats_rival) timer_.Hasten(self_.options());
+  // Candidates may split the vote. Only the best one retries soon, and so campaigns alone.
+  if (self_.role() == Role::kCandidate) {
+    votes_->RecordRival(std::pair(message.last_log, message.from) >
+                        std::pair(self_.tail().last(), self_.id()));
+    votes_->IsBestOfRivals() ? timer_.Hasten(self_.options()) : timer_.Reset(self_.options());
+  }
   Message reply = self_.MakeMessage(MessageType::kVoteReply, message.from);
   reply.granted = granted;
   self_.Promise(std::move(reply));
@@ -239,7 +240,13 @@ void Raft::Core::RecordVote(PeerId from, bool granted) {
   votes_->Record(from, granted);
   const VoteResult result = votes_->Tally(self_.configuration());
   RUTILE_SOMETIMES(result == VoteResult::kLost, "raft: an election is lost");
-  if (result == VoteResult::kLost) return BecomeFollower(self_.term(), PeerId());
+  if (result == VoteResult::kLost) {
+    // All rivals may have lost too.
+    const bool retries_soon = votes_->IsBestOfRivals();
+    BecomeFollower(self_.term(), PeerId());
+    if (retries_soon) timer_.Hasten(self_.options());
+    return;
+  }
   if (result == VoteResult::kPending) return;
   switch (votes_->kind()) {
     case VoteTracker::Kind::kPreVote: return BecomeCandidate(/*transfer=*/false);

@@ -31,6 +31,10 @@ class VoteTracker {
   void OnOwnVoteDurable() { own_vote_pending_ = false; }
   void Record(PeerId from, bool granted);
   VoteResult Tally(const Configuration& configuration) const;
+  // Records another candidate of the same term.
+  void RecordRival(bool is_better) { (is_better ? has_better_rival_ : has_worse_rival_) = true; }
+  // Returns whether there are rivals, and all that are known are worse.
+  bool IsBestOfRivals() const { return has_worse_rival_ && !has_better_rival_; }
 
  private:
   std::optional<bool> VoteOf(PeerId peer) const;
@@ -38,6 +42,8 @@ class VoteTracker {
   SmallVector<std::pair<PeerId, bool>, 0> votes_ = {};
   Kind kind_;
   bool own_vote_pending_;
+  bool has_better_rival_ = false;
+  bool has_worse_rival_ = false;
 };
 
 }  // namespace rutile::raft

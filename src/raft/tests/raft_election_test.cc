@@ -57,6 +57,26 @@ TEST(RaftElection, BetterCandidateEndsASplitVoteWithoutAnotherTimeout) {
   }
 }
 
+// Only a bare majority is up, so a candidate needs all of its votes.
+TEST(RaftElection, BestOfManyCandidatesEndsASplitVoteInTheNextTerm) {
+  for (std::size_t voters = 4; voters <= 9; ++voters) {
+    const std::size_t live = voters / 2 + 1;
+    for (std::size_t candidates = 2; candidates <= live; ++candidates) {
+      SCOPED_TRACE(::testing::Message() << candidates << " candidates of " << voters << " voters");
+      TestCluster cluster({.voters = voters});
+      for (std::size_t id = live + 1; id <= voters; ++id) cluster.Isolate(id);
+      for (std::size_t id = 1; id <= candidates; ++id) cluster.Campaign(id);
+      cluster.Settle();
+      ASSERT_EQ(0U, cluster.Leader());
+      const Term split_term = cluster.raft(1).term();
+      cluster.TickAll(testing::kElectionTicks / 5);
+      EXPECT_EQ(candidates, cluster.Leader());
+      EXPECT_EQ(split_term.Next(), cluster.raft(1).term());
+      EXPECT_EQ("", cluster.violation());
+    }
+  }
+}
+
 TEST(RaftElection, VoteIsSentOnceItIsDurable) {
   TestCluster cluster({});
   cluster.PauseWriter(2);
