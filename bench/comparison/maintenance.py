@@ -42,7 +42,6 @@ def replacement(binary: str, options: argparse.Namespace) -> Replacement:
     """One of three nodes loses its disk and returns empty."""
     data = MixedData(options.gib * GIB, max(1, round(options.gib * GIB / REPLACED_REGION_BYTES)))
     with started(3, *NO_MERGES, program=binary, parent=options.directory) as cluster:
-        receiver = cluster.nodes[-1]
         cluster.split(data.split_keys())
         gib = 0.0
         with routed.Client(cluster.nodes) as client:
@@ -50,6 +49,9 @@ def replacement(binary: str, options: argparse.Namespace) -> Replacement:
                 client.put(pairs)
                 gib += bytes_of(pairs) / GIB
         await_rest(cluster)
+        # A new placement leader waits before it moves replicas, which would take longer than the transfer.
+        nodes = sorted(cluster.nodes, key=lambda node: -cluster.metric(node, 'rutile_placement_is_leader'))
+        receiver = nodes[-1]
         receiver.kill()
         shutil.rmtree(receiver.directory)
         receiver.start().await_listening()
@@ -60,11 +62,11 @@ def replacement(binary: str, options: argparse.Namespace) -> Replacement:
             return len([one for one in replicas if one['applied'] > 0]) >= data.ranges
 
         harness.wait_until('the new store', receiver.status)
-        before, begin = [cpu_seconds(node) for node in cluster.nodes], time.monotonic()
+        before, begin = [cpu_seconds(node) for node in nodes], time.monotonic()
         harness.wait_until('the regions to arrive', has_all_regions)
         seconds = time.monotonic() - begin
         await_rest(cluster)
-        *sent, received = ((cpu_seconds(node) - at) / gib for node, at in zip(cluster.nodes, before, strict=True))
+        *sent, received = ((cpu_seconds(node) - at) / gib for node, at in zip(nodes, before, strict=True))
         with routed.Client(cluster.nodes) as client:
             if client.scan(*data.bounds(0), store=receiver.status()['store_id']) != data.pairs(0):
                 raise Failure('the new node has other data than was written')
