@@ -50,7 +50,7 @@ def replacement(binary: str, options: argparse.Namespace) -> Replacement:
                 gib += bytes_of(pairs) / GIB
         await_rest(cluster)
         # A new placement leader waits before it moves replicas, which would take longer than the transfer.
-        nodes = sorted(cluster.nodes, key=lambda node: -cluster.metric(node, 'rutile_placement_is_leader'))
+        nodes = sorted(cluster.nodes, key=lambda node: not cluster.metric(node, 'rutile_placement_is_leader'))
         receiver = nodes[-1]
         receiver.kill()
         shutil.rmtree(receiver.directory)
