@@ -56,6 +56,7 @@ set(extended_cases
     test_secure.Prepared.test_juicefs_runs_on_a_secured_playground_with_rights_to_its_prefix
     test_settings.Ranges.test_settings_at_their_lower_bounds_work_and_can_be_unset
     test_sizes.Sizes.test_values_of_any_size_are_scanned
+    test_splits.Splits.test_the_last_release_watches_raw_keys_beside_transactional_ones
     test_standby.Failover.test_a_promotion_without_the_primary_has_whole_transactions_up_to_the_time_that_it_names
     test_standby.Secured
     test_upgrade

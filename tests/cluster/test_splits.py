@@ -1,11 +1,16 @@
 """Where regions split, and what status says if one cannot. tests/clients/go/txn has the view of a real client."""
 import os
+import re
+import subprocess
 
+import releases
 import wire
+from change_feed import RAW_KV, Client, Feed
 from features import without
-from harness import ClusterTest, run, wait_until
+from harness import PATIENCE_SECONDS, ClusterTest, run, wait_until
 
 ALIAS_BIT = 1 << 52
+RAW_KEYS = [f'sessions/{i}' for i in range(4)]
 
 
 def keyspace_bounds(count):
@@ -39,6 +44,42 @@ class Splits(ClusterTest):
         self.assertEqual(region_of(at, rounded), (2 | ALIAS_BIT, rounded, b''))
         self.assert_ok(run('scan', at=at), rows)
         self.assert_ok(run('txn', stdin='scan\n', at=at), 'meta/a\t1\nzone/a\t2\n')
+
+    def serving_both_kinds(self):
+        """Returns the address of a node with a transactional key, and with regions that start at raw keys."""
+        at = self.serving('data', '--raw-history', 'true').address
+        self.assert_ok(run('txn', stdin='put meta/a 1\n', at=at))
+        for key in 'sessions/1', 'sessions/2':
+            self.assert_ok(run('region', 'split', '2', '--at', key, at=at))
+        wait_until('the routes', lambda: wire.boundaries(at) == [b'', b'sessions/1', b'sessions/2'])
+        # The raw history of a region begins with its first write at the latest.
+        self.assert_ok(run('batch-put', '-', at=at, stdin=''.join(f'{key}\t0\n' for key in RAW_KEYS)))
+        return at
+
+    def test_a_raw_feed_of_an_alias_is_refused_with_the_exact_region(self):
+        at = self.serving_both_kinds()
+        client = Client(at)
+        checkpoint = client.timestamp()
+        rounded = client.region_of(b'meta/a')
+        self.assertTrue(rounded.id & ALIAS_BIT)
+        with Feed(client, at) as feed:
+            raw = feed.register(rounded, checkpoint, kv_api=RAW_KV)
+            transactional = feed.register(rounded, checkpoint, request_id=2)
+            feed.until('both responses', lambda: all(one.is_initialized or one.error for one in (raw, transactional)))
+        self.assertIsNone(transactional.error)
+        self.assertFalse(raw.is_initialized)
+        exact, = raw.error.epoch_not_match.current_regions
+        self.assertEqual((exact.id, exact.end_key), (rounded.id ^ ALIAS_BIT, b'sessions/1'))
+
+    def test_the_last_release_watches_raw_keys_beside_transactional_ones(self):
+        old = releases.binary(releases.LAST)
+        at = self.serving_both_kinds()
+        since = Client(at).timestamp()
+        self.assert_ok(run('batch-put', '-', at=at, stdin=''.join(f'{key}\t1\n' for key in RAW_KEYS)))
+        watched = self.assert_ok(subprocess.run(
+            [old, 'watch', '--all', '--since', str(since), '--until', 'now', '--endpoint', at],
+            capture_output=True, text=True, timeout=PATIENCE_SECONDS))
+        self.assertEqual(sorted(re.findall(r'(?m)^put\t(\S+)', watched.stdout)), RAW_KEYS)
 
     def test_a_raw_key_that_is_a_valid_encoding_gets_exact_boundaries_without_transactions(self):
         at = self.serving().address

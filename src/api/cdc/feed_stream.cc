@@ -26,7 +26,11 @@ std::variant<std::shared_ptr<const store::Region>, store::RegionError> FindWatch
   const std::optional<store::LeaseState> state =
       id == store::kPlacementRegion ? std::nullopt : store.GetLeaseState(id);
   if (!state || state->region->IsUninitialized()) return store::RegionNotFound{id};
-  if (state->region->epoch.version != request.region_epoch().version()) {
+  // An alias comes with rounded boundaries, by which a raw consumer would assume that it also gets
+  // keys of the following regions.
+  const bool is_misled = request.kv_api() == cdcpb::ChangeDataRequest::RawKV &&
+                         codec::IsRegionAlias(request.region_id());
+  if (is_misled || state->region->epoch.version != request.region_epoch().version()) {
     return store::EpochNotMatch{{*state->region}};
   }
   return state->region;

@@ -12,10 +12,6 @@ namespace {
 constexpr std::uint32_t kHasLookedUpRawKey = 1;
 constexpr std::uint32_t kHasRequestedTimestamps = 2;
 
-void SetConnectionFlag(ConnectionFlags* flags, std::uint32_t flag) {
-  if (flags != nullptr && (flags->load(std::memory_order_relaxed) & flag) == 0) *flags |= flag;
-}
-
 std::optional<placement::Route> RoundRoute(std::optional<placement::Route> route) {
   if (!route) return std::nullopt;
   std::optional<store::Region> region = RoundBoundaries(std::move(route->region));
@@ -48,7 +44,9 @@ RouteLookup::RouteLookup(const placement::RegionDirectory& directory, Connection
                          std::string_view caller_id, bool has_transactional_keys)
     : directory_(directory),
       flags_(flags),
-      wants_exact_(caller_id == codec::kExactBoundariesCaller),
+      // The clients of earlier releases send no caller_id.
+      wants_exact_(caller_id == codec::kExactBoundariesCaller ||
+                   (flags != nullptr && (*flags & kIsOwnClient) != 0)),
       has_transactional_keys_(has_transactional_keys) {}
 
 bool RouteLookup::IsRounded(std::string_view key) const {

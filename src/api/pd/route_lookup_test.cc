@@ -52,6 +52,15 @@ TEST_F(RouteLookupTest, TheConnectionDecidesWhatAnEncodedKeyGets) {
   EXPECT_EQ(end_seen(lookup_), Encoded("sessions"));
 }
 
+TEST_F(RouteLookupTest, AClientOfAnEarlierReleaseGetsExactBoundariesWithoutACallerId) {
+  SplitAt({"sessions/1", "sessions/2"});
+  SetConnectionFlag(&flags_, kIsOwnClient);
+  RecordTimestampRequest(&flags_);
+  const RouteLookup lookup(directory_, &flags_, "", /*has_transactional_keys=*/true);
+  EXPECT_EQ(lookup.Find(Encoded("meta")).value().region.end_key, "sessions/1");
+  EXPECT_EQ(lookup.Scan("", "", 0).size(), 3U);
+}
+
 TEST_F(RouteLookupTest, WithoutTransactionalKeysOnlyTimestampsMakeAConnectionTransactional) {
   SplitAt({"sessions/1"});
   const RouteLookup lookup(directory_, &flags_, "", /*has_transactional_keys=*/false);

@@ -10,6 +10,14 @@ namespace rutile::rpc {
 // Bits in which handlers record what the calls of a connection reveal about its client.
 using ConnectionFlags = std::atomic<std::uint32_t>;
 
+// The server sets this bit itself, once a call has shown that the client is Rutile's own.
+inline constexpr std::uint32_t kIsOwnClient = std::uint32_t{1} << 31;
+
+// `flags` may be null.
+inline void SetConnectionFlag(ConnectionFlags* flags, std::uint32_t flag) {
+  if (flags != nullptr && (flags->load(std::memory_order_relaxed) & flag) == 0) *flags |= flag;
+}
+
 // Makes a connection's flags available on this thread while the server runs the handler of a unary
 // call or opens a stream. `flags` must outlive the scope.
 class ConnectionScope {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "proto/tikvpb.pb.h"
+#include "rpc/dispatch/connection_flags.h"
 #include "rpc/testing/raw_client.h"
 #include "rpc/testing/server_testing.h"
 
@@ -44,6 +45,9 @@ Methods MethodsOf(const std::string& name) {
         if (request.key() == "error")
           return done(Status(Code::kFailedPrecondition, Reason::kDiskFull, name + " 50%"));
         response->set_value(name + std::string(request.key().size(), '.'));
+        if (request.key() == "kind" && (*ConnectionScope::Flags() & kIsOwnClient) != 0) {
+          response->set_value("own client");
+        }
         done();
       });
   methods.HandleStream<tikvpb::BatchCommandsRequest>(
@@ -80,6 +84,18 @@ TEST_F(ForwarderTest, CallsAreForwardedToTheRequestedNode) {
   const auto large = Get("tikv-forwarded-host", address, std::string(60'000, 'k'));
   EXPECT_EQ(large.at("grpc-status"), "0");
   EXPECT_GT(large.at("body").size(), 60'000u);
+}
+
+TEST_F(ForwarderTest, TheClusterIdOfAForwardingNodeDoesNotMakeTheClientRutilesOwn) {
+  EXPECT_THAT(Get("rutile-cluster-id", "7", "kind")["body"], HasSubstr("own client"));
+  ServerOptions options;
+  options.cluster_id = "7";
+  options.forward = {.nodes = [this] { return std::vector{LocalAddress(*other_)}; },
+                     .self = "here:1"};
+  const auto here = StartLocal(MethodsOf("here"), options);
+  auto reply = RawClient(*here).Get({kGrpc, {"pd-forwarded-host", LocalAddress(*other_)}},
+                                    RequestOf("kind"));
+  EXPECT_THAT(reply["body"], HasSubstr("other"));
 }
 
 TEST_F(ForwarderTest, ErrorsAreRelayedUnchanged) {

@@ -29,6 +29,8 @@ constexpr Duration kReservedSlotIdleTimeout = Seconds(5);
 // The path prefix of the calls that nodes and operators' tools make.
 constexpr std::string_view kNodeCallPrefix = "/rutile.";
 constexpr std::string_view kPeerStream = "/rutile.Node/Peer";
+// Marks a forwarded call, whose other headers are the node's and say nothing about its client.
+constexpr std::string_view kForwardedHeader = "rutile-forwarded";
 // This bounds the replication time that is reported for a request, because the node's transfers may
 // have nothing to do with it.
 constexpr Duration kMaxReplicationTimePerByte = Microseconds(250);
@@ -131,7 +133,10 @@ class ServerStream final : public transport::H2Stream {
       credentials_.token = transport::BearerToken(value);
     } else if (name == transport::kOnBehalfOf) {
       credentials_.on_behalf_of = value;
+    } else if (name == kForwardedHeader) {
+      was_forwarded_ = true;
     } else if (name == transport::kClusterId) {
+      names_cluster_ = true;
       const std::string& own = shared_.options.cluster_id;
       if (own.empty() || own == value) return;
       header_error_ = Status(Code::kFailedPrecondition, Reason::kOtherCluster,
@@ -185,6 +190,9 @@ class ServerStream final : public transport::H2Stream {
       if (!node.ok()) return Reject(node.status());
       if (node.value()) return ForwardTo(*node.value());
     }
+    if (names_cluster_ && !was_forwarded_) {
+      SetConnectionFlag(connection_.flags().get(), kIsOwnClient);
+    }
     method_ = shared_.methods.Find(path_);
     if (method_ == nullptr) {
       if (why) return Reject(Status(Code::kUnavailable, Reason::kNotLeader, why()));
@@ -205,6 +213,7 @@ class ServerStream final : public transport::H2Stream {
     // A node of another cluster may have taken over the address.
     const std::string& cluster = shared_.options.cluster_id;
     if (!cluster.empty()) metadata.emplace_back(transport::kClusterId, cluster);
+    metadata.emplace_back(kForwardedHeader, "1");
     connection_.forwarder().Forward(node, path_, timeout_, metadata, forwarded_);
   }
   bool ConsumeRaw(std::string_view bytes) override {
@@ -453,6 +462,8 @@ class ServerStream final : public transport::H2Stream {
   QuotaCharge deferred_charge_;
   const Methods::Method* method_ = nullptr;
   std::string forwarded_host_;  // The node to forward to, or empty.
+  bool was_forwarded_ = false;  // Another node has sent the call for its client.
+  bool names_cluster_ = false;  // Only Rutile's clients and nodes send the cluster's id.
   std::string features_;
   Credentials credentials_;
   // At most one of these is set, depending on the kind of call.
