@@ -154,7 +154,9 @@ class Location(SafetyTest):
         process.kill()
         process.wait()
         self.assertIn('unfinished', self.assert_ok(self.backup('prune', '--keep', '1')).stderr)
-        self.assertEqual([path.parent.name for path in self.files()], ['archive', 'backups', 'checkpoint'])
+        # The log backup also saves the cluster's state if the new node has recorded its flags since the backup.
+        left = [path.parent.name for path in self.files() if path.parent.name != 'state']
+        self.assertEqual(left, ['archive', 'backups', 'checkpoint'])
         self.assert_ok(self.backup('verify'))
 
     def test_a_bucket_is_locked_too_and_can_be_pruned_when_it_is_full(self):

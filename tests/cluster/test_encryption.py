@@ -4,6 +4,7 @@ import pathlib
 import random
 import shutil
 
+import harness
 from features import without
 from harness import NEWEST_VERSION, ClusterTest, endpoints, run, wait_until
 
@@ -83,7 +84,8 @@ class Encryption(ClusterTest):
             self.assertRegex(node.output(), f'ERROR.*could not restart.*{why}')
             self.assertEqual(run('status', at=node.address).returncode, 4)
             self.assertIn('could not restart', run('node', 'can-stop', node.address, at=node.address).stderr)
-        self.assert_error(run('config', 'check', '--data', node.directory, *self.key), 1, 'another key')
+        check = ('config', 'check', '--data', node.directory, *harness.enabled.node_flags, *self.key)
+        self.assert_error(run(*check), 1, 'another key')
         self.file('key', FIRST)
         wait_until('health', lambda: run('status', at=node.address).returncode == 0)
         os.remove(os.path.join(node.directory, 'KEYS'))

@@ -91,8 +91,9 @@ class EmptiedDisks(IdentityTest):
         nodes = self.cluster_with_data('--cluster-token', 'secret')
         node = nodes[0]
         node.kill()
-        for directory in ('wal', 'kv', 'snapshot'):
-            shutil.rmtree(os.path.join(node.directory, directory), ignore_errors=True)
+        for directory in os.listdir(node.directory):
+            if directory.startswith(('wal', 'kv', 'snapshot')):  # Each log stream has a directory.
+                shutil.rmtree(os.path.join(node.directory, directory))
         self.assert_refuses_to_run(node.start(), 'wal/, kv/', 'empty the whole directory')
 
         # What is left beside IDENTITY does not make it the store that it was.
