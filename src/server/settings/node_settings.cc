@@ -190,13 +190,15 @@ void NodeSettings::Adopt(const placement::Settings& settings) {
 Status NodeSettings::Check(const SetSettingRequest& request, const placement::Settings& settings,
                            bool has_secret) const {
   const std::string& name = request.name();
+  if (request.has_value()) {
+    RUTILE_RETURN_IF_ERROR(CheckSet(deps_.given, settings, name, request.value()));
+  }
   if (name == "access-control" && request.value() != "on" && deps_.given.Get(name) == "on") {
     return Status(Code::kFailedPrecondition,
                   "a node runs with --access-control on, and would turn it on again; first restart "
                   "the nodes without that flag");
   }
   if (!request.has_value()) return CheckUnset(settings, name);
-  RUTILE_RETURN_IF_ERROR(CheckSet(deps_.given, settings, name, request.value()));
   if (name == "disk-reserve-bytes") return CheckDiskReserve(deps_.files, request.value());
   if (name != "access-control" || request.value() != "on" || has_secret) return {};
   // Nodes with different secrets would lock each other out, and the change could not be undone.
