@@ -91,6 +91,16 @@ def command(*arguments):
     return [binary, *arguments[:end], *extra, *arguments[end:]]
 
 
+def side_flags():
+    """Returns the flags that the enabled features require for both sides of a copy or a migration."""
+    given = {'tls-ca': 'RUTILE_TLS_CA', 'tls-cert': 'RUTILE_TLS_CERT', 'tls-key': 'RUTILE_TLS_KEY',
+             'token-file': 'RUTILE_TOKEN_FILE'}
+    values = {flag: os.environ[variable] for flag, variable in given.items() if variable in os.environ}
+    if 'keyspaces' in enabled.names:
+        values['keyspace'] = 'DEFAULT'
+    return [f'--{side}-{flag}={value}' for side in ('from', 'to') for flag, value in values.items()]
+
+
 def run(*arguments, at=None, stdin='', timeout=None):
     """One command; `at` is the endpoints it talks to."""
     # Backups and copies lower their own priority, so a busy machine gives them a tenth of the usual CPU time.

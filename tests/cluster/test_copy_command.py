@@ -31,14 +31,9 @@ class CopyTest(ClusterTest):
 
     def arguments(self, *flags, keys=None, state=None):
         """Returns the arguments of a copy, with the flags that the enabled features require for each side."""
-        given = {'tls-ca': 'RUTILE_TLS_CA', 'tls-cert': 'RUTILE_TLS_CERT', 'tls-key': 'RUTILE_TLS_KEY',
-                 'token-file': 'RUTILE_TOKEN_FILE'}
-        values = {flag: os.environ[variable] for flag, variable in given.items() if variable in os.environ}
-        if 'keyspaces' in harness.enabled.names:
-            values['keyspace'] = 'DEFAULT'
         state = () if '--verify' in flags else ('--state', state or self.path(self.keys + '.state'))
         return ['copy', '--from', self.source, '--to', self.destination, '--keys', keys or self.keys, *state, *flags,
-                *(f'--{side}-{flag}={value}' for side in ('from', 'to') for flag, value in values.items())]
+                *harness.side_flags()]
 
     def copy(self, *flags):
         return run(*self.arguments(*flags))

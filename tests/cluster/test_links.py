@@ -163,6 +163,7 @@ class AllFaults(LinksTest):
             self.await_health()
 
 
+@features.without('tls', 'access', 'keyspaces')  # kvload connects in plain text, with API V1.
 class IsolatedLeader(LinksTest):
     """Cuts a leader off from its peers while client-go can still reach it, and prints how long the writes pause."""
 

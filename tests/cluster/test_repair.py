@@ -12,7 +12,7 @@ VALUE = 'worth-keeping-5-'
 class Repair(ClusterTest):
     def damage(self, node):
         """One bit of the value, where its log has it last."""
-        for path in sorted(glob.glob(os.path.join(node.directory, 'wal', '*.log')), reverse=True):
+        for path in sorted(glob.glob(os.path.join(node.directory, 'wal*', '*.log')), reverse=True):
             with open(path, 'r+b') as file:
                 at = file.read().rfind(VALUE.encode())
                 if at < 0:
@@ -44,7 +44,7 @@ class Repair(ClusterTest):
         self.damage(node)
         verified = run('wal', 'verify', '--data', node.directory)
         self.assertEqual(verified.returncode, 70, verified.stdout)
-        self.assertRegex(verified.stdout, r'(?m)^holed-batch wal/\w+\.log at offset \d+: entries of region 2 from')
+        self.assertRegex(verified.stdout, r'(?m)^holed-batch wal\S+\.log at offset \d+: entries of region 2 from')
         self.assertRegex(verified.stdout, r'(?m)^lost-entries region 2 peer \d+: .* do: start the node')
         self.assertRegex(verified.stdout, r'(?m)^damaged: .*; 1 that a node starts with, 1 regions')
         node.start().await_listening()
@@ -66,5 +66,5 @@ class Repair(ClusterTest):
         for _ in range(2):
             node.start()
             self.assertEqual(node.process.wait(timeout=40), 70)
-            self.assertRegex(node.output(), r'the log is damaged: wal/\w+\.log at offset \d+: entries of region 2 '
+            self.assertRegex(node.output(), r'the log is damaged: wal\S+\.log at offset \d+: entries of region 2 '
                                             'from .*no other voter')

@@ -10,7 +10,6 @@ import harness
 import juicefs
 import protos
 import wire
-from change_feed import has_keyspaces
 from features import NAMES, keyspace_flags, without
 from followers import Background, commit, destroy_range, region_of
 from harness import endpoints, run, wait_until
@@ -130,10 +129,9 @@ class Fences(RollbackTest):
         source, target = self.serving('source').address, self.serving('target').address
         harness.await_ingestion(self._all_nodes)
         commit(source, 'put app/a 1')
-        keyspaces = ('--from-keyspace', 'DEFAULT', '--to-keyspace', 'DEFAULT') if has_keyspaces() else ()
         directory = ('--dir', self.path('migration'))
-        start = Background(self, 'migrate', 'start', '--from', source, '--to', target, '--keys', 'txn', *keyspaces,
-                           *directory)
+        start = Background(self, 'migrate', 'start', '--from', source, '--to', target, '--keys', 'txn', *directory,
+                           *harness.side_flags())
         wait_until('the copy', lambda: self.txn_keys(target))
         self.assertIn('fenced for the migration', run('txn', at=target, stdin='put early 1\n').stderr)
         start.stop(signal.SIGKILL)

@@ -107,6 +107,7 @@ class Ranges(SettingsTest):
         self.assert_ok(run('config', 'set', 'late-log-ms', '1', at=at))
         self.assert_ok(run('config', 'unset', 'late-log-ms', at=at))
 
+    @without('access')  # Access control cannot be unset while a node has its flag.
     def test_settings_at_their_lower_bounds_work_and_can_be_unset(self):
         node = self.serving()
         at, names = node.address, cluster_settings()

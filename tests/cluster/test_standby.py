@@ -2,10 +2,9 @@
 import json
 import signal
 
-from change_feed import has_keyspaces
 from features import NAMES, without
 from followers import ACCOUNTS, Background, Bank, commit, commit_enough_for_an_sst, destroy_range, total
-from harness import endpoints, free_port, run, wait_until
+from harness import endpoints, free_port, run, side_flags, wait_until
 from test_backup import BackupTest, rows
 from test_statistics import pd
 
@@ -108,9 +107,8 @@ class Failover(StandbyTest):
         self.assert_ok(run('standby', 'start', '--primary', node.address, at=standby))
         self.await_following(standby)
         commit(source, 'put app/a 1')
-        keyspaces = ('--from-keyspace', 'DEFAULT', '--to-keyspace', 'DEFAULT') if has_keyspaces() else ()
         migration = Background(self, 'migrate', 'start', '--from', source, '--to', node.address, '--keys', 'txn',
-                               '--prefix', 'app/', *keyspaces, '--dir', self.path('migration'))
+                               '--prefix', 'app/', *side_flags(), '--dir', self.path('migration'))
         wait_until('the copy', lambda: self.txn_keys(standby))
         migration.stop(signal.SIGKILL)
         self.assert_error(run('standby', 'switch', '--dry-run', at=standby), 1, 'fenced for the migration')

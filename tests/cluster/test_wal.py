@@ -61,7 +61,7 @@ class WalTools(ClusterTest):
         self.assertIn('append', record['kind'])
         text = self.assert_ok(self.wal('dump', '--region', str(region), '--from',
                                        str(record['first']), '--to', str(record['last']))).stdout
-        self.assertRegex(text, rf'^wal/\w+\.log:{record["offset"]} batch {record["batch"]} region '
+        self.assertRegex(text, rf'^wal[.\d]*/\w+\.log:{record["offset"]} batch {record["batch"]} region '
                                rf'{region} peer \d+ append')
         self.assertEqual(len(text.splitlines()), 1)
         held = [one for one in self.regions() if one['region'] == region][0]

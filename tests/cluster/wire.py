@@ -62,7 +62,7 @@ def credentials():
 
 
 def call(address, method, request, timeout=20):
-    """The encoded answer of '/package.Service/Method'; b'' where there is none."""
+    """The encoded answer of '/package.Service/Method', or the first one of a stream; b'' where there is none."""
     with connect(address, timeout) as connection:
         headers = ((':method', 'POST'), (':scheme', 'http'), (':path', method), (':authority', address),
                    ('te', 'trailers'), ('content-type', 'application/grpc'), *credentials())
@@ -81,7 +81,7 @@ def call(address, method, request, timeout=20):
             if kind == _DATA:
                 body += payload
             if kind in (_DATA, _HEADERS) and flags & _END_STREAM:
-                return body[5:]
+                return body[5:5 + int.from_bytes(body[1:5], 'big')]
 
 
 def stored(key):
