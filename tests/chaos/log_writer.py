@@ -1,10 +1,11 @@
-"""Stops or slows the log writer of a node that runs, as a debugger does it: that one thread."""
+"""Stops or slows the log writers of a node that runs, as a debugger does it: only those threads."""
 import contextlib
 import ctypes
 import errno
 import os
 import pathlib
 import platform
+import re
 import time
 
 PTRACE_SEIZE, PTRACE_INTERRUPT, PTRACE_DETACH, WALL = 0x4206, 0x4207, 17, 0x40000000
@@ -20,15 +21,15 @@ class Skip(Exception):
     """This machine does not allow what is needed."""
 
 
-def thread_of(pid):
-    """None: the process has no log writer yet, or is about to end."""
+def threads_of(pid):
+    """Returns the writers of all log streams, the first stream's first. A process that starts or ends may have none."""
+    found = []
     for task in pathlib.Path(f'/proc/{pid}/task').glob('*'):
-        try:
-            if (task / 'comm').read_text().strip() == 'log':
-                return int(task.name)
-        except (FileNotFoundError, ProcessLookupError):  # Threads come and go while one looks.
-            continue
-    return None
+        # Threads come and go while one looks.
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if re.fullmatch(r'log(\W?\d+)?', name := (task / 'comm').read_text().strip()):
+                found.append((name, int(task.name)))
+    return [thread for _, thread in sorted(found)]
 
 
 def is_waiting(pid, thread):
@@ -43,29 +44,35 @@ def is_waiting(pid, thread):
     return call[0] in (str(FDATASYNC), str(RESTART))
 
 
-def halt(pid):
-    """The thread that stands still now, for resume(); None where there is none that could."""
-    while (thread := thread_of(pid)) is not None:
+def _halt_thread(pid, thread):
+    """Returns whether the thread stands still now. Otherwise it has ended."""
+    while thread in threads_of(pid):
         if libc.ptrace(PTRACE_SEIZE, thread, None, None) != 0:
             if ctypes.get_errno() == errno.ESRCH:
-                return None
+                return False
             raise Skip(f'no ptrace: {os.strerror(ctypes.get_errno())}')
         libc.ptrace(PTRACE_INTERRUPT, thread, None, None)
         os.waitpid(thread, WALL)
         if is_waiting(pid, thread):
-            return thread
-        resume(thread)
+            return True
+        resume([thread])
         time.sleep(0.001)
-    return None
+    return False
 
 
-def resume(thread):
-    libc.ptrace(PTRACE_DETACH, thread, None, None)
+def halt(pid):
+    """Returns the threads that stand still now, for resume(), or None if there is none that could."""
+    return [thread for thread in threads_of(pid) if _halt_thread(pid, thread)] or None
+
+
+def resume(threads):
+    for thread in threads:
+        libc.ptrace(PTRACE_DETACH, thread, None, None)
 
 
 def delay_syncs(pid: int, seconds: float) -> None:
     """Makes each sync of the log take `seconds` longer, as on a slow disk. It returns when the process has ended."""
-    thread = thread_of(pid)
+    thread = threads_of(pid)[0]
     if libc.ptrace(PTRACE_SEIZE, thread, None, PTRACE_O_TRACESYSGOOD) != 0:
         raise Skip(f'no ptrace: {os.strerror(ctypes.get_errno())}')
     libc.ptrace(PTRACE_INTERRUPT, thread, None, None)

@@ -116,7 +116,7 @@ class Node(harness.Node):
         self.disk = pathlib.Path(disk)
         self.directory = str(self.disk / 'data')
         self.disk_size = DISK
-        self.halted = None  # The thread that is stopped.
+        self.halted = None  # The threads that are stopped.
 
     def mount(self):
         self.disk.mkdir()
