@@ -23,6 +23,7 @@ from test_query_memory import ALL_ROWS, ANALYZE, COLUMN_INFO, SELECT, TABLE, Tab
 MIB = 1 << 20
 PAIRS = ('--keys', '10000', '--value-bytes', '2000')
 SECONDS = 15
+DOWNLOADED_COPIES = 16
 RESIDENT = 'resident memory'
 
 
@@ -35,8 +36,9 @@ def has_keys(node):
     return any(one['kind'] == 'keys' and one['applied'] for one in (node.status() or {}).get('replicas', ()))
 
 
-# It builds API V1 requests by hand, for one region.
-@without('keyspaces', 'tiny-regions')
+# It builds API V1 requests by hand, for one region. With access control, the cluster stores a setting after the
+# start, and a node then computes its budget again, when start_with_limit() has already lifted the limit.
+@without('keyspaces', 'tiny-regions', 'access')
 class MemoryLimit(TableQueries, RestoreTest):
     needs_disk = True
 
@@ -63,9 +65,9 @@ class MemoryLimit(TableQueries, RestoreTest):
         return node
 
     def begin_br_downloads(self, files):
-        """Downloads 16 copies of the table at once."""
+        """Downloads many copies of the table at once."""
         region, = self.regions()
-        for number, file in itertools.product(range(16), files):
+        for number, file in itertools.product(range(DOWNLOADED_COPIES), files):
             rule = {'old_key_prefix': TABLE, 'new_key_prefix': b'u%02d' % number}
             request = protos.encode('import_sstpb.DownloadRequest', self.download_request(file, region, rule))
             connection = self.enterContext(Connection(self.at))
@@ -99,10 +101,9 @@ class MemoryLimit(TableQueries, RestoreTest):
                                        (7, self.now()), ALL_ROWS)) for copies in (1, 2, 20)]
         files = files_of(self.back_up([(TABLE, TABLE + b'\xff')], end_version=self.now()))
         self.start_loads()
-        downloads = list(self.begin_br_downloads(files))
         # Each download has a reader from the start, because the node closes a connection that ignores its pings.
-        readers = self.enterContext(ThreadPoolExecutor(len(downloads)))
-        replies = [readers.submit(connection.reply, stream) for connection, stream in downloads]
+        readers = self.enterContext(ThreadPoolExecutor(DOWNLOADED_COPIES * len(files)))
+        replies = [readers.submit(connection.reply, stream) for connection, stream in self.begin_br_downloads(files)]
         # The new nodes get their replicas by snapshots.
         nodes += [self.start_with_limit(kind, limit, name, '--join', self.at).await_listening()
                   for name in ('n2', 'n3')]
