@@ -38,6 +38,13 @@ constexpr Duration kReplicationReportInterval = Milliseconds(200);
 // A loop answers no pings while a handler reads or copies a large row.
 constexpr Duration kLargeRowPingGrace = Seconds(8);
 
+// What the headers of a request say about its sender.
+struct SenderTraits {
+  bool is_grpc = false;
+  bool names_cluster = false;  // Only Rutile's clients and nodes send the cluster's id.
+  bool was_forwarded = false;  // Another node has sent the call for its client.
+};
+
 transport::H2Connection::Options ConnectionOptionsOf(const ServerShared& shared,
                                                      bool carries_heartbeats) {
   const ServerOptions& options = shared.options;
@@ -120,7 +127,7 @@ class ServerStream final : public transport::H2Stream {
       is_post_ = value == "POST";
       if (!is_post_) other_method_ = value;
     } else if (name == "content-type") {
-      is_grpc_ = transport::IsGrpc(value);
+      traits_.is_grpc = transport::IsGrpc(value);
     } else if (name == "grpc-timeout") {
       timeout_ = transport::DecodeTimeout(value);
     } else if (name == "grpc-encoding") {
@@ -134,9 +141,9 @@ class ServerStream final : public transport::H2Stream {
     } else if (name == transport::kOnBehalfOf) {
       credentials_.on_behalf_of = value;
     } else if (name == kForwardedHeader) {
-      was_forwarded_ = true;
+      traits_.was_forwarded = true;
     } else if (name == transport::kClusterId) {
-      names_cluster_ = true;
+      traits_.names_cluster = true;
       const std::string& own = shared_.options.cluster_id;
       if (own.empty() || own == value) return;
       header_error_ = Status(Code::kFailedPrecondition, Reason::kOtherCluster,
@@ -158,10 +165,10 @@ class ServerStream final : public transport::H2Stream {
     if (has_headers_) return;  // Trailers are ignored.
     has_headers_ = true;
     // Over TLS, most plain HTTP clients use HTTP/2.
-    if (!is_grpc_ && shared_.options.http != nullptr && !connection_.is_nodes_only()) {
+    if (!traits_.is_grpc && shared_.options.http != nullptr && !connection_.is_nodes_only()) {
       return BeginHttp();
     }
-    if (!is_post_ || !is_grpc_) {
+    if (!is_post_ || !traits_.is_grpc) {
       is_rejected_ = true;
       return RejectWithHttpStatus(is_post_ ? 415 : 405);
     }
@@ -190,7 +197,7 @@ class ServerStream final : public transport::H2Stream {
       if (!node.ok()) return Reject(node.status());
       if (node.value()) return ForwardTo(*node.value());
     }
-    if (names_cluster_ && !was_forwarded_) {
+    if (traits_.names_cluster && !traits_.was_forwarded) {
       SetConnectionFlag(connection_.flags().get(), kIsOwnClient);
     }
     method_ = shared_.methods.Find(path_);
@@ -453,7 +460,7 @@ class ServerStream final : public transport::H2Stream {
   bool is_post_ = false;
   std::string other_method_;  // The HTTP method, unless it is POST.
   decltype(HttpRequest::headers) http_headers_;
-  bool is_grpc_ = false;
+  SenderTraits traits_;
   Status header_error_;           // Why a header makes the call unacceptable.
   bool has_headers_ = false;      // The request headers have been processed.
   bool is_rejected_ = false;      // Further input is ignored.
@@ -462,8 +469,6 @@ class ServerStream final : public transport::H2Stream {
   QuotaCharge deferred_charge_;
   const Methods::Method* method_ = nullptr;
   std::string forwarded_host_;  // The node to forward to, or empty.
-  bool was_forwarded_ = false;  // Another node has sent the call for its client.
-  bool names_cluster_ = false;  // Only Rutile's clients and nodes send the cluster's id.
   std::string features_;
   Credentials credentials_;
   // At most one of these is set, depending on the kind of call.
