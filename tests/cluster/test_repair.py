@@ -6,6 +6,7 @@ from features import without
 from harness import ClusterTest, endpoints, run, wait_until
 
 VALUE = 'worth-keeping-5-'
+SEGMENT = r'wal(\.\d+)?/\w+\.log'  # It may be in any log stream.
 
 
 @without('encryption')  # It searches the log files for a value.
@@ -44,7 +45,7 @@ class Repair(ClusterTest):
         self.damage(node)
         verified = run('wal', 'verify', '--data', node.directory)
         self.assertEqual(verified.returncode, 70, verified.stdout)
-        self.assertRegex(verified.stdout, r'(?m)^holed-batch wal\S+\.log at offset \d+: entries of region 2 from')
+        self.assertRegex(verified.stdout, rf'(?m)^holed-batch {SEGMENT} at offset \d+: entries of region 2 from')
         self.assertRegex(verified.stdout, r'(?m)^lost-entries region 2 peer \d+: .* do: start the node')
         self.assertRegex(verified.stdout, r'(?m)^damaged: .*; 1 that a node starts with, 1 regions')
         node.start().await_listening()
@@ -66,5 +67,5 @@ class Repair(ClusterTest):
         for _ in range(2):
             node.start()
             self.assertEqual(node.process.wait(timeout=40), 70)
-            self.assertRegex(node.output(), r'the log is damaged: wal\S+\.log at offset \d+: entries of region 2 '
+            self.assertRegex(node.output(), rf'the log is damaged: {SEGMENT} at offset \d+: entries of region 2 '
                                             'from .*no other voter')
