@@ -61,6 +61,19 @@ Status CannotConnect(const std::vector<std::string>& endpoints,
                                         flag);
 }
 
+// Nodes hang up when the TLS flags do not match theirs, but also when they stop, so the command
+// retries. If it does so for longer than the default timeout, it reports the cause at once.
+void WarnIfAllHangUp(const ClientFlags& flags, const std::vector<Result<std::string>>& responses,
+                     const std::string& flag) {
+  const auto has_hung_up = [](const Result<std::string>& response) {
+    return response.status().reason() == Reason::kHungUp;
+  };
+  if (flags.timeout_ms <= ClientFlags().timeout_ms || responses.empty()) return;
+  if (!std::ranges::all_of(responses, has_hung_up)) return;
+  PrintWarning(fmt::format("{}: {}; retrying for up to {} s", flag,
+                           responses.front().status().message(), flags.timeout_ms / 1000));
+}
+
 std::uint64_t ClusterIdIn(const Result<std::string>& response) {
   pdpb::GetMembersResponse members;
   return response.ok() && members.ParseFromString(response.value()) ? members.header().cluster_id()
@@ -94,6 +107,7 @@ Result<ProbedEndpoints> ProbeEndpoints(ClientFlags flags, const std::string& fla
       !AwaitListener(flags, endpoints)) {
     return CannotConnect(endpoints, responses, flag);
   }
+  WarnIfAllHangUp(flags, responses, flag);
   ProbedEndpoints probed;
   for (const Standing standing : {Standing::kKnowsLeader, Standing::kResponds, Standing::kSilent}) {
     for (std::size_t i = 0; i < responses.size(); ++i) {

@@ -48,7 +48,8 @@ struct ClientFlags {
 // never picks one at random. Endpoints that do not respond within 500 ms are ignored.
 //
 // Fails with kUnavailable if no endpoint accepts connections within a second, or within the timeout
-// if the user gave one. A cluster that is reachable but has no leader passes.
+// if the user gave one. A cluster that is reachable but has no leader passes. So do endpoints that
+// all hang up, with a warning if the timeout is long.
 //
 // `flag` is the one that gave the endpoints.
 Status CheckEndpointsAgree(const ClientFlags& flags, const std::string& flag = "--endpoint");

@@ -2,10 +2,11 @@
 import os
 import socket
 import ssl
+import subprocess
 
 from certificates import TlsTest
 from features import without
-from harness import endpoints, run, wait_until
+from harness import command, endpoints, run, wait_until
 
 
 @without('tls')
@@ -17,6 +18,20 @@ class Tls(TlsTest):
         self.assert_error(self.refused('--join', encrypted.address), 1, 'if the cluster uses TLS', '--tls-cert')
         self.assert_error(self.refused('--join', plain.address, *ours), 1, 'does not seem to use TLS', 'none if they do not use TLS')
         self.serving('data', '--join', encrypted.address, *ours, name='n2')
+
+    @without('access')
+    def test_a_command_with_a_long_timeout_names_a_mismatch_at_once(self):
+        tls = ['--tls-ca', self.authority('ours'), *self.certificate('node', 'ours')]
+        encrypted, plain = self.serving('encrypted', *tls).address, self.serving('plain').address
+        migrate = ('migrate', 'start', '--keys', 'raw', '--dir', self.path('migration'))
+        for words, flag, why in [
+                ((*migrate, '--from', plain, '--to', encrypted), '--to', 'it may require TLS'),
+                (('backup', 'create', self.path('backup'), '--endpoint', encrypted), '--endpoint', 'it may require TLS'),
+                (('get', 'k', '--endpoint', plain, *tls), '--endpoint', 'does not seem to use TLS')]:
+            with subprocess.Popen(command(*words, '--timeout-ms', '90s'), stderr=subprocess.PIPE, text=True) as process:
+                first_line = process.stderr.readline()
+                process.kill()
+            self.assertRegex(first_line, f'^warning: {flag}: .*{why}.*; retrying for up to 90 s$')
 
     def test_tls_can_be_turned_on_node_by_node(self):
         nodes = self.serving_cluster()
