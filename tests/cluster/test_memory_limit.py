@@ -36,9 +36,12 @@ def has_keys(node):
     return any(one['kind'] == 'keys' and one['applied'] for one in (node.status() or {}).get('replicas', ()))
 
 
-# It builds API V1 requests by hand, for one region. With access control, the cluster stores a setting after the
-# start, and a node then computes its budget again, when start_with_limit() has already lifted the limit.
-@without('keyspaces', 'tiny-regions', 'access')
+# With access control, the cluster stores a setting after the start. A node then computes its budget again, when
+# start_with_limit() has already lifted a limit of the kind RESIDENT.
+lifts_the_limit = without('access')
+
+
+@without('keyspaces', 'tiny-regions')  # It builds API V1 requests by hand, for one region.
 class MemoryLimit(TableQueries, RestoreTest):
     needs_disk = True
 
@@ -125,6 +128,7 @@ class MemoryLimit(TableQueries, RestoreTest):
             request = framed(wire.message((1, wire.message(*self.region)), *parts))
             return connection.reply(connection.accept_responses().begin(method, request)).size
 
+    @lifts_the_limit
     def test_a_request_that_exceeds_its_share_uses_idle_memory(self):
         """Queries have 19 MiB, imports 16 MiB and long reads 32 MiB."""
         node = self.start_with_limit(RESIDENT, 512 * MIB, 'n1').await_listening().await_serving()
@@ -148,6 +152,7 @@ class MemoryLimit(TableQueries, RestoreTest):
         self.assertGreater(self.response_bytes('/tikvpb.Tikv/RawScan', (2, b'k'), (3, 1000), (7, b'l')), 40 * MIB)
         self.assertLess(peak_bytes(node), 512 * MIB)
 
+    @lifts_the_limit
     def test_half_a_gibibyte(self):
         self.assert_peak_is_below(RESIDENT, 512 * MIB)
 
@@ -157,6 +162,7 @@ class MemoryLimit(TableQueries, RestoreTest):
     def test_limited_address_space(self):
         self.assert_peak_is_below(resource.RLIMIT_AS, (512 + 96) * MIB)
 
+    @lifts_the_limit
     def test_four_gibibytes(self):
         self.assert_peak_is_below(RESIDENT, 4096 * MIB)
 
