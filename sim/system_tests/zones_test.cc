@@ -100,9 +100,10 @@ TEST_F(Zones, StatusAdmitsThatTwoZonesAreTooFew) {
 }
 
 TEST_F(Zones, StatusKnowsThatOnlyPlacementNeedsAZone) {
-  SetNodes("11222", 3);
+  // With more nodes in the second zone, placement would move its majority there.
+  SetNodes("112", 3, 1);
   const placement::LabelConstraint second{.key = "zone", .values = {"z2"}};
-  EXPECT_GE(Play({{1, {.rules = {{.count = 3, .constraints = {second}}}}}}).fatal_outages, 2u);
+  EXPECT_GE(Play({{1, {.rules = {{.count = 1, .constraints = {second}}}}}}).fatal_outages, 2u);
 }
 
 TEST_F(Zones, RegionsFollowOverlappingRules) {
