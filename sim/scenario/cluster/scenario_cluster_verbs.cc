@@ -5,6 +5,7 @@
 #include <array>
 #include <utility>
 
+#include "kv/changes/raw_history.h"
 #include "sim/scenario/cluster/scenario_cluster.h"
 #include "store/store.h"
 
@@ -14,6 +15,16 @@ namespace {
 constexpr std::uint64_t kMaxNumber = 1'000'000'000;
 
 StoreId StoreOf(std::size_t node) { return StoreId(node); }
+
+ScenarioValue CountRawHistory(const node::Node* node) {
+  if (node == nullptr) return "unknown: it is down";
+  const auto snapshot = node->engine().GetSnapshot();
+  const auto records =
+      snapshot->NewIterator(engine::ColumnFamily::kWrite, kv::RawHistoryBounds({}));
+  std::uint64_t count = 0;
+  for (records->Seek({}); records->Valid(); records->Next()) ++count;
+  return count;
+}
 
 }  // namespace
 
@@ -73,6 +84,8 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
     replica.hibernate_regions = false;
   } else if (words.Accept("probe")) {
     options_.probes_disks = true;
+  } else if (words.Accept("raw-history")) {
+    options_.keeps_raw_history = true;
   } else if (words.Accept("no-lease")) {
     replica.lease_reads = false;
   } else if (words.Accept("apply-when-durable")) {
@@ -84,7 +97,7 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
         "seed N, no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
         "max-segments N, keep-entries N, snapshot-part-bytes N, founders N, replicas N, awake, "
         "probe, apply-threads N, backlog-bytes N, apply-delay SPAN, look-every SPAN, import-ttl "
-        "SPAN, region-bytes N or balance dead-after SPAN");
+        "SPAN, region-bytes N, raw-history or balance dead-after SPAN");
   }
   return {};
 }
@@ -99,7 +112,7 @@ void ClusterLevel::AddClusterVerbs() {
       "test their disks), look-every SPAN (time between invariant checks), import-ttl SPAN "
       "(how long staged SSTs are kept; needed for them), balance dead-after SPAN (enables "
       "repair and rebalancing), apply-threads N, backlog-bytes N, apply-delay SPAN (of followers), "
-      "region-bytes N",
+      "region-bytes N, raw-history",
       [this](ScenarioWords& words) -> Result<ScenarioAction> {
         RUTILE_RETURN_IF_ERROR(ParseNodeNames(words));
         while (!words.done()) RUTILE_RETURN_IF_ERROR(ReadOption(words));
@@ -391,6 +404,7 @@ std::vector<std::string> ClusterLevel::conditions() const {
       "NODE.segments OP VALUE   (number of log segment files)",
       "NODE.damage OP VALUE   (damaged SSTs and lost ranges in the node's engine)",
       "NODE.staged OP VALUE   (number of SSTs that wait to be ingested)",
+      "NODE.history OP VALUE   (number of records in the history of raw keys)",
       "NODE.regions OP VALUE   (number of user regions)",
       "NODE.leaders OP VALUE   (number of groups that it leads, including placement)",
       "NODE.conf-version OP VALUE   (first user region; each membership change raises it)",
@@ -427,33 +441,21 @@ Result<ScenarioField> ClusterLevel::CompileField(std::size_t node, const std::st
       {"conf-version", [](const Replica& s) { return s.region.epoch.conf_version; }},
       {"role", [](const Replica& s) { return std::string(ToString(s.role)); }},
   };
-  if (field == "segments") {
-    return ScenarioField([this, node]() -> ScenarioValue { return SegmentsOf(node); });
-  }
-  if (field == "snapshots") {
-    return ScenarioField([this, node]() -> ScenarioValue {
-      const auto statuses = StatusesOf(node);
-      return static_cast<std::uint64_t>(std::ranges::count_if(
-          statuses, [](const Replica& status) { return !status.installed.IsZero(); }));
-    });
-  }
-  if (field == "damage") {
-    return ScenarioField(
-        [this, node]() -> ScenarioValue { return cluster_->unrepaired_damage(node - 1); });
-  }
-  if (field == "staged") {
-    return ScenarioField([this, node]() -> ScenarioValue { return StagedFilesOf(node).size(); });
-  }
-  if (field == "regions") {
-    return ScenarioField([this, node]() -> ScenarioValue { return RegionsOn(node); });
-  }
-  if (field == "leaders") {
-    return ScenarioField([this, node]() -> ScenarioValue {
-      const auto statuses = StatusesOf(node);
-      return static_cast<std::uint64_t>(
-          std::ranges::count(statuses, raft::Role::kLeader, &Replica::role));
-    });
-  }
+  const auto count_replicas = [this, node](auto matches) {
+    return static_cast<std::uint64_t>(std::ranges::count_if(StatusesOf(node), matches));
+  };
+  const auto has_installed = [](const Replica& s) { return !s.installed.IsZero(); };
+  const auto leads = [](const Replica& s) { return s.role == raft::Role::kLeader; };
+  const std::map<std::string, ScenarioField> node_fields = {
+      {"segments", [this, node] { return SegmentsOf(node); }},
+      {"snapshots", [=] { return count_replicas(has_installed); }},
+      {"damage", [this, node] { return cluster_->unrepaired_damage(node - 1); }},
+      {"staged", [this, node] { return StagedFilesOf(node).size(); }},
+      {"history", [this, node] { return CountRawHistory(cluster_->node(node - 1)); }},
+      {"regions", [this, node] { return RegionsOn(node); }},
+      {"leaders", [=] { return count_replicas(leads); }},
+  };
+  if (const auto it = node_fields.find(field); it != node_fields.end()) return it->second;
   Get get;
   if (const auto it = kFields.find(field); it != kFields.end()) {
     get = it->second;
@@ -471,7 +473,7 @@ Result<ScenarioField> ClusterLevel::CompileField(std::size_t node, const std::st
   } else {
     return ScenarioWords::Mismatch(
         "a field (term, committed, applied, durable, last, base, segments, regions, snapshots, "
-        "leaders, conf-version, damage, staged, role or match(NODE))",
+        "leaders, conf-version, damage, staged, history, role or match(NODE))",
         field);
   }
   return ScenarioField([this, node, get]() -> ScenarioValue {

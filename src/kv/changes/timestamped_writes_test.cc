@@ -252,6 +252,22 @@ TEST_F(TimestampedWritesTest, ALeaderThatHasMissedTheClusterVersionStillRecordsA
   EXPECT_EQ(Metadata().bulk_changes.size(), 1u);
 }
 
+TEST_F(TimestampedWritesTest, ALeaderThatHasMissedTheClusterVersionKeepsTheRawHistory) {
+  MustPut("a", "1");
+  is_supported_ = false;
+  refresh_ = [] { return Status(Code::kUnavailable, "no placement"); };
+  EXPECT_THAT(ErrorOf(Put({{"a", "2"}})), HasSubstr("the write needs the cluster version"));
+  refresh_ = [this] {
+    is_supported_ = true;
+    return Status();
+  };
+  MustPut("a", "3");
+  is_supported_ = false;
+  EXPECT_EQ(DeleteRange("a", "b"), "none");
+  EXPECT_THAT(History(), ElementsAre("a@103=-", "a@102=3", "a@101=1"));
+  EXPECT_EQ(Metadata().raw_since, mvcc::Timestamp(101));
+}
+
 TEST_F(TimestampedWritesTest, AStoreThatCannotLearnTheVersionIsBusy) {
   is_supported_ = false;
   refresh_ = [] { return Status(Code::kUnavailable, "no placement"); };

@@ -438,9 +438,10 @@ void RawKv::Propose(const store::RequestHeader& header, std::vector<store::Mutat
   });
 }
 
+// The cluster version is left to TimestampedWrites, which confirms a low one with placement. After
+// a crash, this node's own view of it may be out of date.
 bool RawKv::keeps_history() const {
-  return limits_.keeps_history && timestamped_writes_ != nullptr &&
-         timestamped_writes_->is_supported();
+  return limits_.keeps_history && timestamped_writes_ != nullptr;
 }
 
 std::shared_ptr<const std::vector<KeyRange>> RawKv::TryFence(std::vector<KeyRange> ranges,

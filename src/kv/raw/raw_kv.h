@@ -159,7 +159,7 @@ class RawKv {
   // Returns kInvalidArgument if the limits do not allow writing this pair.
   Status CheckValue(std::string_view key, std::string_view value) const;
   void SetLimits(const RawLimits& limits) { limits_ = limits; }
-  // Returns whether writes get timestamps: the setting is on, and the cluster version allows it.
+  // Returns whether the setting is on. Writes then get timestamps if the cluster version allows it.
   bool keeps_history() const;
   const store::RegionAccess& regions() const { return store_; }
   // Returns the hold through which all raw writes pass.
