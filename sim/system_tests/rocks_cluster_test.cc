@@ -161,13 +161,22 @@ SimulationOptions CrashingOptions() {
   return options;
 }
 
+// Few values are large, and a crash can precede their flush, whose timing the seed does not
+// determine. A run without a blob file must pass the checks too, but another one follows it.
 TEST(RocksCluster, SurvivesCrashesWithValuesOfAllSizes) {
-  RocksSimulation simulation(kCrashingSeed, CrashingOptions());
-  const SimulationOutcome outcome = simulation.Run();
-  ExpectNoViolations(kCrashingSeed, CrashingOptions(), outcome);
-  EXPECT_GT(outcome.calls, 100u);
-  EXPECT_GT(simulation.faults(), 0);
-  EXPECT_TRUE(simulation.has_written_blobs());
+  constexpr int kMaxRuns = 10;
+  SimulationOptions options = CrashingOptions();
+  options.registers.max_think = Milliseconds(10);
+  bool has_written_blobs = false;
+  for (int run = 0; run < kMaxRuns && !has_written_blobs; ++run) {
+    RocksSimulation simulation(kCrashingSeed, options);
+    const SimulationOutcome outcome = simulation.Run();
+    ExpectNoViolations(kCrashingSeed, options, outcome);
+    EXPECT_GT(outcome.calls, 100u);
+    EXPECT_GT(simulation.faults(), 0);
+    has_written_blobs = simulation.has_written_blobs();
+  }
+  EXPECT_TRUE(has_written_blobs);
 }
 
 TEST(RocksClusterWithMissingSyncs, FailsTheChecks) {
