@@ -429,12 +429,12 @@ void RawKv::Propose(const store::RequestHeader& header, std::vector<store::Mutat
     }
     // A range deletion that began without history gets no timestamp, which restarts the history.
     // Neither does a deletion on a full disk, because its history would need more space.
-    if (!keeps_history() || first.kind == store::Mutation::Kind::kDeleteRange ||
-        first.raw_cf != RawCf::kDefault ||
-        (deletes && !store_.HasDiskSpace(header.region, /*uses_reserve=*/true))) {
-      return store_.Write(header, std::move(command), std::move(reply));
-    }
-    timestamped_writes_->Write(header, std::move(command), std::move(reply));
+    const bool has_history =
+        keeps_history() && first.kind != store::Mutation::Kind::kDeleteRange &&
+        first.raw_cf == RawCf::kDefault &&
+        (!deletes || store_.HasDiskSpace(header.region, /*uses_reserve=*/true));
+    WriteWithTimestamp(store_, has_history ? timestamped_writes_ : nullptr, header,
+                       std::move(command), std::move(reply));
   });
 }
 
