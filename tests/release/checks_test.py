@@ -51,11 +51,6 @@ class Levels(unittest.TestCase):
         self.assertTrue(usage.has_leveled_off([100 + second % 50 for second in range(300)], slack=16))
         self.assertFalse(usage.has_leveled_off([100 + second for second in range(300)], slack=16))
 
-    def test_a_late_backup_is_not_a_leak_and_does_not_hide_one(self):
-        backup = [90 if 240 <= second < 280 else 0 for second in range(300)]
-        self.assertTrue(usage.has_leveled_off([200 + extra for extra in backup], slack=16))
-        self.assertFalse(usage.has_leveled_off([200 + second + extra for second, extra in enumerate(backup)], slack=16))
-
 
 if __name__ == '__main__':
     unittest.main()

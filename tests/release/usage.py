@@ -5,22 +5,19 @@ import os
 import pathlib
 import shutil
 
-# A figure grows if both its minimum and its peak in the last third of the samples exceed this factor times those of the
-# middle third, plus its slack. A leak raises both, but a scheduled backup raises only the peak of whichever node runs
-# it. Steady growth from zero gives 2 and 1.5. The disk's slack is one segment of the Raft log.
+# A figure has leveled off if its peak in the last third of the samples is at most this factor times its peak in the
+# middle third, plus its slack. Steady growth from zero gives 1.5. The disk's slack is one segment of the Raft log.
 MAX_GROWTH = 1.15
 SLACK = {'memory in MiB': 16, 'file descriptors': 16, 'disk in MiB': 64}
 
 
-def ranges_of_thirds(samples):
-    """Returns the minimum and the peak of each third."""
-    thirds = [samples[third * len(samples) // 3:(third + 1) * len(samples) // 3] for third in range(3)]
-    return [(min(third, default=0), max(third, default=0)) for third in thirds]
+def peaks_of_thirds(samples):
+    return [max(samples[third * len(samples) // 3:(third + 1) * len(samples) // 3], default=0) for third in range(3)]
 
 
 def has_leveled_off(samples, slack):
-    _, middle, last = ranges_of_thirds(samples)
-    return any(later <= MAX_GROWTH * earlier + slack for earlier, later in zip(middle, last))
+    _, middle, last = peaks_of_thirds(samples)
+    return last <= MAX_GROWTH * middle + slack
 
 
 class Usage:
@@ -39,9 +36,8 @@ class Usage:
         self._samples['the fullest node', 'disk in MiB'].append(fullest >> 20)
 
     def check(self):
-        """Prints the ranges, and returns what has not leveled off."""
+        """Prints the peaks, and returns what has not leveled off."""
         for (name, figure), samples in self._samples.items():
-            ranges = ', '.join(f'{low} to {peak}' for low, peak in ranges_of_thirds(samples))
-            print(f'{name}, {figure} in each third: {ranges}')
+            print(f'{name}, peak {figure} in each third: {peaks_of_thirds(samples)}')
         return [f'{name}: {figure} has not leveled off' for (name, figure), samples in self._samples.items()
                 if not has_leveled_off(samples, SLACK[figure])]
