@@ -438,8 +438,8 @@ void RawKv::Propose(const store::RequestHeader& header, std::vector<store::Mutat
   });
 }
 
-// The cluster version is left to TimestampedWrites, which confirms a low one with placement. After
-// a crash, this node's own view of it may be out of date.
+// The cluster version is left to TimestampedWrites, which confirms a low one with placement. This
+// node may have missed the latest change of the version, or have lost it in a crash.
 bool RawKv::keeps_history() const {
   return limits_.keeps_history && timestamped_writes_ != nullptr;
 }
