@@ -42,9 +42,11 @@ class RocksSimulation {
     Poll();
     return simulation_.Run();
   }
-  // Returns the number of faults that have struck.
-  int faults() const { return faults_; }
-  bool has_written_blobs() const { return has_written_blobs_; }
+  // RocksDB flushes in real time, so a simulated crash may precede every flush of a large value.
+  // This makes sure that a blob file is written.
+  void FlushUntilFirstBlob() { flushes_until_first_blob_ = true; }
+  // Returns the number of faults that have struck since a node first had a blob file.
+  int faults_after_first_blob() const { return faults_after_first_blob_; }
 
  private:
   static constexpr Duration kPollInterval = Milliseconds(5);
@@ -69,7 +71,7 @@ class RocksSimulation {
                                      .ignored_sync = ignored_sync_,
                                      .outside = &files};
     RocksDisk& disk = disks_.try_emplace(node, options).first->second;
-    faults_ += disk.EndFault() ? 1 : 0;
+    if (disk.EndFault() && has_written_blobs_) ++faults_after_first_blob_;
     disk.Restart(/*cuts_power=*/!random_.OneIn(4));
     if (IsInFaultPhase() && random_.OneIn(8)) {
       Inject(node);
@@ -93,9 +95,17 @@ class RocksSimulation {
     disks_.at(node).Inject(kFaults[random_.Below(std::size(kFaults))], 1 + random_.Below(40));
   }
 
+  // No executor runs during an event of the world, as Node::Flush() requires.
+  void FlushIfHealthy(std::size_t node) {
+    node::Node* running = simulation_.cluster().node(node);
+    if (running == nullptr || !without_fault_.contains(node)) return;
+    EXPECT_TRUE(running->Flush().ok());
+  }
+
   void Poll() {
     Cluster& cluster = simulation_.cluster();
     for (auto& [node, disk] : disks_) {
+      if (flushes_until_first_blob_ && !has_written_blobs_) FlushIfHealthy(node);
       has_written_blobs_ = has_written_blobs_ || disk.BytesOf(".blob") > 0;
       const bool must_restart =
           IsInFaultPhase() ? disk.struck() == RocksDisk::Fault::kPowerFailure : disk.EndFault();
@@ -120,8 +130,9 @@ class RocksSimulation {
   std::map<std::size_t, RocksDisk> disks_;  // The key is the node.
   std::set<std::size_t> without_fault_;     // No fault was injected into these processes.
   std::size_t flips_left_ = 0;
-  int faults_ = 0;
+  bool flushes_until_first_blob_ = false;
   bool has_written_blobs_ = false;
+  int faults_after_first_blob_ = 0;
   Simulation simulation_;
 };
 
@@ -161,22 +172,15 @@ SimulationOptions CrashingOptions() {
   return options;
 }
 
-// Few values are large, and a crash can precede their flush, whose timing the seed does not
-// determine. A run without a blob file must pass the checks too, but another one follows it.
 TEST(RocksCluster, SurvivesCrashesWithValuesOfAllSizes) {
-  constexpr int kMaxRuns = 10;
   SimulationOptions options = CrashingOptions();
-  options.registers.max_think = Milliseconds(10);
-  bool has_written_blobs = false;
-  for (int run = 0; run < kMaxRuns && !has_written_blobs; ++run) {
-    RocksSimulation simulation(kCrashingSeed, options);
-    const SimulationOutcome outcome = simulation.Run();
-    ExpectNoViolations(kCrashingSeed, options, outcome);
-    EXPECT_GT(outcome.calls, 100u);
-    EXPECT_GT(simulation.faults(), 0);
-    has_written_blobs = simulation.has_written_blobs();
-  }
-  EXPECT_TRUE(has_written_blobs);
+  options.registers.max_think = Milliseconds(10);  // Few of the values are large.
+  RocksSimulation simulation(kCrashingSeed, options);
+  simulation.FlushUntilFirstBlob();
+  const SimulationOutcome outcome = simulation.Run();
+  ExpectNoViolations(kCrashingSeed, options, outcome);
+  EXPECT_GT(outcome.calls, 100u);
+  EXPECT_GT(simulation.faults_after_first_blob(), 0);
 }
 
 TEST(RocksClusterWithMissingSyncs, FailsTheChecks) {
