@@ -1,4 +1,5 @@
 """Stops or slows the log writers of a node that runs, as a debugger does it: only those threads."""
+import concurrent.futures
 import contextlib
 import ctypes
 import errno
@@ -72,7 +73,12 @@ def resume(threads):
 
 def delay_syncs(pid: int, seconds: float) -> None:
     """Makes each sync of the log take `seconds` longer, as on a slow disk. It returns when the process has ended."""
-    thread = threads_of(pid)[0]
+    threads = threads_of(pid)
+    with concurrent.futures.ThreadPoolExecutor(len(threads)) as tracers:
+        list(tracers.map(lambda thread: _delay_syncs_of_thread(pid, thread, seconds), threads))
+
+
+def _delay_syncs_of_thread(pid: int, thread: int, seconds: float) -> None:
     if libc.ptrace(PTRACE_SEIZE, thread, None, PTRACE_O_TRACESYSGOOD) != 0:
         raise Skip(f'no ptrace: {os.strerror(ctypes.get_errno())}')
     libc.ptrace(PTRACE_INTERRUPT, thread, None, None)
