@@ -4,6 +4,7 @@ import contextlib
 import os
 import pathlib
 import shutil
+import time
 
 # A figure has leveled off if its peak in the last third of the samples is at most this factor times its peak in the
 # middle third, plus its slack. Steady growth from zero gives 1.5. The disk's slack is one segment of the Raft log.
@@ -21,19 +22,22 @@ def has_leveled_off(samples, slack):
 
 
 class Usage:
-    def __init__(self, processes, disks):
-        """`processes` maps names to processes that are never restarted, since a restart would hide a leak."""
-        self._processes, self._disks = processes, disks
+    def __init__(self, processes, disks, record):
+        """`processes` maps names to processes that are never restarted, since a restart would hide a leak.
+
+        Each sample is also written to the file `record` with its time, so that a peak can be looked up in the logs.
+        """
+        self._processes, self._disks, self._record = processes, disks, record
         self._samples = collections.defaultdict(list)
 
     def sample(self):
         for name, process in self._processes.items():
             with contextlib.suppress(FileNotFoundError):  # Whoever owns the process reports its exit.
                 pages = int(pathlib.Path(f'/proc/{process.pid}/statm').read_text().split()[1])
-                self._samples[name, 'memory in MiB'].append(pages * os.sysconf('SC_PAGE_SIZE') >> 20)
-                self._samples[name, 'file descriptors'].append(len(os.listdir(f'/proc/{process.pid}/fd')))
+                self._add(name, 'memory in MiB', pages * os.sysconf('SC_PAGE_SIZE') >> 20)
+                self._add(name, 'file descriptors', len(os.listdir(f'/proc/{process.pid}/fd')))
         fullest = max(shutil.disk_usage(disk).used for disk in self._disks)
-        self._samples['the fullest node', 'disk in MiB'].append(fullest >> 20)
+        self._add('the fullest node', 'disk in MiB', fullest >> 20)
 
     def check(self):
         """Prints the peaks, and returns what has not leveled off."""
@@ -41,3 +45,7 @@ class Usage:
             print(f'{name}, peak {figure} in each third: {peaks_of_thirds(samples)}')
         return [f'{name}: {figure} has not leveled off' for (name, figure), samples in self._samples.items()
                 if not has_leveled_off(samples, SLACK[figure])]
+
+    def _add(self, name, figure, value):
+        self._samples[name, figure].append(value)
+        print(time.strftime('%F %T'), name, figure, value, sep='\t', file=self._record, flush=True)
