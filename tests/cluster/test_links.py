@@ -174,14 +174,18 @@ class IsolatedLeader(LinksTest):
         self.kvload = ROOT / 'build/clients/bin/kvload'
         subprocess.run(['go', '-C', ROOT / 'tests/clients/go', 'build', '-o', self.kvload, './cmd/kvload'], check=True)
 
-    def longest_write_ms(self, operation, *flags):
+    def isolate(self, leader):
+        """Returns the endpoints of the other nodes."""
+        others = [node for node in self.nodes if node is not leader]
+        self.bridge.cut(*((leader, node) for node in others), *((node, leader) for node in others))
+        return endpoints(others)
+
+    def longest_write_ms(self, fault, operation, *flags):
         with subprocess.Popen([self.kvload, '-pd', self.at, '-keys=1000', *flags], text=True, stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as client:
             print('preload', f'run {operation} 4 12', sep='\n', file=client.stdin, flush=True)
             self.assertEqual({}, json.loads(client.stdout.readline()))
-            leader = await_leader(self.nodes)
-            others = [node for node in self.nodes if node is not leader]
-            self.bridge.cut(*((leader, node) for node in others), *((node, leader) for node in others))
+            fault()
             result = json.loads(client.stdout.readline())
         self.bridge.heal()
         self.await_health()
@@ -192,6 +196,20 @@ class IsolatedLeader(LinksTest):
     def test_client_go_does_not_wait_for_its_own_timeout(self):
         self.start()
         for operation, flags in ('put', ()), ('write1', ('-txn',)):
-            seconds = self.longest_write_ms(operation, *flags) / 1000
+            seconds = self.longest_write_ms(lambda: self.isolate(await_leader(self.nodes)), operation, *flags) / 1000
             print(f'{operation}: the longest call took {seconds:.1f} s', flush=True)
             self.assertLess(seconds, 20)  # The timeout is 30 s.
+
+    @in_namespace(Bridge.SETUP)
+    def test_client_go_leaves_a_placement_leader_that_has_missed_splits(self):
+        def split(at, key):
+            shown = run('region', 'show', '--key', key, '--json', at=at).stdout
+            region = shown and str(json.loads(shown)['region'])
+            return region and run('region', 'split', region, '--at', key, at=at).returncode == 0
+
+        def isolate_and_split():
+            at = self.isolate(self.placement_leader())
+            for key in 'k000000200+', 'k000000400+', 'k000000600+', 'k000000800+':
+                wait_until('a split', lambda: split(at, key))
+        self.start()
+        self.assertLess(self.longest_write_ms(isolate_and_split, 'put'), 20_000)

@@ -116,6 +116,12 @@ std::uint64_t AddRegion(const std::optional<Route>& route, pdpb::QueryRegionResp
   return id;
 }
 
+Status AdmitLookup(const Placement& placement, ConnectionFlags* flags,
+                   const pdpb::RequestHeader& header) {
+  if (placement.Leader() || !RejectsLookupWithoutLeader(flags, header.caller_id())) return {};
+  return placement.NotLeader();
+}
+
 RouteLookup NewRouteLookup(const Placement& placement, ConnectionFlags* flags,
                            const pdpb::RequestHeader& header) {
   return {placement.regions(), flags, header.caller_id(),
@@ -147,6 +153,7 @@ class QueryRegionStream final : public transport::TypedStreamHandler<pdpb::Query
 
   void OnTyped(const pdpb::QueryRegionRequest& request) override {
     Status status = CheckCluster(request.header().cluster_id(), placement_.cluster());
+    if (status.ok()) status = AdmitLookup(placement_, flags_.get(), request.header());
     if (!status.ok()) return sender_->Finish(std::move(status));
     sender_->Send(LookUpRegions(placement_, flags_.get(), request));
   }
@@ -366,6 +373,8 @@ void HandleRouteLookup(const PlacementCalls& pd, const char* name, Serve serve) 
   pd.Handle<Request, Response>(name, [&placement = pd.placement, serve](
                                          const Request& request, Response* response, Done done) {
     const std::shared_ptr<ConnectionFlags> flags = ConnectionScope::Flags();
+    Status status = AdmitLookup(placement, flags.get(), request.header());
+    if (!status.ok()) return done(std::move(status));
     serve(NewRouteLookup(placement, flags.get(), request.header()), request, response,
           std::move(done));
   });
@@ -378,7 +387,8 @@ void HandleSingleRoute(const PlacementCalls& pd, const char* name, StartupWait s
   pd.Handle<Request, pdpb::GetRegionResponse>(
       name, [&placement = pd.placement, startup, find](const Request& request, auto* response,
                                                        Done done) {
-        const auto look_up = [&placement, &request, find, flags = ConnectionScope::Flags()] {
+        const std::shared_ptr<ConnectionFlags> flags = ConnectionScope::Flags();
+        const auto look_up = [&placement, &request, find, flags] {
           return find(NewRouteLookup(placement, flags.get(), request.header()), request);
         };
         startup.Until(
@@ -387,7 +397,9 @@ void HandleSingleRoute(const PlacementCalls& pd, const char* name, StartupWait s
               const std::optional<Route> route = look_up();
               return !route || route->leader.has_value();
             },
-            [look_up, response, done = std::move(done)]() mutable {
+            [&placement, &request, flags, look_up, response, done = std::move(done)]() mutable {
+              Status status = AdmitLookup(placement, flags.get(), request.header());
+              if (!status.ok()) return done(std::move(status));
               FillRouteIfKnown(look_up(), response);
               done();
             });

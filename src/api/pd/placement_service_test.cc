@@ -326,6 +326,30 @@ TEST(PlacementWithoutLeader, AnswersWhatItKnowsAndNamesNoLeader) {
                                                                  pdpb::GetGCSafePointRequest()));
 }
 
+TEST(PlacementWithoutLeader, FailsEveryFourthLookupSoThatClientsTryOtherMembers) {
+  const auto spec = node::ClusterSpec::Parse("n1=a:1,n2=b:1,n3=c:1", "t").value();
+  LocalNet net;
+  TestNode node(spec, "n2", net);
+  PlacementServer server(node);
+  // All requests and responses have their header in the same field.
+  using Response = pdpb::SetExternalTimestampResponse;
+  const pdpb::GetMembersRequest foreign;
+  for (const std::string name :
+       {"GetRegion", "GetPrevRegion", "GetRegionByID", "ScanRegions", "BatchScanRegions"}) {
+    SCOPED_TRACE(name);
+    const std::string method = "/pdpb.PD/" + name;
+    for (int i = 0; i < 3; ++i) server.Call<Response>(method, foreign);
+    for (int i = 0; i < 4; ++i) server.Call<Response>(method, client::OwnMembersRequest());
+    const Status status = server.Refusal<Response>(method, foreign);
+    EXPECT_EQ(status.code(), Code::kUnavailable);
+    EXPECT_THAT(std::string(status.message()), HasSubstr("not leader"));
+  }
+  StreamClient<pdpb::QueryRegionResponse> stream(*server.channel, "/pdpb.PD/QueryRegion");
+  for (int i = 0; i < 4; ++i) stream.Send(pdpb::QueryRegionRequest());
+  for (int i = 0; i < 3; ++i) stream.Take();
+  EXPECT_EQ(stream.TakeEnd().code(), Code::kUnavailable);
+}
+
 TEST(PlacementFollower, ServesLinearizableReadsAndRedirectsTsoRequests) {
   const auto spec = node::ClusterSpec::Parse("n1=a:1,n2=b:1", "t").value();
   LocalNet net;

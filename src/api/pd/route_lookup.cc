@@ -11,6 +11,20 @@ namespace {
 
 constexpr std::uint32_t kHasLookedUpRawKey = 1;
 constexpr std::uint32_t kHasRequestedTimestamps = 2;
+// The next two bits count the lookups without a leader, modulo four.
+constexpr std::uint32_t kOneLookup = 4;
+constexpr std::uint32_t kLookupCount = 3 * kOneLookup;
+
+// Returns the flags that tell a raw client from a transactional one.
+std::uint32_t ClientKind(const ConnectionFlags& flags) {
+  return flags & (kHasLookedUpRawKey | kHasRequestedTimestamps);
+}
+
+bool IsOwnClient(const ConnectionFlags* flags, std::string_view caller_id) {
+  // The clients of earlier releases send no caller_id.
+  return caller_id == codec::kExactBoundariesCaller ||
+         (flags != nullptr && (*flags & kIsOwnClient) != 0);
+}
 
 std::optional<placement::Route> RoundRoute(std::optional<placement::Route> route) {
   if (!route) return std::nullopt;
@@ -40,23 +54,32 @@ void RecordTimestampRequest(ConnectionFlags* flags) {
   SetConnectionFlag(flags, kHasRequestedTimestamps);
 }
 
+bool RejectsLookupWithoutLeader(ConnectionFlags* flags, std::string_view caller_id) {
+  if (flags == nullptr || IsOwnClient(flags, caller_id)) return false;
+  std::uint32_t before = *flags;
+  while (!flags->compare_exchange_weak(
+      before, (before & ~kLookupCount) | ((before + kOneLookup) & kLookupCount))) {
+  }
+  return (before & kLookupCount) == kLookupCount;
+}
+
 RouteLookup::RouteLookup(const placement::RegionDirectory& directory, ConnectionFlags* flags,
                          std::string_view caller_id, bool has_transactional_keys)
     : directory_(directory),
       flags_(flags),
-      // The clients of earlier releases send no caller_id.
-      wants_exact_(caller_id == codec::kExactBoundariesCaller ||
-                   (flags != nullptr && (*flags & kIsOwnClient) != 0)),
+      wants_exact_(IsOwnClient(flags, caller_id)),
       has_transactional_keys_(has_transactional_keys) {}
 
 bool RouteLookup::IsRounded(std::string_view key) const {
   if (wants_exact_) return false;
   // Some transactional clients do not encode the empty key.
-  if (key.empty() && flags_ != nullptr && *flags_ == kHasRequestedTimestamps) return true;
+  if (key.empty() && flags_ != nullptr && ClientKind(*flags_) == kHasRequestedTimestamps)
+    return true;
   if (codec::IsEncodedKey(key)) {
     if (flags_ == nullptr || (*flags_ & kHasRequestedTimestamps) != 0) return true;
     if (!has_transactional_keys_) return false;
-    if (*flags_ == 0 && !ResemblesRawBoundary(key, directory_.FindRoute(key))) return true;
+    if (ClientKind(*flags_) == 0 && !ResemblesRawBoundary(key, directory_.FindRoute(key)))
+      return true;
   }
   SetConnectionFlag(flags_, kHasLookedUpRawKey);
   return false;
@@ -79,7 +102,7 @@ std::optional<placement::Route> RouteLookup::FindBefore(std::string_view key) co
 std::optional<placement::Route> RouteLookup::FindById(std::uint64_t id) const {
   const std::optional<placement::Route> route = directory_.FindRoute(codec::ResolveRegionAlias(id));
   const bool is_transactional =
-      !wants_exact_ && flags_ != nullptr && *flags_ == kHasRequestedTimestamps;
+      !wants_exact_ && flags_ != nullptr && ClientKind(*flags_) == kHasRequestedTimestamps;
   return codec::IsRegionAlias(id) || is_transactional ? RoundRoute(route) : route;
 }
 

@@ -16,6 +16,14 @@ namespace rutile::rpc {
 // `flags` may be null.
 void RecordTimestampRequest(ConnectionFlags* flags);
 
+// Counts a lookup at a node that knows no placement leader, and returns whether to reject it.
+//
+// The node may be cut off, and then its routes stay stale. PD's clients look for another member
+// only after a failed call, so every fourth such lookup of a connection fails. The others are
+// answered, because raw keys stay available if only placement has lost its quorum. Rutile's own
+// client checks the leader by itself, and is never rejected. `flags` may be null.
+bool RejectsLookupWithoutLeader(ConnectionFlags* flags, std::string_view caller_id);
+
 // Answers the region lookups of one request with the boundaries that its client understands: exact
 // ones for a raw client, and rounded ones for a transactional client (see codec/boundaries.h).
 //
