@@ -169,8 +169,12 @@ void PlacementClient::OnResponse(PendingRequest& pending, const std::string& add
   pending.may_have_executed = false;
   if (status.ok()) status = pending.request.on_response(bytes);
   if (status.ok()) {
-    if (clock_.Now() >= members_due_ || cluster_id() == 0)
-      GetMembers(address, [](const std::string&) {});
+    if (clock_.Now() >= members_due_ || cluster_id() == 0) {
+      // A former leader still answers route lookups, but they are stale if it is cut off.
+      GetMembers(address, [this, address](std::string leader) {
+        if (leader_ == address) leader_ = std::move(leader);
+      });
+    }
     return Finish(pending, {});
   }
   // An application's own UnaryChannel knows no reasons.

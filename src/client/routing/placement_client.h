@@ -46,7 +46,7 @@ struct PlacementOptions {
 // the members and the cluster ID, which every request must carry, by calling GetMembers on any
 // member. If the leader fails or is slow, it tries the other members, and then starts a new round
 // after a backoff. While it is in use, it also asks for the members every few seconds, so it
-// outlasts the replacement of all nodes.
+// outlasts the replacement of all nodes, and leaves a former leader that still responds.
 //
 // Internal to this module. Thread-safe: its state is accessed only on the executor, where callbacks
 // run too.

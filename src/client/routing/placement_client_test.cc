@@ -117,6 +117,18 @@ TEST_F(PlacementClientTest, ANewLeaderIsFound) {
   EXPECT_EQ(Allocate(), "3");
 }
 
+TEST_F(PlacementClientTest, ALeaderThatIsCutOffIsLeftAlthoughItResponds) {
+  Open({"s3"});
+  EXPECT_EQ(Allocate(), "1");
+  placement_.cut_off = {"s3"};
+  placement_.leader = "s2";
+  for (int second = 0; second < 5; ++second) {
+    world_.RunFor(Seconds(1));
+    EXPECT_EQ(Allocate(), std::to_string(second + 2));
+  }
+  EXPECT_EQ(placement_.received.back(), "AllocID s2");
+}
+
 TEST_F(PlacementClientTest, AnUnresponsiveMemberLeavesTimeForTheOthers) {
   placement_.unresponsive = {"s1"};
   Open({"s1", "s2"});

@@ -22,6 +22,7 @@ class StrictPlacement {
   std::vector<std::string> members = {"s1"};
   std::string leader = "s1";                // Empty means that there is no leader.
   std::set<std::string> unresponsive = {};  // These members accept calls and never respond.
+  std::set<std::string> cut_off = {};       // These members know no leader, but serve all calls.
   std::vector<std::string> received = {};   // A log of calls, as in "GetMembers s1".
   std::vector<Channel::Callback> unanswered = {};
 
@@ -36,10 +37,12 @@ class StrictPlacement {
       return true;
     }
     if (name == "GetMembers") {
-      done({}, Members().SerializeAsString());
+      pdpb::GetMembersResponse response = Members();
+      if (cut_off.contains(address)) response.clear_leader();
+      done({}, response.SerializeAsString());
       return true;
     }
-    if (address != leader) {
+    if (address != leader && !cut_off.contains(address)) {
       done(Status(Code::kUnavailable, "not leader"), {});
       return true;
     }
