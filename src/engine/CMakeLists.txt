@@ -84,7 +84,8 @@ rutile_library(engine
 if(rocksdb STREQUAL "RocksDB::rocksdb")
   set(crc _ZN7rocksdb6crc32c6ExtendEjPKcm)  # See rocks/rocks_crc.cc.
   target_link_options(rutile_engine INTERFACE LINKER:--wrap=${crc},--undefined=__wrap_${crc})
-  foreach(call ZSTD_compress_usingDict ZSTD_decompress_usingDict)  # See rocks/rocks_block_reuse.h.
+  # See rocks/rocks_block_reuse.h.
+  foreach(call ZSTD_compress_usingDict ZSTD_decompress_usingDict ZSTD_compress2 ZSTD_decompressDCtx)
     target_link_options(rutile_engine INTERFACE LINKER:--wrap=${call},--undefined=__wrap_${call})
   endforeach()
   set_property(DIRECTORY APPEND PROPERTY COMPILE_DEFINITIONS RUTILE_WRAPS_ZSTD)

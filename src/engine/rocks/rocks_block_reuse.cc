@@ -104,32 +104,67 @@ bool BlockReuse::BeginsBlock(std::string_view key) const {
 }
 
 #if defined(RUTILE_WRAPS_ZSTD)
-decltype(ZSTD_compress_usingDict) RealCompress __asm__("__real_ZSTD_compress_usingDict");
-decltype(ZSTD_compress_usingDict) CompressOrReuse __asm__("__wrap_ZSTD_compress_usingDict");
-decltype(ZSTD_decompress_usingDict) RealDecompress __asm__("__real_ZSTD_decompress_usingDict");
-decltype(ZSTD_decompress_usingDict) DecompressAndRemember __asm__(
-    "__wrap_ZSTD_decompress_usingDict");
+namespace {
 
-std::size_t CompressOrReuse(ZSTD_CCtx* context, void* out, std::size_t capacity, const void* in,
-                            std::size_t size, const void* dictionary, std::size_t dictionary_size,
-                            int level) {
+// Writes the remembered compressed form of `in`, if there is one, and returns its size.
+std::optional<std::size_t> ReuseBlock(void* out, std::size_t capacity, const void* in,
+                                      std::size_t size) {
   const BlockReuse* reuse = CurrentBlockReuse();
-  if (reuse != nullptr && dictionary_size == 0) {
-    const std::optional<std::string_view> known = reuse->Find({static_cast<const char*>(in), size});
-    if (known && known->size() <= capacity) return known->copy(static_cast<char*>(out), capacity);
-  }
-  return RealCompress(context, out, capacity, in, size, dictionary, dictionary_size, level);
+  if (reuse == nullptr) return std::nullopt;
+  const std::optional<std::string_view> known = reuse->Find({static_cast<const char*>(in), size});
+  if (!known || known->size() > capacity) return std::nullopt;
+  return known->copy(static_cast<char*>(out), capacity);
 }
 
-std::size_t DecompressAndRemember(ZSTD_DCtx* context, void* out, std::size_t capacity,
-                                  const void* in, std::size_t size, const void* dictionary,
-                                  std::size_t dictionary_size) {
-  const std::size_t result =
-      RealDecompress(context, out, capacity, in, size, dictionary, dictionary_size);
+// `result` is what the decompression of `in` into `out` has returned.
+void RememberBlock(const void* out, std::size_t result, const void* in, std::size_t size) {
   BlockReuse* reuse = CurrentBlockReuse();
-  if (reuse != nullptr && dictionary_size == 0 && ZSTD_isError(result) == 0) {
-    reuse->Remember({static_cast<const char*>(out), result}, {static_cast<const char*>(in), size});
-  }
+  if (reuse == nullptr || ZSTD_isError(result) != 0) return;
+  reuse->Remember({static_cast<const char*>(out), result}, {static_cast<const char*>(in), size});
+}
+
+}  // namespace
+
+// RocksDB 7 calls these two functions.
+decltype(ZSTD_compress_usingDict) RealCompressUsingDict __asm__("__real_ZSTD_compress_usingDict");
+decltype(ZSTD_compress_usingDict) CompressUsingDict __asm__("__wrap_ZSTD_compress_usingDict");
+decltype(ZSTD_decompress_usingDict) RealDecompressUsingDict __asm__(
+    "__real_ZSTD_decompress_usingDict");
+decltype(ZSTD_decompress_usingDict) DecompressUsingDict __asm__("__wrap_ZSTD_decompress_usingDict");
+
+std::size_t CompressUsingDict(ZSTD_CCtx* context, void* out, std::size_t capacity, const void* in,
+                              std::size_t size, const void* dictionary, std::size_t dictionary_size,
+                              int level) {
+  if (const auto reused = ReuseBlock(out, capacity, in, size)) return *reused;
+  return RealCompressUsingDict(context, out, capacity, in, size, dictionary, dictionary_size,
+                               level);
+}
+
+std::size_t DecompressUsingDict(ZSTD_DCtx* context, void* out, std::size_t capacity, const void* in,
+                                std::size_t size, const void* dictionary,
+                                std::size_t dictionary_size) {
+  const std::size_t result =
+      RealDecompressUsingDict(context, out, capacity, in, size, dictionary, dictionary_size);
+  if (dictionary_size == 0) RememberBlock(out, result, in, size);
+  return result;
+}
+
+// RocksDB 11 calls these two instead.
+decltype(ZSTD_compress2) RealCompress2 __asm__("__real_ZSTD_compress2");
+decltype(ZSTD_compress2) Compress2 __asm__("__wrap_ZSTD_compress2");
+decltype(ZSTD_decompressDCtx) RealDecompressDCtx __asm__("__real_ZSTD_decompressDCtx");
+decltype(ZSTD_decompressDCtx) DecompressDCtx __asm__("__wrap_ZSTD_decompressDCtx");
+
+std::size_t Compress2(ZSTD_CCtx* context, void* out, std::size_t capacity, const void* in,
+                      std::size_t size) {
+  if (const auto reused = ReuseBlock(out, capacity, in, size)) return *reused;
+  return RealCompress2(context, out, capacity, in, size);
+}
+
+std::size_t DecompressDCtx(ZSTD_DCtx* context, void* out, std::size_t capacity, const void* in,
+                           std::size_t size) {
+  const std::size_t result = RealDecompressDCtx(context, out, capacity, in, size);
+  RememberBlock(out, result, in, size);
   return result;
 }
 #endif

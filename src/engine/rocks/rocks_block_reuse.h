@@ -17,7 +17,7 @@ namespace rutile::engine {
 // decompressed. Most blocks of the bottommost level come out of such a copy unchanged, and
 // Zstandard would otherwise take half of its time.
 //
-// RocksDB has no interface for this, so the linker redirects its two calls of Zstandard; see
+// RocksDB has no interface for this, so the linker redirects its calls of Zstandard; see
 // CMakeLists.txt. A compressed block is reused only for exactly the bytes that it decompressed to,
 // so the result is right whatever was read. Where the calls are not redirected, as with a shared
 // RocksDB, every block is compressed.
@@ -26,7 +26,7 @@ namespace rutile::engine {
 class BlockReuse {
  public:
   // While a scope exists, the blocks that its thread decompresses and compresses pass through
-  // `reuse`. Scopes do not nest.
+  // `reuse`. The thread must not compress with a dictionary. Scopes do not nest.
   class Scope {
    public:
     explicit Scope(BlockReuse& reuse);

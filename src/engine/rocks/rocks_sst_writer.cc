@@ -121,6 +121,9 @@ class RocksSstEncoder final : public SstEncoder {
   rocksdb::Options OptionsFor(const RocksColumnFamily& family) const {
     rocksdb::Options options = family.db.GetOptions(family.handle);
     options.env = env_.get();
+    // A reused block was compressed without a dictionary.
+    options.compression_opts.max_dict_bytes = 0;
+    options.bottommost_compression_opts.max_dict_bytes = 0;
     auto table = *options.table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
     table.flush_block_policy_factory = reuse_.NewFlushPolicyFactory();
     options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
