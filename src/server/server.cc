@@ -1,5 +1,7 @@
 #include "server/server.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <atomic>
 #include <filesystem>
