@@ -31,7 +31,7 @@ class ControlGuard final : public Executor {
   }
 
   void OnEngineCall(std::string_view method) const {
-    if (is_in_task_) report_("calls the engine's " + std::string(method));
+    if (running_ == this) report_("calls the engine's " + std::string(method));
   }
 
  private:
@@ -39,9 +39,9 @@ class ControlGuard final : public Executor {
     return [this, task = std::move(task)]() mutable {
       const Duration began = world_.Now();
       const std::uint64_t changes = disk_.changes();
-      is_in_task_ = true;
+      const ControlGuard* const outer = std::exchange(running_, this);
       task();
-      is_in_task_ = false;
+      running_ = outer;
       if (world_.Now() != began || disk_.changes() != changes) report_("uses the disk");
     };
   }
@@ -50,7 +50,9 @@ class ControlGuard final : public Executor {
   const World& world_;
   const SimFileSystem& disk_;
   const std::function<void(const std::string&)> report_;
-  bool is_in_task_ = false;
+  // The guard whose task runs on this thread. RocksDB's threads call the engine meanwhile, from the
+  // compaction filter.
+  static inline thread_local const ControlGuard* running_ = nullptr;
 };
 
 // Notifies a ControlGuard of the engine calls in which RocksDB can wait for the disk or for its

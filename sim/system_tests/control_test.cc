@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "engine/memory/memory_engine.h"
@@ -152,6 +153,7 @@ TEST(ControlGuardTest, ReportsTasksThatUseTheEngineOrTheDisk) {
   const GuardedEngine guarded(engine::OpenMemoryEngine(disk, "kv").value(), guard);
   EXPECT_NE(guarded.GetSnapshot(), nullptr);
   guard.Post([&] { EXPECT_NE(guarded.GetSnapshot(), nullptr); });
+  guard.Post([&] { std::thread([&] { EXPECT_NE(guarded.GetSnapshot(), nullptr); }).join(); });
   guard.Post([&] { EXPECT_TRUE(disk.Create("file").ok()); });
   world.RunFor(Seconds(1));
   EXPECT_THAT(reports, ::testing::ElementsAre("calls the engine's GetSnapshot", "uses the disk"));
