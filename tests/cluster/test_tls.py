@@ -26,7 +26,8 @@ class Tls(TlsTest):
         migrate = ('migrate', 'start', '--keys', 'raw', '--dir', self.path('migration'))
         for words, flag, why in [
                 ((*migrate, '--from', plain, '--to', encrypted), '--to', 'it may require TLS'),
-                (('backup', 'create', self.path('backup'), '--endpoint', encrypted), '--endpoint', 'may require TLS'),
+                (('backup', 'create', self.path('backup'), '--endpoint', encrypted), '--endpoint',
+                 'it may require TLS'),
                 (('get', 'k', '--endpoint', plain, *tls), '--endpoint', 'does not seem to use TLS')]:
             with subprocess.Popen(command(*words, '--timeout-ms', '90s'), stderr=subprocess.PIPE, text=True) as process:
                 first_line = process.stderr.readline()
