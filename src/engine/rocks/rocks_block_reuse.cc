@@ -135,7 +135,9 @@ decltype(ZSTD_decompress_usingDict) DecompressUsingDict __asm__("__wrap_ZSTD_dec
 std::size_t CompressUsingDict(ZSTD_CCtx* context, void* out, std::size_t capacity, const void* in,
                               std::size_t size, const void* dictionary, std::size_t dictionary_size,
                               int level) {
-  if (const auto reused = ReuseBlock(out, capacity, in, size)) return *reused;
+  if (dictionary_size == 0) {
+    if (const auto reused = ReuseBlock(out, capacity, in, size)) return *reused;
+  }
   return RealCompressUsingDict(context, out, capacity, in, size, dictionary, dictionary_size,
                                level);
 }
