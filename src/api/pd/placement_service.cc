@@ -116,10 +116,12 @@ std::uint64_t AddRegion(const std::optional<Route>& route, pdpb::QueryRegionResp
   return id;
 }
 
+// `route` is the answer, if the lookup has only one. A current route is never rejected, because the
+// Rust and Python clients do not retry without a placement leader.
 Status AdmitLookup(const Placement& placement, ConnectionFlags* flags,
-                   const pdpb::RequestHeader& header) {
-  if (placement.Leader() || !RejectsLookupWithoutLeader(flags, header.caller_id())) return {};
-  return placement.NotLeader();
+                   const pdpb::RequestHeader& header, const std::optional<Route>& route = {}) {
+  if (placement.Leader() || (route && placement.store_tracker().HearsFromRegion(*route))) return {};
+  return RejectsLookupWithoutLeader(flags, header.caller_id()) ? placement.NotLeader() : Status();
 }
 
 RouteLookup NewRouteLookup(const Placement& placement, ConnectionFlags* flags,
@@ -398,9 +400,10 @@ void HandleSingleRoute(const PlacementCalls& pd, const char* name, StartupWait s
               return !route || route->leader.has_value();
             },
             [&placement, &request, flags, look_up, response, done = std::move(done)]() mutable {
-              Status status = AdmitLookup(placement, flags.get(), request.header());
+              const std::optional<Route> route = look_up();
+              Status status = AdmitLookup(placement, flags.get(), request.header(), route);
               if (!status.ok()) return done(std::move(status));
-              FillRouteIfKnown(look_up(), response);
+              FillRouteIfKnown(route, response);
               done();
             });
       });

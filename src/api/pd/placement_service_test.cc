@@ -350,6 +350,19 @@ TEST(PlacementWithoutLeader, FailsEveryFourthLookupSoThatClientsTryOtherMembers)
   EXPECT_EQ(stream.TakeEnd().code(), Code::kUnavailable);
 }
 
+TEST(PlacementWithoutLeader, AnswersEveryLookupOfARegionThatItHearsFrom) {
+  const auto spec = node::ClusterSpec::Parse("n1=a:1,n2=b:1,n3=c:1", "t", /*replicas=*/1).value();
+  LocalNet net;
+  TestNode node(spec, "n1", net);
+  PlacementServer server(node);
+  node.AwaitFirstRoute();
+  ASSERT_FALSE(node.placement().Leader());
+  for (int i = 0; i < 8; ++i) {
+    EXPECT_TRUE(server.Call<pdpb::GetRegionResponse>("/pdpb.PD/GetRegion", pdpb::GetRegionRequest())
+                    .has_leader());
+  }
+}
+
 TEST(PlacementFollower, ServesLinearizableReadsAndRedirectsTsoRequests) {
   const auto spec = node::ClusterSpec::Parse("n1=a:1,n2=b:1", "t").value();
   LocalNet net;

@@ -96,6 +96,15 @@ class TestNode {
   const Clock& clock() const { return clock_; }
   const Clock& cluster_clock() const { return node_->cluster_clock(); }
 
+  // Waits until this node knows the leader of the first region.
+  void AwaitFirstRoute() {
+    const auto routed = [this] {
+      const auto route = placement().regions().FindRoute("");
+      return route && route->leader;
+    };
+    while (!routed()) std::this_thread::yield();
+  }
+
   // Waits until placement has a leader, and this node knows the leader of the first region.
   void AwaitLeaders() {
     const auto has_leader = [this] {
@@ -105,11 +114,7 @@ class TestNode {
     };
     while (!has_leader()) {
     }
-    const auto routed = [this] {
-      const auto route = placement().regions().FindRoute("");
-      return route && route->leader;
-    };
-    while (!routed()) std::this_thread::yield();
+    AwaitFirstRoute();
     // The first bound follows the start of the history, whose write takes an etcd revision.
     while (!cluster_clock().IsWallTimeKnown() || placement().View()->timestamp_bound_ms == 0) {
       std::this_thread::yield();

@@ -7,6 +7,8 @@
 
 #include "base/text.h"
 #include "codec/reserved_keys.h"
+#include "raft/quorum.h"
+#include "store/admin/membership.h"
 
 namespace rutile::placement {
 namespace {
@@ -100,6 +102,22 @@ std::vector<StoreInfo> StoreTracker::Reporters() const {
 std::size_t StoreTracker::CountReporters() const {
   MutexLock lock(mutex_);
   return reports_.size();
+}
+
+bool StoreTracker::HearsFromRegion(const Route& route) const {
+  const Instant now = clock_.Now();
+  std::set<PeerId> heard;
+  MutexLock lock(mutex_);
+  for (const store::Peer& peer : route.region.peers) {
+    const auto last = reports_.find(peer.store);
+    if (peer.store == membership_.self().id ||
+        (last != reports_.end() && now - last->second.at <= kMaxHeartbeatGap)) {
+      heard.insert(peer.id);
+    }
+  }
+  const auto is_heard = [&heard](PeerId peer) -> std::uint64_t { return heard.count(peer); };
+  return route.leader && heard.contains(route.leader->id) &&
+         raft::QuorumReached(store::ConfigurationOf(route.region), is_heard) != 0;
 }
 
 VersionAgreement StoreTracker::AgreedVersion() const {

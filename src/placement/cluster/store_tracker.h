@@ -16,6 +16,7 @@
 #include "placement/cluster/cluster_version.h"
 #include "placement/cluster/labels.h"
 #include "placement/cluster/membership.h"
+#include "placement/cluster/route_table.h"
 #include "placement/cluster/store_heartbeat.h"
 #include "placement/group/raft_group.h"
 #include "placement/state.h"
@@ -80,6 +81,9 @@ class StoreTracker {
   // Returns the stores that have sent this node a region report, whether registered or not.
   std::vector<StoreInfo> Reporters() const;
   std::size_t CountReporters() const;
+  // Returns whether this node would learn of a change to the route: reports arrive from its leader,
+  // and from a quorum of its voters, without which no other leader can be elected.
+  bool HearsFromRegion(const Route& route) const;
   // Returns whether any store has reported transactional keys since this node started.
   bool HasTransactionalKeys() const { return has_transactional_keys_.load(); }
 

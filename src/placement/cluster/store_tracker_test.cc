@@ -27,6 +27,25 @@ TEST_F(StoreTrackerTest, DetectsRestartsAndGaps) {
   EXPECT_TRUE(stores_.OnStoreHeartbeat({.store = StoreId(2), .process = 2}, now + Seconds(6)));
 }
 
+TEST_F(StoreTrackerTest, HearsFromARegionOnlyThroughItsLeaderAndAQuorum) {
+  const std::vector<store::Peer> peers = {{PeerId(11), StoreId(1)},
+                                          {PeerId(12), StoreId(2)},
+                                          {PeerId(13), StoreId(3)},
+                                          {PeerId(14), StoreId(4), store::PeerRole::kLearner}};
+  const auto hears_if_led_by = [&](std::optional<store::Peer> leader) {
+    return stores_.HearsFromRegion({.region = {.peers = peers}, .leader = leader});
+  };
+  Report(4);
+  EXPECT_FALSE(hears_if_led_by(peers[0]));  // This node may have been replaced as the leader.
+  Report(2);
+  EXPECT_TRUE(hears_if_led_by(peers[0]));
+  EXPECT_TRUE(hears_if_led_by(peers[1]));
+  EXPECT_FALSE(hears_if_led_by(peers[2]));
+  EXPECT_FALSE(hears_if_led_by(std::nullopt));
+  machine_clock_.Advance(Seconds(4));
+  EXPECT_FALSE(hears_if_led_by(peers[0]));
+}
+
 TEST_F(StoreTrackerTest, OneStoreWithTransactionalKeysCountsForTheCluster) {
   stores_.OnStoreHeartbeat({.store = StoreId(2)}, clock_.Now());
   EXPECT_FALSE(stores_.HasTransactionalKeys());
