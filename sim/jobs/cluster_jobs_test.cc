@@ -7,6 +7,8 @@
 #include "sim/jobs/testing/sim_runners.h"
 #include "transfer/backup/cluster_calls.h"
 #include "transfer/backup/progress_records.h"
+#include "transfer/cluster_jobs/job_table.h"
+#include "transfer/cluster_jobs/run.h"
 #include "transfer/cluster_jobs/scheduling.h"
 #include "transfer/repository/ranges.h"
 #include "transfer/repository/verify.h"
@@ -138,6 +140,32 @@ TEST_P(ClusterJobs, ScheduledBackupsRestoreATimeWithinTheirRetention) {
         .status();
   });
   EXPECT_EQ(jobs_.ReadDestination(/*is_raw=*/false), jobs_.SourceAt(point));
+}
+
+TEST_P(ClusterJobs, AChangedScheduleGetsNoErrorFromTheRunThatItEnds) {
+  BackupSchedule schedule;
+  schedule.set_location("bucket");
+  Status changed;
+  const auto fail_and_change = [&](cluster_job::Run& run) {
+    run.Report("backup", {Code::kUnavailable, "a store is down"});
+    RUTILE_RETURN_IF_ERROR(run.Update());
+    RUTILE_RETURN_IF_ERROR(cluster_job::ScheduleBackups(*run.cluster(), "backup", schedule));
+    changed = run.Update();
+    return changed;
+  };
+  jobs_.Heal();
+  On("source", [&](const Connection& cluster, const auto&) {
+    RUTILE_RETURN_IF_ERROR(cluster_job::ScheduleBackups(*cluster, "backup", schedule));
+    RUTILE_ASSIGN_OR_RETURN(ClusterJob job, cluster_job::GetJob(*cluster, "backup"));
+    SimJobHost host(jobs_, static_cast<SimProcess&>(cluster->process()), "source");
+    changed = {Code::kUnavailable, "the run has not changed the schedule"};
+    const cluster_job::Run run(host, job, fail_and_change);
+    while (!run.has_ended()) RUTILE_RETURN_IF_ERROR(cluster->process().Sleep(Seconds(1)));
+    RUTILE_RETURN_IF_ERROR(changed);
+    RUTILE_ASSIGN_OR_RETURN(job, cluster_job::GetJob(*cluster, "backup"));
+    EXPECT_TRUE(job.errors().empty());
+    return Status();
+  });
 }
 
 TEST_P(ClusterJobs, NoClientChangesFencedKeysThroughSplitsMergesAndFaults) {

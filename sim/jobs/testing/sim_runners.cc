@@ -8,30 +8,6 @@
 namespace rutile::sim {
 namespace {
 
-class SimJobHost final : public cluster_job::Host {
- public:
-  SimJobHost(JobWorld& jobs, SimProcess& process, std::string cluster)
-      : process_(process), cluster_(std::move(cluster)), note_(jobs.WorkOf(process).on_note) {}
-
-  job::Process& process() override { return process_; }
-  std::string node() const override { return "sim"; }
-  client::ClientOptions client() const override { return JobWorld::Endpoint(cluster_); }
-  std::size_t buffer_bytes() const override { return std::size_t{16} << 20; }
-  Result<std::string> Check(const ClusterJob& /*job*/) const override { return std::string(); }
-  Result<Location> Open(const BackupSchedule& /*schedule*/) override {
-    return Location{.storage = process_.OpenBucket()};
-  }
-  void Note(const std::string& job, const std::string& text) override { note_(job + ": " + text); }
-  void Announce(const std::string& job, const char* /*what*/, const std::string& result) override {
-    Note(job, result);
-  }
-
- private:
-  SimProcess& process_;
-  const std::string cluster_;
-  const job::OnNote note_;
-};
-
 Status SuperviseJobs(JobWorld& jobs, SimProcess& process, const std::string& name) {
   SimJobHost host(jobs, process, name);
   cluster_job::Supervisor supervisor(host);

@@ -165,7 +165,7 @@ class BackupScheduler {
     repository_.set_damaged_until(report.damaged_until);
     if (report.damage.empty()) verified_ms_ = cluster_.WallMillis();
     RUTILE_RETURN_IF_ERROR(run_.Update([&](ClusterJob* job) {
-      job->set_verified_ms(verified_ms_);
+      if (!run_.IsSupersededBy(*job)) job->set_verified_ms(verified_ms_);
       job->set_damaged_until(report.damaged_until);
     }));
     return report.damage.empty() ? Status() : Status(Code::kCorruption, report.damage.front());

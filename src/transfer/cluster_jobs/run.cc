@@ -83,9 +83,10 @@ Status Run::Update(const std::function<void(ClusterJob*)>& change) {
       process_.EndLease();
       return process_.CheckLease();
     }
-    if (job->is_paused() || job->generation() != claimed_.generation()) process_.RequestStop();
+    if (job->is_paused() || IsSupersededBy(*job)) process_.RequestStop();
     job->mutable_runner()->set_renewals(job->runner().renewals() + 1);
     change(job);
+    if (IsSupersededBy(*job)) return Status();  // The new definition starts without errors.
     MutexLock lock(mutex_);
     for (const auto& [activity, error] : errors_) {
       job->mutable_errors()->erase(activity);

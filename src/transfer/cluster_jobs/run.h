@@ -38,6 +38,10 @@ class Run {
   Host& host() { return host_; }
   // Returns the job as it was when this run claimed it.
   const ClusterJob& claimed() const { return claimed_; }
+  // Returns whether a command has defined `job` anew since then.
+  bool IsSupersededBy(const ClusterJob& job) const {
+    return job.generation() != claimed_.generation();
+  }
   const std::shared_ptr<job::Cluster>& cluster() const { return cluster_; }
   job::WorkOptions work();
   // Changes the job's record durably and renews the lease. It fails if the lease is lost.
