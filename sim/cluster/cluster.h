@@ -219,7 +219,7 @@ class Cluster {
   // Executes a placement command on any node that is up, retrying until it succeeds, and then calls
   // `then`.
   void ExecuteWithRetry(placement::Command command, std::function<void()> then,
-                        std::shared_ptr<bool> is_done = std::make_shared<bool>(false));
+                        const std::shared_ptr<bool>& is_done = std::make_shared<bool>(false));
   void OnRemoved(std::size_t node);
   // Loads the node's identity, or creates it at the first start. A founder's identity is derived
   // from the cluster specification.

@@ -25,7 +25,7 @@ placement::Placement* Cluster::AnyPlacement() {
 }
 
 void Cluster::ExecuteWithRetry(placement::Command command, std::function<void()> then,
-                               std::shared_ptr<bool> is_done) {
+                               const std::shared_ptr<bool>& is_done) {
   if (placement::Placement* const placement = AnyPlacement()) {
     placement->version_raiser().ReachVersion(
         placement::cluster_version::kMoves,

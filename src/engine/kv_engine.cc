@@ -72,6 +72,7 @@ Status KvEngine::BeginRefill(ColumnFamily /*family*/, const std::string& /*begin
   return {Code::kUnimplemented, "this engine does not track lost ranges"};
 }
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): an override adds to the batch.
 Status KvEngine::FinishRefill(const std::string& /*end*/, WriteBatch /*records*/) {
   return {Code::kUnimplemented, "this engine does not track lost ranges"};
 }

@@ -292,8 +292,8 @@ void RegisterBatchService(const BatchDeps& deps, Methods* methods) {
   if (deps.idle_memory != nullptr) {
     deps.idle_memory->AddDebtor({quotas, &quotas->responses}, 2 * deps.limits.node_responses_hard);
   }
-  methods->HandleStreamWith<BatchCommandsRequest, BatchStream>(
-      kBatchCommands, deps, RecordersOf(deps.calls), std::move(quotas));
+  methods->HandleStreamWith<BatchCommandsRequest, BatchStream>(kBatchCommands, deps,
+                                                               RecordersOf(deps.calls), quotas);
 }
 
 }  // namespace rutile::rpc

@@ -73,7 +73,7 @@ class StatusLookupCall : public std::enable_shared_from_this<StatusLookupCall> {
                             return self->done_(Found());
                           self->done_(failure);
                         });
-  }
+  }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function owns the closure.
 
   void OnSecondaries(const Result<SecondariesStatus>& found) {
     if (!found.ok()) return done_(found.status());
