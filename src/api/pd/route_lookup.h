@@ -16,7 +16,8 @@ namespace rutile::rpc {
 // `flags` may be null.
 void RecordTimestampRequest(ConnectionFlags* flags);
 
-// Counts a lookup at a node that knows no placement leader, and returns whether to reject it.
+// Counts a lookup whose answer may be stale, at a node that knows no placement leader, and returns
+// whether to reject it.
 //
 // The node may be cut off, and then its routes stay stale. PD's clients look for another member
 // only after a failed call, so every fourth such lookup of a connection fails. The others are

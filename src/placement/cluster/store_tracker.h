@@ -81,8 +81,8 @@ class StoreTracker {
   // Returns the stores that have sent this node a region report, whether registered or not.
   std::vector<StoreInfo> Reporters() const;
   std::size_t CountReporters() const;
-  // Returns whether this node would learn of a change to the route: reports arrive from its leader,
-  // and from a quorum of its voters, without which no other leader can be elected.
+  // Returns whether reports arrive from the route's leader and from a quorum of its voters. If so,
+  // this node would learn of a change to the route, including the election of another leader.
   bool HearsFromRegion(const Route& route) const;
   // Returns whether any store has reported transactional keys since this node started.
   bool HasTransactionalKeys() const { return has_transactional_keys_.load(); }

@@ -38,7 +38,7 @@ class Run {
   Host& host() { return host_; }
   // Returns the job as it was when this run claimed it.
   const ClusterJob& claimed() const { return claimed_; }
-  // Returns whether a command has defined `job` anew since then.
+  // Returns whether a command has reconfigured `job` since this run claimed it.
   bool IsSupersededBy(const ClusterJob& job) const {
     return job.generation() != claimed_.generation();
   }
