@@ -210,6 +210,42 @@ TEST_P(Jobs, AnIncrementalBackupRestoresItsSnapshotAfterAPrune) {
   RestoreAndCheck(point);
 }
 
+TEST_P(Jobs, ABackupRemovesTheGcBarrierOfAnAttemptThatSavedNothing) {
+  const auto create = [&](bool is_killed) {
+    return OnBucket("source", [=](const Connection& cluster, auto& repository, const auto& work) {
+      const auto before_the_end = [&] {
+        if (is_killed) static_cast<SimProcess&>(cluster->process()).Kill();
+        return std::set<std::uint64_t>();
+      };
+      const backup::CreateOptions options{
+          .scope = {backup::RangeOf(false, {})}, .list_diverged = before_the_end, .work = work};
+      return backup::Create(*cluster, repository, options).status();
+    });
+  };
+  const auto count_barriers = [&] {
+    std::ptrdiff_t count = 0;
+    jobs_.RunToEnd(OnBucket("source", [&](const Connection& cluster, auto&, const auto&) {
+      RUTILE_ASSIGN_OR_RETURN(const auto barriers, backup::ListGcBarriers(*cluster));
+      count = std::ranges::count_if(barriers, [](const auto& barrier) {
+        return barrier.first.starts_with(backup::kBackupBarrierPrefix);
+      });
+      return Status();
+    }));
+    return count;
+  };
+  jobs_.Heal();
+  jobs_.world().RunFor(Seconds(30));
+  jobs_.RunToEnd(create(/*is_killed=*/false));
+  const JobWorld::Job killed = create(/*is_killed=*/true);
+  ASSERT_FALSE(jobs_.Finish(jobs_.Start(killed)));
+  ASSERT_EQ(count_barriers(), 1);
+  jobs_.RunToEnd(OnBucket("source", [](const Connection&, auto& repository, const auto&) {
+    return repository.RemoveUnfinished();
+  }));
+  jobs_.RunToEnd(create(/*is_killed=*/false));
+  EXPECT_EQ(count_barriers(), 0);
+}
+
 TEST_P(Jobs, TheLogBackupRestoresAnyTimestamp) {
   jobs_.RunToEnd(LogBackup(/*once=*/true));
   BackUp();

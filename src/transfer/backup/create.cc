@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/mutex.h"
+#include "crypto/digest.h"
 #include "job/gc_barrier.h"
 #include "transfer/backup/cluster_calls.h"
 #include "transfer/backup/snapshot.h"
@@ -316,6 +317,14 @@ Status DropDamagedSpans(Repository& repository, const CreateOptions& options, Sp
   return {};
 }
 
+// Returns the service name of a backup's GC barrier. All attempts and later increments share it, so
+// each takes over a barrier that a fault has left behind. The seed tells apart the directories of
+// different machines that have the same path.
+std::string GcBarrierOf(Repository& repository, const BackupManifest& manifest) {
+  const std::string chain = fmt::format("{} {}", manifest.seed(), repository.storage().location());
+  return kBackupBarrierPrefix + crypto::Sha256(chain).substr(0, 12);
+}
+
 // Returns whether the cluster still has the snapshot of the raw keys that remain to be copied.
 bool TryRenewRawKeys(job::Cluster& cluster, const BackupManifest& manifest) {
   const bool lacks_raw_keys = std::ranges::any_of(manifest.scope(), [&](const BackupRange& range) {
@@ -418,15 +427,14 @@ Result<BackupManifest> Create(job::Cluster& cluster, Repository& repository,
   // the old snapshot.
   const auto idle_seconds = static_cast<std::int64_t>(cluster.process().WallMillis() / 1000) -
                             static_cast<std::int64_t>(manifest.saved_at());
-  std::optional<job::GcBarrier> barrier;
+  job::GcBarrier barrier(cluster, GcBarrierOf(repository, manifest), kSnapshotTtl,
+                         options.work.on_note);
   const auto hold = [&] {
-    barrier.emplace(cluster, fmt::format("{}{}", kBackupBarrierPrefix, manifest.timestamp()),
-                    kSnapshotTtl, options.work.on_note);
     const bool is_raw = std::ranges::all_of(manifest.scope(), &BackupRange::is_raw);
-    return is_raw ? Status() : barrier->Hold(manifest.timestamp());
+    return is_raw ? Status() : barrier.Hold(manifest.timestamp());
   };
   CreateOptions checked = options;
-  checked.work.check = [&] { return barrier->Check(); };
+  checked.work.check = [&] { return barrier.Check(); };
   for (int attempt = 1;; ++attempt) {
     const bool keeps_snapshot = manifest.timestamp() != 0 && hold().ok() &&
                                 (attempt > 1 || Seconds(idle_seconds) < kSnapshotTtl) &&
@@ -437,7 +445,6 @@ Result<BackupManifest> Create(job::Cluster& cluster, Repository& repository,
                            (keeps_snapshot ? "" : ", from a new snapshot"));
     }
     if (!keeps_snapshot) {
-      if (barrier) barrier->Release();
       RUTILE_RETURN_IF_ERROR(ReplaceSnapshot(cluster, options, &manifest));
       RUTILE_RETURN_IF_ERROR(hold());
     }
@@ -459,7 +466,7 @@ Result<BackupManifest> Create(job::Cluster& cluster, Repository& repository,
   FinalizeManifest(&manifest);
   for (const std::uint64_t region : options.list_diverged()) manifest.add_diverged_regions(region);
   const Status published = Publish(repository, *lock, options, manifest);
-  barrier->Release();
+  barrier.Release();
   RUTILE_RETURN_IF_ERROR(published);
   return manifest;
 }
