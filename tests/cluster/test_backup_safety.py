@@ -7,7 +7,7 @@ import shutil
 import signal
 import subprocess
 
-from harness import run
+from harness import free_port, page, run, wait_until
 from s3_mock import SECRET, MockAws
 from test_backup import SMALL_FILES, BackupTest, rows
 
@@ -48,6 +48,22 @@ class Damage(SafetyTest):
             path.unlink()
         self.assertIn('is missing', self.assert_ok(self.backup('create', at=at)).stderr)
         self.assert_ok(self.backup('verify'))
+
+    def test_a_backup_drops_the_raw_snapshot_of_an_abandoned_one(self):
+        def has_no_snapshot():
+            return b'rutile_engine{name="open_snapshots"} 0\n' in page(port, '/metrics')
+        port = free_port()
+        at = self.serving('data', '--status-listen', f'127.0.0.1:{port}').address
+        self.put(at, rows('first', 10))
+        self.assert_ok(self.backup('create', at=at))
+        self.put(at, rows('row', 10000))
+        process = self.slow_backup(at)
+        process.kill()
+        process.wait()
+        self.assertFalse(has_no_snapshot())
+        self.assert_ok(self.backup('prune', '--keep', '1'))
+        self.assertNotIn('resuming', self.assert_ok(self.backup('create', at=at)).stderr)
+        wait_until('the release of all snapshots', has_no_snapshot)
 
     def test_restore_writes_nothing_if_a_file_is_missing(self):
         at = self.serving().address

@@ -69,7 +69,7 @@ void HandleCut(node::Node& node, const CutRequest& request, CutResponse* respons
             response->set_api_version(static_cast<std::uint32_t>(node.identity().api));
             done();
           });
-    case CutRequest::HOLD: return snapshots.Hold(request.cut(), std::move(done));
+    case CutRequest::HOLD: return snapshots.Hold(request.cut(), request.owner(), std::move(done));
     case CutRequest::KEEP: return snapshots.KeepAlive(request.cut(), std::move(done));
     case CutRequest::RELEASE: return snapshots.Release(request.cut(), std::move(done));
     case CutRequest::PIN: break;

@@ -53,10 +53,13 @@ void RawSnapshots::DropWhenUnused(std::uint64_t id, Duration after) {
   });
 }
 
-void RawSnapshots::Hold(std::uint64_t id, StatusDone done) {
-  deps_.executor.Post([this, id, done = std::move(done)]() mutable {
+void RawSnapshots::Hold(std::uint64_t id, std::string owner, StatusDone done) {
+  deps_.executor.Post([this, id, owner = std::move(owner), done = std::move(done)]() mutable {
     if (snapshots_.contains(id))
       return done(Status(Code::kAlreadyExists, "the raw key snapshot has already been started"));
+    const auto earlier = std::ranges::find_if(
+        snapshots_, [&](const auto& one) { return !owner.empty() && one.second->owner == owner; });
+    if (earlier != snapshots_.end()) Drop(earlier->first);
     if (snapshots_.size() >= options_.max_snapshots) {
       // The least recently used snapshot probably belongs to a killed backup, and it pins the most
       // disk space.
@@ -65,6 +68,7 @@ void RawSnapshots::Hold(std::uint64_t id, StatusDone done) {
            })->first);
     }
     auto entry = std::make_shared<Entry>();
+    entry->owner = std::move(owner);
     entry->regions = deps_.store.ListLeaderLeaseStates();
     deps_.writes.Begin();
     snapshots_.emplace(id, std::move(entry));

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "base/key_range.h"
@@ -56,7 +57,8 @@ class RawSnapshots {
 
   // Starts the snapshot `id` by holding back raw writes. Pin(), KeepAlive() and Export() fail with
   // kNotFound for a snapshot that was never started here or has been dropped.
-  void Hold(std::uint64_t id, StatusDone done);
+  // Unless `owner` is empty, it replaces that owner's earlier snapshot, whose release may be lost.
+  void Hold(std::uint64_t id, std::string owner, StatusDone done);
   // Takes the engine snapshot and resumes writes. `done` gets the key ranges of the regions that
   // the snapshot covers, which are those that this store has led continuously since Hold().
   void Pin(std::uint64_t id, PinDone done);
@@ -70,6 +72,7 @@ class RawSnapshots {
  private:
   // The state of one snapshot.
   struct Entry {
+    std::string owner = {};
     bool holds_writes = true;
     Instant last_used = {};
     // The regions that were led at Hold(). After Pin(), the covered regions in key order.

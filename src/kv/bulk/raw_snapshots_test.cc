@@ -32,8 +32,8 @@ class RawSnapshotsTest : public testing::RawStores {
     EXPECT_TRUE(world_.RunUntil([&] { return response.has_value(); }, Seconds(10)));
     return *std::move(response);
   }
-  void Hold() {
-    ASSERT_TRUE(Wait<Status>([&](auto done) { snapshots_->Hold(kSnapshotId, done); }).ok());
+  void Hold(std::uint64_t id = kSnapshotId, const std::string& owner = "") {
+    ASSERT_TRUE(Wait<Status>([&](auto done) { snapshots_->Hold(id, owner, done); }).ok());
   }
   Result<std::vector<KeyRange>> Pin() {
     return Wait<Result<std::vector<KeyRange>>>(
@@ -59,6 +59,21 @@ class RawSnapshotsTest : public testing::RawStores {
 
   std::optional<RawSnapshots> snapshots_;
 };
+
+TEST_F(RawSnapshotsTest, ASnapshotReplacesOnlyThatOfTheSameOwner) {
+  const auto exists = [&](std::uint64_t id) {
+    return Wait<Status>([&](auto done) { snapshots_->KeepAlive(id, done); }).ok();
+  };
+  Hold(1, "");
+  Hold(2, "");
+  Hold(kSnapshotId, "nightly");
+  ASSERT_TRUE(Pin().ok());
+  Hold(3, "hourly");
+  EXPECT_TRUE(exists(kSnapshotId));
+  Hold(4, "nightly");
+  EXPECT_FALSE(exists(kSnapshotId));
+  for (const std::uint64_t id : {1U, 2U, 3U, 4U}) EXPECT_TRUE(exists(id)) << id;
+}
 
 TEST_F(RawSnapshotsTest, AWriteDuringTheHoldWaitsAndIsNotInTheSnapshot) {
   MustPut("b", "before");

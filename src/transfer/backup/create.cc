@@ -317,10 +317,10 @@ Status DropDamagedSpans(Repository& repository, const CreateOptions& options, Sp
   return {};
 }
 
-// Returns the service name of a backup's GC barrier. All attempts and later increments share it, so
-// each takes over a barrier that a fault has left behind. The seed tells apart the directories of
-// different machines that have the same path.
-std::string GcBarrierOf(Repository& repository, const BackupManifest& manifest) {
+// Returns the name under which a backup holds its GC barrier and its raw snapshots. All attempts
+// and later increments share it, so each replaces what a fault has left behind. The seed tells
+// apart the directories of different machines that have the same path.
+std::string OwnerOf(Repository& repository, const BackupManifest& manifest) {
   const std::string chain = fmt::format("{} {}", manifest.seed(), repository.storage().location());
   return kBackupBarrierPrefix + crypto::Sha256(chain).substr(0, 12);
 }
@@ -335,12 +335,12 @@ bool TryRenewRawKeys(job::Cluster& cluster, const BackupManifest& manifest) {
 
 // Releases the manifest's raw snapshots, and takes a new snapshot. The spans copied so far
 // become the base that the new attempt updates incrementally.
-Status ReplaceSnapshot(job::Cluster& cluster, const CreateOptions& options,
-                       BackupManifest* manifest) {
+Status ReplaceSnapshot(job::Cluster& cluster, const std::string& owner,
+                       const CreateOptions& options, BackupManifest* manifest) {
   ReleaseRawSnapshots(cluster, *manifest);
   *manifest->mutable_earlier() = Overlay(manifest->spans(), manifest->earlier());
   manifest->clear_spans();
-  RUTILE_RETURN_IF_ERROR(TakeBackupSnapshot(cluster, manifest));
+  RUTILE_RETURN_IF_ERROR(TakeBackupSnapshot(cluster, owner, manifest));
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest now, NewManifest(cluster, options.scope));
   manifest->set_clock_errors(now.clock_errors());
   *manifest->mutable_keyspaces() = now.keyspaces();
@@ -427,8 +427,8 @@ Result<BackupManifest> Create(job::Cluster& cluster, Repository& repository,
   // the old snapshot.
   const auto idle_seconds = static_cast<std::int64_t>(cluster.process().WallMillis() / 1000) -
                             static_cast<std::int64_t>(manifest.saved_at());
-  job::GcBarrier barrier(cluster, GcBarrierOf(repository, manifest), kSnapshotTtl,
-                         options.work.on_note);
+  const std::string owner = OwnerOf(repository, manifest);
+  job::GcBarrier barrier(cluster, owner, kSnapshotTtl, options.work.on_note);
   const auto hold = [&] {
     const bool is_raw = std::ranges::all_of(manifest.scope(), &BackupRange::is_raw);
     return is_raw ? Status() : barrier.Hold(manifest.timestamp());
@@ -445,7 +445,7 @@ Result<BackupManifest> Create(job::Cluster& cluster, Repository& repository,
                            (keeps_snapshot ? "" : ", from a new snapshot"));
     }
     if (!keeps_snapshot) {
-      RUTILE_RETURN_IF_ERROR(ReplaceSnapshot(cluster, options, &manifest));
+      RUTILE_RETURN_IF_ERROR(ReplaceSnapshot(cluster, owner, options, &manifest));
       RUTILE_RETURN_IF_ERROR(hold());
     }
     Status status = Copier(cluster, repository, *lock, checked, &manifest).Run();

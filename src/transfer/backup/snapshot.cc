@@ -72,7 +72,8 @@ std::optional<std::string> FirstUncovered(const job::Cluster& cluster,
 // Makes one attempt: pauses raw writes on all nodes (HOLD), takes the timestamp, and has each node
 // pin the regions that it leads (PIN), which also resumes the writes. Only a retry waits for nodes
 // that placement does not hear, because they rarely lead a region.
-Status TakeRawSnapshots(job::Cluster& cluster, bool is_retry, BackupManifest* manifest) {
+Status TakeRawSnapshots(job::Cluster& cluster, const std::string& owner, bool is_retry,
+                        BackupManifest* manifest) {
   manifest->set_cut(cluster.process().NewSeed());
   manifest->clear_parts();
   Status last_error;
@@ -81,8 +82,9 @@ Status TakeRawSnapshots(job::Cluster& cluster, bool is_retry, BackupManifest* ma
   // Open the connections and skip unreachable nodes before any write is paused.
   nodes = BroadcastStep(cluster, nodes, CutRequest(), kStepTimeout, &last_error);
   RUTILE_RETURN_IF_ERROR(cluster.GetTimestamp().status());
-  nodes = BroadcastStep(cluster, nodes, MakeStepRequest(CutRequest::HOLD, *manifest), kHoldTimeout,
-                        &last_error);
+  CutRequest hold = MakeStepRequest(CutRequest::HOLD, *manifest);
+  hold.set_owner(owner);
+  nodes = BroadcastStep(cluster, nodes, hold, kHoldTimeout, &last_error);
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster.GetTimestamp());
   const auto pinned = cluster.CallNodes<CutResponse>(
       nodes, kCutCall, MakeStepRequest(CutRequest::PIN, *manifest), kStepTimeout);
@@ -118,13 +120,14 @@ Status TakeRawSnapshots(job::Cluster& cluster, bool is_retry, BackupManifest* ma
 
 }  // namespace
 
-Status TakeBackupSnapshot(job::Cluster& cluster, BackupManifest* manifest) {
+Status TakeBackupSnapshot(job::Cluster& cluster, const std::string& owner,
+                          BackupManifest* manifest) {
   if (std::ranges::any_of(manifest->scope(), &BackupRange::is_raw)) {
     // An attempt fails if a region splits or changes its leader concurrently. Each one pauses raw
     // writes.
     int attempts = 0;
     return job::Retry(cluster.process(), cluster.timeout(),
-                      [&] { return TakeRawSnapshots(cluster, ++attempts > 1, manifest); },
+                      [&] { return TakeRawSnapshots(cluster, owner, ++attempts > 1, manifest); },
                       {Milliseconds(500), Seconds(1)});
   }
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster.GetTimestamp());

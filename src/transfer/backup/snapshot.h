@@ -24,8 +24,10 @@ inline constexpr Duration kSnapshotTtl = Seconds(600);
 
 // Takes a snapshot of the manifest's scope, and stores it in the fields `timestamp`,
 // `raw_upper_ts`, `cut` and `parts`. Returns kUnavailable if some raw keys had no leader for all of
-// the timeout. The caller must protect the timestamp from GC.
-Status TakeBackupSnapshot(job::Cluster& cluster, BackupManifest* manifest);
+// the timeout. The caller must protect the timestamp from GC. The nodes drop the earlier raw
+// snapshots of `owner`.
+Status TakeBackupSnapshot(job::Cluster& cluster, const std::string& owner,
+                          BackupManifest* manifest);
 // Keeps the raw part of the snapshot for another kSnapshotTtl. After an error, it may be lost.
 Status RenewRawSnapshots(job::Cluster& cluster, const BackupManifest& manifest);
 // Ignores errors, because whatever it fails to release expires on its own.
