@@ -62,6 +62,7 @@ void DrawLimits(Random& random, Cluster::Options* options) {
   // With smaller chunks a snapshot would outlast the run, because each chunk waits for its reply.
   replica.snapshot_chunk_bytes = OneOf<std::size_t>(random, {2048, 8192});
   replica.snapshot_window = OneOf<std::uint64_t>(random, {1, 8});
+  replica.max_snapshots_per_store = replica.snapshot_window == 1 ? 2 : 1;
   replica.log_compaction_interval = OneOf(random, {Milliseconds(100), Seconds(1)});
   replica.apply_before_durable = !random.OneIn(4);
   replica.lease_reads = !random.OneIn(4);

@@ -84,6 +84,7 @@ rutile_library(store
     snapshot/snapshot_file.cc
     snapshot/snapshot_install.cc
     snapshot/snapshot_manager.cc
+    snapshot/snapshot_queue.cc
     snapshot/snapshot_receiver.cc
     snapshot/snapshot_sender.cc
     snapshot/snapshot_source.cc
@@ -149,6 +150,7 @@ rutile_test(store
     replica/ticker_test.cc
     snapshot/slow_snapshot_test.cc
     snapshot/snapshot_manager_test.cc
+    snapshot/snapshot_queue_test.cc
     snapshot/snapshot_test.cc
     watcher_list_test.cc
   DEPS store kv engine_testing)

@@ -70,6 +70,8 @@ struct ReplicaOptions {
 
   std::size_t snapshot_chunk_bytes = std::size_t{256} << 10;
   std::uint64_t snapshot_window = 8;  // The maximum number of unacknowledged chunks.
+  // Each maintenance executor sends at most this many snapshots to one store at a time.
+  std::size_t max_snapshots_per_store = 4;
   // A snapshot transfer that makes no progress for this long is aborted.
   Duration snapshot_timeout = Seconds(10);
   // A client's write that arrived by this time is no longer proposed, so that its client sends it

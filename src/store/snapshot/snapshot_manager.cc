@@ -4,8 +4,10 @@
 #include <functional>
 #include <iterator>
 #include <memory>
+#include <optional>
 #include <utility>
 
+#include "base/diagnostics/probe.h"
 #include "store/replica/replica.h"
 #include "store/snapshot/snapshot_file.h"
 
@@ -14,14 +16,12 @@ namespace rutile::store {
 SnapshotManager::Worker::Worker(SnapshotManager& manager, Executor& runs_on,
                                 std::uint64_t first_transfer_number)
     : executor(runs_on),
+      queue(manager.deps_.options.max_snapshots_per_store),
       sender(manager.deps_.options, manager.deps_.store.engine, manager.deps_.store.clock, runs_on,
              manager.deps_.pacer, first_transfer_number,
              std::bind_front(&Transport::SendBulk, &manager.deps_.store.transport),
              std::bind_front(&Transport::BulkTransferTime, &manager.deps_.store.transport),
-             [&registry = manager.deps_.registry](RegionId region, PeerId to, LogId id, bool sent) {
-               if (const auto replica = registry.Find(region))
-                 replica->OnSnapshotSent(to, id, sent);
-             }),
+             std::bind_front(&SnapshotManager::OnTransferEnded, &manager)),
       receiver(manager.deps_.options, manager.deps_.store.files, manager.deps_.store.engine,
                manager.deps_.store.clock, manager.deps_.disk, manager.deps_.store.logger,
                std::bind_front(&Transport::Send, &manager.deps_.store.transport),
@@ -40,31 +40,66 @@ SnapshotManager::SnapshotManager(const Deps& deps, std::uint64_t first_transfer_
 // --- Sending.
 
 void SnapshotManager::Send(RegionId region, PeerId from, const Peer& to, Term term) {
-  const std::shared_ptr<Replica> replica = deps_.registry.Find(region);
-  if (replica == nullptr) return;
-  SnapshotSender::Request request{.region = region,
-                                  .from = from,
-                                  .to = to,
-                                  .term = term,
-                                  .ranges_of =
-                                      [replica](const Region& stored) {
-                                        return replica->apply_queue().machine().Ranges(stored);
-                                      },
-                                  .may_send_ssts = deps_.has_sst_snapshots()};
+  const SnapshotQueue::Request request{.region = region, .from = from, .to = to, .term = term};
   Worker& worker = WorkerOf(region);
-  worker.executor.Post([&worker, request = std::move(request)]() mutable {
-    worker.sender.Start(std::move(request));
+  worker.executor.Post([this, &worker, request] {
+    if (worker.queue.Add(request)) StartTransfer(request);
+  });
+}
+
+void SnapshotManager::StartTransfer(const SnapshotQueue::Request& request) {
+  const std::shared_ptr<Replica> replica = deps_.registry.Find(request.region);
+  if (replica == nullptr) return OnTransferEnded(request.region, request.to.id, {}, /*sent=*/false);
+  const auto ranges_of = [&replica](const Region& stored) {
+    return replica->apply_queue().machine().Ranges(stored);
+  };
+  WorkerOf(request.region)
+      .sender.Start({.region = request.region,
+                     .from = request.from,
+                     .to = request.to,
+                     .term = request.term,
+                     .ranges_of = ranges_of,
+                     .may_send_ssts = deps_.has_sst_snapshots()});
+}
+
+void SnapshotManager::OnTransferEnded(RegionId region, PeerId to, LogId id, bool sent) {
+  Worker& worker = WorkerOf(region);
+  worker.queue.Remove(region, to);
+  if (const auto replica = deps_.registry.Find(region)) replica->OnSnapshotSent(to, id, sent);
+  StartWaitingSoon(worker);
+}
+
+// This posts a task, because the sender may be in the middle of a call.
+void SnapshotManager::StartWaitingSoon(Worker& worker) {
+  if (!worker.queue.has_waiting()) return;
+  worker.executor.Post([this, &worker] {
+    const std::optional<SnapshotQueue::Request> next = worker.queue.TakeNext();
+    if (!next) return;
+    const std::shared_ptr<Replica> replica = deps_.registry.Find(next->region);
+    const LeaseState state = replica != nullptr ? replica->lease_state() : LeaseState();
+    const bool still_leads = state.is_leader && state.term == next->term;
+    RUTILE_SOMETIMES(!still_leads, "store: a leader steps down while its snapshot waits");
+    if (!still_leads) return OnTransferEnded(next->region, next->to.id, {}, /*sent=*/false);
+    StartTransfer(*next);
+    StartWaitingSoon(worker);
   });
 }
 
 void SnapshotManager::Cancel(RegionId region, PeerId to) {
   Worker& worker = WorkerOf(region);
-  worker.executor.Post([&worker, region, to] { worker.sender.Cancel(region, to); });
+  worker.executor.Post([this, &worker, region, to] {
+    if (worker.queue.IsWaiting(region, to)) return OnTransferEnded(region, to, {}, /*sent=*/false);
+    worker.sender.Cancel(region, to);
+  });
 }
 
 void SnapshotManager::StopSending(RegionId region) {
   Worker& worker = WorkerOf(region);
-  worker.executor.Post([&worker, region] { worker.sender.Forget(region); });
+  worker.executor.Post([this, &worker, region] {
+    worker.sender.Forget(region);
+    worker.queue.RemoveRegion(region);
+    StartWaitingSoon(worker);
+  });
 }
 
 void SnapshotManager::OnReply(const SnapshotChunkReply& reply) {

@@ -13,6 +13,7 @@
 #include "store/lifecycle/replica_registry.h"
 #include "store/peer_message.h"
 #include "store/region/region.h"
+#include "store/snapshot/snapshot_queue.h"
 #include "store/snapshot/snapshot_receiver.h"
 #include "store/snapshot/snapshot_sender.h"
 #include "store/store_deps.h"
@@ -21,9 +22,9 @@ namespace rutile::store {
 
 // Connects a store's snapshot transfers with its replicas.
 //
-// It starts the transfers that leaders ask for and reports their outcome. It accepts incoming
-// chunks only for peers that have a replica here. When a snapshot is complete and durable, it
-// checks that no other region owns the keys, and only then gives the replica a Raft snapshot
+// It queues and starts the transfers that leaders ask for, and reports their outcome. It accepts
+// incoming chunks only for peers that have a replica here. When a snapshot is complete and durable,
+// it checks that no other region owns the keys, and only then gives the replica a Raft snapshot
 // message.
 //
 // Each maintenance executor has a sender and a receiver for its regions. A replica is unregistered
@@ -72,11 +73,15 @@ class SnapshotManager {
     Worker(SnapshotManager& manager, Executor& runs_on, std::uint64_t first_transfer_number);
 
     Executor& executor;
+    SnapshotQueue queue;
     SnapshotSender sender;
     SnapshotReceiver receiver;
   };
 
   Worker& WorkerOf(RegionId region) { return workers_[ExecutorIndexOf(region, workers_.size())]; }
+  void StartTransfer(const SnapshotQueue::Request& request);
+  void OnTransferEnded(RegionId region, PeerId to, LogId id, bool sent);
+  void StartWaitingSoon(Worker& worker);
   void Receive(StoreId from, const SnapshotChunk& chunk);
   bool ClaimRange(const SnapshotChunk& last);
   void NotifyReplica(const SnapshotChunk& chunk);

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
+
 #include "store/admin/membership.h"
 #include "store/apply/command.h"
 #include "store/snapshot/snapshot_file.h"
@@ -22,6 +24,37 @@ TEST_F(SnapshotManagerTest, OnlyARegionWithAReplicaIsSent) {
   ASSERT_EQ(chunks.size(), 1U);
   EXPECT_EQ(chunks[0].first, kOther);
   EXPECT_EQ(chunks[0].second.meta.id, kInitialLogId);
+}
+
+TEST_F(SnapshotManagerTest, EachTransferThatEndsStartsTheNextOneWhoseRegionIsStillLed) {
+  std::vector<Region> regions;
+  for (std::uint64_t id = 10; id < 19; ++id) {
+    regions.push_back(MakeRegion(id, std::to_string(id), std::to_string(id + 1), 1, /*stores=*/2));
+    regions.back().peers[1].role = PeerRole::kLearner;
+  }
+  Start(regions);
+  Settle();
+  for (const Region& region : regions) {
+    const Term term = region.id == RegionId(15) ? Term() : registry_.Find(region.id)->raft().term();
+    snapshots_.Send(region.id, region.peers[0].id, region.peers[1], term);
+  }
+  using Ids = std::set<std::uint64_t>;
+  const auto started = [this] {
+    world_.RunFor(Milliseconds(10));
+    Ids ids;
+    for (const auto& [to, chunk] : transport_.Sent<SnapshotChunk>())
+      ids.insert(chunk.region.value());
+    return ids;
+  };
+  EXPECT_EQ(started(), (Ids{10, 11, 12, 13}));
+  snapshots_.Cancel(RegionId(14), PeerId(142));
+  EXPECT_EQ(started(), (Ids{10, 11, 12, 13}));
+  snapshots_.Cancel(RegionId(10), PeerId(102));
+  EXPECT_EQ(started(), (Ids{10, 11, 12, 13, 16}));
+  snapshots_.StopSending(RegionId(11));
+  EXPECT_EQ(started(), (Ids{10, 11, 12, 13, 16, 17}));
+  world_.RunFor(options_.replica.snapshot_timeout + Seconds(2));
+  EXPECT_EQ(started(), (Ids{10, 11, 12, 13, 16, 17, 18}));
 }
 
 TEST_F(SnapshotManagerTest, AChunkForAnotherPeerIsIgnoredAndAnObsoleteOneIsRejected) {

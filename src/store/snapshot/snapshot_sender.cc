@@ -42,8 +42,6 @@ SnapshotSender::SnapshotSender(const ReplicaOptions& options, engine::KvEngine& 
 
 void SnapshotSender::Start(Request request) {
   const Key key{request.region, request.to.id};
-  RUTILE_SOMETIMES(transfers_.contains(key),
-                   "store: a snapshot is requested while its transfer is in progress");
   if (transfers_.contains(key)) return;
   Transfer& transfer = transfers_[key];
   transfer.request = std::move(request);
