@@ -7,6 +7,7 @@
 #include "raft/quorum.h"
 #include "raft/raft.h"
 #include "store/admin/membership.h"
+#include "store/liveness/election_priority.h"
 
 namespace rutile::store {
 namespace {
@@ -47,19 +48,33 @@ Status CheckPromotion(const Peer& peer, const MemberStep& step, const LeaderView
                                         ", and must reach " + ToString(required));
 }
 
+bool ReportsDamage(const raft::PeerStatus& peer) {
+  return peer.lately_active && ElectionPriority::MeansDamaged(peer.priority);
+}
+
+// The match index alone is zero after each election.
+bool IsEmpty(const raft::PeerStatus& peer) {
+  return peer.lately_active && peer.match.IsZero() && peer.applied.IsZero();
+}
+
 // A damaged leader has found no intact peer to hand over to, so any peer with data may have the
-// last copy of a key.
+// last copy of a key. A damaged follower may have dropped its keys in reliance on one intact copy,
+// and the other peers may have damage that they have not found yet. Under an intact leader, peers
+// that are damaged or down can be replaced at any time.
 Status CheckRemoval(const MemberStep& step, const LeaderView& view) {
-  const bool is_empty = std::ranges::any_of(view.peers, [&](const raft::PeerStatus& peer) {
-    // The match index alone is zero after each election.
-    return peer.id == step.peer.id && peer.lately_active && peer.match.IsZero() &&
-           peer.applied.IsZero();
-  });
-  if (!view.is_damaged || is_empty) return {};
-  return Status(Code::kUnavailable,
-                ToString(step) +
-                    ": the leader has damaged data, and this peer may have the last "
-                    "copy; wait for the repair, which `rutile status` reports");
+  const auto removed = std::ranges::find(view.peers, step.peer.id, &raft::PeerStatus::id);
+  const bool is_follower = removed != view.peers.end();
+  if (is_follower && IsEmpty(*removed)) return {};
+  const auto wait_for = [&step](const std::string& damaged) {
+    return Status(Code::kUnavailable,
+                  ToString(step) + ": " + damaged +
+                      " has damaged data, and this peer may have the last "
+                      "copy; wait for the repair, which `rutile status` reports");
+  };
+  if (view.is_damaged) return wait_for("the leader");
+  if (is_follower && (!removed->lately_active || ReportsDamage(*removed))) return {};
+  const auto damaged = std::ranges::find_if(view.peers, ReportsDamage);
+  return damaged == view.peers.end() ? Status() : wait_for("peer " + ToString(damaged->id));
 }
 
 // Checks that the voters that remain after the change include a majority that is responsive and

@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "store/admin/membership.h"
+#include "store/liveness/election_priority.h"
 #include "store/region/peer_addresses.h"
 #include "store/region/tombstone.h"
 
@@ -83,6 +84,25 @@ TEST(PlanChange, ADamagedLeaderRemovesOnlyAPeerWithoutData) {
   EXPECT_THAT(
       PlanChange(ThreeAndALearner(), {Step(Kind::kRemove, 109)}, elected).status().message(),
       HasSubstr("may have the last copy"));
+}
+
+TEST(PlanChange, NoIntactPeerIsRemovedWhileAFollowerIsDamaged) {
+  LeaderView view = View();
+  PeerOf(view, 102).priority = ElectionPriority().Value(0, /*is_damaged=*/true);
+  const auto remove = [&view](std::uint64_t peer) {
+    return PlanChange(ThreeAndALearner(), {Step(Kind::kRemove, peer)}, view).status();
+  };
+  for (const std::uint64_t intact : {101U, 103U, 109U}) {
+    EXPECT_EQ(remove(intact).code(), Code::kUnavailable);
+    EXPECT_THAT(remove(intact).message(), HasSubstr("peer 102 has damaged data"));
+  }
+  EXPECT_TRUE(remove(102).ok());
+
+  PeerOf(view, 103).lately_active = false;
+  EXPECT_TRUE(remove(103).ok());
+  // A damaged peer that is down may never be repaired.
+  PeerOf(view, 102).lately_active = false;
+  EXPECT_TRUE(remove(109).ok());
 }
 
 TEST(PlanChange, SeveralStepsUseAJointConfigurationWithAutoLeave) {
