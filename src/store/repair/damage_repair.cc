@@ -301,7 +301,8 @@ Status DamageRepair::Delete(const std::vector<DataRange>& ranges) {
   for (const DataRange& range : ranges) {
     RUTILE_RETURN_IF_ERROR(deps_.engine.Discard(range.family, range.begin, range.end));
   }
-  return {};
+  // A crash must not bring a lost range back once a new replica has stored its keys there.
+  return deps_.engine.Flush();
 }
 
 void DamageRepair::PublishStates() {

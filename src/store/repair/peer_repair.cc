@@ -141,9 +141,13 @@ void PeerRepair::RefillIfApplied() {
   if (status.code() == Code::kUnavailable || status.code() == Code::kCorruption) {
     return attempt_->awaited.clear();
   }
+  // Once the replica counts as intact, a peer may discard its copy. No log has these records, so
+  // they must be durable before then.
+  const bool is_last = piece.end == attempt_->need.end;
+  if (status.ok() && is_last) status = deps_.engine.Flush();
   if (!status.ok()) return deps_.on_failure(status);
   RUTILE_SOMETIMES(true, "store: a lost range is refilled from a peer");
-  if (piece.end == attempt_->need.end) {
+  if (is_last) {
     RUTILE_EVENT(deps_.logger, kWarn, kRepair, "restored damaged keys from other replicas",
                  "damaged SST", {"region", ToString(region)});
   }
