@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "codec/keys.h"
+#include "codec/raw_history_keys.h"
 #include "engine/range_guard.h"
 #include "placement/cluster/replacement.h"
 #include "store/apply/applied_position.h"
@@ -41,6 +42,19 @@ std::vector<store::DataRange> PartsIn(const std::vector<store::DataRange>& data,
     }
   }
   return parts;
+}
+
+// Returns what apply may give up if it cannot read `key`. A raw key's history has its old values.
+std::vector<engine::UnreadableRange> DependentsOf(engine::ColumnFamily family,
+                                                  std::string_view key) {
+  std::vector<engine::UnreadableRange> ranges = {
+      {family, std::string(key), std::string(key) + '\0'}};
+  if (family == engine::ColumnFamily::kDefault && key.starts_with(codec::kDataPrefix)) {
+    const std::string user_key(codec::UserKey(key));
+    ranges.push_back({engine::ColumnFamily::kWrite, codec::RawHistoryStartKey(user_key),
+                      codec::RawHistoryEndKey(user_key + '\0')});
+  }
+  return ranges;
 }
 
 }  // namespace
@@ -98,17 +112,18 @@ bool Redundancy::HasCopyOfEachKey(const Replicas& replicas) const {
 }
 
 bool Redundancy::MustKeep(std::size_t node, engine::ColumnFamily family, std::string_view key) {
-  const engine::UnreadableRange wanted{family, std::string(key), std::string(key) + '\0'};
+  const std::vector<engine::UnreadableRange> wanted = DependentsOf(family, key);
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (cluster_.is_up(i)) lost_[i] = cluster_.node(i)->engine().LostRanges();
   }
   // A loss cannot be undone. After a second one, a quorum could go on without any copy, until the
   // log's size limit leaves no way for the last copy to catch up.
   for (const auto& [other, lost] : lost_) {
-    if (other != node && !engine::Partition({wanted}, lost).inside.empty()) return true;
+    if (other != node && !engine::Partition(wanted, lost).inside.empty()) return true;
   }
-  if (protects_last_copies_ && IsLastCopy(node, wanted)) return true;
-  lost_[node].push_back(wanted);
+  const auto is_last_copy = [&](const auto& range) { return IsLastCopy(node, range); };
+  if (protects_last_copies_ && std::ranges::any_of(wanted, is_last_copy)) return true;
+  lost_[node].insert(lost_[node].end(), wanted.begin(), wanted.end());
   return false;
 }
 
