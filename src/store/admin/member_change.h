@@ -64,7 +64,7 @@ LeaderView MakeLeaderView(const raft::Raft& leader);
 //     waits for a commit that waits for that snapshot.
 //   - The remaining voters must include a majority that is responsive and caught up. Otherwise the
 //     group would stall until its slowest member catches up, or forever.
-//   - While a replica is damaged, no peer that may have the last copy of a key is removed.
+//   - While a running replica reports damage, no running peer with intact data is removed.
 //   - Peer ids only increase, so a later id on a store proves that the earlier peer was removed.
 //   - A store gets a new peer only after the removal of its previous one is applied.
 Result<raft::ConfigurationChange> PlanChange(const Region& region,
