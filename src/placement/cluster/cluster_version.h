@@ -59,6 +59,8 @@ inline constexpr std::uint64_t kScanRecords = 8;
 inline constexpr std::uint64_t kSstSnapshots = 8;
 // The cluster runs jobs, enforces write fences, and has a minimum retention of versions.
 inline constexpr std::uint64_t kClusterJobs = 8;
+// A prepared merge records which peers its target had.
+inline constexpr std::uint64_t kMergeTargetPeers = 8;
 inline constexpr std::uint64_t kNewest = kDowntimeRecord;
 
 }  // namespace rutile::placement::cluster_version

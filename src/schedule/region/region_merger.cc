@@ -49,7 +49,8 @@ void RegionMerger::Start() {
 
 void RegionMerger::StartMerge(RegionId source, RegionId target, std::uint64_t max_bytes) {
   deps_.background.Post([=, this] {
-    if (deps_.placement.View()->cluster_version < placement::cluster_version::kManyRegions) return;
+    const std::uint64_t version = deps_.placement.View()->cluster_version;
+    if (version < placement::cluster_version::kManyRegions) return;
     const std::optional<store::LeaseState> from = deps_.store.GetLeaseState(source),
                                            to = deps_.store.GetLeaseState(target);
     if (!from || !to || !from->is_leader) return;
@@ -60,7 +61,10 @@ void RegionMerger::StartMerge(RegionId source, RegionId target, std::uint64_t ma
                                 kv::ApproximateRegionSize(deps_.engine, *to->region);
     if (bytes > max_bytes) return;
     const store::MergeCommand prepare{
-        .kind = MergeStep::kPrepare, .epoch = from->region->epoch, .other = *to->region};
+        .kind = MergeStep::kPrepare,
+        .epoch = from->region->epoch,
+        .other = *to->region,
+        .records_last_peer = version >= placement::cluster_version::kMergeTargetPeers};
     kv::PersistMemoryLocks(deps_.store, deps_.scheduler, deps_.executor, source, [=, this] {
       deps_.executor.Post([=, this] { Propose(source, prepare); });
     });

@@ -9,6 +9,7 @@ namespace rutile::store {
 namespace {
 
 constexpr std::uint8_t kMergeFormat = 3;  // Formats 1 and 2 are client commands and splits.
+constexpr std::uint8_t kRecordsLastPeer = 1;
 
 bool HasPeersLike(const Region& region, const Region& other) {
   return std::ranges::all_of(other.peers, [&](const Peer& peer) {
@@ -17,11 +18,26 @@ bool HasPeersLike(const Region& region, const Region& other) {
   });
 }
 
+// Returns whether the stores that have held `target` ever since the merge was prepared have a
+// majority of the source's voters.
+bool HasKeptMajorityOf(const Region& target, const Region& source) {
+  const auto is_voter = [](const Peer& peer) { return peer.role == PeerRole::kVoter; };
+  const auto is_kept_voter = [&](const Peer& peer) {
+    const Peer* kept = target.PeerOn(peer.store);
+    return is_voter(peer) && kept != nullptr && kept->id <= source.pending_merge->last_peer;
+  };
+  return 2 * std::ranges::count_if(source.peers, is_kept_voter) >
+         std::ranges::count_if(source.peers, is_voter);
+}
+
 }  // namespace
 
 std::string EncodeMerge(const MergeCommand& command) {
-  return codec::EncodeTagged(kMergeFormat, codec::Fixed(command.kind), command.epoch.conf_version,
-                             command.epoch.version, EncodeRegion(command.other));
+  std::string out =
+      codec::EncodeTagged(kMergeFormat, codec::Fixed(command.kind), command.epoch.conf_version,
+                          command.epoch.version, EncodeRegion(command.other));
+  if (command.records_last_peer) codec::PutFixed8(&out, kRecordsLastPeer);
+  return out;
 }
 
 bool IsMerge(RegionId region, std::string_view payload) {
@@ -35,7 +51,9 @@ Result<MergeCommand> DecodeMerge(std::string_view bytes) {
   MergeCommand command{.kind = static_cast<Kind>(reader.Fixed8()),
                        .epoch = {.conf_version = reader.Varint(), .version = reader.Varint()}};
   RUTILE_ASSIGN_OR_RETURN(command.other, DecodeRegion(reader.Bytes()));
+  command.records_last_peer = command.kind == Kind::kPrepare && !reader.rest().empty();
   const bool is_valid = command.kind >= Kind::kPrepare && command.kind <= Kind::kRollback &&
+                        (!command.records_last_peer || reader.Fixed8() == kRecordsLastPeer) &&
                         (command.kind != Kind::kCommit || command.other.pending_merge);
   if (format == kMergeFormat && is_valid && reader.Done()) return command;
   return Status(Code::kCorruption, "cannot decode a merge command");
@@ -62,6 +80,7 @@ std::optional<Region> RegionAfter(const Region& region, const MergeCommand& comm
       if (!CanMerge(region, other)) return std::nullopt;
       after.pending_merge =
           PendingMerge{.target = other.id, .epoch = other.epoch, .merges = other.merges};
+      if (command.records_last_peer) after.pending_merge->last_peer = other.LastPeer();
       break;
     case MergeCommand::Kind::kRollback: after.pending_merge = Rare<PendingMerge>(); break;
     case MergeCommand::Kind::kBumpEpoch: break;
@@ -82,10 +101,12 @@ MergeOutcome InferMergeOutcome(const Region& source, const Region& target) {
   if (target.last_merge_source == source.id) return MergeOutcome::kCommitted;
   const bool is_past = target.epoch.version > pending.epoch.version ||
                        target.epoch.conf_version > pending.epoch.conf_version;
-  // The descriptor names only its last source, so after two more merges it cannot show whether this
-  // source was the first of them.
-  return is_past && target.merges <= pending.merges + 1 ? MergeOutcome::kAborted
-                                                        : MergeOutcome::kUnknown;
+  if (!is_past) return MergeOutcome::kUnknown;
+  if (target.merges <= pending.merges + 1) return MergeOutcome::kAborted;
+  // The descriptor names only its last source, so this source may have been the first of several.
+  // But the second merge needed every member of the target to have flushed the first, and with it
+  // the end of that source. A merged source that has lost its majority cannot commit a rollback.
+  return HasKeptMajorityOf(target, source) ? MergeOutcome::kAborted : MergeOutcome::kUnknown;
 }
 
 }  // namespace rutile::store

@@ -33,6 +33,8 @@ struct MergeCommand {
   // The epoch of the region whose log holds the entry. In any other epoch the entry has no effect.
   RegionEpoch epoch = {};
   Region other = {};  // The target for kPrepare, and the frozen source for kCommit.
+  // Makes kPrepare set PendingMerge::last_peer. It needs cluster version 8.
+  bool records_last_peer = false;
 };
 
 std::string EncodeMerge(const MergeCommand& command);
@@ -49,7 +51,8 @@ std::optional<Region> RegionAfter(const Region& region, const MergeCommand& comm
 // Returns the descriptor for the tombstone of a frozen source whose merge has been committed.
 Region AsMergedSource(Region source);
 
-// The known outcome of a prepared merge. kAborted means that it can never be committed.
+// The known outcome of a prepared merge. kAborted means that a rollback is safe: the target can no
+// longer commit the merge, and has not committed it if the source still has a quorum.
 enum class MergeOutcome : std::uint8_t { kUnknown, kCommitted, kAborted };
 // Returns what `target` proves about the merge of the frozen `source`. It may be a descriptor that
 // any store has applied at any time.

@@ -18,6 +18,13 @@ class MergeRules : public ::testing::Test {
         .value_or(Region());
   }
 
+  MergeCommand RecordingPrepare() const {
+    return {.kind = Kind::kPrepare,
+            .epoch = source_.epoch,
+            .other = target_,
+            .records_last_peer = true};
+  }
+
   Region source_{.id = RegionId(3),
                  .end_key = "m",
                  .epoch = {.conf_version = 1, .version = 9},
@@ -71,6 +78,41 @@ TEST_F(MergeRules, ALaterMergeDoesNotProveThatAMergeWasAborted) {
   next.id = RegionId(8);
   EXPECT_EQ(InferMergeOutcome(frozen_, After(merged_, Kind::kCommit, next)),
             MergeOutcome::kUnknown);
+}
+
+TEST_F(MergeRules, LaterMergesAllowARollbackIfTheyHadAMajorityOfTheSourcesStores) {
+  source_.peers = {{PeerId(11), StoreId(1)},
+                   {PeerId(12), StoreId(2)},
+                   {PeerId(13), StoreId(3)},
+                   {PeerId(14), StoreId(4), PeerRole::kLearner}};
+  target_.peers = {{PeerId(21), StoreId(1)},
+                   {PeerId(22), StoreId(2)},
+                   {PeerId(23), StoreId(3)},
+                   {PeerId(24), StoreId(4), PeerRole::kLearner}};
+  const Region frozen = RegionAfter(source_, RecordingPrepare()).value_or(Region());
+  ASSERT_TRUE(frozen.pending_merge);
+  Region next = frozen;
+  next.id = RegionId(8);
+  Region later = After(After(target_, Kind::kCommit, frozen), Kind::kCommit, next);
+  EXPECT_EQ(InferMergeOutcome(frozen, later), MergeOutcome::kAborted);
+  later.peers[0] = {PeerId(25), StoreId(5)};
+  EXPECT_EQ(InferMergeOutcome(frozen, later), MergeOutcome::kAborted);
+  // The target has left store 2 and returned. That store may have kept a merged source meanwhile.
+  later.peers[1].id = PeerId(26);
+  EXPECT_EQ(InferMergeOutcome(frozen, later), MergeOutcome::kUnknown);
+}
+
+TEST_F(MergeRules, GoldenBytesWithTheTargetsLastPeer) {
+  const std::string bytes = EncodeMerge(RecordingPrepare());
+  EXPECT_EQ(bytes, "\x03\x01\x01\x09\x0b"s + EncodeRegion(target_) + "\x01");
+  EXPECT_FALSE(DecodeMerge(bytes + "\x01").ok());
+  EXPECT_FALSE(DecodeMerge(bytes.substr(0, bytes.size() - 1) + "\x02").ok());
+  const Region frozen = RegionAfter(source_, DecodeMerge(bytes).value()).value_or(Region());
+  const std::string stored = "\x19\x03\x00\x01m\x02\x09\x01\x04\x01\x00\x02\x06\x07\x00\x00\x05"s;
+  EXPECT_EQ(EncodeRegion(frozen), stored);
+  EXPECT_EQ(DecodeRegion(stored).value(), frozen);
+  // The flag is valid only together with a pending merge.
+  EXPECT_FALSE(DecodeRegion("\x11" + EncodeRegion(source_).substr(1) + "\x05").ok());
 }
 
 TEST_F(MergeRules, TheRangeOfASourceReplacedByASnapshotStaysReserved) {

@@ -17,7 +17,8 @@ constexpr std::uint8_t kJoint = 1;
 constexpr std::uint8_t kHasLastPeer = 2;  // last_peer follows the peers.
 constexpr std::uint8_t kHasMerged = 4;
 constexpr std::uint8_t kHasPendingMerge = 8;
-constexpr std::uint8_t kAllFlags = 15;
+constexpr std::uint8_t kHasTargetLastPeer = 16;  // It follows the pending merge.
+constexpr std::uint8_t kAllFlags = 31;
 
 }  // namespace
 
@@ -52,15 +53,19 @@ PeerId Region::LastPeer() const {
 std::string EncodeRegion(const Region& region) {
   std::string out;
   const bool has_last_peer = !region.last_peer.IsZero();
-  codec::PutFixed8(&out, static_cast<std::uint8_t>(kRegionFormat + (region.joint ? kJoint : 0) +
-                                                   (has_last_peer ? kHasLastPeer : 0) +
-                                                   (region.merges > 0 ? kHasMerged : 0) +
-                                                   (region.pending_merge ? kHasPendingMerge : 0)));
+  const bool has_target_last_peer =
+      region.pending_merge && !region.pending_merge->last_peer.IsZero();
+  const int flags = (region.joint ? kJoint : 0) + (has_last_peer ? kHasLastPeer : 0) +
+                    (region.merges > 0 ? kHasMerged : 0) +
+                    (region.pending_merge ? kHasPendingMerge : 0) +
+                    (has_target_last_peer ? kHasTargetLastPeer : 0);
+  codec::PutFixed8(&out, static_cast<std::uint8_t>(kRegionFormat + flags));
   codec::FieldWriter writer(&out);
   writer(region.id, region.start_key, region.end_key, region.epoch, region.peers);
   if (has_last_peer) writer(region.last_peer);
   if (region.merges > 0) writer(region.merges, region.last_merge_source);
   if (region.pending_merge) writer(*region.pending_merge);
+  if (has_target_last_peer) writer(region.pending_merge->last_peer);
   return out;
 }
 
@@ -69,7 +74,7 @@ Result<Region> DecodeRegion(std::string_view bytes) {
   const std::uint8_t format = reader.Fixed8();
   if (format < kRegionFormat || format > kRegionFormat + kAllFlags) {
     return Status(Code::kCorruption,
-                  fmt::format("region descriptor: unknown format {}, expected 1 to 16", format));
+                  fmt::format("region descriptor: unknown format {}, expected 1 to 32", format));
   }
   const std::uint8_t flags = format - kRegionFormat;
   Region region;
@@ -90,6 +95,12 @@ Result<Region> DecodeRegion(std::string_view bytes) {
       return Status(Code::kCorruption, "region descriptor: merge count is zero");
   }
   if ((flags & kHasPendingMerge) != 0) region.pending_merge = reader.Read<PendingMerge>();
+  if ((flags & kHasTargetLastPeer) != 0) {
+    const auto last_peer = reader.Read<PeerId>();
+    if (!region.pending_merge || last_peer.IsZero())
+      return Status(Code::kCorruption, "region descriptor: invalid last peer of a merge target");
+    region.pending_merge->last_peer = last_peer;
+  }
   if (!reader.Done()) return Status(Code::kCorruption, "region descriptor: wrong length");
   return region;
 }

@@ -52,6 +52,8 @@ struct PendingMerge {
   RegionId target = {};
   RegionEpoch epoch = {};    // The target can commit the merge only in this epoch.
   std::uint64_t merges = 0;  // The target's Region::merges when the merge was prepared.
+  // The target's Region::LastPeer() at that time, or zero below cluster version 8.
+  PeerId last_peer = {};
   // The merge was committed, so the source no longer exists. This is set only in tombstones and in
   // MembershipUpdate messages.
   bool is_committed = false;
