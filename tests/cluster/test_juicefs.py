@@ -8,11 +8,12 @@ import signal
 import subprocess
 import sys
 import unittest
+from unittest import mock
 
 import harness
 import juicefs
 import juicefs_writer
-from features import without
+from features import selected, without
 from followers import Background
 from harness import ClusterTest, await_leader, endpoints, run, wait_until
 
@@ -61,6 +62,8 @@ class JuiceFsTest(ClusterTest):
             raise unittest.SkipTest(juicefs.NO_PROGRAM)
         if self.needs_fuse and not juicefs.can_mount():
             raise unittest.SkipTest(juicefs.NO_FUSE)
+        if 'access' in selected():  # JuiceFS cannot send a token, so a certificate has to name its user.
+            self.enterContext(mock.patch.dict(os.environ, RUTILE_TEST_FEATURES=','.join(selected() | {'tls'})))
         super().setUp()
 
     def volume(self, nodes, name='myjfs'):
