@@ -10,6 +10,7 @@
 #include "transfer/copy/follow/follow.h"
 #include "transfer/log_backup/log_backup_loop.h"
 #include "transfer/migration/migration.h"
+#include "transfer/repository/location_lock.h"
 #include "transfer/repository/prune.h"
 #include "transfer/repository/ranges.h"
 #include "transfer/restore/restore.h"
@@ -244,6 +245,27 @@ TEST_P(Jobs, ABackupRemovesTheGcBarrierOfAnAttemptThatSavedNothing) {
   }));
   jobs_.RunToEnd(create(/*is_killed=*/false));
   EXPECT_EQ(count_barriers(), 0);
+}
+
+TEST_P(Jobs, TheLogBackupBeginsAtABackupThatHasYetToRecordItsTimestamp) {
+  jobs_.Heal();
+  jobs_.world().RunFor(Seconds(30));
+  jobs_.RunToEnd(OnBucket("source", [](const Connection& cluster, auto& repository, auto work) {
+    using backup::LocationLock;
+    RUTILE_ASSIGN_OR_RETURN(
+        const auto lock, LocationLock::Acquire(repository.storage(), LocationLock::Purpose::kCreate,
+                                               {.work = work}));
+    RUTILE_ASSIGN_OR_RETURN(auto running,
+                            backup::NewManifest(*cluster, {backup::RangeOf(false, {})}));
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster->GetTimestamp());
+    running.set_timestamp(timestamp);
+    const job::Process::Thread saver = cluster->process().Every(
+        Seconds(3), [&] { static_cast<void>(repository.SaveUnfinished(running)); });
+    backup::LogBackup log(*cluster, repository, {.work = work});
+    RUTILE_RETURN_IF_ERROR(log.Begin());
+    EXPECT_EQ(log.checkpoint(), timestamp);
+    return Status();
+  }));
 }
 
 TEST_P(Jobs, TheLogBackupRestoresAnyTimestamp) {

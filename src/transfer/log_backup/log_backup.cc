@@ -9,6 +9,7 @@
 #include "transfer/backup/selection.h"
 #include "transfer/repository/bulk_changes.h"
 #include "transfer/repository/catalog.h"
+#include "transfer/repository/location_lock.h"
 #include "transfer/repository/ranges.h"
 
 namespace rutile::backup {
@@ -44,6 +45,15 @@ Result<std::optional<std::string>> LoadNewestState(Repository& repository,
   return state.ok() ? std::optional(state.value().SerializeAsString()) : none;
 }
 
+// Returns the timestamp of the newest backup, finished or not, or zero if there is none.
+Result<std::uint64_t> NewestBegunBackup(Repository& repository) {
+  // A backup that finishes between the two reads is seen by the second.
+  RUTILE_ASSIGN_OR_RETURN(const auto unfinished, repository.LoadUnfinished());
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::uint64_t> backups, repository.Backups());
+  return std::max<std::uint64_t>(unfinished ? unfinished->timestamp() : 0,
+                                 backups.empty() ? 0 : backups.back());
+}
+
 }  // namespace
 
 std::string LogBackupBarrierOf(const std::string& location) {
@@ -58,16 +68,14 @@ Status LogBackup::Begin() {
   RUTILE_ASSIGN_OR_RETURN(const BulkChanges gaps, SummarizeGaps(repository_, catalog));
   std::vector<std::uint64_t> candidates;
   if (!catalog.segments.empty()) candidates.push_back(catalog.segments.back().until);
-  RUTILE_ASSIGN_OR_RETURN(std::optional<BackupManifest> last,
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<BackupManifest> last,
                           LoadNewestReadableBackup(repository_, catalog));
   ChooseScope(last ? &*last : nullptr);
   RUTILE_ASSIGN_OR_RETURN(saved_state_, LoadNewestState(repository_, last));
   state_version_.clear();
-  if (!last) {  // The first backup may be running.
-    RUTILE_ASSIGN_OR_RETURN(last, repository_.LoadUnfinished());
-  }
   if (last) candidates.push_back(last->timestamp());
-  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t since, SetFirstBarrier(candidates));
+  const std::uint64_t newest_backup = catalog.backups.empty() ? 0 : catalog.backups.back();
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t since, SetFirstBarrier(candidates, newest_backup));
   checkpoint_.Clear();
   checkpoint_.set_timestamp(since);
   const bool continues = !catalog.segments.empty() && since == catalog.segments.back().until;
@@ -104,19 +112,43 @@ void LogBackup::ChooseScope(const BackupManifest* backup) {
   }
 }
 
-Result<std::uint64_t> LogBackup::SetFirstBarrier(const std::vector<std::uint64_t>& candidates) {
-  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster_.GetTimestamp());
+Result<std::uint64_t> LogBackup::SetFirstBarrier(const std::vector<std::uint64_t>& candidates,
+                                                 std::uint64_t newest_backup) {
   for (const std::uint64_t candidate : candidates) {
-    const Status status = barrier_.Hold(candidate);
-    if (status.ok()) return candidate;
-    if (status.code() != Code::kOutOfRange) return status;
-    options_.work.on_note("the cluster no longer has the commits since " +
-                          FormatTimestamp(candidate));
+    RUTILE_ASSIGN_OR_RETURN(const bool is_held, TryHold(candidate));
+    if (is_held) return candidate;
   }
-  RUTILE_RETURN_IF_ERROR(barrier_.Hold(now));
-  options_.work.on_note(
-      "point-in-time recovery with this log backup is possible from the next backup on");
-  return now;
+  // A running backup chooses its timestamp some time before it records it in the location, and a
+  // log that began in between would not continue that backup. The order of these reads ensures that
+  // every backup below `now` is either still running or listed.
+  while (true) {
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, cluster_.GetTimestamp());
+    RUTILE_ASSIGN_OR_RETURN(
+        const bool is_running,
+        LocationLock::IsBackupRunning(repository_.storage(), {.work = options_.work}));
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t begun, NewestBegunBackup(repository_));
+    if (begun > newest_backup) {
+      newest_backup = begun;
+      RUTILE_ASSIGN_OR_RETURN(const bool is_held, TryHold(std::min(begun, now)));
+      if (is_held) return std::min(begun, now);
+    }
+    if (!is_running) {
+      RUTILE_RETURN_IF_ERROR(barrier_.Hold(now));
+      options_.work.on_note(
+          "point-in-time recovery with this log backup is possible from the next backup on");
+      return now;
+    }
+    RUTILE_RETURN_IF_ERROR(cluster_.process().Sleep(Milliseconds(250)));
+  }
+}
+
+Result<bool> LogBackup::TryHold(std::uint64_t timestamp) {
+  const Status status = barrier_.Hold(timestamp);
+  if (status.ok()) return true;
+  if (status.code() != Code::kOutOfRange) return status;
+  options_.work.on_note("the cluster no longer has the commits since " +
+                        FormatTimestamp(timestamp));
+  return false;
 }
 
 Status LogBackup::End(bool is_dry_run) {

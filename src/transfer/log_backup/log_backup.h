@@ -47,8 +47,8 @@ class LogBackup {
         export_(cluster, options_.span_bytes, options_.work) {}
 
   // Chooses the checkpoint from which to continue, and sets the GC barrier there. It is the first
-  // of these that GC has not passed: the end of the log, the timestamp of the newest backup, and
-  // the current time.
+  // of these that GC has not passed: the end of the log, the timestamp of the newest backup, that
+  // of a running backup, and the current time.
   Status Begin();
   // Moves the checkpoint to the current timestamp. Returns the segment that it has sealed, which it
   // does if `must_seal` or if the open segment is large. It may be retried after an error, but
@@ -76,7 +76,11 @@ class LogBackup {
  private:
   // Creates the copiers for the keys of `backup`, or for all keys if it is null.
   void ChooseScope(const BackupManifest* backup);
-  Result<std::uint64_t> SetFirstBarrier(const std::vector<std::uint64_t>& candidates);
+  // Tries `candidates`, then a backup after `newest_backup`, and then the current time.
+  Result<std::uint64_t> SetFirstBarrier(const std::vector<std::uint64_t>& candidates,
+                                        std::uint64_t newest_backup);
+  // Sets the GC barrier. Returns false if GC has passed `timestamp`.
+  Result<bool> TryHold(std::uint64_t timestamp);
   Result<std::optional<BackupManifest>> TryAdvance(bool must_seal);
   // Saves the cluster's state under the timestamp of `header` if it has changed.
   Status SaveClusterState(BackupManifest* header);

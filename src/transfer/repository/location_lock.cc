@@ -206,6 +206,12 @@ Result<bool> LocationLock::IsLogBackupWriting(external::Storage& storage,
   return !files.empty();
 }
 
+Result<bool> LocationLock::IsBackupRunning(external::Storage& storage, const LockOptions& options) {
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<LockFile> holder,
+                          FindHolderOrRemoveStale(storage, Purpose::kCreate, options));
+  return holder && holder->command == CommandOf(Purpose::kCreate);
+}
+
 Status LocationLock::Check() {
   MutexLock lock(mutex_);
   const auto is_fresh = [this] { return clock_.Now() - renewed_at_ < options_.expiry / 2; };

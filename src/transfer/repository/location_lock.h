@@ -53,6 +53,8 @@ class LocationLock {
                                                        const LockOptions& options);
   // Returns whether a kLogBackup lock is held, and removes stale ones. May block for `expiry`.
   static Result<bool> IsLogBackupWriting(external::Storage& storage, const LockOptions& options);
+  // Returns whether a kCreate lock is held, and removes stale locks. May block for `expiry`.
+  static Result<bool> IsBackupRunning(external::Storage& storage, const LockOptions& options);
 
   // Removes the files of released locks, as far as the storage allows that by now.
   static void RemoveReleased(external::Storage& storage);
