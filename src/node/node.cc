@@ -234,9 +234,9 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
            .probe_files = environment.probe_files},
           std::move(opened), initial, node->MakeStoreObserver(environment)));
 
-  node->OpenPlacement(&environment);
-  node->OpenServices(environment);
   const std::uint64_t process = environment.random.Next();
+  node->OpenPlacement(&environment, process);
+  node->OpenServices(environment);
   node->OpenBackgroundWorkers(environment, process);
   RUTILE_RETURN_IF_ERROR(node->OpenImports(environment, process));
   if (engine.history == store::EngineHistory::kRebuilding) {
@@ -246,7 +246,7 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
   return node;
 }
 
-void Node::OpenPlacement(Environment* environment) {
+void Node::OpenPlacement(Environment* environment, std::uint64_t process) {
   const Identity& own = options_.identity;
   placement::Placement::Options options{
       .cluster = own.cluster,
@@ -261,9 +261,11 @@ void Node::OpenPlacement(Environment* environment) {
       .heartbeats = {.labels = options_.labels,
                      .is_encrypted = options_.is_encrypted,
                      .cluster_version = options_.cluster_version,
-                     .on_fence_revision = [this](std::uint64_t revision) {
-                       fences_->OnHeartbeat(revision, *placement_);
-                     }}};
+                     .on_fence_revision =
+                         [this](std::uint64_t revision) {
+                           fences_->OnHeartbeat(revision, *placement_);
+                         }},
+      .process = process};
   placement_ = std::make_unique<placement::Placement>(
       std::move(options), *store_, *placement_state_, cluster_clock_,
       placement::Placement::Executors{.control = ControlExecutor(*environment),
@@ -475,7 +477,8 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
                                    .executor = background_,
                                    .clock = environment.clock,
                                    .logger = environment.logger,
-                                   .executor_for = MaintenanceExecutors(environment)},
+                                   .executor_for = MaintenanceExecutors(environment),
+                                   .process = process},
       checks);
   health_ = std::make_unique<HealthMonitor>(
       HealthMonitor::Deps{.store = *store_,

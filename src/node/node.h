@@ -207,7 +207,7 @@ class Node {
   // Creates the admission control, which needs the engine.
   void OpenAdmission(const Environment& environment);
   // Creates placement, which needs the store. It takes the callbacks out of `*environment`.
-  void OpenPlacement(Environment* environment);
+  void OpenPlacement(Environment* environment, std::uint64_t process);
   // Creates the request handlers that depend on the store and on placement.
   void OpenServices(const Environment& environment);
   void OpenTimestampedWrites(const Environment& environment);

@@ -16,9 +16,9 @@ constexpr Duration kMaintenanceInterval = Milliseconds(500);
 // A healthy disk persists a log write within a few milliseconds.
 constexpr Duration kSlowLogWait = Milliseconds(500);
 
-// Returns a request id above all that earlier processes of this node have used. No process averages
-// a thousand requests per millisecond.
-std::uint64_t FirstRequestId(std::uint64_t wall_ms) { return wall_ms << 10; }
+// Returns a request id that is far from those of the node's earlier processes. The wall clock
+// cannot provide that, because it may show the same time at two starts.
+std::uint64_t FirstRequestId(std::uint64_t process) { return process >> 1; }
 
 }  // namespace
 
@@ -98,7 +98,7 @@ Placement::Placement(Options options, store::Store& store, StateMachine& machine
       leadership_(group_, membership_, clock),
       clock_sync_(clock),
       store_tracker_(group_, membership_, clock_sync_, clock),
-      relay_(LeaderRelayDeps(store)),
+      relay_(LeaderRelayDeps(store, options.process)),
       proposer_(group_, leadership_, relay_, store_tracker_),
       heartbeats_(std::move(options.heartbeats), {.store = *adapter_,
                                                   .group = group_,
@@ -111,7 +111,7 @@ Placement::Placement(Options options, store::Store& store, StateMachine& machine
                                                   .executor = control_}),
       version_raiser_(group_, membership_, store_tracker_, proposer_, clock),
       tso_(group_, leadership_, clock_sync_, clock, control_),
-      timestamp_relay_(TimestampRelayDeps(store)),
+      timestamp_relay_(TimestampRelayDeps(store, options.process)),
       lessor_(group_, leadership_, relay_, clock),
       watchers_(executors.requests) {
   timekeeper_ = std::make_shared<Timekeeper>(
@@ -133,7 +133,7 @@ Placement::Placement(Options options, store::Store& store, StateMachine& machine
   store.Watch(adapter_);
 }
 
-LeaderRelay::Deps Placement::LeaderRelayDeps(store::Store& store) {
+LeaderRelay::Deps Placement::LeaderRelayDeps(store::Store& store, std::uint64_t process) {
   return {.self = self(),
           .leader = [this] { return LeaderStore(); },
           .serve = [this](const LeaderRequest& request,
@@ -145,10 +145,10 @@ LeaderRelay::Deps Placement::LeaderRelayDeps(store::Store& store) {
               },
           .clock = clock_,
           .executor = control_,
-          .first_id = FirstRequestId(clock_.WallMillis())};
+          .first_id = FirstRequestId(process)};
 }
 
-TimestampRelay::Deps Placement::TimestampRelayDeps(store::Store& store) {
+TimestampRelay::Deps Placement::TimestampRelayDeps(store::Store& store, std::uint64_t process) {
   return {.self = self(),
           .leader = [this] { return LeaderStore(); },
           .grant = [this](std::uint32_t count,
@@ -159,7 +159,7 @@ TimestampRelay::Deps Placement::TimestampRelayDeps(store::Store& store) {
                     to, {.channel = TimestampRelay::kChannel, .payload = std::move(payload)});
               },
           .executor = control_,
-          .first_id = FirstRequestId(clock_.MachineWallMillis())};
+          .first_id = FirstRequestId(process)};
 }
 
 std::optional<StoreId> Placement::LeaderStore() const {

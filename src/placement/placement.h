@@ -53,6 +53,7 @@ class Placement {
     Membership::Options membership = {};  // Its callbacks run on the control executor.
     Heartbeats::Options heartbeats = {};
     Duration heartbeat_interval = Seconds(1);
+    std::uint64_t process = 0;  // A random number that identifies this process.
   };
   // Tasks on these executors must not block.
   struct Executors {
@@ -123,8 +124,8 @@ class Placement {
  private:
   class StoreAdapter;
 
-  LeaderRelay::Deps LeaderRelayDeps(store::Store& store);
-  TimestampRelay::Deps TimestampRelayDeps(store::Store& store);
+  LeaderRelay::Deps LeaderRelayDeps(store::Store& store, std::uint64_t process);
+  TimestampRelay::Deps TimestampRelayDeps(store::Store& store, std::uint64_t process);
   std::optional<StoreId> LeaderStore() const;
   // Passes a request that a member has relayed to the component that serves it.
   void Serve(const LeaderRequest& request, LeaderRelay::Done done);

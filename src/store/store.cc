@@ -101,7 +101,7 @@ bool RecordsScan(const Command& command) {
 }
 
 PeerAccess PeerAccessOf(const StoreOptions& options, const StoreDeps& deps,
-                        const ReplicaRegistry& registry) {
+                        const ReplicaRegistry& registry, std::uint64_t first_query) {
   const auto stores_of = [&options, &registry](RegionId region) {
     std::vector<StoreId> stores;
     const std::shared_ptr<Replica> replica = registry.Find(region);
@@ -123,7 +123,7 @@ PeerAccess PeerAccessOf(const StoreOptions& options, const StoreDeps& deps,
       .send = [&deps](StoreId to,
                       const Datagram& datagram) { deps.transport.SendBulk(to, Encode(datagram)); },
       .has_check_records = options.has_check_records,
-      .first_query = deps.clock.WallMillis() << 20};
+      .first_query = first_query};
 }
 
 }  // namespace
@@ -183,10 +183,12 @@ void Store::CreateComponents(std::shared_ptr<RegionBoundaries> boundaries) {
       std::make_unique<ReplicaRegistry>(options_, deps_.clock, *runtime_, std::move(boundaries));
   reader_ = std::make_unique<LocalReader>(
       LocalReader::Deps{options_, deps_, *registry_, samples_, log_metrics_.read_time, pacer_});
+  // Late messages for an earlier process must not match the transfers and queries of this one.
+  const std::uint64_t first_id = deps_.random.Next() >> 1;
   snapshots_ = std::make_unique<SnapshotManager>(
       SnapshotManager::Deps{options_.replica, deps_, *registry_, disk_, *disk_monitor_, pacer_,
                             options_.has_sst_snapshots},
-      deps_.random.Next() >> 1);
+      first_id);
   repair_ = std::make_unique<DamageRepair>(
       DamageRepair::Deps{.engine = deps_.engine,
                          .executor = *deps_.executors.background,
@@ -202,7 +204,7 @@ void Store::CreateComponents(std::shared_ptr<RegionBoundaries> boundaries) {
                          .on_failure = on_failure,
                          .scrub_executor = &deps_.executors.MaintenanceFor(kPlacementRegion),
                          .pacer = &pacer_,
-                         .peers = PeerAccessOf(options_, deps_, *registry_)});
+                         .peers = PeerAccessOf(options_, deps_, *registry_, first_id)});
   destroyer_ = std::make_unique<ReplicaDestroyer>(ReplicaDestroyer::Deps{
       options_, deps_, *logs_, *registry_, *snapshots_, *repair_, on_failure});
   membership_ = std::make_unique<MembershipExchange>(options_.id, deps_.transport, *registry_,

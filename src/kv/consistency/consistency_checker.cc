@@ -36,8 +36,8 @@ std::string AndOfMore(std::size_t count) {
 }  // namespace
 
 void ConsistencyChecker::Start() {
-  // Start above all round numbers of earlier processes.
-  next_number_ += deps_.clock.WallMillis() << 10;
+  // A late reply to an earlier process must not match a round of this one.
+  next_number_ += deps_.process >> 1;
   deps_.store.Watch(weak_from_this());
   deps_.executor.Post([this] { records_.Load(); });
   if (options_.interval == Duration::zero()) return;

@@ -72,6 +72,7 @@ class ConsistencyChecker final : public store::StoreWatcher,
     Logger& logger;
     // Returns the executor that hashes a region's data. If it is null, `executor` does.
     std::function<Executor&(RegionId)> executor_for = {};
+    std::uint64_t process = 0;  // A random number that identifies this process.
   };
   struct Request {
     RegionId region = {};

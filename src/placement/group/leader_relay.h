@@ -85,8 +85,8 @@ class LeaderRelay {
     std::function<void(StoreId to, std::string payload)> send = {};
     const Clock& clock;
     Executor& executor;  // Runs the timeouts and retries.
-    // The first request id. It must be above all ids of earlier processes of this node, so that
-    // late responses to those cannot be mistaken for current ones.
+    // The first request id. No id of an earlier process of this node may be used again, or a late
+    // response to it would be mistaken for a current one.
     std::uint64_t first_id = 0;
   };
   explicit LeaderRelay(Deps deps) : deps_(std::move(deps)), next_id_(deps_.first_id) {}

@@ -36,8 +36,8 @@ class TimestampRelay {
     std::function<void(std::uint32_t count, Done)> grant = {};
     std::function<void(StoreId to, std::string payload)> send = {};
     Executor& executor;  // Runs the timeouts.
-    // The first request id. It must be above all ids of earlier processes of this node, because a
-    // late response to one of those would carry a stale timestamp.
+    // The first request id. No id of an earlier process of this node may be used again, because a
+    // late response to it would carry a stale timestamp.
     std::uint64_t first_id = 0;
   };
   explicit TimestampRelay(Deps deps) : deps_(std::move(deps)), next_id_(deps_.first_id) {}
