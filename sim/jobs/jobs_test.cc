@@ -250,22 +250,23 @@ TEST_P(Jobs, ABackupRemovesTheGcBarrierOfAnAttemptThatSavedNothing) {
 TEST_P(Jobs, TheLogBackupBeginsAtABackupThatHasYetToRecordItsTimestamp) {
   jobs_.Heal();
   jobs_.world().RunFor(Seconds(30));
-  jobs_.RunToEnd(OnBucket("source", [](const Connection& cluster, auto& repository, auto work) {
-    using backup::LocationLock;
-    RUTILE_ASSIGN_OR_RETURN(
-        const auto lock, LocationLock::Acquire(repository.storage(), LocationLock::Purpose::kCreate,
-                                               {.work = work}));
-    RUTILE_ASSIGN_OR_RETURN(auto running,
-                            backup::NewManifest(*cluster, {backup::RangeOf(false, {})}));
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster->GetTimestamp());
-    running.set_timestamp(timestamp);
-    const job::Process::Thread saver = cluster->process().Every(
-        Seconds(3), [&] { static_cast<void>(repository.SaveUnfinished(running)); });
-    backup::LogBackup log(*cluster, repository, {.work = work});
-    RUTILE_RETURN_IF_ERROR(log.Begin());
-    EXPECT_EQ(log.checkpoint(), timestamp);
-    return Status();
-  }));
+  jobs_.RunToEnd(
+      OnBucket("source", [](const Connection& cluster, auto& repository, const auto& work) {
+        using backup::LocationLock;
+        RUTILE_ASSIGN_OR_RETURN(
+            const auto lock, LocationLock::Acquire(repository.storage(),
+                                                   LocationLock::Purpose::kCreate, {.work = work}));
+        RUTILE_ASSIGN_OR_RETURN(auto running,
+                                backup::NewManifest(*cluster, {backup::RangeOf(false, {})}));
+        RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster->GetTimestamp());
+        running.set_timestamp(timestamp);
+        const job::Process::Thread saver = cluster->process().Every(
+            Seconds(3), [&] { static_cast<void>(repository.SaveUnfinished(running)); });
+        backup::LogBackup log(*cluster, repository, {.work = work});
+        RUTILE_RETURN_IF_ERROR(log.Begin());
+        EXPECT_EQ(log.checkpoint(), timestamp);
+        return Status();
+      }));
 }
 
 TEST_P(Jobs, TheLogBackupRestoresAnyTimestamp) {
