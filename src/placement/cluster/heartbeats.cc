@@ -21,7 +21,7 @@ std::uint64_t MonotonicMillis(Instant now) {
 }  // namespace
 
 Heartbeats::Heartbeats(Options options, const Deps& deps)
-    : options_(std::move(options)), deps_(deps), process_(deps.clock.MachineWallMillis()) {}
+    : options_(std::move(options)), deps_(deps), process_(deps.process | 1) {}
 
 // --- Sending.
 

@@ -73,6 +73,7 @@ class Heartbeats {
     ClockSync& clock_sync;
     const ClusterClock& clock;
     Executor& executor;
+    std::uint64_t process = 0;  // A random number that identifies this process.
   };
 
   // The datagram channel of heartbeats.

@@ -82,6 +82,18 @@ TEST_F(HeartbeatsTest, StartingNodeTakesTheTimeOnlyFromAPromptAnswer) {
   EXPECT_EQ(clock_.WallMillis(), 1234U);
 }
 
+TEST_F(HeartbeatsTest, ProcessesThatStartAtTheSameWallTimeDiffer) {
+  const auto reported = [this](std::uint64_t process) {
+    store_.sent.clear();
+    Heartbeats({}, {store_, group_, proposer_, membership_, stores_, regions_, clock_sync_, clock_,
+                    executor_, process})
+        .Broadcast();
+    return DecodeStoreHeartbeat(store_.sent.at(0).second).value().process;
+  };
+  EXPECT_NE(reported(10), reported(20));
+  EXPECT_NE(reported(0), 0U) << "zero means that the process is not reported";
+}
+
 TEST_F(HeartbeatsTest, StartingNodeTakesTheTimeFromAnEarlierRelease) {
   heartbeats_.OnReport(Encode(StoreHeartbeat{.store = StoreId(3), .cluster_ms = 1234}));
   EXPECT_TRUE(clock_sync_.is_established());
