@@ -150,6 +150,16 @@ Result<std::optional<LockFile>> FindHolderOrRemoveStale(external::Storage& stora
   return std::optional<LockFile>();
 }
 
+// Returns whether a lock for `purpose` is held, and removes stale ones.
+Result<bool> IsHeldFor(external::Storage& storage, Purpose purpose, const LockOptions& options) {
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<LockFile> holder,
+                          FindHolderOrRemoveStale(storage, purpose, options));
+  if (holder) return holder->command == CommandOf(purpose);
+  // A holder may have renewed its lock just before the old file was removed.
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<LockFile> files, ListLocks(storage, purpose));
+  return std::ranges::find(files, CommandOf(purpose), &LockFile::command) != files.end();
+}
+
 }  // namespace
 
 LocationLock::LocationLock(external::Storage& storage, Purpose purpose, LockOptions options)
@@ -197,19 +207,11 @@ Result<std::unique_ptr<LocationLock>> LocationLock::Acquire(external::Storage& s
 
 Result<bool> LocationLock::IsLogBackupWriting(external::Storage& storage,
                                               const LockOptions& options) {
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<LockFile> holder,
-                          FindHolderOrRemoveStale(storage, Purpose::kLogBackup, options));
-  if (holder) return true;
-  // A holder may have renewed its lock just before the old file was removed.
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<LockFile> files,
-                          ListLocks(storage, Purpose::kLogBackup));
-  return !files.empty();
+  return IsHeldFor(storage, Purpose::kLogBackup, options);
 }
 
 Result<bool> LocationLock::IsBackupRunning(external::Storage& storage, const LockOptions& options) {
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<LockFile> holder,
-                          FindHolderOrRemoveStale(storage, Purpose::kCreate, options));
-  return holder && holder->command == CommandOf(Purpose::kCreate);
+  return IsHeldFor(storage, Purpose::kCreate, options);
 }
 
 Status LocationLock::Check() {

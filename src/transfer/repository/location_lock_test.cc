@@ -5,7 +5,9 @@
 
 #include <atomic>
 #include <barrier>
+#include <functional>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "env/testing/temporary_directory.h"
@@ -28,11 +30,13 @@ class FailingStorage final : public external::Storage {
     return local_->List(name);
   }
   Status Remove(const std::string& name) override {
+    if (before_removal) std::exchange(before_removal, {})();
     return fails_removals ? Status(Code::kUnavailable, "outage") : local_->Remove(name);
   }
 
   std::atomic<bool> is_full = false;
   std::atomic<bool> fails_removals = false;
+  std::function<void()> before_removal;  // It runs once.
 
  private:
   const rutile::testing::TemporaryDirectory directory_;
@@ -99,6 +103,19 @@ TEST_F(BackupLock, AStalledHolderOnAnotherMachineLosesItAndFindsOut) {
   ASSERT_TRUE(Acquire(Purpose::kPrune, {.renew_every = expiry, .expiry = expiry}).ok());
   EXPECT_THAT(stalled->Check().ToString(), HasSubstr("was removed"));
   EXPECT_FALSE(stalled->Check().ok());
+}
+
+TEST_F(BackupLock, AHolderThatRenewsJustBeforeItsStaleFileIsRemovedStillCounts) {
+  const Duration expiry = Milliseconds(20);
+  for (const auto& [command, is_held] : {std::pair("create", &LocationLock::IsBackupRunning),
+                                         std::pair("archive", &LocationLock::IsLogBackupWriting)}) {
+    const std::string prefix =
+        std::string(LocationLock::kDirectory) + "/" + command + "_far_other_1_1_7_";
+    ASSERT_TRUE(storage_.Put(prefix + "1", "").ok());
+    storage_.before_removal = [&] { ASSERT_TRUE(storage_.Put(prefix + "2", "").ok()); };
+    EXPECT_TRUE(is_held(storage_, {.renew_every = expiry, .expiry = expiry}).value()) << command;
+    EXPECT_FALSE(is_held(storage_, {.renew_every = expiry, .expiry = expiry}).value()) << command;
+  }
 }
 
 TEST_F(BackupLock, TheFileOfAFormerHolderOnThisMachineIsRemovedWithoutWaiting) {
