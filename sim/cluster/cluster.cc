@@ -236,12 +236,14 @@ Status Cluster::Open(std::size_t index) {
   if (options_.has_import_executors) {
     imports = {&machine.NewExecutor("import"), &machine.NewExecutor("import-1")};
   }
+  store::ReplicaOptions replica = options_.replica;
+  replica.keeps_log_if_damaged = [this] { return keeps_damaged_logs_(); };
   RUTILE_ASSIGN_OR_RETURN(
       std::unique_ptr<node::Node> node,
       node::Node::Open(
           {.cluster = SpecFor(index),
            .identity = std::move(identity),
-           .replica = options_.replica,
+           .replica = std::move(replica),
            .raw = {.keeps_history = options_.keeps_raw_history},
            .txn = {.scheduler = {.memory_locks = options_.memory_locks}},
            .imports = options_.imports,

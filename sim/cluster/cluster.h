@@ -135,6 +135,10 @@ class Cluster {
   using IsLastCopy =
       std::function<bool(std::size_t node, engine::ColumnFamily, std::string_view key)>;
   void RestoreSstsForApply(IsLastCopy is_last_copy) { is_last_copy_ = std::move(is_last_copy); }
+  // From now on, damaged replicas ignore the limits of their logs while `is_needed` returns true.
+  void KeepDamagedLogsIf(std::function<bool()> is_needed) {
+    keeps_damaged_logs_ = std::move(is_needed);
+  }
   // Returns the ranges that a running node cannot scan.
   std::vector<engine::UnreadableRange> UnreadableRanges(std::size_t node) const;
   // Returns the number of damaged SSTs and lost ranges that are not repaired yet.
@@ -249,6 +253,7 @@ class Cluster {
   CoreObserver core_observer_;
   std::vector<WriteObserver> write_observers_;
   IsLastCopy is_last_copy_;
+  std::function<bool()> keeps_damaged_logs_ = [] { return false; };
   std::vector<std::string> violations_;
   std::set<std::size_t> damaged_;  // See ExpectDamage().
   std::size_t damaged_ssts_ = 0;   // The number of SSTs damaged so far, used to name them.

@@ -111,13 +111,27 @@ bool Redundancy::HasCopyOfEachKey(const Replicas& replicas) const {
   return missing.empty();
 }
 
-bool Redundancy::MustKeep(std::size_t node, engine::ColumnFamily family, std::string_view key) {
-  const std::vector<engine::UnreadableRange> wanted = DependentsOf(family, key);
+void Redundancy::UpdateLostRanges() {
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (cluster_.is_up(i)) lost_[i] = cluster_.node(i)->engine().LostRanges();
   }
-  // A loss cannot be undone. After a second one, a quorum could go on without any copy, until the
-  // log's size limit leaves no way for the last copy to catch up.
+}
+
+bool Redundancy::LacksKeyTwice() {
+  UpdateLostRanges();
+  for (const auto& [node, lost] : lost_) {
+    const auto unreadable = cluster_.is_up(node) ? cluster_.UnreadableRanges(node) : lost;
+    for (const auto& [other, also_lost] : lost_) {
+      if (other != node && !engine::Partition(unreadable, also_lost).inside.empty()) return true;
+    }
+  }
+  return false;
+}
+
+bool Redundancy::MustKeep(std::size_t node, engine::ColumnFamily family, std::string_view key) {
+  const std::vector<engine::UnreadableRange> wanted = DependentsOf(family, key);
+  UpdateLostRanges();
+  // A loss cannot be undone. After a second one, the last copy could be lost as well.
   for (const auto& [other, lost] : lost_) {
     if (other != node && !engine::Partition(wanted, lost).inside.empty()) return true;
   }
@@ -151,15 +165,16 @@ bool Redundancy::IsLastCopy(std::size_t node, const engine::UnreadableRange& wan
   return true;
 }
 
-void Redundancy::LimitLossesInApply() {
+void Redundancy::LimitLosses() {
   cluster_.RestoreSstsForApply(std::bind_front(&Redundancy::MustKeep, this));
+  cluster_.KeepDamagedLogsIf(std::bind_front(&Redundancy::LacksKeyTwice, this));
 }
 
 void Redundancy::ProtectLastCopies(std::set<std::size_t> expendable) {
   expendable_ = std::move(expendable);
   protects_last_copies_ = true;
   // Apply gives up a key that it cannot read, so a later poll would be too late.
-  LimitLossesInApply();
+  LimitLosses();
   PollCopies();
 }
 

@@ -2,8 +2,12 @@
 
 #include <gtest/gtest.h>
 
+#include <string>
+
+#include "base/random.h"
 #include "codec/keys.h"
 #include "sim/faults/nemesis.h"
+#include "store/store.h"
 
 namespace rutile::sim {
 namespace {
@@ -19,6 +23,26 @@ class RedundancyTest : public ::testing::Test {
     cluster_.Kill(node);
     cluster_.DamageSst(node, {.first = codec::DataKey("a"), .last = codec::DataKey("b")});
     cluster_.Start(node);
+  }
+  // Writes twice as much as the log's size limit. Returns how far node 0 has compacted its log.
+  Index OverflowLog() {
+    SeededRandom random(1);
+    for (int i = 0; i < 200; ++i) {
+      std::string value(10'000, '\0');
+      for (char& byte : value) byte = static_cast<char>(random.Next());
+      for (const std::size_t node : {0U, 1U}) {  // One of them is the leader.
+        cluster_.requests(node).Post([this, node, value] {
+          cluster_.node(node)->raw().Put({.region = store::kFirstUserRegion},
+                                         {{.key = "k", .value = value}}, [](const auto&) {});
+        });
+      }
+      world_.RunFor(Milliseconds(50));
+    }
+    Index base;
+    cluster_.node(0)->store().CollectStatus(
+        store::kFirstUserRegion, [&](const auto& status) { base = status.value().base; });
+    world_.RunFor(Seconds(1));
+    return base;
   }
 
   World world_{1};
@@ -51,6 +75,20 @@ TEST_F(RedundancyTest, OnlyTheLastCopyIsRestored) {
   Damage(1);
   world_.RunFor(Seconds(40));
   EXPECT_EQ(cluster_.unrepaired_damage(0) + cluster_.unrepaired_damage(1), 0u);
+}
+
+TEST_F(RedundancyTest, LogExceedsItsLimitWhileTwoNodesLackAKey) {
+  redundancy_.LimitLosses();
+  for (const std::size_t node : {0U, 1U}) {
+    const engine::UnreadableRange lost{.begin = codec::DataKey("a"), .end = codec::DataKey("b")};
+    // A node offers only a const engine, because no part of it writes behind Raft's back.
+    ASSERT_TRUE(const_cast<engine::KvEngine&>(cluster_.node(node)->engine()).MarkLost(lost).ok());
+  }
+  world_.RunFor(Seconds(10));
+  const Index base = OverflowLog();
+  EXPECT_EQ(OverflowLog(), base);
+  cluster_.KeepDamagedLogsIf([] { return false; });
+  EXPECT_GT(OverflowLog(), base);
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "base/time.h"
@@ -77,6 +78,9 @@ struct ReplicaOptions {
   // A client's write that arrived by this time is no longer proposed, so that its client sends it
   // again and it is checked against newer fences. It may be null. See kv::WriteFences.
   std::shared_ptr<const std::atomic<Instant>> write_cutoff = {};
+  // While this returns true, a damaged replica keeps its whole log, whatever space that takes. Only
+  // simulations set it; see sim::Redundancy.
+  std::function<bool()> keeps_log_if_damaged = [] { return false; };
 };
 
 }  // namespace rutile::store

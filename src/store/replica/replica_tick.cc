@@ -265,7 +265,10 @@ void Replica::CompactLog() {
   const bool no_peer_lags = raft_.is_hibernated() && members_.AreAllUp(deps_.liveness);
   Index target = compactor_.Target(raft_, no_peer_lags ? 0 : options_.kept_log_entries);
   if (target <= tail.base().index) return;
-  if (lifecycle_.is_damaged()) target = KeepLogForIntactPeers(target, region_id(), raft_, deps_);
+  if (lifecycle_.is_damaged()) {
+    if (options_.keeps_log_if_damaged()) return;
+    target = KeepLogForIntactPeers(target, region_id(), raft_, deps_);
+  }
   target = KeepLogForSnapshots(target, region_id(), raft_, deps_, host_);
   if (target <= tail.base().index) return;
 
