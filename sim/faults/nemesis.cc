@@ -559,7 +559,7 @@ void Nemesis::InjectDiskError(const TimedFault& fault) {
       return disk.FlipBit(path, static_cast<std::uint64_t>(fault.second) % bits);
     }
     case Fault::kBadBlock:
-      redundancy_.LimitLosses();
+      redundancy_.LimitLosses(expendable_);
       return cluster_.DamageRecord(node, static_cast<std::size_t>(fault.first));
     case Fault::kDiskLost:
       lost_.insert(node);

@@ -120,6 +120,7 @@ void Redundancy::UpdateLostRanges() {
 bool Redundancy::LacksKeyTwice() {
   UpdateLostRanges();
   for (const auto& [node, lost] : lost_) {
+    if (!lost.empty() && expendable_.size() > expendable_.count(node)) return true;
     const auto unreadable = cluster_.is_up(node) ? cluster_.UnreadableRanges(node) : lost;
     for (const auto& [other, also_lost] : lost_) {
       if (other != node && !engine::Partition(unreadable, also_lost).inside.empty()) return true;
@@ -165,16 +166,16 @@ bool Redundancy::IsLastCopy(std::size_t node, const engine::UnreadableRange& wan
   return true;
 }
 
-void Redundancy::LimitLosses() {
+void Redundancy::LimitLosses(std::set<std::size_t> expendable) {
+  expendable_ = std::move(expendable);
   cluster_.RestoreSstsForApply(std::bind_front(&Redundancy::MustKeep, this));
   cluster_.KeepDamagedLogsIf(std::bind_front(&Redundancy::LacksKeyTwice, this));
 }
 
 void Redundancy::ProtectLastCopies(std::set<std::size_t> expendable) {
-  expendable_ = std::move(expendable);
   protects_last_copies_ = true;
   // Apply gives up a key that it cannot read, so a later poll would be too late.
-  LimitLosses();
+  LimitLosses(std::move(expendable));
   PollCopies();
 }
 

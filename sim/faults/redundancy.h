@@ -26,12 +26,15 @@ class Redundancy {
 
   // Returns whether every region keeps a majority if all of `nodes` are lost.
   bool SurvivesLossOf(const std::set<std::size_t>& nodes) const;
+  // Returns whether one node has lost a key that another one cannot read, or may lose permanently.
+  bool LacksKeyTwice();
   // From now on, makes damaged SSTs readable again if apply would otherwise give up a key that
   // another node has already lost. Other losses cannot be prevented, so damaged replicas also keep
-  // their logs while two nodes lack a key: the last copy can catch up in no other way.
-  void LimitLosses();
+  // their logs while two nodes lack a key: the last copy can catch up in no other way. Copies on
+  // `expendable` nodes may be lost at any time, and do not count.
+  void LimitLosses(std::set<std::size_t> expendable);
   // From now on, also makes damaged SSTs readable again if they hold the last copy of a key. SSTs
-  // that a node has dropped stay lost. Copies on `expendable` nodes may be lost at any time.
+  // that a node has dropped stay lost.
   void ProtectLastCopies(std::set<std::size_t> expendable);
 
  private:
@@ -40,8 +43,6 @@ class Redundancy {
   void OnWrite(const engine::WriteBatch& batch);
   void PollCopies();
   void UpdateLostRanges();
-  // Returns whether one node has lost a key that another one cannot read.
-  bool LacksKeyTwice();
   // Returns whether apply on `node` must not give up the damaged key.
   bool MustKeep(std::size_t node, engine::ColumnFamily family, std::string_view key);
   // Returns whether no other node is sure to have applied as much and to be able to read the key.

@@ -24,6 +24,11 @@ class RedundancyTest : public ::testing::Test {
     cluster_.DamageSst(node, {.first = codec::DataKey("a"), .last = codec::DataKey("b")});
     cluster_.Start(node);
   }
+  void LoseKeys(std::size_t node) {
+    const engine::UnreadableRange lost{.begin = codec::DataKey("a"), .end = codec::DataKey("b")};
+    // A node offers only a const engine, because no part of it writes behind Raft's back.
+    ASSERT_TRUE(const_cast<engine::KvEngine&>(cluster_.node(node)->engine()).MarkLost(lost).ok());
+  }
   // Writes twice as much as the log's size limit. Returns how far node 0 has compacted its log.
   Index OverflowLog() {
     SeededRandom random(1);
@@ -78,17 +83,22 @@ TEST_F(RedundancyTest, OnlyTheLastCopyIsRestored) {
 }
 
 TEST_F(RedundancyTest, LogExceedsItsLimitWhileTwoNodesLackAKey) {
-  redundancy_.LimitLosses();
-  for (const std::size_t node : {0U, 1U}) {
-    const engine::UnreadableRange lost{.begin = codec::DataKey("a"), .end = codec::DataKey("b")};
-    // A node offers only a const engine, because no part of it writes behind Raft's back.
-    ASSERT_TRUE(const_cast<engine::KvEngine&>(cluster_.node(node)->engine()).MarkLost(lost).ok());
-  }
+  redundancy_.LimitLosses({});
+  LoseKeys(0);
+  LoseKeys(1);
   world_.RunFor(Seconds(10));
   const Index base = OverflowLog();
   EXPECT_EQ(OverflowLog(), base);
   cluster_.KeepDamagedLogsIf([] { return false; });
   EXPECT_GT(OverflowLog(), base);
+}
+
+TEST_F(RedundancyTest, ExpendableNodeCountsAsLackingEveryKey) {
+  LoseKeys(0);
+  redundancy_.LimitLosses({0});
+  EXPECT_FALSE(redundancy_.LacksKeyTwice());
+  redundancy_.LimitLosses({1});
+  EXPECT_TRUE(redundancy_.LacksKeyTwice());
 }
 
 }  // namespace
